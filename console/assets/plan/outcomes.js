@@ -11,7 +11,9 @@
  */
 /**
  * A flight that an aircraft needs after a repair. `free` is the start and the end of its free time, if it has any.
- * @typedef {Record<'registration'|'from'|'to', string> & { free: [string, string]|null }} FerryFlight
+ * `times` is its earliest departure and arrival.
+ * @typedef {Record<'registration'|'from'|'to', string>
+ *     & { free: [string, string]|null, times: [string, string], estimated: boolean }} FerryFlight
  */
 /**
  * A check or a leg for which an aircraft cannot be at the station `to`.
@@ -34,6 +36,7 @@
  * The fields that forms read, by the kind of outcome.
  * @typedef {{
  *    season: Record<'left'|'moved'|'ferry_minutes'|'remaining_violations'|'taken_from_other_types', number>
+ *        & { ban_breaches: number }
  *        & Record<'replan'|'allows_ferries', boolean> & Record<'opened'|'deleted_ferries'|'grounded_legs', Listed<SeasonLeg>>
  *        & Record<'missed_checks'|'parking_checks', Listed<SeasonCheck>>
  *        & Record<'dissolved_rotations'|'skipped_airplanes', Listed<string>>
@@ -45,7 +48,7 @@
  *            assumed_positions: Listed<Record<'registration'|'airport', string>>,
  *            airplanes: { registration: string, aircraft_type: string|null, legs: number, block_minutes: number }[] },
  *    assign: { unassigned: Listed<{ name: string, reason: string }> },
- *    repair: Record<'moved'|'delay_minutes', number> & Record<'opened'|'remaining', Listed<string>>
+ *    repair: Record<'moved'|'delay_minutes'|'ban_breaches', number> & Record<'opened'|'remaining', Listed<string>>
  *        & { delayed: Listed<unknown>, ferry_flights: Listed<FerryFlight>, unreachable: Listed<Unreachable>,
  *            idle_airplanes: Listed<IdleAirplane>, can_raise_max_delay: boolean } & FleetNotes }} Outcomes
  */

@@ -1,9 +1,11 @@
 //! The curfews and bans of the view `planning_closures`, which seasons, repairs and fittings obey.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId};
-use rotabase_projection::key::table;
+use rotabase_projection::key::{Key, table};
+use rotabase_projection::rows::{Direction, Range, ReadRows as _};
 use rotabase_projection::{AirplaneRow, RotationLeg, Snapshot};
 use rotabase_solver::{Airport, Curfew, Curfews};
 use rotabase_values::Datum;
@@ -27,6 +29,22 @@ pub struct Restrictions {
 }
 
 impl Restrictions {
+    /// Describes each airport of a closure that is neither stored, known nor served.
+    pub fn unknown_airports(&self, snapshot: &Snapshot) -> Result<Vec<String>> {
+        let mut unknown = Vec::new();
+        for airport in self.closures.iter().map(|it| it.airport).collect::<BTreeSet<_>>() {
+            if rotabase_airports::find(airport).is_none()
+                && snapshot.airport(airport)?.is_none()
+                && !has_departures(snapshot, airport)?
+            {
+                unknown.push(format!(
+                    "view planning_closures has a row for the unknown airport {airport}"
+                ));
+            }
+        }
+        Ok(unknown)
+    }
+
     /// Describes each closure that names an aircraft type or a registration, and matches no airplane.
     pub fn unmatched_closures(&self, snapshot: &Snapshot) -> Result<Vec<String>> {
         let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
@@ -46,6 +64,16 @@ impl Restrictions {
         };
         Ok(unmatched.filter_map(describe).collect())
     }
+}
+
+fn has_departures(snapshot: &Snapshot, airport: AirportCode) -> Result<bool> {
+    let departures = Range::prefix(Key::table(table::DEPARTURES).code(airport.as_str(), 3));
+    let mut is_found = false;
+    snapshot.visit(&departures, Direction::Forward, &mut |_, _| {
+        is_found = true;
+        Ok(ControlFlow::Break(()))
+    })?;
+    Ok(is_found)
 }
 
 /// A row of the view: a curfew if it has hours, and otherwise a ban.
@@ -193,7 +221,7 @@ impl Closures {
             || is_closed(leg.arrival_airport, leg.block.arrival().0)
     }
 
-    fn is_banned(&self, airplane: &AirplaneRow, airport: AirportCode) -> bool {
+    pub(crate) fn is_banned(&self, airplane: &AirplaneRow, airport: AirportCode) -> bool {
         self.bans.get(&airport).is_some_and(|bans| bans.iter().any(|it| it.matches(airplane)))
     }
 

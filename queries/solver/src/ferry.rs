@@ -23,6 +23,10 @@ pub struct Ferry {
     pub to: Airport,
     /// The start and the end of the longest time in which the airplane is free for it.
     pub free: (i64, i64),
+    /// Its earliest departure in that time.
+    pub departure: i64,
+    /// The arrival after that departure.
+    pub arrival: i64,
 }
 
 /// A check or a leg that an airplane misses even with ferry flights.
@@ -196,8 +200,8 @@ impl FerryPlanner<'_> {
             return None;
         }
 
-        // The longest usable time so far, with the times that bound it.
-        let mut best = (0, (due, due));
+        // The longest usable time so far, with the times that bound it and its earliest flight.
+        let mut best = (0, (due, due), leg);
         let mut since = here.since;
         let periods = rules.blocked.iter().copied().take_while(|(starts, _)| *starts < due);
         for (starts, ends) in periods.chain([(due, due)]) {
@@ -206,15 +210,22 @@ impl FerryPlanner<'_> {
                 && let usable = starts.saturating_sub(open.departure)
                 && usable > best.0
             {
-                best =
-                    (usable, (if open.departure > ready { open.departure } else { since }, starts));
+                let free_from = if open.departure > ready { open.departure } else { since };
+                best = (usable, (free_from, starts), open);
             }
             since = since.max(ends);
         }
 
-        let (usable, free) = best;
+        let (usable, free, Leg { departure, arrival, .. }) = best;
         let needed = rules.airplane.ready(&leg).max(1);
-        (usable >= needed).then_some(Ferry { airplane: rules.index, from, to, free })
+        (usable >= needed).then_some(Ferry {
+            airplane: rules.index,
+            from,
+            to,
+            free,
+            departure,
+            arrival,
+        })
     }
 }
 

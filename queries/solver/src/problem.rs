@@ -91,6 +91,8 @@ pub struct Airplane {
     pub is_tolerant: bool,
     /// The airports from which it is banned. It gets no leg that touches one of them.
     pub banned: Vec<Airport>,
+    /// The id of a leg that is exempt from the bans, because the airplane needs it to leave such an airport.
+    pub exit: Option<usize>,
     /// The curfews that its delays and ferry flights avoid.
     pub curfews: Curfews,
 }
@@ -169,7 +171,8 @@ impl Period {
 impl Airplane {
     /// Returns whether the airplane may use both airports of a leg.
     pub(crate) fn may_serve(&self, leg: &Leg) -> bool {
-        !self.banned.contains(&leg.from) && !self.banned.contains(&leg.to)
+        self.exit == Some(leg.id)
+            || !(self.banned.contains(&leg.from) || self.banned.contains(&leg.to))
     }
 
     /// Returns the minimum ground time after a leg.

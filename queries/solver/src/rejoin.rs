@@ -102,7 +102,9 @@ fn best_run(
             continue;
         }
         run.push(at);
-        (onward, saved) = (Some(first), saved + rules.objective.open_cost(flight));
+        onward = Some(first);
+        saved += rules.objective.open_cost(flight);
+        saved += rules.objective.unpinned * i64::from(flight.is_kept);
         let gain = saved - ferry_cost - missed_checks(rules, here.airport, last, onward);
         if gain > best.0 && planner.ferry(here, (first.from, first.departure)).is_some() {
             best = (gain, run.len());

@@ -449,7 +449,14 @@ fn missed_future_check_needs_a_ferry_flight_each_way_outside_other_periods() {
     let (before, after) = (Some(hop(-20, 1, 0)), Some(hop(60, 0, 1)));
     let problem =
         problem_of(vec![Airplane { before, after, periods, ..Airplane::default() }], vec![]);
-    let ferry = |from, to, free| Ferry { airplane: 0, from, to, free };
+    let ferry = |from, to, free @ (departure, _): (i64, i64)| Ferry {
+        airplane: 0,
+        from,
+        to,
+        free,
+        departure,
+        arrival: departure + 10,
+    };
     let times = FerryTimes { block_time: &|_, _, _| 10, minimums: vec![] };
     let ferries = plan_ferries(&problem, LATE, &times, &mut vec![]).flights;
     assert_eq!(ferries, [ferry(0, 2, (20, 30)), ferry(2, 0, (40, 60))]);

@@ -48,7 +48,7 @@ fn committed_airplane() -> impl Strategy<Value = Airplane> {
         assigned.sort_by_key(|it| it.legs[0].departure);
         assigned
             .dedup_by(|next, it| it.legs.iter().any(|leg| next.legs[0].departure < leg.arrival));
-        Airplane { minimum, assigned, periods, banned: Vec::new() }
+        Airplane { minimum, assigned, periods, ..Airplane::default() }
     })
 }
 

@@ -1,5 +1,5 @@
-// Inserts a ferry flight at a station mismatch, or one that a repair needs. The schedule provides its number, its
-// times and its aircraft type.
+// Inserts a ferry flight at a station mismatch, or one that a repair needs. The schedule provides its number and its
+// aircraft type, and its times unless the repair has chosen them.
 
 import { ApiError } from '../../board/fetch.js';
 import { allLines } from '../../board/lines.js';
@@ -53,22 +53,29 @@ async function blockTime(board, from, to) {
 }
 
 /**
+ * Returns the lowest free number for a ferry flight.
+ * @param {Board} board @param {string} carrier @param {number} day
+ */
+async function freeNumber(board, carrier, day) {
+    const [row] = await board.remote.rows(FREE_NUMBER, [carrier, day]);
+    return Number(row?.[0] ?? 9999);
+}
+
+/**
  * Plans the ferry flight between two legs. It departs after the minimum ground time. It fits if the next leg keeps its
  * minimum ground time too.
  * @param {Board} board
  * @param {import('../../board/lines.js').Line|null} line
- * @param {Pick<Leg, 'to'|'arrival'|'type'|'carrier'|'rotation'> & Partial<Leg>} before
- * @param {Pick<Leg, 'from'|'departure'> & Partial<Leg>} next
- * @param {boolean} mayBeReady whether `before` can be the end of a period, so that a tight flight may depart sooner
+ * @param {Leg} before
+ * @param {Leg} next
  */
-async function plan(board, line, before, next, mayBeReady = false) {
+async function plan(board, line, before, next) {
     const [from, to] = [before.to, next.from];
     /** @param {string} code */
     const minimumAt = code =>
         minimumGroundTime(board, line, { to: code, type: code === from ? before.type : (line?.type ?? before.type) });
     const { block, isEstimate } = await blockTime(board, from, to);
-    const [turned, latest] = [before.arrival + minimumAt(from), next.departure - block - minimumAt(to)];
-    const earliest = mayBeReady ? Math.max(before.arrival, Math.min(turned, latest)) : turned;
+    const [earliest, latest] = [before.arrival + minimumAt(from), next.departure - block - minimumAt(to)];
     const slack = latest - earliest;
     const departure = Math.min(Math.ceil(earliest / STEP) * STEP, earliest + Math.max(0, slack));
     const stations = new Stations(board);
@@ -77,11 +84,10 @@ async function plan(board, line, before, next, mayBeReady = false) {
         offsetAt(stations.of(to, next), departure + block),
     ];
     const day = dayOf(departure, departureOffset);
-    const [row] = await board.remote.rows(FREE_NUMBER, [before.carrier, day]);
     const leg = {
         rotation: before.rotation,
         carrier: before.carrier,
-        number: Number(row?.[0] ?? 9999),
+        number: await freeNumber(board, before.carrier, day),
         suffix: '',
         day,
         from,
@@ -115,33 +121,26 @@ export function freeTimeOf({ free }) {
  * @param {FerryFlight} flight
  */
 export async function openFerry(board, changes, flight) {
-    const [{ registration, from, to }, free] = [flight, freeTimeOf(flight)];
-    if (!free) return;
+    const { registration, from, to, times, estimated } = flight;
+    const [departure, arrival] = times.map(time => Date.parse(time) * 1000);
+    if (!Number.isFinite(departure)) return;
     try {
         // The nearest leg provides the carrier. An aircraft without legs takes it from any other.
         const [near] = await readLegs(
             board,
             `id = coalesce((SELECT id FROM airplane_legs WHERE registration = ${quoted(registration)}
-            ORDER BY abs(extract(epoch FROM departure_time - ${instant(free.start)}::timestamptz)) LIMIT 1), (SELECT id FROM legs LIMIT 1))`,
+            ORDER BY abs(extract(epoch FROM departure_time - ${instant(departure)}::timestamptz)) LIMIT 1), (SELECT id FROM legs LIMIT 1))`,
         );
         const line = allLines(board.schedule).find(it => it.registration === registration) ?? null;
-        const before = {
-            to: from,
-            arrival: free.start,
-            type: line?.type ?? '',
-            carrier: near?.carrier ?? '',
-            rotation: null,
-        };
-        const { leg, isEstimate, fits } = await plan(board, line, before, { from: to, departure: free.end }, true);
-        const block = duration((leg.arrival - leg.departure) / MINUTE);
-        const notice = !fits
-            ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but ${registration} is free for only ${duration((free.end - free.start) / MINUTE)}.`
-            : isEstimate
-              ? estimateNotice(block)
-              : '';
+        const [carrier, type] = [near?.carrier ?? '', line?.type ?? ''];
+        const day = dayOf(departure, offsetAt(new Stations(board).of(from), departure));
+        const number = await freeNumber(board, carrier, day);
+
         // The form determines the UTC offsets, and asks for a missing time zone.
-        const { departureOffset: _departure, arrivalOffset: _arrival, ...initial } = leg;
-        openCreate(board, changes, { title: 'Insert ferry flight', leg: initial, line, notice });
+        const designator = { carrier, number, suffix: '', day, from };
+        const leg = { ...designator, rotation: null, to, departure, arrival, type, service: POSITIONING };
+        const notice = estimated ? estimateNotice(duration((arrival - departure) / MINUTE)) : '';
+        openCreate(board, changes, { title: 'Insert ferry flight', leg, line, notice });
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         board.fail(error);

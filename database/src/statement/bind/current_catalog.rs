@@ -53,19 +53,24 @@ pub(crate) fn must_confirm_write(
     statement: &ParsedStatement,
     bound: std::result::Result<&Arc<BoundStatement>, &SqlError>,
 ) -> bool {
+    let obeys_closures = bound.is_ok_and(
+        |it| matches!(&it.bound, Bound::Call(call) if call.procedure.id.obeys_closures()),
+    );
     let depends_on_views = match bound {
-        Ok(bound) => match &bound.bound {
-            Bound::Call(call) => call.procedure.id.obeys_closures(),
-            other => bound.privileges.involves_owners() && other.writes(),
-        },
+        Ok(bound) => bound.privileges.involves_owners() && bound.bound.writes(),
         Err(error) => {
             matches!(error.state, SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_COLUMN)
                 && statement.effect() == Effect::Change
         }
     };
-    depends_on_views
+    let is_needed = match context.settings.consistency() {
+        // A lagging node would plan without a new closure, and nothing would show that.
+        Consistency::Eventual => obeys_closures,
+        Consistency::Session => obeys_closures || depends_on_views,
+        Consistency::Strong => false,
+    };
+    is_needed
         && context.database.shared().membership().is_some()
-        && context.settings.consistency() == Consistency::Session
         && statement.effect() != Effect::Definition
 }
 

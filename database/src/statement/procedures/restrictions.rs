@@ -30,7 +30,7 @@ pub(super) async fn read(
 ) -> Result<Restrictions> {
     let mut restrictions = Restrictions::default();
     if let Some(Datum::Array(keep)) = arguments.last() {
-        for element in keep.elements.iter() {
+        for element in &keep.elements {
             if let Datum::Uuid(id) = element {
                 restrictions.keep.insert(LegId(*id));
             }
@@ -81,17 +81,22 @@ fn name_view(mut error: SqlError) -> SqlError {
     error
 }
 
-/// Returns the warnings for the closures that match no airplane, and for the kept legs that are `taken` from their airplane.
+/// Returns the warnings for the closures that match no airport or airplane, and for the kept legs that are `taken` from their airplane.
 pub(super) fn warnings(
     snapshot: &Snapshot,
     restrictions: &Restrictions,
     taken: &[(Leg, Registration)],
 ) -> Result<Vec<TypedNotice>> {
     let mut warnings = warn(
+        restrictions.unknown_airports(snapshot)?,
+        "further rows of view planning_closures have unknown airports",
+        "The row has no effect. Use the airport's IATA code.",
+    );
+    warnings.extend(warn(
         restrictions.unmatched_closures(snapshot)?,
         "further rows of view planning_closures match no airplane",
         "The row has no effect. Use the codes of the table airplanes.",
-    );
+    ));
 
     let describe = |(leg, airplane): &(Leg, Registration)| {
         format!("kept leg {} was taken from airplane {airplane}", leg.label())

@@ -190,6 +190,8 @@ fn repair_outcome(wanted: &Repair, repaired: Repaired) -> RepairOutcome {
         from: it.from.to_string(),
         to: it.to.to_string(),
         free: Some([it.free_from, it.free_until].map(|time| time.to_string())),
+        times: [it.departure, it.arrival].map(|time| time.to_string()),
+        estimated: it.is_estimated,
     };
     let unreachable = unreachable.iter().map(|it: &Unreachable| UnreachableAirport {
         registration: it.registration.to_string(),

@@ -31,6 +31,12 @@ pub struct FerryFlight {
     pub free_from: UtcTime,
     /// The end of that time.
     pub free_until: UtcTime,
+    /// The earliest departure in that time.
+    pub departure: UtcTime,
+    /// The arrival after that departure.
+    pub arrival: UtcTime,
+    /// Whether no scheduled leg of the airplane's type gives the block time.
+    pub is_estimated: bool,
 }
 
 /// An airplane that could fly an opened leg after a ferry flight.

@@ -187,14 +187,15 @@ impl<'a> Model<'a> {
         assumed.collect()
     }
 
-    /// Returns the ferry flights that a plan needs, and first gives it the lost flights that are worth one.
+    /// Returns the ferry flights that a plan needs, with the solver's other findings. First gives the plan the lost flights
+    /// that are worth one.
     pub(super) fn plan_ferries(
         &self,
         snapshot: &Snapshot,
         options: solver::Options,
         plan: &mut Plan,
         cancel: &Cancel,
-    ) -> Result<solver::Ferries> {
+    ) -> Result<(Vec<FerryFlight>, solver::Ferries)> {
         let assigned = self.lines.iter().flat_map(|(_, line)| &line.rows);
         let own = assigned.chain(self.rows.iter().copied().flatten());
         let airports = self.airports.iter().copied().collect();
@@ -213,7 +214,22 @@ impl<'a> Model<'a> {
         let minimums = self.airports.iter().map(|at| minimum(at).unwrap_or(0)).collect();
 
         let times = solver::FerryTimes { block_time: &block_time, minimums };
-        Ok(solver::plan_ferries(&self.problem, options, &times, plan))
+        let ferries = solver::plan_ferries(&self.problem, options, &times, plan);
+
+        let flight = |ferry: &solver::Ferry| {
+            let [from, to] = [ferry.from, ferry.to].map(|it| self.airports[usize::from(it)]);
+            FerryFlight {
+                registration: self.lines[ferry.airplane].0,
+                from,
+                to,
+                free_from: UtcTime(ferry.free.0),
+                free_until: UtcTime(ferry.free.1),
+                departure: UtcTime(ferry.departure),
+                arrival: UtcTime(ferry.arrival),
+                is_estimated: known.scheduled((type_of(ferry.airplane), from, to)).is_none(),
+            }
+        };
+        Ok((ferries.flights.iter().map(flight).collect(), ferries))
     }
 
     pub(super) fn unreachable(&self, missed: &solver::Unreachable) -> Unreachable {
@@ -228,18 +244,9 @@ impl<'a> Model<'a> {
 
     /// Describes the airplane that `ferry` would bring to a lost flight.
     pub(super) fn idle_airplane(&self, ferry: &solver::Ferry, flight: usize) -> IdleAirplane {
-        let FerryFlight { registration, from, .. } = self.ferry_flight(ferry);
-        IdleAirplane { registration, airport: from, leg: self.rows[flight][0].leg }
-    }
-
-    pub(super) fn ferry_flight(&self, ferry: &solver::Ferry) -> FerryFlight {
-        FerryFlight {
-            registration: self.lines[ferry.airplane].0,
-            from: self.airports[usize::from(ferry.from)],
-            to: self.airports[usize::from(ferry.to)],
-            free_from: UtcTime(ferry.free.0),
-            free_until: UtcTime(ferry.free.1),
-        }
+        let (registration, airport) =
+            (self.lines[ferry.airplane].0, self.airports[usize::from(ferry.from)]);
+        IdleAirplane { registration, airport, leg: self.rows[flight][0].leg }
     }
 }
 

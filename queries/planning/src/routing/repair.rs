@@ -118,8 +118,9 @@ pub fn repair(
             }
             let Some(mut solution) = solve_fleet(model, options, cancel) else { return Ok(None) };
             if solution.may_need_ferries {
-                let ferries = model.plan_ferries(snapshot, options, &mut solution.plan, cancel)?;
-                ferry_flights.extend(ferries.flights.iter().map(|it| model.ferry_flight(it)));
+                let (flights, ferries) =
+                    model.plan_ferries(snapshot, options, &mut solution.plan, cancel)?;
+                ferry_flights.extend(flights);
                 unreachable.extend(ferries.unreachable.iter().map(|it| model.unreachable(it)));
                 let idle = ferries.of_idle_airplanes.iter();
                 idle_airplanes

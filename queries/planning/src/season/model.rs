@@ -53,7 +53,7 @@ impl<'m> Model<'m> {
             minimum: line.minimum(),
             assigned: assigned.collect(),
             periods: line.periods.iter().map(|period| self.period(period)).collect(),
-            banned: Vec::new(),
+            ..Airplane::default()
         }
     }
 
@@ -81,7 +81,26 @@ impl<'m> Model<'m> {
         for (airplane, route) in fleet.airplanes.iter_mut().zip(routes) {
             airplane.banned =
                 self.selection.legs.closures.banned(&route.airplane, &self.airports.codes);
+            airplane.exit = self.exit(route);
         }
+    }
+
+    /// Returns the stored leg with which an airplane leaves an airport from which it is banned, if it is there when the
+    /// window begins. To end that breach would ground the airplane.
+    fn exit(&self, Route { airplane, line, .. }: &Route) -> Option<usize> {
+        let season = self.selection.legs;
+        let at = line.rows.iter().position(|row| season.window.includes_departure(&row.leg))?;
+        let (earlier, first) = (line.legs[..at].last(), &line.legs[at]);
+
+        let periods = line.periods.iter().filter(|it| it.ends() <= first.departure);
+        let position = earlier.map(|leg| leg.arrival_airport);
+        let position = position.or_else(|| periods.filter_map(|it| it.airport).next_back());
+
+        let is_banned = |airport| season.closures.is_banned(airplane, airport);
+        let is_exit = position == Some(first.departure_airport)
+            && is_banned(first.departure_airport)
+            && !is_banned(first.arrival_airport);
+        season.assigned.get(&first.id).copied().filter(|_| is_exit)
     }
 
     pub(super) fn period(&mut self, period: &Period) -> solver::Period {

@@ -74,12 +74,15 @@ pub struct Airplane {
     pub periods: Vec<Period>,
     /// The airports from which it is banned.
     pub banned: Vec<Airport>,
+    /// See [`crate::Airplane::exit`].
+    pub exit: Option<usize>,
 }
 
 impl Airplane {
     fn without_legs(&self) -> crate::Airplane {
+        let Self { minimum, exit, .. } = *self;
         let (periods, banned) = (self.periods.clone(), self.banned.clone());
-        crate::Airplane { minimum: self.minimum, periods, banned, ..crate::Airplane::default() }
+        crate::Airplane { minimum, periods, banned, exit, ..crate::Airplane::default() }
     }
 }
 

@@ -164,6 +164,7 @@ impl Slot {
             after: turn.next.copied(),
             periods: periods.collect(),
             banned: self.airplane.banned.clone(),
+            exit: self.airplane.exit,
             ..Airplane::default()
         };
         Self::new(self.owner, airplane)

@@ -157,7 +157,7 @@ fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() 
     save(&browser);
     let ferry = "SELECT registration, departure_airport, arrival_airport, departure_time FROM airplane_legs WHERE flight_number > 9000";
     // Before the check, there is no time for a full turn after the breakdown, which needs none.
-    assert_eq!(asked(&server, ferry), "D-A|FRA|HAM|2026-11-02 20:15:00+00");
+    assert_eq!(asked(&server, ferry), "D-A|FRA|HAM|2026-11-02 20:00:00+00");
     assert_eq!(asked(&server, "SELECT kind FROM schedule_violations"), "ground_time");
 }
 

@@ -245,6 +245,10 @@ pub struct NeededFerryFlight {
     /// The longest time in which the airplane is free for the flight, as two timestamps such as `2026-03-29T08:00:00Z`.
     /// It is always present.
     pub free: Option<[String; 2]>,
+    /// The earliest departure in that time which avoids the curfews, and its arrival, in the same format.
+    pub times: [String; 2],
+    /// Whether no scheduled leg of the airplane's type gives the block time.
+    pub estimated: bool,
 }
 
 /// An airplane that could fly an opened leg after a ferry flight.

@@ -283,7 +283,9 @@ fn position_line(AssumedPosition { registration, airport }: &AssumedPosition) ->
     format!("assumed position: airplane {registration} starts at {airport}")
 }
 
-fn ferry_line(NeededFerryFlight { registration, from, to, free }: &NeededFerryFlight) -> String {
+fn ferry_line(
+    NeededFerryFlight { registration, from, to, free, .. }: &NeededFerryFlight,
+) -> String {
     let time = free.as_ref().map(|[start, end]| format!(", free from {start} to {end}"));
     format!("ferry: airplane {registration} from {from} to {to}{}", time.unwrap_or_default())
 }

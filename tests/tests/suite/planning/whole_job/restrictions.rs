@@ -30,13 +30,13 @@ impl Restrictions {
         let curfews =
             [REMOTE_BASE.to_owned(), served(), served()].map(|it| (it, *random.pick(&HOURS)));
 
-        // A ban from the hub, or from the airplane's position, would ground it.
+        // A ban from the hub would ground the airplane, and one from its position would leave a breach.
         let mut departures = BTreeMap::<&String, usize>::new();
         for leg in plan.legs.values() {
             *departures.entry(&leg.airports[0]).or_default() += 1;
         }
         let hub = *departures.iter().max_by_key(|(_, legs)| **legs).unwrap().0;
-        let registration = (*random.pick(&Vec::from_iter(plan.routes.keys()))).clone();
+        let registration = (*random.pick(&plan.routes.keys().collect::<Vec<_>>())).clone();
         let route = plan.route(&registration);
         let position = route.iter().rfind(|leg| leg.times[0] < now).map(|leg| &leg.airports[1]);
         let mut airports = std::iter::repeat_with(served);
