@@ -7,8 +7,8 @@ import { MINUTE, isoTime } from '../board/time.js';
 /** @typedef {import('./rules.js').Leg} Leg */
 /**
  * A statement and the number of rows that it must match. `plans` is the window of a call that has the argument `keep`,
- * which its form adds.
- * @typedef {{ sql: string, rows?: number, plans?: { from: number, to: number } }} Statement
+ * which its form adds. `keeps` has the ids of the legs that the change itself assigns by hand.
+ * @typedef {{ sql: string, rows?: number, plans?: { from: number, to: number }, keeps?: string[] }} Statement
  */
 /**
  * A leg as the user saw it, with its new times and rotation.

@@ -163,8 +163,12 @@ async fn recent_moves(
         WHERE correlation_id LIKE '{PREFIX}%' ORDER BY changed_at DESC LIMIT {CHANGES_MAX}"
     );
     let changes: Vec<(String, String)> = fetch(session, &changes, &[]).await?;
+    let unsearched = format!(
+        "SELECT id FROM changes WHERE changed_at > now() - interval '{DAYS_MAX} days' OFFSET {SEARCHED_MAX} LIMIT 1"
+    );
+    let has_unsearched = !fetch::<String>(session, &unsearched, &[]).await?.is_empty();
     if changes.is_empty() {
-        return Ok((Vec::new(), false));
+        return Ok((Vec::new(), has_unsearched));
     }
 
     let ids = array(changes.iter().map(|(id, _)| id.as_str()));
@@ -176,7 +180,8 @@ async fn recent_moves(
     );
     let parameters = [bound(&window), vec![ids.clone()]].concat();
     let legs: Vec<(String, String, String)> = fetch(session, &legs, &parameters).await?;
-    let is_partial = changes.len() == CHANGES_MAX || legs.len() == ASSIGNMENTS_MAX;
+    let is_partial =
+        has_unsearched || changes.len() == CHANGES_MAX || legs.len() == ASSIGNMENTS_MAX;
 
     let mut moves: BTreeMap<String, Moves> = BTreeMap::new();
     for (change, leg, rotation) in legs {

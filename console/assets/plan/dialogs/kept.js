@@ -72,7 +72,8 @@ export class KeptLegs {
 
         const kept = this.#all.input.checked ? legs.filter(it => !this.#released.has(it.id)) : [];
         const statements = change.statements.map(statement => {
-            const ids = kept.filter(it => isPlannedBy(it, statement)).map(it => it.id);
+            const earlier = kept.filter(it => isPlannedBy(it, statement)).map(it => it.id);
+            const ids = [...earlier, ...(statement.keeps ?? [])];
             return ids.length ? { sql: `${statement.sql.slice(0, -1)}, keep => '{${ids}}')` } : statement;
         });
         return { ...change, statements, warning: [warning, change.warning].filter(Boolean).join(' ') };
@@ -92,7 +93,7 @@ export class KeptLegs {
                 return { id, registration, flight, route, departure: timeOf(departure), arrival: timeOf(arrival) };
             });
             const warning = is_partial
-                ? 'There are too many assignments made by hand. Only the listed ones are kept.'
+                ? 'There are too many changes to find all assignments made by hand. Only the listed ones are kept.'
                 : '';
             return { legs: legs.filter(leg => statements.some(it => isPlannedBy(leg, it))), days, warning };
         } catch (error) {

@@ -85,7 +85,9 @@ async function seriesOn(scope, overlaps, line) {
     );
     const placed = await overlaps.resolve(moves);
     if (typeof placed === 'string') return placed;
-    const statements = [...creation(placed.moves), ...place(placed.moves), ...placed.after];
+    const keeps = placed.moves.filter(it => it.rotation).map(it => it.leg.id);
+    const after = placed.after.map(it => ('plans' in it ? { ...it, keeps } : it));
+    const statements = [...creation(placed.moves), ...place(placed.moves), ...after];
     const title = `${selectionName(selection.selected)} assigned to ${nameOf(line)}${selection.days}`;
     return statements.length ? { title, statements, moves: [], isByHand: true } : 'No leg would change its aircraft.';
 }

@@ -93,6 +93,16 @@ export function warningsOf({ counts, violations, mismatches }) {
 }
 
 /**
+ * Warns of the legs that stay at airports from which their aircraft is banned.
+ * @param {{ ban_breaches: number, replan?: boolean }} outcome
+ */
+export function bansOf({ ban_breaches: count, replan }) {
+    const legs = counted(count, 'leg stays on an aircraft', 'legs stay on aircraft');
+    const advice = replan ? 'An aircraft that is already there keeps its departure.' : '“Plan season” can move them.';
+    return count ? [make('p', { class: 'notice' }, `${legs} banned from one of the stations. ${advice}`)] : [];
+}
+
+/**
  * Lists the new and ended breaches of house rules, and the rules that were not checked.
  * @param {import('../changes.js').Answer} answer
  */

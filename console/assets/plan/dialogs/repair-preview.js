@@ -7,7 +7,7 @@ import { dayName, dayOf, duration } from '../../board/time.js';
 import { linesOf, outcomesOf } from '../outcomes.js';
 import { worded } from '../words.js';
 import { freeTimeOf } from './ferry.js';
-import { legSection, lossesOf, table } from './preview.js';
+import { bansOf, legSection, lossesOf, table } from './preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Answer} Answer */
@@ -121,6 +121,7 @@ export function repairPreview(board, effects, { notices }, addFerry) {
                 'Remaining violations',
                 linesOf(remaining, it => it),
             ),
+            ...bansOf(outcome),
             ...skippedOf(outcome),
         ];
     });

@@ -5,7 +5,7 @@ import { formZone } from '../../board/theme.js';
 import { clock, dayName, dayOf, daysName, duration } from '../../board/time.js';
 import { linesOf, outcomesOf } from '../outcomes.js';
 import { counted, worded } from '../words.js';
-import { breachesOf, legSection, table, warningsOf } from './preview.js';
+import { bansOf, breachesOf, legSection, table, warningsOf } from './preview.js';
 
 /** @typedef {import('../outcomes.js').Outcomes['season']} Season */
 /** @typedef {import('../outcomes.js').SeasonLeg} SeasonLeg */
@@ -290,6 +290,7 @@ export function seasonPreview(board, effects, answer, offer) {
         ...leftLegsOf(season),
         ...movedLegsOf(board, effects, season),
         ...ferriesOf(season),
+        ...bansOf(season),
         ...breachesOf(answer),
         ...warningsOf(effects),
         ...checksOf(season),

@@ -161,7 +161,7 @@ impl Table<'_> {
         types.dedup();
         html! {
             @if !self.closures.is_editable {
-                p.notice { "The view planning_closures was written in SQL, so this page only shows it. To edit closures here, drop that view." }
+                p.notice { "The view planning_closures was written in SQL, so this page only shows it. To edit closures here, run DROP VIEW planning_closures CASCADE, which also drops its house rules." }
             }
             (listing::frame(TITLE, &table))
             @if rows.is_empty() { p.empty { "No closures yet." } }

@@ -174,9 +174,12 @@ pub(super) async fn change(
 ) -> Result<()> {
     // Concurrent replacements of a view would both succeed.
     const LOCK: &str = "SELECT pg_advisory_xact_lock(hashtext('planning_closures'))";
+    // The version must include a save through another node.
+    let mut settings = settings();
+    settings.insert("rotabase.consistency".to_owned(), "strong".to_owned());
     let transaction = Transaction {
         begin: Some("BEGIN ISOLATION LEVEL READ COMMITTED"),
-        settings: settings(),
+        settings,
         is_preview: false,
         seen: None,
     };
