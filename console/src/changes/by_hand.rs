@@ -12,6 +12,7 @@ use rotabase_engine::schedule::{RowState, ScenarioEntry};
 use serde::Serialize;
 use serde_json::Value;
 
+use super::automatic_flights;
 use super::difference::assigned_rotations;
 use crate::error::SqlResult;
 use crate::sessions::steps::Assignment;
@@ -70,6 +71,11 @@ impl AssignedByHand {
         let mut legs: Vec<[String; 6]> = fetch(session, LEGS, &parameters).await?;
         legs.retain(|[id, airplane, ..]| assignments.contains(&(id.clone(), airplane.clone())));
         legs.dedup_by(|one, other| one[0] == other[0]);
+
+        // A swap also moves the automatic ferry flights. They served the other airplane's checks, and must not stay.
+        let ids = legs.iter().map(|[id, ..]| id.as_str()).collect();
+        let automatic = automatic_flights::among(session, ids).await?;
+        legs.retain(|[id, ..]| !automatic.contains(id));
 
         is_partial |= legs.len() > LEGS_MAX;
         legs.truncate(LEGS_MAX);

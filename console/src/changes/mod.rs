@@ -2,6 +2,7 @@
 
 mod action;
 mod aircraft;
+mod automatic_flights;
 mod breaches;
 mod by_hand;
 mod difference;

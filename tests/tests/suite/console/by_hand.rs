@@ -90,6 +90,26 @@ fn a_rotation_counts_with_the_legs_that_it_had() {
 }
 
 #[test]
+fn an_automatic_ferry_flight_counts_only_after_an_edit() {
+    let server = three_airplanes();
+    let client = Client::with_key(&server, "rotabase");
+    asked(
+        &server,
+        "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at)
+        VALUES ('D-C', 'FRA', '2026-11-02 00:00Z', '2026-11-02 01:00Z'), ('D-C', 'CGN', '2026-11-02 06:00Z', '2026-11-04 00:00Z');
+        CALL plan_season(replan => true, ferry_cost => 40)",
+    );
+    by_hand(&client, "", &moving("1, 9001", "D-B"));
+    assert_eq!(listed(&client, ""), "RB1 D-B");
+
+    asked(
+        &server,
+        "UPDATE legs SET arrival_time = arrival_time + '5 minutes' WHERE flight_number = 9001",
+    );
+    assert_eq!(listed(&client, ""), "RB9001 D-B, RB1 D-B");
+}
+
+#[test]
 fn a_scenario_adds_its_steps_to_the_changes_of_the_plan() {
     let server = three_airplanes();
     let client = Client::with_key(&server, "rotabase");
