@@ -27,6 +27,7 @@ pub struct Parked {
 struct Demand<'d> {
     /// The left legs in departure order.
     left: Vec<&'d Leg>,
+    first_departure: Option<UtcTime>,
     last_departures: BTreeMap<AirportCode, UtcTime>,
 }
 
@@ -52,6 +53,7 @@ impl Parked {
         let mut demands: BTreeMap<Option<AircraftType>, Demand<'_>> = BTreeMap::new();
         for leg in legs.iter().filter(|leg| leg.aircraft_type.is_some()) {
             let demand = demands.entry(leg.aircraft_type).or_default();
+            demand.first_departure.get_or_insert(leg.block.departure());
             demand.last_departures.insert(leg.designator.departure_airport, leg.block.departure());
         }
         let mut left: Vec<usize> = plan.left.values().flatten().copied().collect();
@@ -95,13 +97,12 @@ impl Parked {
                 until.0.saturating_sub(from.0) >= PARKED_MIN
                     && demand.has_left_leg(route, from, until)
             };
+            // A position can be months older than the schedule, and nothing waits for the airplane until then.
+            let free = check.ends().max(demand.first_departure.unwrap_or(check.ends()));
             let is_cut_off = route.legs.is_empty()
                 && at + 1 == checks.len()
                 && !demand.last_departures.contains_key(airport);
-            if is_cut_off
-                || (is_first && waits(arrival, check.starts()))
-                || waits(check.ends(), until)
-            {
+            if is_cut_off || (is_first && waits(arrival, check.starts())) || waits(free, until) {
                 self.checks.push(**check);
             }
         }

@@ -218,6 +218,7 @@ impl Table<'_> {
                 @for cell in &cells(closure)[1..] { td { (cell) } }
                 td {
                     @if closure.is_curfew() { "Curfew for " } @else { "Ban of " } (subject)
+                    @if closure.closes.is_empty() != closure.opens.is_empty() { " " span.badge.bad { "lacks a time, so planning fails" } }
                     @if !applies && !self.fleet.is_empty() { " " span.badge.warned { "matches no aircraft" } }
                 }
                 td.links { @if self.may_edit { a href=(self.request.link(PATH).with("edit", closure.key())) { "Edit or delete" } } }

@@ -256,7 +256,7 @@ impl SeasonOutcome {
                 .then_some("To let the call add ferry flights, pass ferry_cost => 40."),
             (self.missed_checks.count > 0 && self.replan && self.allows_ferries).then_some(
                 "No ferry flight in the window reaches a missed check: \
-                 move it, or change its airport.",
+                 move it, change its airport, or lift a closure that keeps the airplane away.",
             ),
             (self.unregistered_airports.count > 0).then_some(
                 "Register the airports of unregistered_airports with their minimum ground times \
