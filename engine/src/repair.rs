@@ -246,7 +246,7 @@ impl LogRepair<'_> {
     ///
     /// The newest local entries may be uncommitted, and a later leader may have replaced them on the source. As in
     /// Raft's replication, an entry is therefore appended only after the one that precedes it on the source. Otherwise
-    /// the log would end like the leader's, and the node would apply entries that nobody committed.
+    /// the log would end like the leader's, and the node would apply uncommitted entries.
     fn fetch_end(&mut self, shard: ShardId) -> Result<(), StoreError> {
         let committed = self.committed(shard)?;
         let mut copied_end = self.new.marks(shard).last;
