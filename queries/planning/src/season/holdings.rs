@@ -1,6 +1,6 @@
 //! The airplane of each leg while a call with options improves the plan.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::Leg;
 
@@ -36,8 +36,8 @@ pub(super) struct Holdings {
     pub(super) legs: Vec<Holder>,
     /// The ferry flights of each route, in departure order.
     pub(super) ferries: Vec<Vec<Ferry>>,
-    /// The legs that leave their airplane only to end a violation.
-    kept: BTreeSet<usize>,
+    /// The legs that leave a route only to end a violation, each with that route. One that has left it moves freely.
+    kept: BTreeMap<usize, usize>,
 }
 
 impl Holdings {
@@ -45,7 +45,7 @@ impl Holdings {
     pub(super) fn of(selection: &Selection<'_>, routes: &[Route]) -> Self {
         let (season, all) = (selection.legs, selection.legs.all());
         let (legs, ferries) = (vec![Holder::Fixed; all.len()], vec![Vec::new(); routes.len()]);
-        let mut holdings = Self { legs, ferries, kept: BTreeSet::new() };
+        let mut holdings = Self { legs, ferries, kept: BTreeMap::new() };
         for leg in selection.flights.iter().flatten() {
             holdings.legs[*leg] = Holder::Open;
         }
@@ -78,16 +78,16 @@ impl Holdings {
     }
 
     /// Keeps the legs that the caller has named and that now have an airplane. An automatic flight among them becomes
-    /// an ordinary one. Returns whether any leg was not kept before.
+    /// an ordinary one. Returns whether any leg was not kept on that airplane before.
     pub(super) fn keep_named_legs(&mut self, selection: &Selection<'_>) -> bool {
-        let (routes, before) = (self.routes(), self.kept.len());
+        let (routes, mut has_new) = (self.routes(), false);
         for at in selection.legs.keep.iter().copied() {
             let Some(route) = routes[at] else { continue };
             self.ferries[route].retain(|ferry| ferry.stored != Some(at));
             self.legs[at] = Holder::Route(route);
-            self.kept.insert(at);
+            has_new |= self.kept.insert(at, route) != Some(route);
         }
-        self.kept.len() > before
+        has_new
     }
 
     /// Makes the kept automatic flights that have lost their airplane deletable again.
@@ -96,7 +96,7 @@ impl Holdings {
         if season.options.ferry_cost.is_some() {
             let is_released =
                 |at: &usize| self.legs[*at] == Holder::Open && is_automatic(&season.all()[*at]);
-            let released: Vec<usize> = self.kept.iter().copied().filter(is_released).collect();
+            let released: Vec<usize> = self.kept.keys().copied().filter(is_released).collect();
             for at in released {
                 self.kept.remove(&at);
                 self.legs[at] = Holder::Ferry;
@@ -105,12 +105,14 @@ impl Holdings {
     }
 
     pub(super) fn is_kept(&self, flight: &[usize]) -> bool {
-        flight.iter().any(|leg| self.kept.contains(leg))
+        let is_on = |leg: usize, route: &usize| self.legs[leg] == Holder::Route(*route);
+        flight.iter().any(|leg| self.kept.get(leg).is_some_and(|route| is_on(*leg, route)))
     }
 
     /// Returns whether each kept leg has the same holder in another plan.
     pub(super) fn keeps_legs_in(&self, other: &Self) -> bool {
-        self.kept.iter().all(|leg| self.legs[*leg] == other.legs[*leg])
+        let mut kept = self.kept.keys().filter(|leg| self.is_kept(&[**leg]));
+        kept.all(|leg| self.legs[*leg] == other.legs[*leg])
     }
 
     /// Takes the automatic flights that break a curfew from their airplanes, so that the rounds replace them.

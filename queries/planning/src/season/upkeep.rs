@@ -54,7 +54,7 @@ pub(super) fn solve_all(
         for _ in 0..ATTEMPTS_MAX {
             holdings = upkeep.replan_all(holdings, &stored)?;
 
-            // A later call also keeps the named legs that have only just got an airplane.
+            // A later call also keeps the named legs that have only just got their airplane.
             if !holdings.keep_named_legs(selection) {
                 break;
             }
