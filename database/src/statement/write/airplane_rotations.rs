@@ -1,8 +1,8 @@
-//! INSERT INTO `airplane_rotations`: resolves rotation names to ids and detects assignments that already exist.
+//! INSERT and UPDATE of `airplane_rotations`: resolves rotation names to ids and detects assignments that already exist.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId};
+use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, Registration, RotationId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{ExecContext, Part};
 use rotabase_queries::projection::Snapshot;
@@ -77,12 +77,7 @@ pub(super) fn assignment_changes(
         }
 
         if !skips && !is_restoring {
-            stalled
-                .check_lookup(|it| Ok(it.assigned_rotation(registration, rotation)?.is_some()))?;
-            let table = Target::AirplaneRotations.table();
-            let key = format!("{registration}, {rotation}");
-            let error = sqlstate::rotation_already_assigned(registration, rotation);
-            return Err(context.cause.record(error, Cause::DuplicateKey { table, key }));
+            return refuse_duplicate(context, &stalled, registration, rotation);
         }
 
         if let Some(reads) = &reads {
@@ -97,6 +92,50 @@ pub(super) fn assignment_changes(
         keep_revisions(&snapshot, &mut changes)?;
     }
     Ok(changes)
+}
+
+/// Checks the commands of an UPDATE that moves rotations. An airplane would accept a rotation that it already has, and the
+/// moved row would disappear.
+pub(super) fn check_moves(
+    context: &mut StatementContext,
+    changes: &mut StatementCommands,
+    exec: &ExecContext,
+) -> Result<()> {
+    let snapshot = after_earlier_parts(context, exec)?;
+    let stalled = StalledSnapshot::of(context);
+
+    let mut is_assigned = BTreeMap::new();
+    for request in changes.rows.iter().flat_map(|row| &row.change.requests) {
+        let AggregateId::Airplane(registration) = request.id else { continue };
+        match request.command {
+            Command::UnassignRotation(Some(rotation)) => {
+                is_assigned.insert((registration, rotation), false);
+            }
+            Command::AddRotation(rotation) => {
+                let is_stored = snapshot.assigned_rotation(registration, rotation)?.is_some();
+                if is_assigned.insert((registration, rotation), true).unwrap_or(is_stored) {
+                    return refuse_duplicate(context, &stalled, registration, rotation);
+                }
+            }
+            _ => {}
+        }
+    }
+    guard(context, &snapshot, changes)
+}
+
+/// Fails with 23505 for an existing assignment.
+fn refuse_duplicate<T>(
+    context: &StatementContext,
+    stalled: &StalledSnapshot,
+    registration: Registration,
+    rotation: RotationId,
+) -> Result<T> {
+    stalled.check_lookup(|it| Ok(it.assigned_rotation(registration, rotation)?.is_some()))?;
+
+    let table = Target::AirplaneRotations.table();
+    let key = format!("{registration}, {rotation}");
+    let error = sqlstate::rotation_already_assigned(registration, rotation);
+    Err(context.cause.record(error, Cause::DuplicateKey { table, key }))
 }
 
 /// Keeps the dumped revisions of the airplanes, which already count their assignments.

@@ -16,6 +16,7 @@ use rotabase_queries::tables::{MissingZone, follow_clocks};
 use rotabase_queries::types::Datum;
 use rotabase_raft::offload;
 
+use super::airplane_rotations::check_moves;
 use super::earlier_parts::CurrentRows;
 use super::rows::{
     ChangedRow, StatementCommands, WantedVersion, read_version, reads_outside_plan, row_key,
@@ -244,6 +245,8 @@ fn changed_rows(
 
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
     changes.source = Some(current.snapshot().clone());
+    let updates_assignments =
+        matches!((work, target), (UpdateOrDelete::Update(_), Target::AirplaneRotations));
     let mut is_behind = false;
     for row in rows {
         exec.eval.cancel.check()?;
@@ -260,8 +263,9 @@ fn changed_rows(
         let mut changed =
             work.row(context, target, &row, expected, state, &mut changes.missing_zone)?;
 
-        // An UPDATE of an assignment has no command, but COMMIT must still validate the row.
-        if matches!((work, target), (UpdateOrDelete::Update(_), Target::AirplaneRotations))
+        // An unchanged assignment has no command, but COMMIT must still validate the row.
+        if updates_assignments
+            && changed.change.requests.is_empty()
             && let (Some(airplane), Datum::Uuid(rotation)) = (target.owner(&row), &row[ROTATION_ID])
         {
             changes.kept.push((airplane, Part::Leg(LegId(*rotation))));
@@ -272,6 +276,10 @@ fn changed_rows(
             changed.change.row = Vec::new();
         }
         changes.rows.push(changed);
+    }
+
+    if updates_assignments {
+        check_moves(context, &mut changes, exec)?;
     }
 
     // The rows have met the version condition in the statement's snapshot, which lacks the events of earlier parts.

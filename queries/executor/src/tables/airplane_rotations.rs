@@ -24,8 +24,7 @@ use crate::relation::{ForeignKey, Index, RelationSchema};
 
 pub(super) static COLUMNS: [Column<()>; 5] = [
     Column {
-        definition: required("registration", Text, "Registration of the airplane.")
-            .once(super::IDENTITY),
+        definition: required("registration", Text, "Registration of the airplane."),
         stored: |key, _, _| Ok(Datum::text(AssignmentKey(key).registration()?.as_str())),
         value: (),
     },
@@ -180,9 +179,23 @@ pub(super) fn insert(row: &InsertRow) -> Result<RowChange> {
     Ok(RowChange { requests, versioned_by: 0, row })
 }
 
-/// Returns no commands, because all columns are immutable or maintained.
-pub(super) fn update(old: &[Datum]) -> RowChange {
-    RowChange { requests: CommandRequests::new(), versioned_by: 0, row: old.to_vec() }
+/// Moves a rotation to another airplane. An unchanged row needs no command.
+pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
+    let (from, rotation) = read_key(RowValues::Complete(old))?;
+    let (to, _) = read_key(RowValues::Complete(new))?;
+
+    let mut requests = CommandRequests::new();
+    if to != from {
+        requests.extend([
+            request(AggregateId::Airplane(from), Command::UnassignRotation(Some(rotation))),
+            request(AggregateId::Airplane(to), Command::AddRotation(rotation)),
+            request(AggregateId::Rotation(rotation), Command::RequireRotation),
+        ]);
+    }
+
+    let mut row = old.to_vec();
+    row[REGISTRATION] = Datum::text(to.as_str());
+    Ok(RowChange { requests, versioned_by: 0, row })
 }
 
 pub(super) fn delete(old: &[Datum]) -> Result<RowChange> {

@@ -17,7 +17,7 @@ use rotabase_values::PgType::{Int8, Interval, Text, TimestampTz, Uuid};
 use rotabase_values::error::{Result, SqlError};
 
 use super::column::{Column, defaulted, interval, nullable, place, required, shown, value_of};
-use super::command::{RowChange, Target, one};
+use super::command::{RowChange, Target, one, request};
 use super::given::{GivenRow, InsertRow, NewId, RowValues};
 use super::stored::range::KeyPart;
 use super::stored::{Layout, Table, Versions};
@@ -28,8 +28,7 @@ const DESCRIPTION_BYTES_MAX: usize = 10_000;
 
 pub(super) static PERIOD_COLUMNS: [Column<()>; 7] = [
     Column {
-        definition: required("registration", Text, "Registration of the airplane.")
-            .once(PART_OF_KEY),
+        definition: required("registration", Text, "Registration of the airplane."),
         stored: |key, _, _| Ok(Datum::text(PeriodKey(key).registration()?.as_str())),
         value: (),
     },
@@ -253,11 +252,18 @@ pub(super) fn insert(target: Target, row: &InsertRow, new_id: NewId<'_>) -> Resu
 }
 
 pub(super) fn update(target: Target, old: &[Datum], new: &[Datum]) -> Result<RowChange> {
-    let (_, before) = read(target, RowValues::Complete(old), &mut uuid::Uuid::nil)?;
+    let (former_owner, before) = read(target, RowValues::Complete(old), &mut uuid::Uuid::nil)?;
     let (owner, row) = read(target, RowValues::Complete(new), &mut uuid::Uuid::nil)?;
-    let revision = before.revision().wrapping_add((row != before).into());
+    let moves = owner != former_owner;
+    let revision = before.revision().wrapping_add((moves || row != before).into());
     let row = row.with_revision(revision);
-    Ok(change(owner, &row, Command::ChangeChild(Box::new(row.clone()))))
+    if !moves {
+        return Ok(change(owner, &row, Command::ChangeChild(Box::new(row.clone()))));
+    }
+
+    let mut moved = change(owner, &row, Command::AddChild(Box::new(row.clone())));
+    moved.requests.insert(0, request(former_owner, Command::RemoveChild(before.key())));
+    Ok(moved)
 }
 
 pub(super) fn delete(target: Target, old: &[Datum]) -> Result<RowChange> {

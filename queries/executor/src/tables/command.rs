@@ -84,7 +84,7 @@ pub fn update(
     let mut change = match target {
         Target::Airports => airports::update(old, new)?,
         Target::Airplanes => airplanes::update(old, new)?,
-        Target::AirplaneRotations => airplane_rotations::update(old),
+        Target::AirplaneRotations => airplane_rotations::update(old, new)?,
         Target::Rotations => rotations::update(old, new)?,
         Target::Legs => legs::update(old, new)?,
         Target::MaintenancePeriods | Target::GroundTimeRules => children::update(target, old, new)?,
