@@ -59,8 +59,8 @@ pub trait Domain: Debug + Send + Sync + Sized + 'static {
         command: &Self::Command,
     ) -> Result<Events<Self>, Self::Refusal>;
 
-    /// Returns the key of the existing part of the aggregate that a command changes: [`OWN_PART`] for the aggregate
-    /// itself, or `None` if it changes no existing part. Another transaction's row lock on that part blocks the command.
+    /// Returns the key of the part of the aggregate that a command changes: [`OWN_PART`] for the aggregate itself, or
+    /// `None` if no lock applies. Another transaction's row lock on that part blocks the command.
     fn changed_part(_command: &Self::Command) -> Option<u128> {
         Some(OWN_PART)
     }
@@ -74,6 +74,11 @@ pub trait Domain: Debug + Send + Sync + Sized + 'static {
     /// Returns whether a command requires that its aggregate exists, because another aggregate of the write will refer
     /// to it.
     fn is_reference(_command: &Self::Command) -> bool {
+        false
+    }
+
+    /// Returns whether the aggregate's parts are *child rows*. They never move, and the lock of [`OWN_PART`] covers them.
+    fn has_child_rows(_id: &Self::Id) -> bool {
         false
     }
 

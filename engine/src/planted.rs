@@ -146,11 +146,13 @@ pub enum Bug {
     ReadValuesIgnored,
     /// The commit of a locking transaction does not validate its locked rows, although a leader change can lose their locks.
     LostLockTrusted,
+    /// A transaction that has locked a row reads it without waiting for the writes in flight to its aggregate.
+    WritesInFlightSkipped,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 68] = [
+    pub const ALL: [Self; 69] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -219,6 +221,7 @@ impl Bug {
         Self::ConstraintReportedAsConflict,
         Self::ReadValuesIgnored,
         Self::LostLockTrusted,
+        Self::WritesInFlightSkipped,
     ];
 }
 

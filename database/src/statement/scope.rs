@@ -9,9 +9,11 @@ use rotabase_engine::schedule::{AggregateId, ScenarioId};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::sql::{Bound, BoundQuery, CopySource, DeclareCursor, Requirement};
-use rotabase_raft::RowLock;
+use rotabase_raft::{IfBusy, RowLock};
 
-use super::read::{may_write_later, require_latest, wait_for_time_zones_if_eventual};
+use super::read::{
+    may_write_later, require_latest, require_latest_if_locking, wait_for_time_zones_if_eventual,
+};
 use crate::state::blocking::{blocking, blocking_for};
 use crate::state::node::scenario_views::Lookup;
 use crate::state::roles::Privilege;
@@ -22,7 +24,7 @@ use crate::state::write_node::refusal::refusal;
 use crate::transaction::StatementContext;
 use crate::transaction::concurrency::adopt_concurrency;
 use crate::transaction::open::{OpenTransaction, Scope};
-use crate::transaction::row_locks::{lock_rows, read_newest};
+use crate::transaction::row_locks::lock_to_read;
 
 /// Returns whether a statement itself reads or writes a table of the schedule. EXPLAIN and EXECUTE leave that to the
 /// statement that they run.
@@ -119,6 +121,9 @@ pub(crate) async fn enter(
     let is_unbound = context.transaction.open().is_some_and(|txn| txn.scope().is_none());
     if is_unbound && !writes && may_write_later(context, continues) {
         require_latest(context, statement).await?;
+    } else if is_unbound && !writes {
+        // The scenario's base fixes the snapshot, so the query's own barrier would come too late.
+        require_latest_if_locking(context, statement).await?;
     }
 
     Box::pin(open_scenario(context, writes, statement)).await?;
@@ -149,12 +154,7 @@ pub(crate) async fn open_scenario(
 
     if writes && is_implicit {
         let lock = RowLock { row: (AggregateId::Scenario(id), OWN_PART), shared: false };
-        lock_rows(context, vec![lock], true, statement).await?;
-        // A COMMIT may have reserved the scenario before the lock was taken. After a failed wait, this one fails instead.
-        let _ = statement
-            .wait(context.database.node().wait_for_writers(vec![AggregateId::Scenario(id)]))
-            .await?;
-        read_newest(context, statement).await?;
+        lock_to_read(context, vec![lock], IfBusy::Wait, statement).await?;
     } else if writes || context.database.projections().snapshot().scenario(id)?.is_none() {
         // Another node may just have created or changed the scenario.
         require_latest(context, statement).await?;

@@ -30,6 +30,14 @@ pub(crate) fn is_locking(context: &StatementContext) -> bool {
     context.transaction.open().is_some_and(OpenTransaction::is_locking)
 }
 
+/// Returns whether a locking clause locks a child row itself, such as an assignment, instead of its owner.
+pub(crate) fn locks_child_rows(context: &StatementContext) -> bool {
+    match context.transaction.open() {
+        Some(txn) => txn.is_locking(),
+        None => context.settings.concurrency() == Concurrency::Locking,
+    }
+}
+
 /// Warns if a new value of the setting comes too late for the open transaction.
 pub(crate) fn warn_of_late_concurrency(context: &mut StatementContext) {
     if current_concurrency(context) == context.settings.concurrency() {

@@ -16,22 +16,25 @@
 //! A filing is its flight's own row, so the leader also stops imports that take no locks. A transaction never requests
 //! an exclusive lock again for a later statement. That statement still takes the barrier, because a lock does not cover
 //! the leg's neighbours.
+//!
+//! In a locking transaction, INSERT, UPDATE and DELETE lock a child row itself, such as an assignment. Other writes lock
+//! its owner: a plan depends on the airplane's other rows, and an optimistic COMMIT can conflict with changes to them.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::domain::OWN_PART;
+use rotabase_engine::domain::{Domain as _, OWN_PART};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{AggregateId, Command, LegId, Schedule};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Part;
-use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{Request, Row, RowLock, Subject, offload};
+use rotabase_queries::projection::{Snapshot, part_of};
+use rotabase_raft::{IfBusy, Request, Row, RowLock, Subject, offload};
 use uuid::Uuid;
 
 use super::StatementContext;
 use super::concurrency::is_locking;
-use super::open::OpenTransaction;
-use super::row_locks::{lock_rows, read_after_locking, wait_for_writers};
+use super::open::{OpenTransaction, PendingEvent};
+use super::row_locks::lock_to_read;
 use super::side_effects::SideEffects;
 use crate::state::session::parts::RowsToLock;
 use crate::state::session::running;
@@ -44,6 +47,9 @@ const INVALIDATED_RUNS_MAX: usize = 8;
 pub(crate) trait Repeatable: Send {
     /// The statement's result.
     type Done: Send;
+
+    /// Whether other transactions may meanwhile change the siblings of the child rows that it writes.
+    const SHARES_OWNERS: bool = false;
 
     /// Computes and submits the statement's commands. It calls [`note_written`] before each submission, and sends
     /// nothing to the client.
@@ -105,13 +111,15 @@ pub(crate) fn note_new_keys(
 
 /// Like [`note_written`], for the legs and assignments that a statement writes without a command.
 pub(crate) fn note_kept(context: &mut StatementContext, rows: &[(AggregateId, Part)]) {
-    let subject = |&(id, part): &(AggregateId, Part)| match (id, part) {
-        (AggregateId::Rotation(_) | AggregateId::Flight(_), Part::Leg(leg)) => {
-            (id, Some(leg.0.as_u128()))
-        }
+    note_written(context, || rows.iter().map(subject_of).collect());
+}
+
+/// Returns the lock of a row that a read set identifies.
+pub(crate) fn subject_of(&(id, part): &(AggregateId, Part)) -> Subject<Schedule> {
+    match part {
+        Part::Leg(part) => (id, Some(part.0.as_u128())),
         _ => (id, Some(OWN_PART)),
-    };
-    note_written(context, || rows.iter().map(subject).collect());
+    }
 }
 
 /// Records the rows of a change that may bring deleted keys back, or that inserts only free keys.
@@ -146,14 +154,20 @@ pub(crate) fn new_key(id: AggregateId, command: &Command) -> Option<Row<Schedule
         Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => Some((id, leg.id.0.as_u128())),
         Command::RegisterAirport(_)
         | Command::RegisterAirplane { .. }
-        | Command::CreateRotation(_)
-        | Command::AddRotation(_)
-        | Command::AddChild(_) => Some((id, OWN_PART)),
+        | Command::CreateRotation(_) => Some((id, OWN_PART)),
+        Command::AddRotation(_) | Command::AddChild(_) => {
+            Some((id, Schedule::changed_part(command)?))
+        }
         _ => None,
     }
 }
 
-fn leg_of((_, part): &Row<Schedule>) -> Option<LegId> {
+/// Returns the leg that a lock protects, if any.
+pub(crate) fn leg_of(row: &Row<Schedule>) -> Option<LegId> {
+    leg_or_child_of(row).filter(|_| !Schedule::has_child_rows(&row.0))
+}
+
+fn leg_or_child_of((_, part): &Row<Schedule>) -> Option<LegId> {
     (*part != OWN_PART).then(|| LegId(Uuid::from_u128(*part)))
 }
 
@@ -175,12 +189,18 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
         end_part(context);
 
         let mut written = context.parts.to_lock.take().unwrap_or_default();
-        open_transaction(context)?.has_unlocked_writes = false;
+        let txn = open_transaction(context)?;
+        txn.has_unlocked_writes = false;
+
+        let shares_owners = R::SHARES_OWNERS && txn.is_locking();
+        if shares_owners {
+            add_cascaded_children(&mut written.rows, txn.events_since(mark));
+        }
 
         // Held rows are current, but their neighbours, with which they must not overlap, may not be.
         let needs_barrier = written.may_lag && runs == 1 && !written.rows.is_empty();
         offload::rest_if_large(written.rows.len()).await;
-        written.rows = missing_locks(context, &written.rows)?;
+        written.rows = missing_locks(context, &written.rows, shares_owners)?;
         if written.rows.is_empty() && !needs_barrier {
             return result;
         }
@@ -217,10 +237,22 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
     }
 }
 
+/// Adds the children that a command for their owner has changed. The owner's lock can overtake the holder of a child, and
+/// the two transactions would then deadlock at COMMIT.
+fn add_cascaded_children(rows: &mut Vec<Row<Schedule>>, events: &[PendingEvent]) {
+    let owners = rows.iter().filter(|(id, part)| *part == OWN_PART && Schedule::has_child_rows(id));
+    let owners: BTreeSet<_> = owners.map(|(id, _)| *id).collect();
+
+    for (id, _, event) in events.iter().filter(|(id, ..)| owners.contains(id)) {
+        rows.extend(part_of(event).map(|child| (*id, child.0.as_u128())));
+    }
+}
+
 /// Returns the locks that the transaction lacks for `rows`. Other sessions find a leg that it has moved where it is stored.
 fn missing_locks(
     context: &mut StatementContext,
     rows: &[Row<Schedule>],
+    shares_owners: bool,
 ) -> Result<Vec<Row<Schedule>>> {
     let txn = open_transaction(context)?;
     if txn.is_locking() && planted::has(Bug::WrittenRowsUnlocked) {
@@ -230,7 +262,8 @@ fn missing_locks(
     let mut wanted = BTreeSet::new();
     for row in rows {
         let holder = leg_of(row).map(|leg| txn.stored_holder(leg)).transpose()?.flatten();
-        wanted.insert((holder.unwrap_or(row.0), row.1));
+        let lock = RowLock::<Schedule> { row: (holder.unwrap_or(row.0), row.1), shared: false };
+        wanted.insert(if shares_owners { lock.row } else { lock.widened().row });
     }
     Ok(wanted.difference(&context.transaction.settled_rows).copied().collect())
 }
@@ -247,11 +280,7 @@ async fn lock(
     statement: &running::StatementGuard,
 ) -> Result<()> {
     let locks = rows.iter().map(|row| RowLock { row: *row, shared: false }).collect();
-    lock_rows(context, locks, true, statement).await?;
-
-    // Even a free lock needs both waits, because a single statement changes its row without a lock.
-    wait_for_writers(context, rows, statement).await?;
-    read_after_locking(context, rows, statement).await?;
+    lock_to_read(context, locks, IfBusy::Wait, statement).await?;
     context.transaction.settled_rows.extend(rows);
     Ok(())
 }
@@ -278,8 +307,8 @@ fn have_rows_changed(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
         }
 
         let since = newest.since(id, version, rows.iter().filter_map(leg_of))?;
-        let has_changed = |row: &Row<Schedule>| match leg_of(row) {
-            Some(leg) => since.has_changed(leg, version),
+        let has_changed = |row: &Row<Schedule>| match leg_or_child_of(row) {
+            Some(part) => since.has_changed(part, version),
             None => since.has_itself_changed(version),
         };
         if rows.iter().any(has_changed) {

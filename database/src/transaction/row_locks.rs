@@ -7,7 +7,7 @@ use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::Part;
-use rotabase_raft::{LockError, Row, RowLock};
+use rotabase_raft::{Feature, HeldRows, IfBusy, LockError, Row, RowLock, WritesInFlight};
 
 use super::commit::conflict_error;
 use super::concurrency::is_locking;
@@ -15,6 +15,9 @@ use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::running;
 use crate::state::sqlstate;
 use crate::transaction::StatementContext;
+
+/// The longest wait for a lock that a statement can do without. Its holder may have discarded its write with `ROLLBACK TO`.
+const OPTIONAL_LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns the error that ends a wait for locks: a cancellation, `statement_timeout` or `lock_timeout`.
 pub(crate) async fn lock_wait_ended(
@@ -30,43 +33,112 @@ pub(crate) async fn lock_wait_ended(
     statement.wait(timeout).await.map_or_else(|stopped| stopped, |()| lock_timed_out())
 }
 
-/// Locks rows for the transaction. If `waits` is false, returns the indexes of the rows that other transactions have
-/// locked.
+/// Waits for locks on rows that the session does not read again.
 pub(crate) async fn lock_rows(
     context: &mut StatementContext,
     rows: Vec<RowLock<Schedule>>,
-    waits: bool,
-    statement: &running::StatementGuard,
-) -> Result<Vec<usize>> {
-    let timeout = lock_timeout(context);
-    let held = context.transaction.row_locks(context.database.node());
-    context.lock_owner.set(held.transaction());
-
-    let locking = async {
-        match timeout {
-            Some(timeout) => tokio::time::timeout(timeout, held.lock(rows, waits)).await.ok(),
-            None => Some(held.lock(rows, waits).await),
-        }
-    };
-    let error = match statement.wait(locking).await {
-        Ok(Some(Ok(()))) => return Ok(Vec::new()),
-        Ok(Some(Err(LockError::Busy(busy)))) => return Ok(busy),
-        Ok(Some(Err(error))) => refused(error),
-        Ok(None) => lock_timed_out(),
-        Err(stopped) => stopped,
-    };
-    held.stop_waiting();
-    Err(error)
-}
-
-/// Waits for statements that had already changed the `locked` rows, but had not committed, when the locks were taken.
-pub(crate) async fn wait_for_writers(
-    context: &StatementContext,
-    locked: &[Row<Schedule>],
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    let ids: BTreeSet<_> = locked.iter().map(|(id, _)| *id).collect();
-    let waiting = context.database.node().wait_for_writers(ids.into_iter().collect());
+    let timeout = lock_timeout(context);
+    let held = held_rows(context);
+    let locked = wait_within(timeout, held.lock(rows, true), statement).await;
+    withdraw_if_failed(held, locked)?.ok_or_else(lock_timed_out)?.map_err(refused)
+}
+
+/// Locks rows, and waits until the session sees their latest state. With [`IfBusy::Fail`], it may instead return the
+/// indexes of rows that other transactions have locked.
+pub(crate) async fn lock_to_read(
+    context: &mut StatementContext,
+    rows: Vec<RowLock<Schedule>>,
+    if_busy: IfBusy,
+    statement: &running::StatementGuard,
+) -> Result<Vec<usize>> {
+    let ids: BTreeSet<_> = rows.iter().map(|lock| lock.row.0).collect();
+    let ids = Vec::from_iter(ids);
+
+    let timeout = lock_timeout(context);
+    let held = held_rows(context);
+    let locked = wait_within(timeout, held.lock_to_read(rows, if_busy), statement).await;
+    let writes = match withdraw_if_failed(held, locked)?.ok_or_else(lock_timed_out)? {
+        Ok(writes) => writes,
+        Err(LockError::Busy(busy)) => return Ok(busy),
+        Err(error) => return Err(refused(error)),
+    };
+
+    // A locking transaction must not fail at COMMIT because of a write that was already in flight.
+    if writes == WritesInFlight::Reserved && (if_busy != IfBusy::Fail || is_locking(context)) {
+        wait_for_writers(context, ids.clone(), statement).await?;
+    }
+    read_after_locking(context, ids, writes, statement).await?;
+    Ok(Vec::new())
+}
+
+/// Like [`lock_to_read`], but continues without the lock after a timeout, in a deadlock or if the lock table is full.
+pub(crate) async fn lock_if_possible(
+    context: &mut StatementContext,
+    row: Row<Schedule>,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    let node = context.database.node().clone();
+    if !node.supports(Feature::LockQueue) || context.transaction.settled_rows.contains(&row) {
+        return Ok(());
+    }
+
+    let timeout = lock_timeout(context).unwrap_or(Duration::MAX).min(OPTIONAL_LOCK_TIMEOUT);
+    let held = held_rows(context);
+    let locking = async {
+        let lock = RowLock { row, shared: false };
+        let writes = held.lock_to_read(vec![lock], IfBusy::WaitUnlessDeadlocked).await?;
+        if writes == WritesInFlight::Reserved {
+            node.wait_for_writers(vec![row.0]).await.map_err(LockError::Unreachable)?;
+        }
+        Ok(writes)
+    };
+    let locked = wait_within(Some(timeout), locking, statement).await;
+
+    let writes = match withdraw_if_failed(held, locked)? {
+        Some(Ok(writes)) => writes,
+        Some(Err(error @ LockError::Unreachable(_))) => return Err(refused(error)),
+        Some(Err(_)) | None => WritesInFlight::Proposed,
+    };
+    read_after_locking(context, vec![row.0], writes, statement).await
+}
+
+fn held_rows(context: &mut StatementContext) -> &mut HeldRows<Schedule> {
+    let held = context.transaction.row_locks(context.database.node());
+    context.lock_owner.set(held.transaction());
+    held
+}
+
+/// The result of a lock request: an error if the statement was stopped, and `None` after the request's own timeout.
+type Requested<T> = Result<Option<Result<T, LockError<Schedule>>>>;
+
+async fn wait_within<T>(
+    timeout: Option<Duration>,
+    locking: impl Future<Output = Result<T, LockError<Schedule>>>,
+    statement: &running::StatementGuard,
+) -> Requested<T> {
+    match timeout {
+        Some(timeout) => Ok(statement.wait(tokio::time::timeout(timeout, locking)).await?.ok()),
+        None => statement.wait(locking).await.map(Some),
+    }
+}
+
+/// Removes a request from the leaders' queues, unless they have granted or rejected it.
+fn withdraw_if_failed<T>(held: &HeldRows<Schedule>, requested: Requested<T>) -> Requested<T> {
+    if !matches!(requested, Ok(Some(Ok(_) | Err(LockError::Busy(_))))) {
+        held.stop_waiting();
+    }
+    requested
+}
+
+/// Waits for the writes that had reserved the aggregates `ids` when their rows were locked.
+async fn wait_for_writers(
+    context: &StatementContext,
+    ids: Vec<AggregateId>,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    let waiting = context.database.node().wait_for_writers(ids);
     tokio::select! { biased;
         waited = waiting => match waited {
             Err(error) if is_locking(context) => Err(sqlstate::write_error(error)),
@@ -106,18 +178,21 @@ pub(crate) async fn read_newest(
     context.visibility.wait_for(&newest, statement).await
 }
 
-/// Waits until the session sees every acknowledged write, and every decided write to `rows`, which it has just locked.
-/// A former holder keeps its locks until its commit has ended, so the session also sees all of that holder's writes.
-pub(crate) async fn read_after_locking(
+/// Waits until the session sees every acknowledged write, and every proposed change of the aggregates `ids`, in which it
+/// has just locked rows. A former holder keeps its locks until its commit has ended, so all its writes are among those.
+async fn read_after_locking(
     context: &mut StatementContext,
-    rows: &[Row<Schedule>],
+    ids: Vec<AggregateId>,
+    writes: WritesInFlight,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    let node = context.database.node();
-    let shards = rows.iter().map(|(id, _)| node.shard_of(id)).collect();
-    let newest =
-        statement.wait(Box::pin(node.settled_barrier_in(&shards, COMMAND_DEADLINE))).await?;
-    let newest = newest.map_err(|error| context.database.barrier_error(error))?;
+    let newest = if let WritesInFlight::Committed(positions) = writes {
+        positions
+    } else {
+        let barrier = context.database.node().barrier_after_locking(ids, COMMAND_DEADLINE);
+        statement.wait(Box::pin(barrier)).await?.map_err(|it| context.database.barrier_error(it))?
+    };
+
     context.visibility.note_seen(&newest);
     context.visibility.wait_for(&newest, statement).await
 }
@@ -134,8 +209,7 @@ fn refused(error: LockError<Schedule>) -> SqlError {
             .with_detail("The transactions wait for each other's row locks.")
             .with_hint(
                 "The transaction might succeed if retried. To prevent deadlocks, lock the rows \
-                 first, with SELECT … ORDER BY … FOR UPDATE. Assignments and maintenance periods \
-                 share the lock of their airplane.",
+                 first, with SELECT … ORDER BY … FOR UPDATE.",
             ),
         LockError::Full => error!(OUT_OF_MEMORY, "out of shared memory").with_hint(
             "Too many rows are locked, or too many transactions are waiting for row locks.",

@@ -66,6 +66,17 @@ impl fmt::Display for ChildKey {
 }
 
 impl ChildKey {
+    /// Returns the number that identifies the row among its owner's [parts](crate::domain::Domain::changed_part).
+    pub fn part(self) -> u128 {
+        // An assignment's part is the id of its rotation, and a client can give a period the same id.
+        const PERIOD_MASK: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c834;
+
+        match self {
+            Self::Period(id) => id.0.as_u128() ^ PERIOD_MASK,
+            Self::Rule(aircraft_type) => u32::from_be_bytes(aircraft_type.stored()).into(),
+        }
+    }
+
     /// Returns whether `id` is the type of aggregate that owns such rows.
     pub(super) fn belongs_to(self, id: AggregateId) -> bool {
         matches!(

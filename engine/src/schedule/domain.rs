@@ -202,7 +202,10 @@ impl Domain for Schedule {
             | Command::AddLeg(_)
             | Command::ScheduleOpenLeg(_)
             | Command::RecordKey => None,
-            _ => Some(OWN_PART),
+            Command::AddRotation(rotation) | Command::UnassignRotation(Some(rotation)) => {
+                Some(rotation.0.as_u128())
+            }
+            _ => Some(command.child_key().map_or(OWN_PART, super::ChildKey::part)),
         }
     }
 
@@ -219,6 +222,10 @@ impl Domain for Schedule {
 
     fn is_reference(command: &Command) -> bool {
         matches!(command, Command::RequireRotation)
+    }
+
+    fn has_child_rows(id: &AggregateId) -> bool {
+        matches!(id, AggregateId::Airplane(_) | AggregateId::Airport(_))
     }
 
     /// Only legs move.

@@ -25,6 +25,9 @@ const DOMINANT_SHARE: (u64, u64) = (3, 4);
 /// The most events of a write that counts as load. Larger writes fill their entries, and gain from spread leaders.
 const SMALL_WRITE_EVENTS_MAX: Threshold<u64> = Threshold::new(64, 1);
 
+/// The most time of one lock request that counts as load. A longer one waits for a client instead of a leader.
+const LOCKING_TIME_MAX: Duration = Duration::from_millis(100);
+
 /// How long the load must last before the node requests leaderships.
 const SUSTAINED: Duration = Duration::from_millis(750);
 
@@ -57,7 +60,7 @@ pub(crate) struct LeaderAffinity {
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     time: Instant,
-    /// The total duration of the node's writes. Its growth per second is their mean concurrency.
+    /// The total duration of the node's writes and their locking. Its growth per second is their mean concurrency.
     busy: Duration,
     own_writes: u64,
     own_events: u64,
@@ -99,10 +102,20 @@ impl LeaderAffinity {
         if events > SMALL_WRITE_EVENTS_MAX.get() {
             return;
         }
-        let microseconds = u64::try_from(started.elapsed().as_micros()).unwrap_or(0);
-        self.busy_microseconds.fetch_add(microseconds, Ordering::Relaxed);
+        self.note_busy(started.elapsed());
         self.own_writes.fetch_add(1, Ordering::Relaxed);
         self.own_events.fetch_add(events, Ordering::Relaxed);
+    }
+
+    /// Records a request for row locks, or the barrier after it. A locking transaction spends more time in those than in its
+    /// commit, and local leaders shorten them too.
+    pub(crate) fn note_locking(&self, started: Instant) {
+        self.note_busy(started.elapsed().min(LOCKING_TIME_MAX));
+    }
+
+    fn note_busy(&self, time: Duration) {
+        let microseconds = u64::try_from(time.as_micros()).unwrap_or(0);
+        self.busy_microseconds.fetch_add(microseconds, Ordering::Relaxed);
     }
 
     /// Makes the node balance its leaderships for [`PAUSE`], even under load.

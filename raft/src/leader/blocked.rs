@@ -60,7 +60,7 @@ impl<D: Domain> LeaderTask<D> {
             return true;
         }
 
-        if reservations.is_empty() {
+        if reservations.is_empty() || barrier.is_some_and(|barrier| barrier.is_after_locking) {
             return false;
         }
         if let Some(pending) = pending {

@@ -100,7 +100,7 @@ impl<D: Domain> LeaderTask<D> {
             pipeline,
             is_single_node: false,
             sole,
-            newest: None,
+            proposals: VecDeque::new(),
             backlog: VecDeque::new(),
             waiting: VecDeque::new(),
             releases_seen: 0,
@@ -226,11 +226,17 @@ impl<D: Domain> LeaderTask<D> {
     }
 
     async fn take_over(&mut self, leader: LeaderId) -> Readiness {
-        self.begin_leading(leader);
+        // A task that restarts after a rejected proposal can still have the same leadership.
+        let is_new = self.last_leadership.replace(leader) != Some(leader);
+        self.begin_leading(leader, is_new);
         if let Err(error) = self.recover_attempts().await {
             tracing::error!(shard = self.shard.id.0, %error, "could not recover prepared transactions");
             self.step_down().await;
             return Readiness::Closed;
+        }
+
+        if is_new && self.shard.has_others() {
+            self.shard.row_locks.take_over();
         }
         Readiness::Ready(leader)
     }
@@ -241,7 +247,7 @@ impl<D: Domain> LeaderTask<D> {
         self.shard.group.close(self.shard.id).await;
     }
 
-    fn begin_leading(&mut self, leader: LeaderId) {
+    fn begin_leading(&mut self, leader: LeaderId, is_new: bool) {
         assert!(
             self.entry.is_empty() && self.responses.is_empty(),
             "no transaction is left undecided"
@@ -249,7 +255,7 @@ impl<D: Domain> LeaderTask<D> {
         assert!(self.parts.is_empty(), "decided parts do not outlive a leadership");
         assert!(self.claims.is_empty(), "a new leader takes its claims from the log");
         assert!(self.waiting.is_empty(), "blocked jobs return to the backlog between leaderships");
-        assert!(self.newest.is_none(), "no response joins a proposal of an earlier leadership");
+        assert!(self.proposals.is_empty(), "no response joins a proposal of an earlier leadership");
         let sequence = self.shard.applied.lock().entries;
         if !planted::has(Bug::SpeculationKept) {
             self.speculation.reset(sequence);
@@ -262,8 +268,6 @@ impl<D: Domain> LeaderTask<D> {
         self.update_ticks();
         tracing::debug!(shard = self.shard.id.0, term = leader.term, sequence, "leading");
 
-        // A task that restarts after a rejected proposal can still have the same leadership.
-        let is_new = self.last_leadership.replace(leader) != Some(leader);
         if is_new && self.sole.is_none() {
             self.shard.reservations.expire_all();
         }
@@ -321,7 +325,7 @@ impl<D: Domain> LeaderTask<D> {
         self.shard.row_locks.refuse_waiting();
         // The next leader recovers orphaned prepares from the log.
         self.shard.orphans.lock().clear();
-        self.newest = None;
+        self.proposals.clear();
         self.requeue_waiting();
         loop {
             self.finish_durable().await;

@@ -78,6 +78,9 @@ const PIPELINED_ENTRIES_MAX: Threshold = Threshold::new(32, 1);
 /// The maximum number of in-flight entries for a large statement, whose entries are already full.
 const WINDOW_LONG_STATEMENT_ENTRIES: Threshold = Threshold::new(8, 1);
 
+/// The number of proposals that a response can still join. In place of an older one, it joins the oldest of them.
+const PROPOSALS_KEPT_MAX: Threshold = Threshold::new(32, 1);
+
 /// The number of commands at which a batch takes no more jobs. Jobs are not split, so the last one may take the batch
 /// above this number.
 const BATCH_COMMANDS_MAX: Threshold = Threshold::new(2048, 1);
@@ -96,8 +99,8 @@ pub(crate) struct LeaderTask<D: Domain> {
     is_single_node: bool,
     /// The replica that bypasses openraft, if the shard can never have other replicas.
     sole: Option<SoleVoter<D>>,
-    /// The responses that wait for the newest proposal.
-    newest: Option<Arc<WaitingResponses<D>>>,
+    /// The sequence numbers of the newest proposals, oldest first, with the responses that wait for them.
+    proposals: VecDeque<(u64, Arc<WaitingResponses<D>>)>,
     /// The jobs taken from the queue but not yet decided.
     backlog: VecDeque<Job<D>>,
     /// The jobs blocked by other statements' reservations or row locks.
@@ -505,12 +508,15 @@ impl<D: Domain> LeaderTask<D> {
         add(&self.shard.metrics.entry_bytes, bytes.len());
 
         let (proposal, waiting) = self.pipeline.begin(content, self.is_single_node);
-        self.newest = Some(waiting);
+        if self.proposals.len() >= PROPOSALS_KEPT_MAX.get() {
+            self.proposals.pop_front();
+        }
+        self.proposals.push_back((sequence, Arc::clone(&waiting)));
 
         let Some(replica) = self.shard.group.raft() else {
             if let Some(sole) = &mut self.sole {
                 sole.append(bytes, proposal).await;
-                self.newest.iter().for_each(|responses| responses.hand_over());
+                waiting.hand_over();
             }
             return;
         };
@@ -528,6 +534,18 @@ impl<D: Domain> LeaderTask<D> {
     /// that they have read. That commit is no proof, because a later leader can commit an entry that was already in
     /// flight.
     fn confirm(&self, leader: LeaderId, timestamp: Timestamp, responses: Vec<Response<D>>) {
+        let newest = self.proposals.back().map(|(_, waiting)| Arc::clone(waiting));
+        self.confirm_after(newest, leader, timestamp, responses);
+    }
+
+    /// Like [`Self::confirm`], for responses that depend only on the applied entries and those up to `proposal`.
+    fn confirm_after(
+        &self,
+        proposal: Option<Arc<WaitingResponses<D>>>,
+        leader: LeaderId,
+        timestamp: Timestamp,
+        responses: Vec<Response<D>>,
+    ) {
         assert!(self.entry.is_empty(), "the events that a statement has read are proposed");
         if responses.is_empty() {
             return;
@@ -540,10 +558,9 @@ impl<D: Domain> LeaderTask<D> {
             return Response::give_all(responses, id, &ProposalOutcome::Refused(None));
         }
 
-        let newest = self.newest.clone();
         let index = self.shard.applied_index();
-        let respond = move |responses| match newest {
-            Some(newest) => newest.join(responses, id, timestamp),
+        let respond = move |responses| match proposal {
+            Some(proposal) => proposal.join(responses, id, timestamp),
             None => Response::give_all(responses, id, &ProposalOutcome::Read { index, timestamp }),
         };
 

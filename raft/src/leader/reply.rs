@@ -73,6 +73,9 @@ pub(crate) struct QueuedBarrier {
     pub(crate) proven: LeaderId,
     /// The response covers all events up to this timestamp.
     pub(crate) instant: Timestamp,
+    /// Whether the statement's aggregates have locked rows, instead of being fences. The response then waits only for their
+    /// proposals, and not for their reservations.
+    pub(crate) is_after_locking: bool,
 }
 
 /// The reply to a [`ShardStatement`].
@@ -100,6 +103,10 @@ impl<D: Domain> Job<D> {
     /// Returns whether the job is a barrier's statement, which has no commands.
     pub(crate) fn is_barrier(&self) -> bool {
         matches!(self, Self::Statement(statement) if statement.barrier.is_some())
+    }
+
+    pub(crate) fn is_barrier_after_locking(&self) -> bool {
+        matches!(self, Self::Statement(it) if it.barrier.is_some_and(|it| it.is_after_locking))
     }
 
     /// Returns whether later pipelined statements wait for this job to reach the log writer.

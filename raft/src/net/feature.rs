@@ -46,6 +46,8 @@ pub enum Feature {
     ReadValues,
     /// The comparison of the logs and the counts of moves at each connection. It needs only the two nodes' versions.
     DirectoryComparison,
+    /// Locks of child rows, one lock queue for all shards, and barriers that wait only for the locked aggregates.
+    LockQueue,
 }
 
 impl Feature {
@@ -66,7 +68,7 @@ impl Feature {
             Self::BoundWrites | Self::SharedReservations => 9,
             Self::Withdrawals | Self::OrderedCommits => 10,
             Self::ReadValues => 11,
-            Self::DirectoryComparison => 12,
+            Self::DirectoryComparison | Self::LockQueue => 12,
         }
     }
 }

@@ -25,6 +25,7 @@ use crate::cluster::{AdminRequest, AdminResponse};
 use crate::read_values::ReadValues;
 use crate::remote::barrier::BarrierResponse;
 use crate::remote::codec::{Codec, pack, unpack};
+use crate::remote::locks::LockResponse;
 use crate::remote::message::LeaderRequest;
 use crate::remote::peer::PeerRequest;
 use crate::replica::type_config::{
@@ -53,7 +54,7 @@ const CHECKS: &[fn(&[u8])] = &[
     round_trip::<Result<Option<Outcome>, WriteError<Schedule>>>,
     round_trip::<WriteError<Control>>,
     round_trip::<Result<PartDecided, PartFailure<Schedule>>>,
-    round_trip::<LockError<Schedule>>,
+    round_trip::<Result<LockResponse, LockError<Schedule>>>,
     round_trip::<PartOutcome>,
     round_trip::<DecisionResponse>,
     round_trip::<BarrierResponse<Schedule>>,

@@ -10,8 +10,10 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
+use crate::Feature;
 use crate::error::WriteError;
 use crate::leader::proof::prove_leaderships;
 use crate::leader::reply::QueuedBarrier;
@@ -21,6 +23,9 @@ use crate::node::execute::{QueueOptions, StatementInput};
 use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader, outcome_of};
 use crate::request::{Outcome, Request, Timeouts};
 use crate::transactions::key_locks::FENCE_TIMEOUT;
+
+/// The most aggregates that a barrier lists as locked. For more, it waits for all proposals.
+const LOCKED_AGGREGATES_MAX: Threshold = Threshold::new(256, 2);
 
 /// The conditions for which each leader waits before it returns a log index. The index always covers the acknowledged
 /// writes.
@@ -33,6 +38,8 @@ pub(crate) struct Barrier<D: Domain> {
     pub(crate) fences: Vec<D::Id>,
     /// The shards in which the caller holds the fences itself.
     pub(crate) own_shards: Vec<ShardId>,
+    /// If not empty, the leaders wait only for the proposals that change these aggregates. They exclude `fences`.
+    pub(crate) locked: Vec<D::Id>,
 }
 
 impl<D: Domain> Clone for Barrier<D> {
@@ -41,6 +48,7 @@ impl<D: Domain> Clone for Barrier<D> {
             instant: self.instant,
             fences: self.fences.clone(),
             own_shards: self.own_shards.clone(),
+            locked: self.locked.clone(),
         }
     }
 }
@@ -48,15 +56,27 @@ impl<D: Domain> Clone for Barrier<D> {
 impl<D: Domain> Barrier<D> {
     /// Returns a barrier without fences.
     pub(crate) fn at(instant: Option<Timestamp>) -> Self {
-        Self { instant, fences: Vec::new(), own_shards: Vec::new() }
+        Self { instant, fences: Vec::new(), own_shards: Vec::new(), locked: Vec::new() }
+    }
+
+    /// Returns a barrier that waits for all proposals.
+    fn settled() -> Self {
+        Self::at(Some(Timestamp::default()))
+    }
+
+    /// Returns a barrier that waits for the proposals that change these aggregates.
+    pub(crate) fn after_locking(locked: Vec<D::Id>) -> Self {
+        if locked.len() > LOCKED_AGGREGATES_MAX.get() {
+            return Self::settled();
+        }
+        Self { locked, ..Self::settled() }
     }
 
     /// Returns a statement without commands. A leader responds to it once the fences are free and all earlier
     /// proposals have committed.
     pub(crate) fn statement(&self, shard: ShardId) -> StatementInput<D> {
         let fences = if self.own_shards.contains(&shard) { &[][..] } else { &self.fences };
-        let locks = fences.iter().cloned().map(Request::lock).collect();
-        StatementInput::new(locks, Metadata::default(), Uuid::nil())
+        statement_without_commands(fences.to_vec())
     }
 
     pub(crate) fn timeouts(&self) -> Timeouts {
@@ -80,11 +100,16 @@ impl<D: Domain> Barrier<D> {
     }
 }
 
+fn statement_without_commands<D: Domain>(ids: Vec<D::Id>) -> StatementInput<D> {
+    let requests = ids.into_iter().map(Request::lock).collect();
+    StatementInput::new(requests, Metadata::default(), Uuid::nil())
+}
+
 impl<D: Domain> Node<D> {
     /// Returns positions that cover every write that any node acknowledged before the call. A read at these positions
     /// is linearizable.
     pub async fn read_barrier(&self, deadline: Duration) -> Result<Positions, WriteError<D>> {
-        self.barrier(None, None, deadline).await
+        self.barrier(Barrier::at(None), None, deadline).await
     }
 
     /// Returns positions that cover all events up to a timestamp, acknowledged or not. Events decided after the call
@@ -95,13 +120,13 @@ impl<D: Domain> Node<D> {
         deadline: Duration,
     ) -> Result<Positions, WriteError<D>> {
         let instant = instant.min(self.inner.clock.tick());
-        self.barrier(Some(instant), None, deadline).await
+        self.barrier(Barrier::at(Some(instant)), None, deadline).await
     }
 
     /// Returns positions that cover every write decided before the call, acknowledged or not. It does not constrain the
     /// timestamps of later writes.
     pub async fn settled_barrier(&self, deadline: Duration) -> Result<Positions, WriteError<D>> {
-        self.barrier(Some(Timestamp::default()), None, deadline).await
+        self.barrier(Barrier::settled(), None, deadline).await
     }
 
     /// Like [`Self::settled_barrier`] in `shards`, and like [`Self::read_barrier`] in the others.
@@ -110,7 +135,25 @@ impl<D: Domain> Node<D> {
         shards: &BTreeSet<ShardId>,
         deadline: Duration,
     ) -> Result<Positions, WriteError<D>> {
-        self.barrier(Some(Timestamp::default()), Some(shards), deadline).await
+        self.barrier(Barrier::settled(), Some(shards), deadline).await
+    }
+
+    /// Like [`Self::read_barrier`], and also covers the proposed changes of the aggregates `ids`, in which the caller has
+    /// locked rows. It waits for no sync of other aggregates.
+    pub async fn barrier_after_locking(
+        &self,
+        ids: Vec<D::Id>,
+        deadline: Duration,
+    ) -> Result<Positions, WriteError<D>> {
+        let shards = ids.iter().map(|id| self.shard_of(id)).collect();
+        if !self.supports(Feature::LockQueue) {
+            return self.settled_barrier_in(&shards, deadline).await;
+        }
+
+        let started = tokio::time::Instant::now();
+        let passed = self.barrier(Barrier::after_locking(ids), Some(&shards), deadline).await;
+        self.inner.affinity.note_locking(started);
+        passed
     }
 
     /// Waits until the node has applied all entries that are committed in the shards that it stores. The error is the
@@ -153,13 +196,12 @@ impl<D: Domain> Node<D> {
 
     async fn barrier(
         &self,
-        instant: Option<Timestamp>,
+        barrier: Barrier<D>,
         only: Option<&BTreeSet<ShardId>>,
         deadline: Duration,
     ) -> Result<Positions, WriteError<D>> {
         let until = tokio::time::Instant::now() + deadline;
         let leader_deadline = until.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
-        let barrier = Barrier::at(instant);
         loop {
             let read = self.pass_barrier(&barrier, only, leader_deadline);
             let read = tokio::time::timeout_at(until, read).await;
@@ -266,12 +308,19 @@ impl<D: Domain> Node<D> {
         let mut indexes: Vec<_> = proofs.iter().map(|proof| proof.index).collect();
         let Some(instant) = barrier.instant else { return Ok(indexes) };
 
+        let is_after_locking = !barrier.locked.is_empty();
+        let mut locked = self.ids_by_shard(barrier.locked.iter().cloned());
         let mut waits = Vec::new();
         for ((shard, proof), index) in shards.iter().zip(proofs).zip(&mut indexes) {
-            if only.is_none_or(|only| only.contains(shard)) {
-                let queued = QueuedBarrier { proven: proof.leader, instant };
-                waits.push(self.pass_queue(*shard, barrier, queued, index));
-            }
+            let statement = match locked.remove(shard) {
+                Some(ids) => statement_without_commands(ids),
+                None if is_after_locking || only.is_some_and(|only| !only.contains(shard)) => {
+                    continue;
+                }
+                None => barrier.statement(*shard),
+            };
+            let queued = QueuedBarrier { proven: proof.leader, instant, is_after_locking };
+            waits.push(self.pass_queue(*shard, statement, queued, barrier.timeouts(), index));
         }
         try_join_all(waits).await?;
         Ok(indexes)
@@ -281,13 +330,14 @@ impl<D: Domain> Node<D> {
     async fn pass_queue(
         &self,
         shard: ShardId,
-        barrier: &Barrier<D>,
+        statement: StatementInput<D>,
         queued: QueuedBarrier,
+        timeouts: Timeouts,
         index: &mut LogIndex,
     ) -> Result<(), WriteError<D>> {
         let options = QueueOptions { barrier: Some(queued), ..QueueOptions::default() };
-        let reply = self.put(shard, barrier.statement(shard), options);
-        let response = self.await_response(shard, reply, barrier.timeouts()).await;
+        let reply = self.put(shard, statement, options);
+        let response = self.await_response(shard, reply, timeouts).await;
         *index = Barrier::index_of(shard, outcome_of(response))?.max(*index);
         Ok(())
     }

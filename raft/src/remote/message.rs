@@ -18,7 +18,7 @@ use crate::node::barrier::Barrier;
 use crate::read_values::ReadValues;
 use crate::replica::type_config::{LeaderId, NodeId};
 use crate::request::Request;
-use crate::row_locks::{LockError, RowLock};
+use crate::row_locks::{LockRequest, RowLock};
 use crate::shard::write_search::{Binding, SearchResult, WriteSearch};
 use crate::transactions::orders::{CommitDecision, IfUndecided, PartFailure};
 use crate::transactions::reservation::{Wanted, WriteId};
@@ -55,8 +55,10 @@ pub(crate) enum LeaderRequest<D: Domain> {
     ReadIndex { shards: Vec<ShardId>, instant: Option<Timestamp> },
     /// Transfer the shard's leadership.
     Transfer { shard: ShardId, to: NodeId },
-    /// Lock rows for a transaction.
-    Lock { shard: ShardId, transaction: Uuid, waits: bool, rows: Vec<RowLock<D>> },
+    /// Lock rows for a transaction. With the sender's `votes`, also pass the shard's barrier if the rows are free.
+    Lock { shard: ShardId, request: LockRequest<D>, votes: Option<Votes> },
+    /// The `Lock` of protocol versions up to 11, whose grant is empty.
+    LegacyLock { shard: ShardId, transaction: Uuid, waits: bool, rows: Vec<RowLock<D>> },
     /// Cancel a transaction's lock requests and, unless `only_waits` is set, release its locks. The response is empty.
     Unlock { shard: ShardId, transaction: Uuid, only_waits: bool },
     /// Return the edges of the row lock wait-for graph.
@@ -111,49 +113,6 @@ impl<D: Domain> Codec for Request<D> {
         let expected_version = Codec::get(from)?;
         let command = if bool::get(from)? { Some(D::decode_command(from.bytes()?)?) } else { None };
         Ok(Self { id, expected_version, command })
-    }
-}
-
-impl<D: Domain> Codec for RowLock<D> {
-    fn put(&self, out: &mut Vec<u8>) {
-        let mut bytes = Vec::new();
-        D::encode_id(&self.row.0, &mut bytes);
-        write_bytes(&bytes, out);
-        self.row.1.put(out);
-        self.shared.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Read<Self> {
-        let row = (D::decode_id(from.bytes()?)?, Codec::get(from)?);
-        Ok(Self { row, shared: Codec::get(from)? })
-    }
-}
-
-impl<D: Domain> Codec for LockError<D> {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Busy(numbers) => {
-                out.push(1);
-                numbers.put(out);
-            }
-            Self::Full => out.push(2),
-            // A leader never sends this: only the waiting node detects deadlocks.
-            Self::Deadlock => out.push(3),
-            Self::Unreachable(error) => {
-                out.push(4);
-                error.put(out);
-            }
-        }
-    }
-
-    fn get(from: &mut Reader<'_>) -> Read<Self> {
-        Ok(match from.byte()? {
-            1 => Self::Busy(Codec::get(from)?),
-            2 => Self::Full,
-            3 => Self::Deadlock,
-            4 => Self::Unreachable(Codec::get(from)?),
-            kind => return Err(from.error(format!("unknown row lock response type {kind}"))),
-        })
     }
 }
 
@@ -249,7 +208,13 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 out.push(7);
                 (*shard, *to).put(out);
             }
-            Self::Lock { shard, transaction, waits, rows } => {
+            Self::Lock { shard, request, votes } => {
+                out.push(17);
+                shard.put(out);
+                request.put(out);
+                votes.put(out);
+            }
+            Self::LegacyLock { shard, transaction, waits, rows } => {
                 out.push(9);
                 shard.put(out);
                 transaction.put(out);
@@ -277,6 +242,10 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 shards.put(out);
                 barrier.put(out);
                 votes.put(out);
+                // Without these aggregates, the request stays readable for older releases.
+                if !barrier.locked.is_empty() {
+                    put_ids::<D>(&barrier.locked, out);
+                }
             }
             Self::Search { shard, search } => {
                 out.push(15);
@@ -312,7 +281,7 @@ impl<D: Domain> Codec for LeaderRequest<D> {
             5 => Self::Abort { shard: Codec::get(from)?, write: Codec::get(from)? },
             6 => Self::ReadIndex { shards: Codec::get(from)?, instant: Codec::get(from)? },
             7 => Self::Transfer { shard: Codec::get(from)?, to: Codec::get(from)? },
-            9 => Self::Lock {
+            9 => Self::LegacyLock {
                 shard: Codec::get(from)?,
                 transaction: Codec::get(from)?,
                 waits: Codec::get(from)?,
@@ -326,12 +295,20 @@ impl<D: Domain> Codec for LeaderRequest<D> {
             11 => Self::Waits,
             12 => Self::Lease { from: Codec::get(from)?, granted: Codec::get(from)? },
             13 => Self::Votes,
-            14 => Self::Barrier {
-                shards: Codec::get(from)?,
-                barrier: Codec::get(from)?,
+            14 => {
+                let shards = Codec::get(from)?;
+                let (mut barrier, votes): (Barrier<D>, _) = Codec::get(from)?;
+                if from.remaining() > 0 {
+                    barrier.locked = get_ids::<D>(from)?;
+                }
+                Self::Barrier { shards, barrier, votes }
+            }
+            15 => Self::Search { shard: Codec::get(from)?, search: Codec::get(from)? },
+            17 => Self::Lock {
+                shard: Codec::get(from)?,
+                request: Codec::get(from)?,
                 votes: Codec::get(from)?,
             },
-            15 => Self::Search { shard: Codec::get(from)?, search: Codec::get(from)? },
             19 => Self::Withdraw { transaction: Codec::get(from)? },
             kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
@@ -406,6 +383,7 @@ impl<D: Domain> Codec for Barrier<D> {
             instant: Codec::get(from)?,
             fences: get_ids::<D>(from)?,
             own_shards: Codec::get(from)?,
+            locked: Vec::new(),
         })
     }
 }
@@ -588,6 +566,7 @@ mod tests {
 
     use super::*;
     use crate::remote::codec::{pack, unpack};
+    use crate::row_locks::LockError;
     use crate::transactions::orders::{DecisionResponse, PartOutcome, PartReceipt};
 
     /// Checks that a value survives its encoding, and that an unknown type number is an error.

@@ -18,6 +18,7 @@
 pub(crate) mod barrier;
 pub(crate) mod codec;
 mod execute;
+pub(crate) mod locks;
 pub(crate) mod lost_response;
 pub(crate) mod message;
 pub(crate) mod peer;
@@ -42,12 +43,10 @@ use crate::cancellation::WaitLimits;
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::leader::reply::{Job, StatementReply};
-use crate::leader::votes::Votes;
 use crate::node::NodeInner;
 use crate::node::execute::{QueueOptions, StatementInput};
 use crate::replica::type_config::NodeId;
 use crate::request::Outcome;
-use crate::row_locks::{LockError, Locked, RowLock};
 use crate::shard::Shard;
 use crate::transactions::orders::{
     DecisionResponse, Order, PartDecided, PartFailure, PartJob, PartOutcome,
@@ -328,40 +327,6 @@ impl<D: Domain> LeaderHandle<D> {
         }
     }
 
-    /// Locks rows for a transaction, waiting for them if `waits` is set.
-    pub(crate) async fn lock(
-        &self,
-        transaction: Uuid,
-        rows: Vec<RowLock<D>>,
-        waits: bool,
-    ) -> Result<(), LockError<D>> {
-        match self {
-            Self::Local(shard) => {
-                wait_for_rows(shard, shard.lock_rows(transaction, rows, waits)).await
-            }
-            Self::Remote(leader) => {
-                let shard = leader.shard;
-                let asked =
-                    leader.ask::<D, _>(&LeaderRequest::Lock { shard, transaction, waits, rows });
-                let lost = |_| Err(LockError::Unreachable(WriteError::Unavailable { shard }));
-                asked.await.unwrap_or_else(lost)
-            }
-        }
-    }
-
-    /// Cancels a transaction's queued lock requests and, unless `only_waits` is set, releases its locks.
-    pub(crate) fn unlock(&self, transaction: Uuid, only_waits: bool) {
-        match self {
-            Self::Local(shard) => shard.unlock_rows(transaction, only_waits),
-            Self::Remote(leader) => {
-                let ask =
-                    LeaderRequest::<D>::Unlock { shard: leader.shard, transaction, only_waits };
-                // The message is lost only if the connection closes, which also releases the locks.
-                drop(leader.transport.call(leader.node_id, pack(&ask)));
-            }
-        }
-    }
-
     /// Sends an order to the leader. Its reply sender is dropped if the outcome is unknown.
     pub(crate) fn order(&self, order: Order) {
         match self {
@@ -392,27 +357,6 @@ async fn wait_for<D: Domain>(shard: ShardId, reserved: Reserved) -> Result<(), W
         Reserved::Full => Err(WriteError::Overloaded),
         Reserved::Elsewhere => Err(WriteError::Unavailable { shard }),
         Reserved::Waiting(granted) => granted.await.map_err(|_| WriteError::Unavailable { shard }),
-    }
-}
-
-/// Waits until a row lock request is granted. `locked` is `None` if this node does not lead the shard.
-pub(crate) async fn wait_for_rows<D: Domain>(
-    shard: &Shard<D>,
-    locked: Option<Locked>,
-) -> Result<(), LockError<D>> {
-    let unavailable = || LockError::Unreachable(WriteError::Unavailable { shard: shard.id });
-    match locked {
-        Some(Locked::Granted) => Ok(()),
-        Some(Locked::Waiting(granted)) => granted.await.map_err(|_| unavailable()),
-        Some(Locked::Busy(numbers)) => {
-            // A deposed leader may still list the locks of a transaction that has ended.
-            Box::pin(shard.prove_leadership(&Votes::default()))
-                .await
-                .map_err(LockError::Unreachable)?;
-            Err(LockError::Busy(numbers))
-        }
-        Some(Locked::Full) => Err(LockError::Full),
-        None => Err(unavailable()),
     }
 }
 

@@ -18,8 +18,9 @@ use uuid::Uuid;
 
 use super::barrier::BarrierResponse;
 use super::codec::{pack, unpack};
+use super::locks::{LockResponse, lock_locally, unavailable};
 use super::message::{LeaderRequest, OrderMessage, PartRequest};
-use super::{OUTCOME_TIMEOUT, decide, outcome_of, refused, wait_for, wait_for_rows};
+use super::{OUTCOME_TIMEOUT, decide, outcome_of, refused, wait_for};
 use crate::cancellation::{Cancellation, WaitLimits};
 use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
@@ -30,7 +31,7 @@ use crate::node::execute::{QueueOptions, StatementInput};
 use crate::node::{Node, NodeInner};
 use crate::replica::type_config::NodeId;
 use crate::request::Timeouts;
-use crate::row_locks::LockError;
+use crate::row_locks::{IfBusy, LockError, LockRequest, Queueing};
 use crate::transactions::orders::{DecisionResponse, Order, PartDecided, PartFailure};
 use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{Service, Session};
@@ -153,6 +154,7 @@ impl<D: Domain> LeaderRequest<D> {
             | Self::Transfer { shard, .. }
             | Self::Search { shard, .. }
             | Self::Lock { shard, .. }
+            | Self::LegacyLock { shard, .. }
             | Self::Unlock { shard, .. } => vec![*shard],
             Self::Withdraw { .. } | Self::Waits | Self::Votes | Self::Lease { .. } => Vec::new(),
             Self::ReadIndex { shards, .. } | Self::Barrier { shards, .. } => shards.clone(),
@@ -161,20 +163,31 @@ impl<D: Domain> LeaderRequest<D> {
 }
 
 impl<D: Domain> NodeSession<D> {
-    /// Handles the row lock requests: `Lock`, `Unlock` and `Waits`.
+    fn lock(
+        &self,
+        node: &Node<D>,
+        shard: ShardId,
+        request: LockRequest<D>,
+        votes: Option<Votes>,
+    ) -> BoxFuture<'static, Result<LockResponse, LockError<D>>> {
+        self.locked.lock().insert((request.transaction, shard));
+        match node.inner.shard(shard) {
+            Some(here) => lock_locally(here, request, votes.map(|it| (node.clone(), it))).boxed(),
+            None => futures::future::ready(Err(unavailable(shard))).boxed(),
+        }
+    }
+
+    /// Handles the requests that concern row locks.
     fn handle_row_locks(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
         match ask {
-            LeaderRequest::Lock { shard, transaction, waits, rows } => {
-                self.locked.lock().insert((transaction, shard));
-                let here = node.inner.shard(shard);
-                let locked = here.as_ref().and_then(|it| it.lock_rows(transaction, rows, waits));
-                async move {
-                    pack(&match here {
-                        Some(here) => wait_for_rows(&here, locked).await,
-                        None => Err(LockError::Unreachable(WriteError::Unavailable { shard })),
-                    })
-                }
-                .boxed()
+            LeaderRequest::Lock { shard, request, votes } => {
+                self.lock(node, shard, request, votes).map(|locked| pack(&locked)).boxed()
+            }
+            LeaderRequest::LegacyLock { shard, transaction, waits, rows } => {
+                let if_busy = if waits { IfBusy::Wait } else { IfBusy::Fail };
+                let request =
+                    LockRequest { transaction, rows, if_busy, queueing: Queueing::Legacy };
+                self.lock(node, shard, request, None).map(|locked| pack(&locked.map(drop))).boxed()
             }
 
             LeaderRequest::Unlock { shard, transaction, only_waits } => {
@@ -238,6 +251,7 @@ impl<D: Domain> NodeSession<D> {
             }
 
             ask @ (LeaderRequest::Lock { .. }
+            | LeaderRequest::LegacyLock { .. }
             | LeaderRequest::Unlock { .. }
             | LeaderRequest::Waits) => self.handle_row_locks(node, ask),
 

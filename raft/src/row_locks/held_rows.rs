@@ -3,13 +3,13 @@
 //! Transactions lock rows in any order, so they can deadlock. After a timeout, a waiter collects the wait-for graph
 //! from all leaders. If it finds a cycle, the cycle's youngest transaction fails.
 //!
-//! A row that can move between aggregates is locked at its [home](Domain::lock_home) in the first shard, and then where
-//! it is stored. Transactions therefore wait in one queue, even if they saw the row in different places. The second lock
-//! stops the writes that take no locks.
+//! Each row is locked at its *home* in the first shard, and then where it is stored. Transactions therefore wait in one
+//! queue, whatever the shards of their rows, and even if they saw a [moving row](Domain::lock_home) in different
+//! aggregates. The second lock stops the writes that take no locks.
 //!
-//! A new leader starts without locks. Each holder therefore locks its rows again when it sees a new leader, and a
-//! transaction whose wait was interrupted lets [`RELOCK_GRACE`] pass before it asks again. A writer can still get in
-//! between. The holder's commit detects that from the versions of the rows.
+//! A new leader starts without locks. Each holder therefore locks its rows again when it sees a new leader. That leader
+//! briefly postpones all other requests, and a transaction whose wait was interrupted lets [`RELOCK_GRACE`] pass. A writer
+//! can still get in between. The holder's commit detects that from the versions of the rows.
 //!
 //! A remote leader also loses the locks if it restarts or their connection closes. A holder that has found it unreachable
 //! therefore asks again, even if the same node still leads. A request for locks that are still held has no effect.
@@ -26,14 +26,17 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::position::ShardId;
+use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
+use crate::Feature;
+use crate::leader::votes::Votes;
 use crate::node::Node;
+use crate::remote::locks::LockResponse;
 use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader, RetryBudget};
 use crate::replica::type_config::NodeId;
-use crate::row_locks::{LockError, Row, RowLock};
+use crate::row_locks::{IfBusy, LockError, LockRequest, Queueing, Row, RowLock};
 
 /// The interval at which a waiting transaction checks for a deadlock.
 const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -48,10 +51,43 @@ const RELOCK_GRACE: Duration = Duration::from_millis(500);
 const HOME_SHARD: ShardId = ShardId(0);
 
 /// The number of rows after which a transaction takes no more home locks, so that it cannot fill one shard's table.
+/// Child rows and their owners are exempt, because only their home makes an owner wait for its children.
 const HOME_LOCKS_MAX: Threshold = Threshold::new(1 << 16, 2);
 
 /// The locks to request from each shard, with the indexes of their rows.
 type ShardLocks<D> = BTreeMap<ShardId, (Vec<usize>, Vec<RowLock<D>>)>;
+
+/// The writes that leaders had decided before they granted locks, and that can therefore still change the locked rows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum WritesInFlight {
+    /// Some may only have reserved their aggregates. Call [`Node::wait_for_writers`] before the barrier.
+    Reserved,
+    /// All have their log entries, for which [`Node::barrier_after_locking`] waits.
+    Proposed,
+    /// The leader has already passed that barrier, with this result.
+    Committed(Positions),
+}
+
+/// The options of the requests for one set of rows.
+#[derive(Clone, Copy, Debug)]
+struct LockOptions {
+    if_busy: IfBusy,
+    /// Whether all members support [`Feature::LockQueue`].
+    has_queue: bool,
+    /// Whether a remote leader that grants the request at once also passes the barrier.
+    with_barrier: bool,
+}
+
+impl LockOptions {
+    fn queueing(self, shard: ShardId) -> Queueing {
+        match shard {
+            _ if !self.has_queue => Queueing::Legacy,
+            HOME_SHARD => Queueing::Home,
+            _ => Queueing::Stored,
+        }
+    }
+}
 
 /// A guard for a transaction's row locks. Dropping it releases them.
 #[derive(Debug)]
@@ -176,15 +212,44 @@ impl<D: Domain> HeldRows<D> {
     /// locks without a timeout, but fails as the victim of a deadlock or if a shard stays without a reachable leader.
     /// Locks granted before an error are kept, and [`LockError::Busy`] need not list every busy row.
     pub async fn lock(&mut self, rows: Vec<RowLock<D>>, waits: bool) -> Result<(), LockError<D>> {
-        self.requested += rows.len();
+        let if_busy = if waits { IfBusy::Wait } else { IfBusy::Fail };
+        self.lock_all(rows, if_busy, false).await.map(drop)
+    }
 
+    /// Like [`Self::lock`], for a caller that reads the rows next. Returns the writes for which it must wait first.
+    pub async fn lock_to_read(
+        &mut self,
+        rows: Vec<RowLock<D>>,
+        if_busy: IfBusy,
+    ) -> Result<WritesInFlight, LockError<D>> {
+        // The barrier of any other shard would have to begin after the grant.
+        let with_barrier = self.holder.node.shards() == 1;
+
+        let started = tokio::time::Instant::now();
+        let locked = self.lock_all(rows, if_busy, with_barrier).await;
+        self.holder.node.inner.affinity.note_locking(started);
+        locked
+    }
+
+    async fn lock_all(
+        &mut self,
+        rows: Vec<RowLock<D>>,
+        if_busy: IfBusy,
+        with_barrier: bool,
+    ) -> Result<WritesInFlight, LockError<D>> {
+        self.requested += rows.len();
+        let has_queue = self.holder.node.supports(Feature::LockQueue);
+        let options = LockOptions { if_busy, has_queue, with_barrier };
+
+        let mut writes = WritesInFlight::Proposed;
         let mut busy = BTreeSet::new();
-        for (shard, (numbers, rows)) in self.split_by_shard(rows) {
-            match self.lock_in(shard, rows, waits).await {
+        for (shard, (numbers, rows)) in self.split_by_shard(rows, has_queue) {
+            match self.lock_in(shard, rows, options).await {
                 Err(LockError::Busy(of_shard)) => {
                     busy.extend(of_shard.into_iter().map(|number| numbers[number]));
                 }
-                locked => locked?,
+                Ok(WritesInFlight::Proposed) => {}
+                locked => writes = locked?,
             }
             // Locking a row without its home lock would block the transaction whose turn it is.
             if shard == HOME_SHARD && !busy.is_empty() {
@@ -192,11 +257,11 @@ impl<D: Domain> HeldRows<D> {
             }
         }
 
-        if busy.is_empty() { Ok(()) } else { Err(LockError::Busy(busy.into_iter().collect())) }
+        if busy.is_empty() { Ok(writes) } else { Err(LockError::Busy(busy.into_iter().collect())) }
     }
 
     /// Groups locks by shard, and adds their home locks.
-    fn split_by_shard(&self, locks: Vec<RowLock<D>>) -> ShardLocks<D> {
+    fn split_by_shard(&self, locks: Vec<RowLock<D>>, has_queue: bool) -> ShardLocks<D> {
         let mut by_shard = ShardLocks::new();
         let mut add = |shard: ShardId, number: usize, lock: RowLock<D>| {
             let (numbers, locks) = by_shard.entry(shard).or_default();
@@ -205,13 +270,24 @@ impl<D: Domain> HeldRows<D> {
         };
 
         for (number, lock) in locks.into_iter().enumerate() {
+            // An older leader checks only the owner's lock before it changes a child row.
+            let lock = if has_queue { lock } else { lock.widened() };
             let (id, part) = &lock.row;
-            if let Some(home) = D::lock_home(*part)
-                && self.requested <= HOME_LOCKS_MAX.get()
-            {
+            let shard = self.holder.node.shard_of(id);
+
+            let fixed_home = (has_queue && shard != HOME_SHARD).then(|| id.clone());
+            let home = if D::has_child_rows(id) {
+                fixed_home
+            } else if self.requested <= HOME_LOCKS_MAX.get() {
+                D::lock_home(*part).or(fixed_home)
+            } else {
+                None
+            };
+
+            if let Some(home) = home {
                 add(HOME_SHARD, number, RowLock { row: (home, *part), shared: lock.shared });
             }
-            add(self.holder.node.shard_of(id), number, lock);
+            add(shard, number, lock);
         }
         by_shard
     }
@@ -221,18 +297,18 @@ impl<D: Domain> HeldRows<D> {
         &mut self,
         shard: ShardId,
         rows: Vec<RowLock<D>>,
-        waits: bool,
-    ) -> Result<(), LockError<D>> {
+        options: LockOptions,
+    ) -> Result<WritesInFlight, LockError<D>> {
         let holder = &self.holder;
         let mut leader = holder.find_leader(shard).await?;
         if !holder.node.inner.config.networked {
-            return holder.lock_at(shard, &leader, rows, waits).await;
+            return holder.lock_at(shard, &leader, &rows, options).await;
         }
 
         let mut moves = RetryBudget::default();
-        loop {
+        let writes = loop {
             let asked = tokio::time::Instant::now();
-            match holder.lock_at(shard, &leader, rows.clone(), waits).await {
+            match holder.lock_at(shard, &leader, &rows, options).await {
                 Err(LockError::Unreachable(error)) if error.is_retryable(false) => {
                     if asked.elapsed() > RELOCK_GRACE {
                         // The time spent in a leader's queue does not count as time without a leader.
@@ -245,7 +321,7 @@ impl<D: Domain> HeldRows<D> {
                 }
                 locked => break locked?,
             }
-        }
+        };
 
         holder.record(shard, &leader, rows);
         if !std::mem::replace(&mut self.follows_leaders, true)
@@ -253,7 +329,7 @@ impl<D: Domain> HeldRows<D> {
         {
             crate::runtime::spawn(follow_leaders(Arc::downgrade(&self.holder)));
         }
-        Ok(())
+        Ok(writes)
     }
 
     /// Cancels the queued lock requests, but keeps the granted locks.
@@ -280,16 +356,46 @@ impl<D: Domain> LockHolder<D> {
         }
     }
 
-    /// Asks one leader for rows, and checks for a deadlock while it waits.
+    /// Asks one leader for rows, until it no longer postpones the request.
     async fn lock_at(
         &self,
         shard: ShardId,
         leader: &LeaderHandle<D>,
-        rows: Vec<RowLock<D>>,
-        waits: bool,
-    ) -> Result<(), LockError<D>> {
+        rows: &[RowLock<D>],
+        options: LockOptions,
+    ) -> Result<WritesInFlight, LockError<D>> {
         self.record(shard, leader, Vec::new());
-        let mut locking = std::pin::pin!(leader.lock(self.transaction, rows, waits));
+        loop {
+            let request = LockRequest {
+                transaction: self.transaction,
+                rows: rows.to_vec(),
+                if_busy: options.if_busy,
+                queueing: options.queueing(shard),
+            };
+            let is_remote = leader.node_id().is_some();
+            let votes = (options.with_barrier && is_remote).then(|| self.node.inner.votes());
+
+            match self.ask(leader, request, votes).await? {
+                LockResponse::Postponed(delay) => tokio::time::sleep(delay).await,
+                LockResponse::Reserved => return Ok(WritesInFlight::Reserved),
+                LockResponse::Proposed => return Ok(WritesInFlight::Proposed),
+                LockResponse::Committed(index) => {
+                    let mut positions = Positions::start(self.node.shards());
+                    positions.advance(shard, Position::end_of(index));
+                    return Ok(WritesInFlight::Committed(positions));
+                }
+            }
+        }
+    }
+
+    /// Sends one request, and checks for a deadlock while it waits.
+    async fn ask(
+        &self,
+        leader: &LeaderHandle<D>,
+        request: LockRequest<D>,
+        votes: Option<Votes>,
+    ) -> Result<LockResponse, LockError<D>> {
+        let mut locking = std::pin::pin!(leader.lock(request, votes));
         let shown =
             RemoteWait { waits: &self.node.inner.remote_waits, transaction: self.transaction };
 
@@ -396,10 +502,16 @@ async fn relock<D: Domain>(
     displaced: Displaced<D>,
 ) {
     let Displaced { shard, former, current, rows } = displaced;
-    let locked = current.lock(transaction, rows.clone(), false).await;
+    let request = LockRequest {
+        transaction,
+        rows: rows.clone(),
+        if_busy: IfBusy::Fail,
+        queueing: Queueing::Relock,
+    };
+    let locked = current.lock(request, None).await;
     let Some(holder) = holder.upgrade() else { return current.unlock(transaction, false) };
     match locked {
-        Ok(()) => holder.record(shard, &current, rows),
+        Ok(_) => holder.record(shard, &current, rows),
         Err(LockError::Busy(busy)) => {
             // Other transactions have taken these rows. The next round asks for the remainder.
             let busy: BTreeSet<usize> = busy.into_iter().collect();

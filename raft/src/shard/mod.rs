@@ -31,7 +31,7 @@ use crate::replica::log::ReplicaLog;
 use crate::replica::sole_voter::SoleVoterStatus;
 use crate::replica::state_machine::{AppliedState, ApplyGate};
 use crate::replica::type_config::{NodeAddress, ReplicaId};
-use crate::row_locks::{Locked, RowLock, RowLocks};
+use crate::row_locks::{LockRequest, Locked, RowLocks};
 use crate::storage::aggregate_source::Store;
 use crate::storage::shard_log::{ShardLog, read_row};
 use crate::transactions::orders::{CommitDecision, Order, PartOrders};
@@ -179,13 +179,8 @@ impl<D: Domain> Shard<D> {
     }
 
     /// Locks rows for a transaction. Returns `None` if the shard has peers and this node does not lead it.
-    pub(crate) fn lock_rows(
-        &self,
-        transaction: Uuid,
-        rows: Vec<RowLock<D>>,
-        waits: bool,
-    ) -> Option<Locked> {
-        (self.leads() || !self.has_others()).then(|| self.row_locks.lock(transaction, rows, waits))
+    pub(crate) fn lock_rows(&self, request: LockRequest<D>) -> Option<Locked> {
+        (self.leads() || !self.has_others()).then(|| self.row_locks.lock(request))
     }
 
     /// Cancels a transaction's queued lock requests and, unless `only_waits` is set, releases its locks.

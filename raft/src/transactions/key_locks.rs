@@ -115,6 +115,7 @@ impl<D: Domain> Write<D> {
             instant: Some(Timestamp::default()),
             fences: fences.to_vec(),
             own_shards: shards().filter(|shard| self.deciding_leader(*shard).is_some()).collect(),
+            locked: Vec::new(),
         };
         let until = || tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
         Box::pin(following_leader(node, || node.pass_barrier(&probe, None, until()))).await

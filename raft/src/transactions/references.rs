@@ -67,7 +67,11 @@ impl<D: Domain> Node<D> {
         for (shard, ids) in self.ids_by_shard(ids) {
             for ids in ids.chunks(FENCED_IDS_MAX.get()) {
                 let instant = Some(Timestamp::default());
-                let probe = Barrier { instant, fences: ids.to_vec(), own_shards: vec![shard] };
+                let probe = Barrier {
+                    fences: ids.to_vec(),
+                    own_shards: vec![shard],
+                    ..Barrier::at(instant)
+                };
                 let until = || tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
                 positions =
                     Box::pin(following_leader(self, || self.pass_barrier(&probe, None, until())))

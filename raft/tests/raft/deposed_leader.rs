@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::{Positions, ShardId, Version};
-use rotabase_raft::{KeyLocks, LockError, Node, RowLock};
+use rotabase_raft::{IfBusy, KeyLocks, LockError, Node, RowLock, WritesInFlight};
 use tokio::time::sleep;
 
 use crate::accounts::Accounts;
@@ -93,5 +93,23 @@ async fn a_stale_lock_table_reports_no_busy_row() {
     let locked = tokio::time::timeout(PAUSE, other.lock(row(), false)).await;
     assert!(!matches!(locked, Ok(Err(LockError::Busy(_)))));
     cluster.router.heal();
+    cluster.shutdown().await;
+}
+
+/// These are the steps of a `FOR UPDATE` by key, whose rows no COMMIT validates in autocommit mode.
+#[tokio::test]
+async fn a_row_that_a_deposed_leader_locks_is_read_after_its_successors_write() {
+    let (cluster, old, node) = start().await;
+    let written = depose(&cluster, old).await;
+
+    let mut held = node.lock_rows_for(node.new_transaction());
+    let reading = async {
+        let row = RowLock { row: (ACCOUNT, 0), shared: false };
+        match held.lock_to_read(vec![row], IfBusy::Wait).await.unwrap() {
+            WritesInFlight::Committed(positions) => positions,
+            _ => node.barrier_after_locking(vec![ACCOUNT], DEADLINE).await.unwrap(),
+        }
+    };
+    assert!(across_healing(&cluster, reading).await.covers(&written));
     cluster.shutdown().await;
 }

@@ -18,6 +18,7 @@ mod pipelining;
 mod read_values;
 mod restart;
 mod round_trips;
+mod row_locks;
 mod single_node;
 mod sockets;
 mod stalled_leader;

@@ -451,6 +451,32 @@ async fn dropping_the_future_does_not_cancel_a_statement() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn barrier_after_locking_waits_only_for_the_entries_of_its_aggregates() {
+    let log = MemoryLog::new(1);
+    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let earlier = execute(&node, vec![deposit(2, 1, 0)]).await.unwrap();
+    log.hold();
+
+    let barriers = async {
+        let pause = Duration::from_millis(100);
+        tokio::time::sleep(pause).await;
+        assert!(
+            node.barrier_after_locking(vec![2], pause).await.unwrap().covers(&earlier.positions)
+        );
+        assert!(matches!(
+            node.barrier_after_locking(vec![1, 2], pause).await,
+            Err(WriteError::Deadline)
+        ));
+
+        log.release();
+        node.barrier_after_locking(vec![1], DEADLINE).await.unwrap()
+    };
+    let (outcome, settled) = tokio::join!(execute(&node, vec![deposit(1, 1, 1)]), barriers);
+    assert!(settled.covers(&outcome.unwrap().positions));
+    node.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn barrier_waits_only_for_the_entries_of_its_shards() {
     let log = MemoryLog::new(2);
     let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;

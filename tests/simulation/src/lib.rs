@@ -95,7 +95,7 @@ use workload::{Statement, Workload};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The planted bugs that need sessions, each with the workload that finds it.
-const SQL_BUGS: [(Bug, SqlWorkload); 25] = [
+const SQL_BUGS: [(Bug, SqlWorkload); 26] = [
     (Bug::StaleTaken, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::RowLocksIgnored, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::CascadeSkipped, SqlWorkload::Concurrent(Concurrent::References)),
@@ -121,6 +121,7 @@ const SQL_BUGS: [(Bug, SqlWorkload); 25] = [
     (Bug::ConstraintReportedAsConflict, SqlWorkload::Overlaps),
     (Bug::ReadValuesIgnored, SqlWorkload::ReadLegs),
     (Bug::LostLockTrusted, SqlWorkload::LostLocks),
+    (Bug::WritesInFlightSkipped, SqlWorkload::Increments),
 ];
 
 /// The planted bugs that only a cluster with write nodes can have.

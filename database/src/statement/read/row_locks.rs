@@ -17,7 +17,7 @@ use rotabase_queries::projection::{Snapshot, child_part};
 use rotabase_queries::sql::{Bound, BoundQuery, LockWait, LockedTable, RowLocking};
 use rotabase_queries::tables::{Target, child_key};
 use rotabase_queries::types::Datum;
-use rotabase_raft::{Row, RowLock};
+use rotabase_raft::{IfBusy, Row, RowLock};
 use uuid::Uuid;
 
 use super::past::load_past_snapshots;
@@ -31,8 +31,8 @@ use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
-use crate::transaction::concurrency::is_locking;
-use crate::transaction::row_locks::{lock_rows, note_locked, read_after_locking, wait_for_writers};
+use crate::transaction::concurrency::{is_locking, locks_child_rows};
+use crate::transaction::row_locks::{lock_to_read, note_locked};
 
 /// The rows that a query has locked, each with whether the lock is shared.
 type HeldLocks = BTreeSet<(Row<Schedule>, bool)>;
@@ -156,8 +156,6 @@ async fn lock_and_read(
 
         if !wanted.is_empty() {
             locked.extend(wanted.iter().map(|wanted| (wanted.lock.row, wanted.lock.shared)));
-            let new: Vec<_> = wanted.iter().map(|wanted| wanted.lock.row).collect();
-            read_after_locking(context, &new, statement).await?;
             if is_locking(context) {
                 let exclusive = wanted.iter().filter(|it| !it.lock.shared);
                 context.transaction.settled_rows.extend(exclusive.map(|it| it.lock.row));
@@ -188,33 +186,36 @@ fn reads_of_attempt(context: &StatementContext, locking: &RowLocking) -> Option<
 }
 
 /// Takes each lock with the [`LockWait`] of its table, or returns the rows to skip. `SKIP LOCKED` comes first, so that a
-/// skipped row causes neither an error nor a wait.
+/// skipped row causes neither an error nor a wait. Afterwards, the session sees the locked rows' latest state.
 async fn take_locks<'w>(
     context: &mut StatementContext,
     tables: &[LockedTable],
     wanted: &'w [WantedLock],
     statement: &running::StatementGuard,
 ) -> Result<Vec<&'w WantedLock>> {
+    let settled = &context.transaction.settled_rows;
+    let missing: Vec<_> = wanted.iter().filter(|it| !settled.contains(&it.lock.row)).collect();
+    if missing.is_empty() && !wanted.is_empty() {
+        // A lock can have been lost, so even held rows need the read barrier.
+        lock_to_read(context, Vec::new(), IfBusy::Wait, statement).await?;
+    }
+
     for wait in [LockWait::Skip, LockWait::Fail, LockWait::Wait] {
-        let missing =
-            wanted.iter().filter(|it| !context.transaction.settled_rows.contains(&it.lock.row));
-        let group: Vec<_> = missing.filter(|it| tables[it.table].wait == wait).collect();
+        let group: Vec<_> =
+            missing.iter().copied().filter(|it| tables[it.table].wait == wait).collect();
         if group.is_empty() {
             continue;
         }
+
         let locks = group.iter().map(|wanted| wanted.lock.clone()).collect();
-        let busy = lock_rows(context, locks, wait == LockWait::Wait, statement).await?;
+        let if_busy = if wait == LockWait::Wait { IfBusy::Wait } else { IfBusy::Fail };
+        let busy = lock_to_read(context, locks, if_busy, statement).await?;
         match (busy.first(), wait) {
             (Some(first), LockWait::Fail) => {
                 let table = tables[group[*first].table].target.table();
                 bail!(LOCK_NOT_AVAILABLE, "could not obtain lock on row in relation \"{table}\"");
             }
             (Some(_), _) => return Ok(busy.iter().map(|number| group[*number]).collect()),
-            // A locking transaction must not fail at COMMIT because of a write that was already in flight.
-            (None, _) if wait == LockWait::Wait || is_locking(context) => {
-                let rows: Vec<_> = group.iter().map(|wanted| wanted.lock.row).collect();
-                wait_for_writers(context, &rows, statement).await?;
-            }
             (None, _) => {}
         }
     }
@@ -294,7 +295,7 @@ fn part_of(
     }
 }
 
-/// Returns the id of a row that shares the lock of its airplane or airport.
+/// Returns the id of an assignment, a maintenance period or a ground time rule.
 fn child_of(table: &LockedTable, row: &[Datum]) -> Option<LegId> {
     match (table.target, table.keys(row)) {
         (Target::AirplaneRotations, [_, Datum::Uuid(rotation), ..]) => Some(LegId(*rotation)),
@@ -327,7 +328,13 @@ fn rows_to_lock(
     let (mut wanted, mut seen) = (Vec::new(), BTreeSet::new());
     for values in rows {
         for (index, table) in tables.iter().enumerate() {
-            let Some(row) = stored_row(context, table, values)? else { continue };
+            let Some(mut row) = stored_row(context, table, values)? else { continue };
+            if locks_child_rows(context)
+                && let Some(child) = child_of(table, values)
+            {
+                row.1 = child.0.as_u128();
+            }
+
             // A self-join can need one row in several modes.
             if !locked.contains(&(row, table.shared))
                 && seen.insert((row, table.shared, table.wait))

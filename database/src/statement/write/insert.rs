@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use rotabase_engine::domain::OWN_PART;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -13,12 +12,13 @@ use rotabase_queries::sql::{ConflictAction, Insert, OnConflict};
 use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{MissingZone, follow_clocks, legs};
 use rotabase_queries::types::Datum;
-use rotabase_raft::{Decided, RowLock, WriteError};
+use rotabase_raft::{Decided, WriteError};
 use rustc_hash::FxHashSet;
 
 use super::airplane_rotations::assignment_changes;
 use super::earlier_parts::{CurrentRows, KeyHolder};
 use super::existing_keys::drop_existing_keys;
+use super::new_keys::{lock_free_key, lock_in_autocommit, may_catch_duplicate};
 use super::rows::{
     ChangedRow, StatementCommands, changed_twice, insert_rows, needs_time_zones, read_version,
     reads_outside_plan, refuse_repeated_keys, row_key,
@@ -31,7 +31,6 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::{BoundStatement, Planned};
 use crate::state::session::running;
-use crate::state::session::settings::Concurrency;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::read::{
@@ -43,9 +42,8 @@ use crate::transaction::StatementContext;
 use crate::transaction::concurrency::is_locking;
 use crate::transaction::locked_writes::{note_new_keys, note_written};
 use crate::transaction::open::OpenTransaction;
-use crate::transaction::row_locks::lock_rows;
 use crate::transaction::stalled::StalledSnapshot;
-use crate::transaction::{exists, preview_versions, unique_keys};
+use crate::transaction::{preview_versions, unique_keys};
 
 /// Executes an INSERT.
 pub(crate) async fn insert(
@@ -71,7 +69,7 @@ pub(crate) async fn insert(
     load_past_snapshots(context, PastReads::of_write(&bound.bound, planned), &mut exec, statement)
         .await?;
 
-    let (values, exec) = collect(context, planned, exec, statement).await?;
+    let (values, mut exec) = collect(context, planned, exec, statement).await?;
     let rows = insert_rows(target, insert, values, &exec)?;
     if requirement == Requirement::LegIds {
         Box::pin(wait_unless_ids_are_free(context, &rows, statement)).await?;
@@ -83,6 +81,10 @@ pub(crate) async fn insert(
     }
 
     let skips = insert.on_conflict.is_some();
+    if !skips && may_catch_duplicate(context, target, &rows) {
+        Box::pin(wait_for_key(context, target, &rows, &mut exec, statement)).await?;
+    }
+
     let locks_keys = skips && supplies_keys(&rows);
     let mut changes = if target == Target::AirplaneRotations {
         assignment_changes(context, rows, skips, &exec)?
@@ -119,6 +121,26 @@ pub(crate) async fn insert(
     warn_of_suspicious_values(context, target, &changes);
     note_maintenance_airports(context, target, &changes, &exec.snapshot);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
+}
+
+/// Locks the key of the only row before its final commands are built, so that they find a rival's row.
+async fn wait_for_key(
+    context: &mut StatementContext,
+    target: Target,
+    rows: &[Vec<Option<Datum>>],
+    exec: &mut ExecContext,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    if target != Target::AirplaneRotations {
+        let changes = insert_changes(context, target, rows, false)?;
+        return lock_free_key(context, &changes, statement).await;
+    }
+
+    // An airplane accepts a repeated assignment, so only the statement's snapshot reveals one.
+    let changes = assignment_changes(context, rows.to_vec(), false, exec)?;
+    lock_free_key(context, &changes, statement).await?;
+    exec.snapshot = read_snapshot(context)?;
+    Ok(())
 }
 
 /// The stored data that an INSERT must see before it computes its rows.
@@ -289,46 +311,6 @@ async fn upsert(
     warn_of_suspicious_values(context, target, &changes);
     note_maintenance_airports(context, target, &changes, &exec.snapshot);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
-}
-
-/// Locks the new keys of a locking session's single statement until it ends. It would otherwise take a key from the open
-/// transaction that has locked it. An open write must not wait for rows, because it may hold reservations.
-async fn lock_in_autocommit(
-    context: &mut StatementContext,
-    changes: &StatementCommands,
-    statement: &running::StatementGuard,
-) -> Result<()> {
-    if context.settings.concurrency() != Concurrency::Locking
-        || context.transaction.open().is_some()
-        || context.parts.are_open()
-        || context.database.is_write_node()
-    {
-        return Ok(());
-    }
-
-    // `DO NOTHING` still has the commands of the rows that it will skip.
-    let snapshot = context.database.projections().snapshot();
-    let mut rows = Vec::new();
-    for (id, part) in changes.new_keys() {
-        if part != OWN_PART || !exists(&id, None, &snapshot)? {
-            rows.push((id, part));
-        }
-    }
-    if rows.is_empty() {
-        return Ok(());
-    }
-
-    // Waiting for the stored rows only later would invite a deadlock.
-    rows.extend(changes.subjects().into_iter().filter_map(|(id, part)| Some((id, part?))));
-    loop {
-        let locks = rows.iter().map(|row| RowLock { row: *row, shared: false }).collect();
-        match Box::pin(lock_rows(context, locks, true, statement)).await {
-            Err(error) if error.state == SqlState::DEADLOCK_DETECTED => {
-                context.transaction.unlock_rows();
-            }
-            locked => return locked.map(drop),
-        }
-    }
 }
 
 /// Builds the commands of an upsert: an update for each existing row and an insert for each other row. In a

@@ -9,6 +9,7 @@ mod airplane_rotations;
 mod earlier_parts;
 mod existing_keys;
 mod insert;
+mod new_keys;
 mod pipeline;
 mod recompute;
 mod rows;

@@ -91,6 +91,8 @@ pub(super) struct WriteStatement<'s> {
 impl Repeatable for WriteStatement<'_> {
     type Done = Execution;
 
+    const SHARES_OWNERS: bool = true;
+
     async fn run_in_transaction(
         &mut self,
         context: &mut StatementContext,

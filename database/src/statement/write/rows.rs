@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rotabase_engine::domain::{Domain as _, OWN_PART};
+use rotabase_engine::domain::Domain as _;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, LegId, RotationId, Schedule};
@@ -25,7 +25,7 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::{Execution, RowsTag};
 use crate::state::session::result_memory::ResultMemory;
 use crate::transaction::StatementContext;
-use crate::transaction::locked_writes::new_key;
+use crate::transaction::locked_writes::{new_key, subject_of};
 use crate::transaction::open::OpenTransaction;
 
 /// The commands of a statement, grouped by row.
@@ -206,7 +206,7 @@ impl StatementCommands {
 
     /// Like [`Self::subjects`], with the rows that are written without a command.
     pub(super) fn written(&self) -> Vec<Subject<Schedule>> {
-        let kept = self.kept.iter().map(|(id, _)| (*id, Some(OWN_PART)));
+        let kept = self.kept.iter().map(subject_of);
         self.subjects().into_iter().chain(kept).collect()
     }
 

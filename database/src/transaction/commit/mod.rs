@@ -211,7 +211,7 @@ async fn store(
         stage = next;
 
         if let CommitFailure::Busy(_) = failure {
-            lock_rows(context, request.changed_rows(), true, statement).await?;
+            lock_rows(context, request.changed_rows(), statement).await?;
         } else if let CommitFailure::Moved(error) = failure
             && !statement.wait(moves.wait(context.database.node())).await?
         {

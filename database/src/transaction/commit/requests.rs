@@ -12,7 +12,7 @@ use rotabase_raft::schedule_locks::{Sentinel, may_be_lock};
 use rotabase_raft::{Node, ReadValues, Request, RowLock};
 
 use super::sentinel::Sentinels;
-use crate::transaction::open::{CommitRequest, PendingEvent, command_of};
+use crate::transaction::open::CommitRequest;
 use crate::transaction::{StatementContext, new_leg_ids};
 
 impl CommitRequest {
@@ -181,12 +181,12 @@ impl CommitRequest {
         }
     }
 
-    /// Returns an exclusive lock for each existing row that the transaction changes.
+    /// Returns an exclusive lock for each row that the transaction changes.
     pub(super) fn changed_rows(&self) -> Vec<RowLock<Schedule>> {
-        let row = |(id, _, event): &PendingEvent| {
-            Some((*id, Schedule::changed_part(&command_of(event.clone()))?))
+        let row = |index: usize| {
+            Some((self.events[index].0, Schedule::changed_part(&self.command_at(index))?))
         };
-        let rows: BTreeSet<_> = self.events.iter().filter_map(row).collect();
+        let rows: BTreeSet<_> = (0..self.events.len()).filter_map(row).collect();
         rows.into_iter().map(|row| RowLock { row, shared: false }).collect()
     }
 

@@ -306,6 +306,11 @@ impl OpenTransaction {
         self.draft.events().len()
     }
 
+    /// Returns the events after `mark`.
+    pub(crate) fn events_since(&self, mark: savepoints::WriteMark) -> &[PendingEvent] {
+        &self.draft.events()[mark.events..]
+    }
+
     /// Returns the number of uncommitted events, deferred commands and [`UnchangedRows`].
     pub(crate) fn size(&self) -> usize {
         self.events() + self.deferred.len() + self.unchanged.len()

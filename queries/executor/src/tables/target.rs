@@ -39,7 +39,7 @@ pub struct TableDefinition {
     revision_column: Option<usize>,
     /// The kinds of aggregates that the rows derive from.
     pub aggregates: &'static [AggregateKind],
-    /// The columns that identify a row and its lock. Rules, assignments and periods share the lock of their airport or airplane.
+    /// The columns that identify a row and its lock.
     pub lock_columns: &'static [&'static str],
     /// The foreign keys, each as the kind of the referenced aggregate and the referencing column.
     pub references: &'static [(AggregateKind, &'static str)],

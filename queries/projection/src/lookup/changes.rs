@@ -118,10 +118,7 @@ pub fn part_of(event: &Event) -> Option<LegId> {
 
 /// Returns the result of [`part_of`] for the events of a maintenance period or ground time rule.
 pub fn child_part(key: ChildKey) -> LegId {
-    LegId(match key {
-        ChildKey::Period(id) => id.0,
-        ChildKey::Rule(ty) => Uuid::from_u128(u32::from_be_bytes(ty.stored()).into()),
-    })
+    LegId(Uuid::from_u128(key.part()))
 }
 
 impl Snapshot {

@@ -115,6 +115,11 @@ impl<D: Domain> Speculation<D> {
         !self.changed.is_empty()
     }
 
+    /// Returns the sequence number of the newest entry that changes an aggregate, unless that is known to be applied.
+    pub(crate) fn last_change(&self, id: &D::Id) -> Option<u64> {
+        self.ahead.get(id).map(|ahead| ahead.sequence)
+    }
+
     /// Moves the states of entries with a sequence number below `applied` to the aggregate cache.
     pub(crate) fn settle(&mut self, applied: u64) {
         while let Some((_, id)) = self.changed.pop_front_if(|(sequence, _)| *sequence < applied) {

@@ -288,6 +288,12 @@ impl<D: Domain> Reservations<D> {
         self.held.load(Ordering::Acquire) == 0
     }
 
+    /// Returns whether a write has reserved one of these aggregates in order to change it.
+    pub(crate) fn has_writer(&self, ids: &[D::Id]) -> bool {
+        let table = self.table.lock();
+        ids.iter().any(|id| table.holders.contains_key(id))
+    }
+
     /// Returns the numbers of reserved aggregates and of waiting statements.
     pub(crate) fn counts(&self) -> (usize, usize) {
         let table = self.table.lock();

@@ -8,6 +8,7 @@ use crate::suite::cluster::freshness::{fill_learners_disk, leader_and_learner};
 #[tokio::test]
 async fn queries_of_the_schedule_wait_for_the_writes_of_other_members() {
     let mut cluster = leader_and_learner(&[]);
+    cluster.node(1).retry("CALL create_scenario('draft')");
     cluster.node(2).retry("SET rotabase.consistency = strong; SELECT FROM airports");
     fill_learners_disk(&mut cluster);
     cluster.node(1).run("INSERT INTO airports (code) VALUES ('HAM')");
@@ -23,6 +24,7 @@ async fn queries_of_the_schedule_wait_for_the_writes_of_other_members() {
         "BEGIN READ ONLY; DECLARE c CURSOR FOR SELECT FROM airports",
         "CREATE TEMP TABLE codes AS SELECT code FROM airports",
         "COPY ssim TO STDOUT",
+        "SET rotabase.scenario = draft; SELECT FROM airports",
         "BEGIN; INSERT INTO airports (code) VALUES ('HAM')",
     ] {
         let session = connect().await;

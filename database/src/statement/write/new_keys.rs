@@ -1,0 +1,95 @@
+//! The locks on an INSERT's new keys, in the two cases that [`crate::transaction::locked_writes`] does not cover.
+
+use rotabase_engine::schedule::{AggregateId, Command};
+use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::tables::command::Target;
+use rotabase_queries::types::Datum;
+use rotabase_raft::RowLock;
+
+use super::rows::StatementCommands;
+use crate::state::session::running;
+use crate::state::session::settings::Concurrency;
+use crate::transaction::locked_writes::leg_of;
+use crate::transaction::row_locks::{lock_if_possible, lock_rows};
+use crate::transaction::{StatementContext, exists};
+
+/// Returns whether a plain INSERT may be that of a `get_or_create`, whose handler expects a duplicate key to fail the
+/// statement instead of the COMMIT.
+pub(super) fn may_catch_duplicate(
+    context: &StatementContext,
+    target: Target,
+    rows: &[Vec<Option<Datum>>],
+) -> bool {
+    let ([row], Some(txn)) = (rows, context.transaction.open()) else { return false };
+    // An assignment can name its rotation instead of the id.
+    let supplies_key = target == Target::AirplaneRotations
+        || row[..target.key_columns()].iter().all(Option::is_some);
+    // The parts of a `WITH` cannot move to a newer snapshot.
+    supplies_key && txn.is_locking() && txn.has_savepoints() && context.parts.to_lock.is_none()
+}
+
+/// Waits for the transaction that is inserting the key of the only row, and moves to a snapshot with its result. A stored
+/// key gets no lock, because the INSERT fails and the lock would outlast `ROLLBACK TO`.
+pub(super) async fn lock_free_key(
+    context: &mut StatementContext,
+    changes: &StatementCommands,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    let [key] = changes.new_keys()[..] else { return Ok(()) };
+    let change = &changes.rows[0].change.requests[0];
+
+    let stored = context.database.projections().snapshot();
+    let is_stored = match (leg_of(&key), change.id, &change.command) {
+        (Some(leg), ..) => stored.leg(leg)?.is_some(),
+        (None, AggregateId::Airplane(airplane), Command::AddRotation(rotation)) => {
+            stored.assigned_rotation(airplane, *rotation)?.is_some()
+        }
+        (None, id, command) => exists(&id, command.child_key(), &stored)?,
+    };
+    if !is_stored {
+        lock_if_possible(context, key, statement).await?;
+    }
+
+    let newest = context.database.projections().snapshot();
+    context.transaction.open_mut().map_or(Ok(()), |txn| txn.advance(&newest))
+}
+
+/// Locks the new keys of a locking session's single statement until it ends. It would otherwise take a key from the open
+/// transaction that has locked it. An open write must not wait for rows, because it may hold reservations.
+pub(super) async fn lock_in_autocommit(
+    context: &mut StatementContext,
+    changes: &StatementCommands,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    if context.settings.concurrency() != Concurrency::Locking
+        || context.transaction.open().is_some()
+        || context.parts.are_open()
+        || context.database.is_write_node()
+    {
+        return Ok(());
+    }
+
+    // `DO NOTHING` still has the commands of the rows that it will skip.
+    let snapshot = context.database.projections().snapshot();
+    let mut rows = Vec::new();
+    for (id, part) in changes.new_keys() {
+        if leg_of(&(id, part)).is_some() || !exists(&id, None, &snapshot)? {
+            rows.push((id, part));
+        }
+    }
+    if rows.is_empty() {
+        return Ok(());
+    }
+
+    // Waiting for the stored rows only later would invite a deadlock.
+    rows.extend(changes.subjects().into_iter().filter_map(|(id, part)| Some((id, part?))));
+    loop {
+        let locks = rows.iter().map(|row| RowLock { row: *row, shared: false }).collect();
+        match Box::pin(lock_rows(context, locks, statement)).await {
+            Err(error) if error.state == SqlState::DEADLOCK_DETECTED => {
+                context.transaction.unlock_rows();
+            }
+            locked => return locked,
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! A request for row locks: how it reaches a shard's leader, and how that leader responds.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_engine::domain::{DecodeError, Domain};
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::varint::{Reader, write_bytes};
+use uuid::Uuid;
+
+use super::codec::{Codec, pack};
+use super::message::LeaderRequest;
+use super::{LeaderHandle, RemoteLeader};
+use crate::Feature;
+use crate::error::WriteError;
+use crate::leader::votes::Votes;
+use crate::node::Node;
+use crate::node::barrier::Barrier;
+use crate::row_locks::{IfBusy, LockError, LockRequest, Locked, Queueing, RowLock, WaitEnd};
+use crate::shard::Shard;
+
+type Read<T> = Result<T, DecodeError>;
+
+type LockResult<D> = Result<LockResponse, LockError<D>>;
+
+/// A leader's response to a lock request. A grant describes the shard's [`crate::WritesInFlight`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LockResponse {
+    Reserved,
+    Proposed,
+    Committed(LogIndex),
+    /// Nothing was locked. The requester must ask again after this time.
+    Postponed(Duration),
+}
+
+impl<D: Domain> LeaderHandle<D> {
+    /// Requests locks. With `votes`, which must have been read after the statement began, a remote leader may also pass
+    /// its barrier.
+    pub(crate) async fn lock(
+        &self,
+        request: LockRequest<D>,
+        votes: Option<Votes>,
+    ) -> LockResult<D> {
+        match self {
+            Self::Local(shard) => lock_locally(Arc::clone(shard), request, None).await,
+            Self::Remote(leader) => leader.lock(request, votes).await,
+        }
+    }
+
+    /// Cancels a transaction's queued lock requests and, unless `only_waits` is set, releases its locks.
+    pub(crate) fn unlock(&self, transaction: Uuid, only_waits: bool) {
+        match self {
+            Self::Local(shard) => shard.unlock_rows(transaction, only_waits),
+            Self::Remote(leader) => {
+                let ask =
+                    LeaderRequest::<D>::Unlock { shard: leader.shard, transaction, only_waits };
+                // The message is lost only if the connection closes, which also releases the locks.
+                drop(leader.transport.call(leader.node_id, pack(&ask)));
+            }
+        }
+    }
+}
+
+impl RemoteLeader {
+    async fn lock<D: Domain>(
+        &self,
+        request: LockRequest<D>,
+        votes: Option<Votes>,
+    ) -> LockResult<D> {
+        let shard = self.shard;
+        if self.transport.level() >= Feature::LockQueue.version() {
+            let asked = self.ask::<D, _>(&LeaderRequest::Lock { shard, request, votes });
+            return asked.await.unwrap_or_else(|_| Err(unavailable(shard)));
+        }
+
+        let LockRequest { transaction, rows, if_busy, .. } = request;
+        let waits = if_busy != IfBusy::Fail;
+        let asked =
+            self.ask::<D, _>(&LeaderRequest::LegacyLock { shard, transaction, waits, rows });
+        asked.await.unwrap_or_else(|_| Err(unavailable(shard))).map(|()| LockResponse::Reserved)
+    }
+}
+
+/// Enters a request into a local lock table at once, so that a later unlock cannot overtake it. The returned future waits
+/// for the response.
+pub(super) fn lock_locally<D: Domain>(
+    shard: Arc<Shard<D>>,
+    request: LockRequest<D>,
+    mut barrier: Option<(Node<D>, Votes)>,
+) -> impl Future<Output = LockResult<D>> + Send + use<D> {
+    let ids: BTreeSet<D::Id> = request.rows.iter().map(|lock| lock.row.0.clone()).collect();
+    let ids = Vec::from_iter(ids);
+    let locked = shard.lock_rows(request);
+
+    async move {
+        match locked.ok_or_else(|| unavailable(shard.id))? {
+            Locked::Granted => {}
+            Locked::Waiting(end) => match end.await.map_err(|_| unavailable(shard.id))? {
+                // The votes are older than the former holder's commit, which a later leader may have stored.
+                WaitEnd::Granted => barrier = None,
+                WaitEnd::Deadlocked => return Err(LockError::Deadlock),
+            },
+            Locked::Postponed(delay) => return Ok(LockResponse::Postponed(delay)),
+            Locked::Busy(numbers) => {
+                // A deposed leader may still list the locks of a transaction that has ended.
+                let proof = Box::pin(shard.prove_leadership(&Votes::default())).await;
+                return Err(proof.map_or_else(LockError::Unreachable, |_| LockError::Busy(numbers)));
+            }
+            Locked::Full => return Err(LockError::Full),
+        }
+
+        // A write that reserves from now on is decided after the grant, and meets the locks.
+        if shard.reservations.has_writer(&ids) {
+            return Ok(LockResponse::Reserved);
+        }
+        let Some((node, votes)) = barrier else { return Ok(LockResponse::Proposed) };
+
+        // After a failure, the requester's own barrier finds the next leader or reports the error.
+        let barrier = Barrier::after_locking(ids);
+        let passed = Box::pin(node.pass_locally(&[shard.id], &barrier, None, &votes)).await;
+        Ok(passed.map_or(LockResponse::Proposed, |indexes| LockResponse::Committed(indexes[0])))
+    }
+}
+
+pub(super) fn unavailable<D: Domain>(shard: ShardId) -> LockError<D> {
+    LockError::Unreachable(WriteError::Unavailable { shard })
+}
+
+impl<D: Domain> Codec for LockRequest<D> {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.transaction.put(out);
+        self.rows.put(out);
+        out.push(match self.if_busy {
+            IfBusy::Fail => 1,
+            IfBusy::Wait => 2,
+            IfBusy::WaitUnlessDeadlocked => 3,
+        });
+        out.push(match self.queueing {
+            Queueing::Home => 1,
+            Queueing::Stored => 2,
+            Queueing::Relock => 3,
+            Queueing::Legacy => 4,
+        });
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        let (transaction, rows) = Codec::get(from)?;
+        let if_busy = match from.byte()? {
+            1 => IfBusy::Fail,
+            2 => IfBusy::Wait,
+            3 => IfBusy::WaitUnlessDeadlocked,
+            kind => return Err(from.error(format!("unknown type of lock wait {kind}"))),
+        };
+        let queueing = match from.byte()? {
+            1 => Queueing::Home,
+            2 => Queueing::Stored,
+            3 => Queueing::Relock,
+            4 => Queueing::Legacy,
+            kind => return Err(from.error(format!("unknown type of lock request {kind}"))),
+        };
+        Ok(Self { transaction, rows, if_busy, queueing })
+    }
+}
+
+impl Codec for LockResponse {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Reserved => out.push(1),
+            Self::Proposed => out.push(2),
+            Self::Committed(index) => {
+                out.push(3);
+                index.put(out);
+            }
+            Self::Postponed(delay) => {
+                out.push(4);
+                delay.put(out);
+            }
+        }
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        Ok(match from.byte()? {
+            1 => Self::Reserved,
+            2 => Self::Proposed,
+            3 => Self::Committed(Codec::get(from)?),
+            4 => Self::Postponed(Codec::get(from)?),
+            kind => return Err(from.error(format!("unknown type of lock response {kind}"))),
+        })
+    }
+}
+
+impl<D: Domain> Codec for RowLock<D> {
+    fn put(&self, out: &mut Vec<u8>) {
+        let mut bytes = Vec::new();
+        D::encode_id(&self.row.0, &mut bytes);
+        write_bytes(&bytes, out);
+        self.row.1.put(out);
+        self.shared.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        let row = (D::decode_id(from.bytes()?)?, Codec::get(from)?);
+        Ok(Self { row, shared: Codec::get(from)? })
+    }
+}
+
+impl<D: Domain> Codec for LockError<D> {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Busy(numbers) => {
+                out.push(1);
+                numbers.put(out);
+            }
+            Self::Full => out.push(2),
+            Self::Deadlock => out.push(3),
+            Self::Unreachable(error) => {
+                out.push(4);
+                error.put(out);
+            }
+        }
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        Ok(match from.byte()? {
+            1 => Self::Busy(Codec::get(from)?),
+            2 => Self::Full,
+            3 => Self::Deadlock,
+            4 => Self::Unreachable(Codec::get(from)?),
+            kind => return Err(from.error(format!("unknown row lock response type {kind}"))),
+        })
+    }
+}
