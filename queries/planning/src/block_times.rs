@@ -67,6 +67,7 @@ impl BlockTimes {
         }
 
         for (route @ (aircraft_type, from, to), mut all) in samples.all {
+            let Some(least) = all.iter().copied().min() else { continue };
             let median = median(&mut all);
             times.medians.insert(route, median);
             *times.departures.entry((aircraft_type, from)).or_default() += all.len();
@@ -75,9 +76,8 @@ impl BlockTimes {
                 times.overall_pace.add(median, kilometres);
             }
             for (one, other) in [(from, to), (to, from)] {
-                let shortest =
-                    times.shortest.entry(one).or_default().entry(other).or_insert(all[0]);
-                *shortest = all[0].min(*shortest);
+                let shortest = times.shortest.entry(one).or_default().entry(other).or_insert(least);
+                *shortest = least.min(*shortest);
             }
         }
         times
