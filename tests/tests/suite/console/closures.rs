@@ -1,5 +1,6 @@
 //! Tests of the tab "Closures".
 
+use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::files::in_repository;
 
 use super::forms::{Page, shuttle};
@@ -120,6 +121,35 @@ fn a_changed_or_foreign_view_is_not_overwritten() {
 
     asked(&server, "DROP VIEW planning_closures; CREATE VIEW planning_closures AS SELECT 1");
     admin.open(PATH).shows(&["cannot be read", "airport"]).lacks("Add");
+}
+
+#[test]
+fn one_of_two_simultaneous_saves_through_two_nodes_is_rejected() {
+    let cluster = Cluster::start_with_shards(3, 3);
+    let admins = [1, 2].map(|node| Client::with_key(cluster.node(node), "rotabase"));
+    for round in 0..5 {
+        let forms = [0, 1].map(|at| {
+            let typed = format!("airport=LCY&registration=D-A{round}{at}");
+            (&admins[at], admins[at].open(PATH).submission("Add", &typed).1)
+        });
+        let pages = std::thread::scope(|scope| {
+            let saves =
+                forms.map(|(admin, form)| scope.spawn(move || admin.submit_form(PATH, &form)));
+            saves.map(|it| it.join().unwrap())
+        });
+
+        for node in [1, 2] {
+            eventually("the node has one more closure", || {
+                let count = asked(cluster.node(node), "SELECT count(*) FROM planning_closures");
+                if count == (round + 1).to_string() { Ok(()) } else { Err(count) }
+            });
+        }
+        let rows = asked(cluster.node(1), ROWS);
+        for (at, page) in pages.into_iter().enumerate() {
+            let is_stored = rows.contains(&format!("D-A{round}{at}"));
+            page.shows(&[if is_stored { "Saved" } else { "has changed" }]);
+        }
+    }
 }
 
 #[test]

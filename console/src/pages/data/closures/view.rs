@@ -3,7 +3,7 @@
 use rotabase_database::session::Session;
 use rotabase_engine::schedule::{AircraftType, AirportCode, Registration};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_queries::error::{bail, error};
+use rotabase_queries::error::{SqlState, bail, error};
 use rotabase_queries::types::functions::quote_literal;
 
 use crate::changes::{Applied, Transaction, preview_or_save, stale};
@@ -19,6 +19,13 @@ const SIGNATURE: &str = "planning_closures(airport, closes, opens, aircraft_type
 
 /// Creates the rule that reports the breaches. The manual has the same text.
 const HOUSE_RULE: &str = include_str!("house_rule.sql");
+
+/// Lets only one of several concurrent saves commit, on any nodes. Two replacements of a view would both succeed, and
+/// advisory locks are local to a node. A transaction does fail if another one has recreated a view that it drops.
+/// Recreating `planning_closures` itself would lose its owner and its comments.
+const GUARD: &str = "DROP VIEW IF EXISTS console_closures_guard;
+    CREATE OR REPLACE VIEW console_closures_guard AS
+    SELECT 'The console recreates this view to detect concurrent saves of closures.' AS purpose";
 
 /// A row of the view, with an empty string for NULL. The times have the form `23:00`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -172,8 +179,6 @@ pub(super) async fn change(
     removed: String,
     added: Option<Closure>,
 ) -> Result<()> {
-    // Concurrent replacements of a view would both succeed.
-    const LOCK: &str = "SELECT pg_advisory_xact_lock(hashtext('planning_closures'))";
     // The version must include a save through another node.
     let mut settings = settings();
     settings.insert("rotabase.consistency".to_owned(), "strong".to_owned());
@@ -185,7 +190,7 @@ pub(super) async fn change(
     };
     let saved = preview_or_save(request, transaction, move |session| {
         Box::pin(async move {
-            ask(session, LOCK, &[]).await?;
+            session.run_text(GUARD, &[], 0).await?;
             let Closures { mut rows, version, is_editable } = Closures::read(session).await?;
             if version != seen || !is_editable {
                 return Err(stale("the list of closures"));
@@ -200,7 +205,10 @@ pub(super) async fn change(
             write(session, &rows).await.map(|()| Applied::new((), None))
         })
     });
-    saved.await.map(drop)
+    saved.await.map(drop).map_err(|failure| match failure.error.state {
+        SqlState::SERIALIZATION_FAILURE => stale("the list of closures").into(),
+        _ => failure,
+    })
 }
 
 async fn check_addition(session: &mut Session, rows: &[Closure], added: &Closure) -> SqlResult<()> {
