@@ -110,7 +110,7 @@ pub(super) fn warnings(
 }
 
 /// Returns a warning for each of the first `messages`, and one with the message `rest` for the others.
-fn warn(mut messages: Vec<String>, rest: &str, hint: &str) -> Vec<TypedNotice> {
+pub(super) fn warn(mut messages: Vec<String>, rest: &str, hint: &str) -> Vec<TypedNotice> {
     let others = messages.split_off(WARNINGS_MAX.min(messages.len()));
     let mut warnings: Vec<_> =
         messages.into_iter().map(|it| SqlError::new(SqlState::WARNING, it)).collect();

@@ -12,9 +12,10 @@ use rotabase_queries::projection::Period;
 use rotabase_queries::types::Datum;
 
 use super::chain::links;
-use super::restrictions::warnings;
+use super::restrictions::{warn, warnings};
 use super::routing::{assumed_position, computation, window};
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, rotation_ids};
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{
     LeftLegs, Links, Listed, Outcome, PlannedAirplane, PlannedFerry, Remedies, SeasonCheck,
     SeasonLeg, SeasonOutcome, StrandedAirplane, count, minutes,
@@ -57,9 +58,26 @@ pub(super) fn plan_season(
         let former =
             report.former_airplanes.iter().map(|(at, it)| (legs.all()[*at], it.registration));
         let taken: Vec<_> = former.filter(|(leg, _)| restrictions.keep.contains(&leg.id)).collect();
+        let mut warnings = warnings(snapshot, &restrictions, &taken)?;
+        warnings.extend(ferry_warnings(&report));
+
         let outcome = Outcome::Season(Box::new(outcome(legs.all(), options, &report)));
-        Ok(computation(rerouting, warnings(snapshot, &restrictions, &taken)?, outcome))
+        Ok(computation(rerouting, warnings, outcome))
     }))
+}
+
+fn ferry_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
+    let describe = |(own, replacement): &(Leg, Option<Leg>)| {
+        let beside = replacement.map(|it| format!(" beside its replacement {}", it.label()));
+        let (own, beside) = (own.label(), beside.unwrap_or_default());
+        format!("ferry flight {own} has no airplane, but stays in exports{beside}")
+    };
+    warn(
+        report.unflown_ferries.iter().map(describe).collect(),
+        "further ferry flights have no airplane, but stay in exports",
+        "Planning never deletes a leg that you entered or edited. \
+         Delete it, or retime it and plan again.",
+    )
 }
 
 fn ferry_cost(argument: &Datum) -> Result<Option<i64>> {

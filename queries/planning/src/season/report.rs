@@ -6,7 +6,9 @@ use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, Registration};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{AirplaneLegs, AirplaneRow, Period};
 use rotabase_solver::season::Shortage;
+use rotabase_values::datetime::DAY;
 
+use super::automatic::{POSITIONING, is_automatic};
 use super::parked::Parked;
 use super::remaining::Remaining;
 use super::route::{Plan, Route};
@@ -14,6 +16,9 @@ use super::selection::Selection;
 use crate::chain::{BrokenLink, LinkObstacle};
 use crate::ground::GroundMinimums;
 use crate::open_legs::needs_planning;
+
+/// The longest time between the departures of a planner's ferry flight and the automatic one that counts as replacing it.
+const REPLACEMENT_GAP_MAX: u64 = 3 * DAY.unsigned_abs();
 
 /// The result of [`plan_season`](super::plan_season). Legs are identified by their index in
 /// [`SeasonLegs::all`](super::SeasonLegs::all).
@@ -56,6 +61,9 @@ pub struct SeasonReport {
     pub added_ferries: Vec<AddedFerry>,
     /// The deleted automatic flights, in departure order.
     pub deleted_ferries: Vec<usize>,
+    /// The planners' positioning legs that lose their airplane, or that stay open beside an automatic flight on their
+    /// route, each with that flight.
+    pub unflown_ferries: Vec<(Leg, Option<Leg>)>,
     /// The violations that remain.
     pub remaining: Remaining,
     /// The causes of airplanes that do not fly.
@@ -117,6 +125,7 @@ impl SeasonReport {
         };
 
         report.add_changes(selection, plan);
+        report.add_unflown_ferries(legs, plan);
         for route in &plan.routes {
             report.had_assigned_legs |= !route.line.inside.is_empty();
             report.airplanes.push(hours(route, selection));
@@ -174,6 +183,31 @@ impl SeasonReport {
         }
         self.added_ferries
             .sort_shared_by_key(|it| (!it.is_estimated, it.leg.block.departure(), it.registration));
+    }
+
+    fn add_unflown_ferries(&mut self, legs: &[Leg], plan: &Plan) {
+        let route =
+            |leg: &Leg| (leg.aircraft_type, leg.designator.departure_airport, leg.arrival_airport);
+        let mut automatic: BTreeMap<_, Vec<&Leg>> = BTreeMap::new();
+        let flown = plan.routes.iter().flat_map(|it| &it.legs).map(|it| &it.leg);
+        for leg in flown.filter(|leg| is_automatic(leg)) {
+            automatic.entry(route(leg)).or_default().push(leg);
+        }
+
+        for at in self.left.values().flatten() {
+            let own = &legs[*at];
+            if own.service_type.as_str() != POSITIONING || is_automatic(own) {
+                continue;
+            }
+
+            let gap = |leg: &Leg| leg.block.departure().0.abs_diff(own.block.departure().0);
+            let same_route = automatic.get(&route(own)).into_iter().flatten().map(|it| **it);
+            let replacement =
+                same_route.min_by_key(gap).filter(|it| gap(it) <= REPLACEMENT_GAP_MAX);
+            if replacement.is_some() || self.former_airplanes.contains_key(at) {
+                self.unflown_ferries.push((*own, replacement));
+            }
+        }
     }
 
     /// Adds the periods after the `end` of the season that an airplane misses, and did not miss before.
