@@ -26,7 +26,7 @@ mod sweep;
 pub use curfew::{Curfew, Curfews};
 pub use ferry::{Ferries, Ferry, FerryTimes, Unreachable};
 pub use problem::{
-    Airplane, Airport, Assignment, Flight, Leg, OPEN_LEG_COST, Options, Period, Plan, Problem,
-    VIOLATION_COST,
+    Airplane, Airport, Assignment, Exit, Flight, Leg, OPEN_LEG_COST, Options, Period, Plan,
+    Problem, VIOLATION_COST,
 };
 pub use solve::{Solution, fit, plan_ferries, repair};

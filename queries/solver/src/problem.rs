@@ -1,6 +1,7 @@
 //! The input and the output of the solver. Times and durations have any one unit.
 
 use crate::curfew::Curfews;
+use crate::season::NEW_FERRY;
 
 /// The cost of a violation. A leg that changes airplanes costs 1.
 pub const VIOLATION_COST: i64 = 10_000;
@@ -91,10 +92,19 @@ pub struct Airplane {
     pub is_tolerant: bool,
     /// The airports from which it is banned. It gets no leg that touches one of them.
     pub banned: Vec<Airport>,
-    /// The id of a leg that is exempt from the bans, because the airplane needs it to leave such an airport.
-    pub exit: Option<usize>,
+    /// The flight that is exempt from the bans, because the airplane needs it to leave such an airport.
+    pub exit: Option<Exit>,
     /// The curfews that its delays and ferry flights avoid.
     pub curfews: Curfews,
+}
+
+/// The way out of an airport from which an airplane is banned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Exit {
+    /// The stored leg with this id.
+    Leg(usize),
+    /// A new ferry flight from this airport to one without a ban.
+    Ferry(Airport),
 }
 
 /// The airplanes of a fleet, and its flights in a window of time.
@@ -171,8 +181,9 @@ impl Period {
 impl Airplane {
     /// Returns whether the airplane may use both airports of a leg.
     pub(crate) fn may_serve(&self, leg: &Leg) -> bool {
-        self.exit == Some(leg.id)
-            || !(self.banned.contains(&leg.from) || self.banned.contains(&leg.to))
+        let exit = if leg.id == NEW_FERRY { Exit::Ferry(leg.from) } else { Exit::Leg(leg.id) };
+        !self.banned.contains(&leg.to)
+            && (!self.banned.contains(&leg.from) || self.exit == Some(exit))
     }
 
     /// Returns the minimum ground time after a leg.

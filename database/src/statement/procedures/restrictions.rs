@@ -110,8 +110,18 @@ pub(super) fn warnings(
 }
 
 /// Returns a warning for each of the first `messages`, and one with the message `rest` for the others.
-pub(super) fn warn(mut messages: Vec<String>, rest: &str, hint: &str) -> Vec<TypedNotice> {
-    let others = messages.split_off(WARNINGS_MAX.min(messages.len()));
+fn warn(messages: Vec<String>, rest: &str, hint: &str) -> Vec<TypedNotice> {
+    warn_first(WARNINGS_MAX, messages, rest, hint)
+}
+
+/// Like [`warn`], with `count` separate warnings.
+pub(super) fn warn_first(
+    count: usize,
+    mut messages: Vec<String>,
+    rest: &str,
+    hint: &str,
+) -> Vec<TypedNotice> {
+    let others = messages.split_off(count.min(messages.len()));
     let mut warnings: Vec<_> =
         messages.into_iter().map(|it| SqlError::new(SqlState::WARNING, it)).collect();
     if !others.is_empty() {

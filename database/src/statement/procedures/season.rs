@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{AggregateId, Leg, LegId, Registration};
+use rotabase_engine::schedule::{AggregateId, ChildRow, Leg, LegId, Registration};
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::planning::season::{
     self, AddedFerry, AirplaneHours, SeasonLegs, SeasonOptions, SeasonReport, Shortage, reason,
 };
 use rotabase_queries::planning::{BrokenLink, LinkObstacle, Restrictions};
-use rotabase_queries::projection::Period;
+use rotabase_queries::projection::{Period, Snapshot};
 use rotabase_queries::types::Datum;
+use rotabase_sheets::tables::POSITION_DESCRIPTION;
 
 use super::chain::links;
-use super::restrictions::{warn, warnings};
+use super::restrictions::{warn_first, warnings};
 use super::routing::{assumed_position, computation, window};
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, rotation_ids};
 use crate::state::session::notices::TypedNotice;
@@ -60,9 +61,13 @@ pub(super) fn plan_season(
         let taken: Vec<_> = former.filter(|(leg, _)| restrictions.keep.contains(&leg.id)).collect();
         let mut warnings = warnings(snapshot, &restrictions, &taken)?;
         warnings.extend(ferry_warnings(&report));
+        warnings.extend(ban_warnings(&report));
 
-        let outcome = Outcome::Season(Box::new(outcome(legs.all(), options, &report)));
-        Ok(computation(rerouting, warnings, outcome))
+        let mut outcome = outcome(legs.all(), options, &report);
+        for (check, period) in outcome.parking_checks.items.iter_mut().zip(&report.parked.checks) {
+            check.is_position = is_position(snapshot, period)?;
+        }
+        Ok(computation(rerouting, warnings, Outcome::Season(Box::new(outcome))))
     }))
 }
 
@@ -72,12 +77,37 @@ fn ferry_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
         let (own, beside) = (own.label(), beside.unwrap_or_default());
         format!("ferry flight {own} has no airplane, but stays in exports{beside}")
     };
-    warn(
+    warn_first(
+        ENTRIES_MAX,
         report.unflown_ferries.iter().map(describe).collect(),
         "further ferry flights have no airplane, but stay in exports",
         "Planning never deletes a leg that you entered or edited. \
          Delete it, or retime it and plan again.",
     )
+}
+
+fn ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
+    let messages = report.parked.banned.iter().map(|(airplane, airport)| {
+        format!("airplane {airplane} cannot leave {airport}, because it is banned from there")
+    });
+    warn_first(
+        ENTRIES_MAX,
+        messages.collect(),
+        "further airplanes cannot leave airports from which they are banned",
+        "Assign it a departure to an airport that it may use, \
+         or remove the ban from planning_closures.",
+    )
+}
+
+/// Returns whether a period only records where a fleet list has placed its airplane.
+fn is_position(snapshot: &Snapshot, period: &Period) -> Result<bool> {
+    let children = snapshot.children(AggregateId::Airplane(period.registration))?;
+    Ok(children.rows().any(|row| match row {
+        ChildRow::Period(it) => {
+            it.id == period.id && it.description.as_deref() == Some(POSITION_DESCRIPTION)
+        }
+        ChildRow::Rule(_) => false,
+    }))
 }
 
 fn ferry_cost(argument: &Datum) -> Result<Option<i64>> {
@@ -194,6 +224,7 @@ fn checks(periods: &[Period]) -> Listed<SeasonCheck> {
         registration: period.registration.to_string(),
         airport: period.airport.map(|code| code.to_string()).unwrap_or_default(),
         starts: period.starts().to_string(),
+        is_position: false,
     };
     Listed::first(PREVIEW_ENTRIES_MAX, periods.iter().map(check))
 }

@@ -5,7 +5,7 @@ use rotabase_projection::Period;
 use rotabase_solver as solver;
 use rotabase_solver::season::{Airplane, Fleet, NEW_FERRY};
 
-use super::automatic::POSITIONING;
+use super::automatic::{POSITIONING, is_automatic};
 use super::ferries::Ferry;
 use super::route::Route;
 use super::selection::Selection;
@@ -85,9 +85,9 @@ impl<'m> Model<'m> {
         }
     }
 
-    /// Returns the stored leg with which an airplane leaves an airport from which it is banned, if it is there when the
-    /// window begins. To end that breach would ground the airplane.
-    fn exit(&self, Route { airplane, line, .. }: &Route) -> Option<usize> {
+    /// Returns how an airplane leaves an airport from which it is banned, if it is there when the window begins. To end
+    /// that breach would ground the airplane. A ferry flight replaces a departure that breaks a further closure.
+    fn exit(&self, Route { airplane, line, .. }: &Route) -> Option<solver::Exit> {
         let season = self.selection.legs;
         let at = line.rows.iter().position(|row| season.window.includes_departure(&row.leg))?;
         let (earlier, first) = (line.legs[..at].last(), &line.legs[at]);
@@ -97,10 +97,20 @@ impl<'m> Model<'m> {
         let position = position.or_else(|| periods.filter_map(|it| it.airport).next_back());
 
         let is_banned = |airport| season.closures.is_banned(airplane, airport);
-        let is_exit = position == Some(first.departure_airport)
-            && is_banned(first.departure_airport)
-            && !is_banned(first.arrival_airport);
-        season.assigned.get(&first.id).copied().filter(|_| is_exit)
+        let airport = position.filter(|it| *it == first.departure_airport && is_banned(*it))?;
+        let (stored, all) = (*season.assigned.get(&first.id)?, season.all());
+
+        let mut flight =
+            std::iter::successors(Some(stored), |it| self.selection.links.through[*it]);
+        let is_closed = flight.any(|at| is_banned(all[at].arrival_airport))
+            || (is_automatic(&all[stored])
+                && season.closures.breaks_curfew(airplane.aircraft_type, &all[stored]));
+        if !(is_closed && season.options.replan && season.options.ferry_cost.is_some()) {
+            return Some(solver::Exit::Leg(stored));
+        }
+
+        let mut numbered = self.airports.codes.iter().zip(0..);
+        numbered.find(|(code, _)| **code == airport).map(|(_, number)| solver::Exit::Ferry(number))
     }
 
     pub(super) fn period(&mut self, period: &Period) -> solver::Period {

@@ -20,6 +20,8 @@ pub struct Parked {
     pub checks: Vec<Period>,
     /// The airplanes whose last leg ends where no later flight departs, while legs are left, each with that leg.
     pub stranded: Vec<(Registration, Leg)>,
+    /// The airplanes that end at an airport from which they are banned, while legs are left, each with that airport.
+    pub banned: Vec<(Registration, AirportCode)>,
 }
 
 /// The legs of one aircraft type.
@@ -64,12 +66,15 @@ impl Parked {
 
         let mut parked = Self::default();
         for route in plan.routes.iter().filter(|route| !route.is_skipped) {
-            let is_reported =
-                plan.unreachable.iter().any(|it| it.registration == route.registration());
-            if let Some(demand) = demands.get(&route.airplane.aircraft_type)
-                && !is_reported
+            let Some(demand) = demands.get(&route.airplane.aircraft_type) else { continue };
+            let end = UtcTime(selection.time.end);
+            if let Some((airport, since)) = last_position(route, end)
+                && selection.legs.closures.is_banned(&route.airplane, airport)
+                && demand.has_left_leg(route, since, end)
             {
-                parked.add(route, demand, UtcTime(selection.time.end));
+                parked.banned.push((route.registration(), airport));
+            } else if plan.unreachable.iter().all(|it| it.registration != route.registration()) {
+                parked.add(route, demand, end);
             }
         }
         parked
@@ -114,4 +119,13 @@ impl Parked {
             self.stranded.push((route.registration(), last));
         }
     }
+}
+
+/// Returns the airport at which an airplane stays until `end`, and the time from which it is there.
+fn last_position(route: &Route, end: UtcTime) -> Option<(AirportCode, UtcTime)> {
+    if let Some(last) = route.legs.iter().rfind(|it| it.leg.block.departure() < end) {
+        return Some((last.leg.arrival_airport, last.leg.block.arrival()));
+    }
+    let mut periods = route.line.periods.iter().filter(|it| it.starts() <= end);
+    periods.find_map(|it| Some((it.airport?, it.ends())))
 }

@@ -75,7 +75,7 @@ pub struct Airplane {
     /// The airports from which it is banned.
     pub banned: Vec<Airport>,
     /// See [`crate::Airplane::exit`].
-    pub exit: Option<usize>,
+    pub exit: Option<crate::Exit>,
 }
 
 impl Airplane {

@@ -125,6 +125,8 @@ pub struct SeasonCheck {
     pub airport: String,
     /// The start, such as `2026-03-29T08:00:00Z`.
     pub starts: String,
+    /// Whether it parks the airplane, and is a position from a fleet list instead of a check.
+    pub is_position: bool,
 }
 
 /// An airplane that no scheduled flight takes away from its last airport.
@@ -182,8 +184,9 @@ impl SeasonOutcome {
             )
         }));
         lines.extend(first_lines(&self.parking_checks, |it| {
+            let cause = if it.is_position { "its position" } else { "the airport of its check" };
             format!(
-                "parked: airplane {} stays in {}, the airport of its check at {}",
+                "parked: airplane {} stays in {}, {cause} at {}",
                 it.registration, it.airport, it.starts
             )
         }));
