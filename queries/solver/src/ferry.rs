@@ -78,7 +78,7 @@ impl Position {
         Some(Self { airport: leg.to, since, ready })
     }
 
-    fn at(airport: Airport, time: i64) -> Self {
+    pub(crate) fn at(airport: Airport, time: i64) -> Self {
         Self { airport, since: time, ready: time }
     }
 }
@@ -99,7 +99,7 @@ impl FerryPlanner<'_> {
 
     /// Adds the remedies for the time between two legs. A missed check needs one flight to its airport, and another to
     /// the next leg. It is left out if the airplane has no time for either.
-    fn add_stay(&self, leg: Option<&Leg>, next: Option<&Leg>, all: &mut Ferries) {
+    pub(crate) fn add_stay(&self, leg: Option<&Leg>, next: Option<&Leg>, all: &mut Ferries) {
         let (rules, airplane) = (self.rules, self.rules.index);
         // No flight can reach a check that has ended before the window.
         let checks = rules.checks_between(leg, next).filter(|it| rules.problem.start < it.ends);
@@ -173,7 +173,7 @@ impl FerryPlanner<'_> {
         detour.unreachable.iter().all(is_missed_anyway).then_some(ferry)
     }
 
-    fn reaches(&self, here: Position, (to, due): (Airport, i64)) -> bool {
+    pub(crate) fn reaches(&self, here: Position, (to, due): (Airport, i64)) -> bool {
         here.airport == to || self.ferry(here, (to, due)).is_some()
     }
 

@@ -29,4 +29,4 @@ pub use problem::{
     Airplane, Airport, Assignment, Exit, Flight, Leg, OPEN_LEG_COST, Options, Period, Plan,
     Problem, VIOLATION_COST,
 };
-pub use solve::{Solution, fit, plan_ferries, repair};
+pub use solve::{Solution, fit, keep_checks_in_reach, plan_ferries, repair};

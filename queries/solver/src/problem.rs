@@ -94,6 +94,8 @@ pub struct Airplane {
     pub banned: Vec<Airport>,
     /// The flight that is exempt from the bans, because the airplane needs it to leave such an airport.
     pub exit: Option<Exit>,
+    /// The indexes of the flights that a repair must not give it, in ascending order.
+    pub excluded: Vec<usize>,
     /// The curfews that its delays and ferry flights avoid.
     pub curfews: Curfews,
 }

@@ -255,7 +255,7 @@ impl<'p> Rules<'p> {
     }
 
     /// Flies a flight as early as possible from `time` on, and passes each leg's delay to `delayed`. Returns `None` if a
-    /// delay would be too long, or if the airplane is banned from one of the airports.
+    /// delay would be too long, if the flight is excluded, or if the airplane is banned from one of the airports.
     pub(crate) fn fly(
         &self,
         Departure { flight: at, time }: Departure,
@@ -263,6 +263,9 @@ impl<'p> Rules<'p> {
     ) -> Option<Flown> {
         let (flight, options) = (&self.problem.flights[at], &self.objective.options);
         let is_own = flight.owner == Some(self.index);
+        if self.airplane.excluded.binary_search(&at).is_ok() {
+            return None;
+        }
         let tolerates_ban = is_own && self.objective.tolerates_bans;
         if !tolerates_ban && !flight.legs.iter().all(|leg| self.airplane.may_serve(leg)) {
             return None;

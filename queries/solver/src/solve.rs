@@ -10,16 +10,18 @@
 //! - An airplane that gives up its first legs stays where it is. Reaching its next leg costs a ferry flight, although
 //!   no violation shows that.
 //! - The search ignores whether a ferry flight has enough time, because moving a check is usually better than losing
-//!   flights.
+//!   the airplane's own flights. If a flight that it gains takes that time, `reach` repeats the search.
 //! - Fitting limits the moves of assigned legs, because planners reject swapping a season for one flight.
 //! - A part is skipped if the flow of a season shows that no further leg fits. The search is slowest on such legs,
 //!   because their prices keep rising.
 
 mod bridge;
+mod reach;
 
 use std::ops::Range;
 
 use self::bridge::add_bridges;
+pub use self::reach::keep_checks_in_reach;
 use crate::ferry::{Ferries, FerryPlanner, FerryTimes, costly_stays};
 use crate::problem::{
     Airplane, Assignment, Flight, Leg, OPEN_LEG_COST, Options, Plan, Problem, VIOLATION_COST, count,

@@ -187,8 +187,8 @@ impl<'a> Model<'a> {
         assumed.collect()
     }
 
-    /// Returns the ferry flights that a plan needs, with the solver's other findings. First gives the plan the lost flights
-    /// that are worth one.
+    /// Returns the ferry flights that a plan needs, with the solver's other findings. First changes the plan so that they
+    /// reach its checks, and gives it the lost flights that are worth one.
     pub(super) fn plan_ferries(
         &self,
         snapshot: &Snapshot,
@@ -214,6 +214,8 @@ impl<'a> Model<'a> {
         let minimums = self.airports.iter().map(|at| minimum(at).unwrap_or(0)).collect();
 
         let times = solver::FerryTimes { block_time: &block_time, minimums };
+        let stopped = || cancel.check().is_err();
+        solver::keep_checks_in_reach(&self.problem, options, &times, plan, &stopped);
         let ferries = solver::plan_ferries(&self.problem, options, &times, plan);
 
         let flight = |ferry: &solver::Ferry| {
