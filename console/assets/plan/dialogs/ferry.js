@@ -32,6 +32,56 @@ const ROUTES = `SELECT departure_airport, arrival_airport, extract(epoch FROM mi
 const FREE_NUMBER = `SELECT min(number) FROM generate_series(9001, 9999) number WHERE number NOT IN (
     SELECT flight_number FROM legs WHERE carrier = $1 AND flight_number > 9000 AND day_of_origin = date '1970-01-01' + $2::int)`;
 
+const HAS_CLOSURES = `SELECT 1 FROM pg_views WHERE schemaname = 'public' AND viewname = 'planning_closures'`;
+
+/**
+ * Selects the closures that a flight breaks, each with its hours and the seconds until it opens. A ban has neither, and
+ * comes first. The parameters are the airport and the Unix time of both movements, the type and the registration.
+ */
+const BROKEN_CLOSURES = `SELECT code, left(closes::text, 5) || '–' || left(opens::text, 5),
+        extract(epoch FROM opens - clock::interval)::float8
+    FROM (SELECT m.code, c.closes::time, c.opens::time,
+            (to_timestamp(m.moment) AT TIME ZONE coalesce(a.time_zone, k.time_zone))::time AS clock
+        FROM (VALUES ($1::text, $2::float8), ($3::text, $4::float8)) m (code, moment)
+        JOIN public.planning_closures c ON upper(trim(c.airport)) = m.code
+        LEFT JOIN airports a ON a.code = m.code LEFT JOIN known_airports k ON k.code = m.code
+        WHERE coalesce(upper(trim(c.aircraft_type)) = upper($5), true)
+            AND coalesce(upper(trim(c.registration)) = upper($6), true)) closures
+    WHERE coalesce(clock - closes::interval <> time '00:00' AND clock - closes::interval < opens - closes::interval, true)
+    ORDER BY 3 DESC`;
+
+/** The maximum number of departures that are checked. Several curfews can close a route all day. */
+const ATTEMPTS_MAX = 6;
+
+/**
+ * Returns the first departure up to `latest` that avoids the curfews, or else the flight's own. The notice names the
+ * closure that the flight waits for or breaks, and is empty without one.
+ * @param {Board} board
+ * @param {Record<'from'|'to'|'type'|'registration', string> & Record<'departure'|'block'|'latest', number>} flight
+ */
+async function avoidClosures(board, { from, to, type, registration, departure, block, latest }) {
+    if (!(await board.remote.rows(HAS_CLOSURES)).length) return { departure, notice: '' };
+
+    let [time, curfew] = [departure, ''];
+    try {
+        for (let attempt = 0; attempt < ATTEMPTS_MAX && time <= Math.max(departure, latest); attempt++) {
+            const movements = [from, time / 1e6, to, (time + block) / 1e6];
+            const [broken] = await board.remote.rows(BROKEN_CLOSURES, [...movements, type, registration]);
+            if (!broken) return { departure: time, notice: curfew && `The proposed times avoid ${curfew}.` };
+
+            const [station, hours, seconds] = broken;
+            if (!hours) return { departure, notice: `The aircraft is banned from ${station}.` };
+            if (!seconds) return { departure, notice: `${station} has a curfew, but no time zone to check it.` };
+            curfew ||= `the curfew of ${station} (${hours} local)`;
+            time += Math.round(Number(seconds) * 1e6);
+        }
+    } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        return { departure, notice: `Closures were not checked: ${error.message}.` };
+    }
+    return { departure, notice: `The proposed times break ${curfew}, and the flight has no time to wait.` };
+}
+
 /**
  * Returns the block time of a route or its reverse. Otherwise, estimates it as the longer of two legs to a common
  * destination.
@@ -62,8 +112,8 @@ async function freeNumber(board, carrier, day) {
 }
 
 /**
- * Plans the ferry flight between two legs. It departs after the minimum ground time. It fits if the next leg keeps its
- * minimum ground time too.
+ * Plans the ferry flight between two legs. It departs after the minimum ground time and any curfew. It fits if the next
+ * leg keeps its minimum ground time too.
  * @param {Board} board
  * @param {import('../../board/lines.js').Line|null} line
  * @param {Leg} before
@@ -77,7 +127,16 @@ async function plan(board, line, before, next) {
     const { block, isEstimate } = await blockTime(board, from, to);
     const [earliest, latest] = [before.arrival + minimumAt(from), next.departure - block - minimumAt(to)];
     const slack = latest - earliest;
-    const departure = Math.min(Math.ceil(earliest / STEP) * STEP, earliest + Math.max(0, slack));
+    const { departure, notice: closureNotice } = await avoidClosures(board, {
+        from,
+        to,
+        type: line?.type ?? before.type ?? '',
+        registration: line?.registration ?? '',
+        departure: Math.min(Math.ceil(earliest / STEP) * STEP, earliest + Math.max(0, slack)),
+        block,
+        latest,
+    });
+
     const stations = new Stations(board);
     const [departureOffset, arrivalOffset] = [
         offsetAt(stations.of(from, before), departure),
@@ -99,7 +158,7 @@ async function plan(board, line, before, next) {
         type: line?.type ?? before.type,
         service: POSITIONING,
     };
-    return { leg, isEstimate, fits: slack >= 0 };
+    return { leg, isEstimate, fits: slack >= 0, closureNotice };
 }
 
 /** @param {string} block */
@@ -149,6 +208,7 @@ export async function openFerry(board, changes, flight) {
 
 /**
  * Inserts a ferry flight after a leg. If the flight does not fit, opens the form, which offers to delay the next leg.
+ * A closure opens the form too.
  * @param {Board} board
  * @param {import('../changes.js').Changes} changes
  * @param {string} id the leg that arrives at the wrong station
@@ -163,9 +223,9 @@ export async function insertFerry(board, changes, id, asks) {
         const [before, next] = legs;
         if (!before || !next) return report(board, 'warning', 'There is no station mismatch after this leg.');
         const line = board.lineOf(before);
-        const { leg, isEstimate, fits } = await plan(board, line, before, next);
+        const { leg, isEstimate, fits, closureNotice } = await plan(board, line, before, next);
         const block = duration((leg.arrival - leg.departure) / MINUTE);
-        if (asks || !fits) {
+        if (asks || !fits || closureNotice) {
             const gap = duration((next.departure - before.arrival) / MINUTE);
             const notice = !fits
                 ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but the next leg departs ${gap} after the arrival.`
@@ -177,7 +237,7 @@ export async function insertFerry(board, changes, id, asks) {
                 leg,
                 line,
                 rotation: before.rotation,
-                notice,
+                notice: `${closureNotice} ${notice}`.trim(),
                 next,
             });
             return;

@@ -189,6 +189,32 @@ fn ferry_flight_resolves_a_station_mismatch() {
 
 #[test]
 #[ignore = "slow"]
+fn ferry_flight_waits_for_a_curfew_or_names_the_closure_that_it_breaks() {
+    let (server, browser) = small_schedule();
+    for (closure, notice) in [
+        ("'ham', NULL, NULL, NULL, 'd-b'", "The aircraft is banned from HAM"),
+        ("'HAM', '10:00', '09:00', NULL, NULL", "break the curfew of HAM (10:00–09:00 local)"),
+        ("'HAM', 'late', 'early', NULL, NULL", "Closures were not checked"),
+        ("'MUC', '23:00', '09:40', '320', NULL", "avoid the curfew of MUC"),
+    ] {
+        let view = "planning_closures (airport, closes, opens, aircraft_type, registration)";
+        let other_type = "'MUC', NULL, NULL, '359', NULL";
+        asked(
+            &server,
+            &format!("CREATE OR REPLACE VIEW {view} AS VALUES ({closure}), ({other_type})"),
+        );
+        look(&server, &browser, VIEW);
+        select(&server, &browser, 200);
+        open_with(&browser, "y");
+        browser.wait_for_text(notice);
+    }
+
+    assert_eq!(save_as_previewed(&server, &browser, "1 leg added"), [1, 0, 1]);
+    assert_eq!(flight(&server, 9001), "2026-10-19|MUCHAM|19 07:40|19 09:00|320|P|D-B");
+}
+
+#[test]
+#[ignore = "slow"]
 fn ferry_flight_that_does_not_fit_offers_to_delay_the_next_leg() {
     let (server, browser) = small_schedule();
     let earlier = "UPDATE legs SET departure_time = '2026-10-19 08:00Z' WHERE flight_number = 301";
