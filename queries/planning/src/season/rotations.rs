@@ -91,7 +91,7 @@ impl<'c> Commands<'c> {
             return Ok(());
         }
         let commands = self.rerouting.commands.len();
-        let rotations = self.surrounding_rotations(route);
+        let rotations = self.surrounding_rotations(route)?;
 
         let positions: Vec<usize> = (0..route.legs.len()).collect();
         let group = |at: &usize| (rotations[*at], route.legs[*at].monday);
@@ -125,20 +125,50 @@ impl<'c> Commands<'c> {
 
     /// Returns for each leg of a route the stored rotation that it stays in or lies within. Replanning thereby also
     /// separates overlapping rotations.
-    fn surrounding_rotations(&self, route: &Route) -> Vec<Option<RotationId>> {
+    fn surrounding_rotations(&self, route: &Route) -> Result<Vec<Option<RotationId>>> {
         let legs = || route.legs.iter().enumerate();
         let ends: BTreeMap<RotationId, usize> =
             legs().filter_map(|(at, it)| Some((it.kept_in?, at))).collect();
+        let misnamed = self.misnamed_rotations(route)?;
 
         let (mut rotations, mut current) = (Vec::new(), None);
         for (at, planned) in legs() {
-            current = current.filter(|rotation| at <= ends[rotation]).or(planned.kept_in);
-            let may_move = self.legs.options.replan
-                && planned.index.is_some()
-                && self.legs.window.includes_departure(&planned.leg);
-            rotations.push(if may_move { current } else { planned.kept_in.or(current) });
+            let kept_in = planned.kept_in.filter(|it| !misnamed.contains(it));
+            current = current.filter(|rotation| at <= ends[rotation]).or(kept_in);
+            rotations.push(if self.may_move(planned) { current } else { kept_in.or(current) });
         }
-        rotations
+        Ok(rotations)
+    }
+
+    fn may_move(&self, planned: &PlannedLeg) -> bool {
+        self.legs.options.replan
+            && planned.index.is_some()
+            && self.legs.window.includes_departure(&planned.leg)
+    }
+
+    /// Returns the weekly rotations of a changed route that keep no leg of the airplane and week in their name. Their
+    /// legs join other rotations, or they would divide a week, whose parts could need the same name.
+    fn misnamed_rotations(&self, route: &Route) -> Result<BTreeSet<RotationId>> {
+        let mut kept: BTreeMap<RotationId, Vec<&PlannedLeg>> = BTreeMap::new();
+        if route.gained().next().is_some() || !route.lost.is_empty() {
+            for (id, planned) in route.legs.iter().filter_map(|it| Some((it.kept_in?, it))) {
+                kept.entry(id).or_default().push(planned);
+            }
+        }
+        kept.retain(|_, legs| legs.iter().all(|it| self.may_move(it)));
+
+        let mut misnamed = BTreeSet::new();
+        for (id, legs) in kept {
+            let name = self.snapshot.rotation(id)?.and_then(|it| it.name).unwrap_or_default();
+            if without_date(&name) != name
+                && let Ok(registration) = without_date(&name).parse()
+                && self.snapshot.airplane(registration)?.is_some()
+                && !legs.iter().any(|it| names_week(&name, route.registration(), it.monday))
+            {
+                misnamed.insert(id);
+            }
+        }
+        Ok(misnamed)
     }
 
     /// Returns the rotation for the legs from `first` on. Replanning extends a neighbour that is named for their week, or
@@ -153,13 +183,23 @@ impl<'c> Commands<'c> {
         if self.legs.options.replan {
             for id in neighbours {
                 let name = self.snapshot.rotation(id)?.and_then(|it| it.name).unwrap_or_default();
-                let mut days = (first.monday..first.monday + 7).map(DayOfOrigin);
-                if days.any(|day| name.starts_with(&format!("{registration} {day}")))
+                if names_week(&name, registration, first.monday)
                     && self.snapshot.airplanes_of_rotation(id)?.len() == 1
                 {
                     return Ok(id);
                 }
             }
+        }
+
+        // A repair or an import can have emptied the rotation that has this name.
+        let name = dated_name(registration.as_str(), &first.leg);
+        if let Some(id) = self.snapshot.rotations_named(&name, 1)?.pop()
+            && !self.moves.changes(id)
+            && self.snapshot.first_airplane_of(id)? == Some(registration)
+            && self.snapshot.airplanes_of_rotation(id)?.len() == 1
+            && self.snapshot.rotation_legs(id)?.is_empty()
+        {
+            return Ok(id);
         }
 
         let id = self.create(registration.as_str(), &first.leg);
@@ -244,7 +284,7 @@ impl<'c> Commands<'c> {
     /// Creates a rotation, whose name ends with the date of its first leg.
     fn create(&mut self, prefix: &str, first: &Leg) -> RotationId {
         let id = (self.new_id)();
-        self.created.push((id, format!("{prefix} {}", utc_date(first.block.departure()))));
+        self.created.push((id, dated_name(prefix, first)));
         id
     }
 
@@ -288,6 +328,16 @@ fn remaining_parts(
     let parts = kept
         .chunk_by(|at, next| at + 1 == *next || minimums.connects(&legs[*at], &legs[*next], None));
     parts.map(|part| part.iter().map(|at| legs[*at].id).collect()).collect()
+}
+
+fn dated_name(prefix: &str, first: &Leg) -> String {
+    format!("{prefix} {}", utc_date(first.block.departure()))
+}
+
+/// Returns whether a name begins with a registration and a day of the week from `monday`.
+fn names_week(name: &str, registration: Registration, monday: i32) -> bool {
+    let mut days = (monday..monday + 7).map(DayOfOrigin);
+    days.any(|day| name.starts_with(&format!("{registration} {day}")))
 }
 
 /// Returns a rotation's name without a final date such as `2027-03-29`.

@@ -10,6 +10,7 @@ use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
 
 use super::selection::SeasonLegs;
+use crate::ground::continues;
 use crate::routing::Line;
 use crate::undo::Limits;
 
@@ -45,7 +46,7 @@ pub(super) struct PlannedLeg {
     pub(super) index: Option<usize>,
     /// Its rotation, if the airplane already has the leg.
     pub(super) kept_in: Option<RotationId>,
-    /// The day on which its UTC week begins. All legs of a gained flight have that of the first.
+    /// The day on which its UTC week begins. All legs of a flight have that of the first.
     pub(super) monday: i32,
 }
 
@@ -69,11 +70,14 @@ impl Route {
             // Replanning separates overlapping rotations, which one retimed leg can cause.
             let is_skipped =
                 line.has_conflict && (!season.options.replan || line.shares_rotation(snapshot)?);
-            let legs = line.rows.iter().map(|row| PlannedLeg {
-                leg: row.leg,
-                index: season.assigned.get(&row.leg.id).copied(),
-                kept_in: row.rotation(),
-                monday: monday(&row.leg),
+            let flights = line.rows.chunk_by(|row, next| continues(&row.leg, &next.leg));
+            let legs = flights.flat_map(|rows| {
+                rows.iter().map(move |row| PlannedLeg {
+                    leg: row.leg,
+                    index: season.assigned.get(&row.leg.id).copied(),
+                    kept_in: row.rotation(),
+                    monday: monday(&rows[0].leg),
+                })
             });
             routes.push(Self {
                 airplane,
