@@ -60,6 +60,7 @@ mod read_values;
 pub mod remote;
 pub mod replica;
 pub mod request;
+pub mod reshard;
 mod row_locks;
 pub mod runtime;
 pub mod schedule_locks;

@@ -14,7 +14,7 @@
 
 mod dependencies;
 mod renumber;
-mod survey;
+pub(crate) mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

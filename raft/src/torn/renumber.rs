@@ -23,7 +23,7 @@ use rustc_hash::FxHashMap;
 use uuid::Uuid;
 
 use super::placeholder;
-use super::survey::Survey;
+use super::survey::{Survey, read_entry};
 
 /// Returns the events that replace one which does not fit an aggregate's state.
 pub type ResolveConflict<D> =
@@ -84,7 +84,7 @@ impl<D: Domain> Renumbering<D> {
                 plan.aggregates.insert(encoded, Replayed { id, state, version: Version(0) });
             }
 
-            each_effective(log, &survey, shard, |index, entry| {
+            survey.each_effective(log, shard, |index, entry| {
                 let Some(events) = plan.renumber_entry(entry)? else { return Ok(()) };
                 if events.is_empty() {
                     emptied.extend(entry.step.attempt().map(|attempt| (attempt, shard, index)));
@@ -207,7 +207,7 @@ fn find_repeating<D: Domain>(
     let mut highest: FxHashMap<Vec<u8>, Version> = FxHashMap::default();
     let mut repeating = BTreeSet::new();
 
-    each_effective(log, survey, shard, |index, entry| {
+    survey.each_effective(log, shard, |index, entry| {
         for ordinals in entry.events.by_aggregate() {
             let first = entry.events.at(ordinals.start);
             let highest = highest.entry(first.aggregate.to_vec()).or_default();
@@ -229,43 +229,12 @@ fn find_repeating<D: Domain>(
     Ok(repeating)
 }
 
-/// Visits the entries that hold a shard's committed events, in the order in which those take effect.
-fn each_effective(
-    log: &LogStore,
-    survey: &Survey,
-    shard: ShardId,
-    mut visit: impl FnMut(LogIndex, &Entry) -> Result<(), StoreError>,
-) -> Result<(), StoreError> {
-    survey.each_entry(log, shard, 0..u64::MAX, |index, payload| {
-        let entry = Entry::decode_effective(payload)?;
-        match entry.required_prepare() {
-            Some(prepared) => visit(prepared, &read_entry(log, shard, prepared)?),
-            None => visit(index, &entry),
-        }
-    })?;
-
-    // The first leader will log the outcomes of these prepares.
-    for &(_, index) in survey.open_prepares.iter().filter(|(of, _)| *of == shard) {
-        let entry = read_entry(log, shard, index)?;
-        if entry.step.attempt().is_some_and(|it| survey.attempts[&it].commit.is_some()) {
-            visit(index, &entry)?;
-        }
-    }
-    Ok(())
-}
-
 /// Encodes `entry` with other events. Only a decision can exist without any.
 fn finish(events: EntryBuilder, index: LogIndex, entry: &Entry) -> Bytes {
     if events.is_empty() && !matches!(entry.step, CommitStep::Decision { .. }) {
         return placeholder(index, entry);
     }
     events.finish_step(entry.timestamp, entry.sequence, &entry.step)
-}
-
-fn read_entry(log: &LogStore, shard: ShardId, index: LogIndex) -> Result<Entry, StoreError> {
-    let missing =
-        || StoreError::Corrupted(format!("log entry {} of shard {shard} is missing", index.0));
-    Ok(Entry::decode_verified(log.get(shard, index)?.ok_or_else(missing)?.payload)?)
 }
 
 fn unwritable(error: EntryError) -> StoreError {

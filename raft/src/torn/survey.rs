@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use rotabase_engine::db::StoreError;
-use rotabase_engine::entry::{Attempt, CommitStep, EntryCounts, EntryReader};
+use rotabase_engine::entry::{Attempt, CommitStep, Entry, EntryCounts, EntryReader};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{LogRow, LogStore, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
@@ -18,8 +18,8 @@ const READ_BYTES: Threshold = Threshold::new(4 << 20, 128);
 
 /// The facts from one pass over all entries. Its size grows with the number of two-phase commits.
 #[derive(Debug, Default)]
-pub(super) struct Survey {
-    pub(super) attempts: BTreeMap<Attempt, Steps>,
+pub(crate) struct Survey {
+    pub(crate) attempts: BTreeMap<Attempt, Steps>,
     /// The entries whose events never take effect: void entries and aborted prepares.
     ineffective: BTreeSet<(ShardId, LogIndex)>,
     /// The prepares that have no outcome.
@@ -30,11 +30,11 @@ pub(super) struct Survey {
 
 /// The entries of one commit attempt.
 #[derive(Debug, Default)]
-pub(super) struct Steps {
+pub(crate) struct Steps {
     /// The prepares, and the entries that commit.
     pub(super) entries: Vec<(ShardId, LogIndex)>,
     /// The timestamp and the expected entries, if any entry commits.
-    pub(super) commit: Option<(Timestamp, EntryCounts)>,
+    pub(crate) commit: Option<(Timestamp, EntryCounts)>,
     /// The shard of each entry that holds events which have not been aborted.
     stored: Vec<ShardId>,
     has_decision: bool,
@@ -52,7 +52,7 @@ impl Steps {
 }
 
 impl Survey {
-    pub(super) fn of(log: &LogStore) -> Result<Self, StoreError> {
+    pub(crate) fn of(log: &LogStore) -> Result<Self, StoreError> {
         let mut survey = Self::default();
         for shard in log.shards() {
             let takeover = takeover_membership(shard);
@@ -126,6 +126,42 @@ impl Survey {
             visit(row.index, row.payload)
         })
     }
+
+    /// Visits the entries that hold a shard's committed events, in the order in which those take effect.
+    pub(crate) fn each_effective(
+        &self,
+        log: &LogStore,
+        shard: ShardId,
+        mut visit: impl FnMut(LogIndex, &Entry) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        self.each_entry(log, shard, 0..u64::MAX, |index, payload| {
+            let entry = Entry::decode_effective(payload)?;
+            match entry.required_prepare() {
+                Some(prepared) => visit(prepared, &read_entry(log, shard, prepared)?),
+                None => visit(index, &entry),
+            }
+        })?;
+
+        // The first leader will log the outcomes of these prepares.
+        for &(_, index) in self.open_prepares.iter().filter(|(of, _)| *of == shard) {
+            let entry = read_entry(log, shard, index)?;
+            if entry.step.attempt().is_some_and(|it| self.attempts[&it].has_decision) {
+                visit(index, &entry)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads an event entry, and verifies the checksum of each event.
+pub(crate) fn read_entry(
+    log: &LogStore,
+    shard: ShardId,
+    index: LogIndex,
+) -> Result<Entry, StoreError> {
+    let missing =
+        || StoreError::Corrupted(format!("log entry {} of shard {shard} is missing", index.0));
+    Ok(Entry::decode(log.get(shard, index)?.ok_or_else(missing)?.payload)?)
 }
 
 fn each_row(
