@@ -5,7 +5,7 @@
 #   psql "host=127.0.0.1 port=7432 user=rotabase dbname=rotabase"
 # The console is at http://127.0.0.1:7480, for the role rotabase with that password.
 #
-# The first start fixes the shard count. One shard is fastest for three nodes. Omit INITIAL_SHARDS to get 16, which
+# The first start sets the shard count. One shard is fastest for three nodes. Omit INITIAL_SHARDS to get 16, which
 # write nodes need to share the load.
 #
 # `--profile write-nodes` adds three write nodes and turns the three full nodes into query nodes. Send INSERTs to

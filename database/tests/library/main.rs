@@ -10,6 +10,7 @@ mod memory;
 #[cfg(debug_assertions)]
 mod panics;
 mod repeated_versions;
+mod resharding;
 mod sessions;
 mod slow_network;
 mod statements;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use rotabase_database::backup::{
-    Backup, Location, RestoreOptions, RestoreTarget, restore, take_offline,
+    Backup, Location, RestoreOptions, RestoreTarget, restore, restore_with_shards, take_offline,
 };
 use rotabase_database::{Database, DatabaseConfig};
 use rotabase_engine::db::StoreError;
@@ -156,7 +156,7 @@ async fn check_damaged(history: &[Statement]) {
     database.close().await;
 }
 
-async fn check_repair(history: &[Statement]) {
+async fn check_repair(history: &[Statement], shards: u16) {
     let directory = tempfile::tempdir().unwrap();
     let [damaged, backup, data] = ["damaged", "backup", "data"].map(|it| directory.path().join(it));
     create(&damaged, history, false).await;
@@ -165,7 +165,12 @@ async fn check_repair(history: &[Statement]) {
     take_offline(&damaged, None, &location).await.unwrap();
     let DatabaseConfig { clock, random, .. } = DatabaseConfig::new(&data);
     let options = RestoreOptions { wanted: RestoreTarget::default(), data, clock, random };
-    restore(&Backup::open(location, None).await.unwrap(), &options).await.unwrap();
+    let backup = Backup::open(location, None).await.unwrap();
+    if shards == SHARDS {
+        restore(&backup, &options).await.unwrap();
+    } else {
+        restore_with_shards(&backup, &options, shards, |_| ()).await.unwrap();
+    }
 
     let database = Database::open(&options.data).await.unwrap();
     assert_eq!(refused_aggregates(&database, history).await, BTreeSet::new());
@@ -198,6 +203,8 @@ proptest! {
     fn restore_of_a_damaged_log_keeps_every_leg_and_all_rules(history in damaged_history()) {
         // If the two lines share no aggregate, the log is intact. Two legs with one id then both stay, one under a new id.
         prop_assume!(!damaged_aggregates(&history).is_empty());
-        tokio::runtime::Runtime::new().unwrap().block_on(check_repair(&history));
+        for shards in [SHARDS, 2] {
+            tokio::runtime::Runtime::new().unwrap().block_on(check_repair(&history, shards));
+        }
     }
 }

@@ -176,7 +176,7 @@ fn read_or_create_identity(
         if options.shards.is_some_and(|shards| shards != identity.shards) {
             let shards = identity.shards;
             return Err(StoreError::Incompatible(format!(
-                "the directory \"{shown}\" was created with {shards} shards, and the number cannot be changed"
+                "the directory \"{shown}\" was created with {shards} shards, and only `rotabase restore --shards` can change the number"
             )));
         }
         return Ok(identity);

@@ -8,7 +8,8 @@ image:
 # Before you lower it, run `rotabase cluster drain` for the nodes of the last pods, and afterwards `rotabase cluster remove`.
 nodes: 3
 
-# The shard count of a new database. It cannot be changed later: upgrades, added nodes and restores keep the stored count.
+# The shard count of a new database. Upgrades and added nodes keep the stored count. To change it, restore into a new
+# release with `--shards` in `restore.arguments`.
 # If null, it is 1 for at most three nodes without write nodes, and otherwise 16. One shard needs the least CPU, but one
 # node then processes all writes. Choose 16 if you may add full nodes to spread the writes, or 12 if you may add write
 # nodes. Images of 0.1.4 and older ignore this value and create 16.

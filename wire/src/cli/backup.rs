@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use rotabase_database::unstable::{Reread, backup_error, restore_with_revision, take_and_reread};
 use rotabase_engine::env::Clock as _;
-use rotabase_engine::position::catalog_revision;
+use rotabase_engine::position::{SHARDS_MAX, catalog_revision};
 use rotabase_queries::types::wording::counted_plain;
 
 use super::directory::TemporaryDirectory;
@@ -16,7 +16,8 @@ use super::signals::stop_signal;
 use super::{announce, directory, logging, maintain, print, runtime};
 use crate::backup::{
     Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
-    RestoreOptions, RestoreTarget, RestoredDatabase, Source, describe_effect, take_offline,
+    ReshardProgress, RestoreOptions, RestoreTarget, RestoredDatabase, Source, describe_effect,
+    take_offline,
 };
 use crate::env::{SystemClock, SystemRandom};
 use crate::environment;
@@ -69,6 +70,10 @@ pub(super) struct RestoreArguments {
     /// Restore the newest intact point of a damaged or unfinished backup. Later changes are lost.
     #[arg(long)]
     salvage: bool,
+    /// The number of shards of the restored database. The default is that of the backup. Another number keeps the history,
+    /// but invalidates all position tokens.
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=i64::from(SHARDS_MAX)))]
+    shards: Option<u16>,
 }
 
 fn open(place: &str) -> Result<Location, CliError> {
@@ -182,7 +187,7 @@ async fn verify_database(place: &Location, database: &str) -> Result<(), CliErro
 
     let scratch = TemporaryDirectory::new("verify", &SystemRandom::new())?;
     let options = restore_options(RestoreTarget::default(), scratch.path());
-    let done = restore_with_revision(&backup, &options, None).await?;
+    let done = restore_with_revision(&backup, &options, None, backup.shards(), &|_| ()).await?;
     print_changes(&done, "a restore reports: ")?;
     check_whole(&done)?;
 
@@ -268,13 +273,21 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
     runtime::new()?.block_on(async {
         let copy = select_backup(&place, arguments).await?;
         refuse_beyond_end(&copy, &options.wanted.until)?;
-        let done = restore_with_revision(&copy, &options, revision).await?;
+        let shards = arguments.shards.unwrap_or(copy.shards());
+        let done = restore_with_revision(&copy, &options, revision, shards, &show_progress).await?;
         directory::prepare(&arguments.data, None)?;
         let at = done.restored.last.map_or_else(|| "the beginning".to_owned(), units::show);
         let events = count(done.restored.events);
         print(&format!(
             "restored {events} events up to {at}; all checksums and aggregate versions verified"
         ))?;
+        if shards != copy.shards() {
+            print(&format!(
+                "changed the shard count from {} to {shards}; subscribers must start \
+                 from a snapshot",
+                copy.shards()
+            ))?;
+        }
         if let Some(end) = copy.at().filter(|_| arguments.salvage) {
             print(&format!(
                 "the backup is intact up to {}; any later changes are lost",
@@ -288,6 +301,19 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
         print(&format!("start it with: rotabase start --data {}", arguments.data.display()))?;
         check_whole(&done)
     })
+}
+
+fn show_progress(progress: ReshardProgress) {
+    match progress {
+        ReshardProgress::Restoring => announce("restore: reading the backup"),
+        ReshardProgress::Ordering => announce("restore: ordering the transactions"),
+        ReshardProgress::Copied { events, total } => {
+            let (events, total) = (count(events), count(total));
+            announce(&format!("restore: copied {events} of {total} events to their new shards"));
+        }
+        ReshardProgress::Verifying => announce("restore: indexing and verifying the new shards"),
+        _ => {}
+    }
 }
 
 fn restore_options(wanted: RestoreTarget, data: &Path) -> RestoreOptions {

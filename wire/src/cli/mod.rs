@@ -130,7 +130,8 @@ struct DataArguments {
 struct InitArguments {
     #[command(flatten)]
     data: DataArguments,
-    /// The number of shards, which cannot be changed later. Use 1 for up to three nodes, or 16 if the cluster may grow.
+    /// The number of shards, which only `restore --shards` can change later. Use 1 for up to three nodes, or 16 if the
+    /// cluster may grow.
     #[arg(long, value_name = "N", default_value_t = crate::database::SHARDS_OF_ONE_NODE,
           value_parser = clap::value_parser!(u16).range(1..=i64::from(rotabase_engine::position::SHARDS_MAX)))]
     shards: u16,

@@ -2,7 +2,8 @@
 //!
 //! - [`take`] streams the log from a node, as a read replica does, and appends it to a backup ([`rotabase_backup`]).
 //! - [`take_offline`] copies the log of a stopped node to a new backup.
-//! - [`restore()`] creates a data directory from a backup, up to a recovery target.
+//! - [`restore()`] creates a data directory from a backup, up to a recovery target. [`restore_with_shards`] also
+//!   changes the shard count.
 //! - [`promotion`] converts the directory of a read replica or a surviving cluster member into a single-node database.
 //!   `state::node::completeness` records up to when a node's log is complete, which bounds the data loss.
 //! - [`archive`] moves the oldest log entries to an archive.
@@ -14,9 +15,11 @@ mod conninfo;
 mod conversion;
 mod deprecated;
 pub(crate) mod error;
+mod new_log;
 mod offline;
 pub(crate) mod promotion;
 mod repeated_versions;
+mod reshard;
 pub(crate) mod restore;
 pub(crate) mod run;
 mod source;
@@ -32,7 +35,8 @@ pub use promotion::{
     Survivor, SurvivorKind, check_archive, conversion_warnings, convert_to_single_node,
     convert_with_archive, inspect_directory, planned_losses,
 };
-pub use restore::{RestoreOptions, RestoredDatabase, restore};
+pub use reshard::ReshardProgress;
+pub use restore::{RestoreOptions, RestoredDatabase, restore, restore_with_shards};
 pub use rotabase_backup::{
     Backup, BackupError, BackupState, BackupSummary, Location, LocationError, RecoveryTarget,
     RestoreTarget,

@@ -6,31 +6,27 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use rotabase_backup::{Backup, RecoveryTarget, RestoreSummary, RestoreTarget, select_catalog};
-use rotabase_engine::db::{DbOptions, StoreError};
 use rotabase_engine::env::{Clock, Random};
-use rotabase_engine::log::{Identity, LogOptions, LogStore, write_meta};
+use rotabase_engine::log::{LogOptions, LogStore, write_meta};
+use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::verify;
-use rotabase_engine::writer::WriteTask;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_raft::DirectoryStore;
 use rotabase_raft::torn::AffectedTransaction;
 
 use super::archive::RESTORED_FROM;
 use super::conversion::{drop_torn, take_over};
 use super::error::{REPAIR_HINT, backup_error};
+use super::new_log::{NewLog, append};
 use super::repeated_versions::{Repair, add_corrected, enforce_rules, renumber};
+use super::reshard::{OnProgress, ReshardProgress, check_shard_count, reshard};
 use crate::state::node::{DatabaseConfig, LOG_DIRECTORY, make_directory};
 use crate::state::roles::{self, CATALOG_FILE, ObjectStore, Objects};
 use crate::state::sqlstate::utc;
 
 /// The subdirectory that holds the log until the restore is complete.
 pub const UNFINISHED_DIRECTORY: &str = "restoring";
-
-/// The size of both the block cache and the write buffers during a restore.
-const STORAGE_BYTES: usize = 128 << 20;
 
 /// The options of a restore.
 #[derive(Clone, Debug)]
@@ -60,15 +56,31 @@ pub struct RestoredDatabase {
 
 /// Restores a backup into a new data directory.
 pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<RestoredDatabase> {
-    restore_with_revision(copy, options, None).await
+    restore_with_revision(copy, options, None, copy.shards(), &|_| ()).await
 }
 
-/// Like [`restore`], with the revision of the roles and views that the target's position token contains.
+/// Like [`restore`], but the new database has `shards` shards, from 1 to 1024. It keeps the whole history, and rejects
+/// all positions of the old database.
+///
+/// With the backup's own shard count, this is an ordinary restore, which does not call `progress`.
+pub async fn restore_with_shards(
+    copy: &Backup,
+    options: &RestoreOptions,
+    shards: u16,
+    progress: impl Fn(ReshardProgress) + Sync,
+) -> Result<RestoredDatabase> {
+    restore_with_revision(copy, options, None, shards, &progress).await
+}
+
+/// Like [`restore_with_shards`], with the revision of the roles and views that the target's position token contains.
 pub async fn restore_with_revision(
     copy: &Backup,
     options: &RestoreOptions,
     revision: Option<u64>,
+    shards: u16,
+    progress: OnProgress<'_>,
 ) -> Result<RestoredDatabase> {
+    check_shard_count(shards)?;
     if copy.at().is_none() {
         return Err(error!(
             DATA_CORRUPTED,
@@ -89,8 +101,12 @@ pub async fn restore_with_revision(
     std::fs::create_dir_all(&unfinished).map_err(failed("create the directory"))?;
     let log = unfinished.join(LOG_DIRECTORY);
 
+    let changes_shards = shards != copy.shards();
+    if changes_shards {
+        progress(ReshardProgress::Restoring);
+    }
     let (mut restored, mut losses, mut repair) = write_log(copy, options, &log).await?;
-    let objects = choose_catalog(copy, &options.wanted.until, revision, &mut restored)?;
+    let mut objects = choose_catalog(copy, &options.wanted.until, revision, &mut restored)?;
     let has_origin = objects.as_ref().is_some_and(|it| !it.origins.is_empty());
     if has_origin && options.wanted.until != RecoveryTarget::End {
         add_corrected(copy, &mut repair).await?;
@@ -111,8 +127,18 @@ pub async fn restore_with_revision(
         losses.clear();
     }
 
+    let mut expected_events = None;
+    if changes_shards {
+        expected_events = Some(reshard(copy, options, &log, shards, progress).await?);
+
+        // The first start searches the log for the transactions of pending changes, whose positions are now invalid.
+        for pending in objects.iter_mut().flat_map(|it| &mut it.pending) {
+            pending.after = Positions::default().to_string();
+        }
+    }
+
     let store = LogStore::open(&log, &LogOptions::default())?;
-    let report = verify_log(&store)?;
+    let report = verify_log(&store, expected_events)?;
     restored.events = report.events;
 
     write_meta(&store, RESTORED_FROM, copy.database().as_bytes())?;
@@ -173,55 +199,52 @@ async fn write_log(
     options: &RestoreOptions,
     log: &Path,
 ) -> Result<(RestoreSummary, Vec<AffectedTransaction>, Repair)> {
-    let cluster = copy.database().parse().map_err(|_| {
-        error!(DATA_CORRUPTED, "invalid cluster ID in backup: \"{}\"", copy.database())
-    })?;
-    let db = DbOptions {
-        cache_bytes: STORAGE_BYTES,
-        write_buffer_bytes: STORAGE_BYTES,
-        ..DbOptions::default()
-    };
-    let create = Some(Identity { cluster, shards: copy.shards() });
-    let log_options = LogOptions { create, db, ..LogOptions::default() };
-    let failure = Arc::new(Mutex::new(None));
-    let check_writes = || failure.lock().clone().map_or(Ok(()), Err);
-    let open = || {
-        let noted = Arc::clone(&failure);
-        let on_fatal = Box::new(move |error: &StoreError| *noted.lock() = Some(error.clone()));
-        DirectoryStore::open(log, &log_options, on_fatal)
-    };
-
-    let store = open()?;
+    let new_log = NewLog::new(log, copy, copy.shards())?;
+    let store = new_log.open()?;
     let name = options.random.uuid_v7(options.clock.now_microseconds());
     let (_, random) = name.as_u64_pair();
-    let restored = copy.restore_as_fork(&options.wanted, random, |shard, rows| {
-        if rows.is_empty() {
-            return Ok(());
-        }
-        // A write error surfaces when the next task is submitted, or in the check after closing.
-        store.writer().submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) })
-    });
+    let restored =
+        copy.restore_as_fork(&options.wanted, random, |shard, rows| append(&store, shard, rows));
     let restored = restored.await.map_err(backup_error)?;
 
     let losses = drop_torn(&options.data, store, name)?;
-    check_writes()?;
-    let repair = renumber(&LogStore::open(log, &log_options)?, random)?;
-    take_over(open()?, name, Arc::clone(&options.clock)).await?;
-    check_writes()?;
+    new_log.check_writes()?;
+    let repair = renumber(&LogStore::open(log, &new_log.options)?, random)?;
+    take_over(new_log.open()?, name, Arc::clone(&options.clock)).await?;
+    new_log.check_writes()?;
     Ok((restored, losses, repair))
 }
 
-/// Verifies every checksum in the restored log, and that each aggregate's versions are consecutive.
-fn verify_log(store: &Arc<LogStore>) -> Result<verify::VerifyReport> {
+/// Verifies every checksum in the restored log, its number of events, and that each aggregate's versions are consecutive.
+fn verify_log(store: &Arc<LogStore>, expected_events: Option<u64>) -> Result<verify::VerifyReport> {
     let report = verify::verify::<Schedule>(store, 1)?;
     if report.is_sound() {
-        return Ok(report);
+        return match expected_events {
+            Some(expected) if expected != report.events => {
+                Err(error!(INTERNAL_ERROR, "restored database failed verification")
+                    .with_detail(format!("It has {} events instead of {expected}.", report.events))
+                    .with_hint("Restore without --shards."))
+            }
+            _ => Ok(report),
+        };
     }
+
     let problems = report.problems;
     let first = report.first_problems.first().cloned().unwrap_or_default();
     Err(error!(DATA_CORRUPTED, "restored database failed verification: {problems} problems")
         .with_detail(first)
         .with_hint("Restore an earlier point with --until."))
+}
+
+/// Fails if a directory holds an unfinished restore instead of a database.
+pub(crate) fn check_not_restoring(data: &Path) -> Result<()> {
+    if !data.join(UNFINISHED_DIRECTORY).exists() || data.join(LOG_DIRECTORY).exists() {
+        return Ok(());
+    }
+    let message = format!("a restore into \"{}\" has not finished", data.display());
+    Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_detail("It was interrupted, or is still in progress.")
+        .with_hint("Run the restore again."))
 }
 
 /// Rejects a directory that is not empty. Ignores `lost+found` and the remainder of an interrupted restore.
@@ -243,7 +266,7 @@ fn refuse_used(data: &Path) -> Result<()> {
     Ok(())
 }
 
-fn failed(what: &'static str) -> impl Fn(std::io::Error) -> SqlError {
+pub(super) fn failed(what: &'static str) -> impl Fn(std::io::Error) -> SqlError {
     move |error| io_error(what, &error)
 }
 

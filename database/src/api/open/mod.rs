@@ -209,6 +209,7 @@ impl Database {
         crate::state::write_node::startup::check_config(&config)?;
         make_directory(&config.path)?;
         files::check_not_converting(&config.path)?;
+        crate::api::backup::restore::check_not_restoring(&config.path)?;
 
         let mut repairs = 0;
         repair(&config).await?;

@@ -80,6 +80,12 @@ impl Database {
         })
     }
 
+    /// Returns whether the log begins on a new timeline, as it does after a restore has changed the shard count.
+    pub(crate) fn begins_on_new_timeline(&self) -> bool {
+        let first = self.node().feed().timeline(ShardId(0), LogIndex(0));
+        first.is_some_and(|timeline| timeline != Timeline::ORIGINAL)
+    }
+
     /// Returns the timeline of each shard's next entries.
     fn current_timelines(&self) -> Vec<Timeline> {
         self.node().status().iter().map(|shard| Timeline::of_term(shard.term)).collect()
@@ -117,7 +123,8 @@ fn internal_position(feed: &dyn Feed, shard: ShardId, public: Position) -> Resul
     if position.ordinal() < events { Ok(position) } else { Err(foreign()) }
 }
 
-fn other_history(detail: String) -> SqlError {
+/// Returns the error for a position that another database has issued.
+pub(crate) fn other_history(detail: String) -> SqlError {
     let message = "position belongs to another history of this database";
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
         .with_detail(detail)

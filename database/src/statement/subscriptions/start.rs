@@ -5,6 +5,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::subscription::PositionToken;
 
 use crate::state::node::Database;
+use crate::state::node::positions::other_history;
 use crate::state::roles::{PinnedRole, Privilege};
 use crate::state::session::running;
 use crate::transaction::StatementContext;
@@ -21,9 +22,11 @@ pub(super) fn parse_token(context: &StatementContext, text: Option<&str>) -> Res
     let shards = context.database.shards_count();
     let unknown = token.highest().iter().find(|(shard, _)| shard.0 >= shards);
     if let Some((ShardId(shard), _)) = unknown {
-        return Err(invalid(format!("invalid position: \"{text}\"")).with_detail(format!(
-            "Shard {shard} does not exist. The number of shards is {shards}."
-        )));
+        let detail = format!("Shard {shard} does not exist. The number of shards is {shards}.");
+        if context.database.begins_on_new_timeline() {
+            return Err(other_history(detail));
+        }
+        return Err(invalid(format!("invalid position: \"{text}\"")).with_detail(detail));
     }
     Ok(token)
 }

@@ -15,3 +15,4 @@ mod recovery;
 mod released;
 pub(super) mod repairs;
 mod repeated_versions;
+mod resharding;

@@ -25,6 +25,9 @@ use crate::suite::sql::history_access::assert_index_equals_scan;
 const BEFORE_0_1_4: [&str; 6] =
     ["9dfd2b7", "91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4"];
 
+/// The releases with a stored backup and stored clusters.
+const RELEASES: [&str; 6] = ["91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4", "de158ad5"];
+
 fn archives() -> PathBuf {
     in_repository("tests/data/released")
 }
@@ -93,7 +96,7 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
 }
 
 /// Returns the rows of the leg feed between a position and the first heartbeat, without their positions.
-async fn feed_after(server: &Server, position: &str) -> Result<Vec<String>, Error> {
+pub(super) async fn feed_after(server: &Server, position: &str) -> Result<Vec<String>, Error> {
     let client = server.connect().await;
     let copy = format!("COPY (SUBSCRIBE TO leg_changes AFTER '{position}') TO STDOUT");
     let mut feed = Box::pin(client.copy_out(&copy).await?);
@@ -200,6 +203,18 @@ impl Fixture {
         restore.args(["restore", "--from"]).arg(&self.data).arg("--data").arg(&data);
         tool::run(restore.args(arguments), "").expect_success();
         Server::start_on(&data, &[])
+    }
+
+    /// Removes the shards and positions from the expected results, as a restore with another shard count changes them.
+    fn forget_positions(&self) {
+        let path = self.expected.join("events.csv");
+        let events = read(&path);
+        let rows: Vec<_> = events.lines().map(|row| row.splitn(3, ',').last().unwrap()).collect();
+        std::fs::write(path, rows.join("\n")).unwrap();
+
+        for rows in with_extension(&self.expected.join("feed"), "rows") {
+            std::fs::remove_file(rows).unwrap();
+        }
     }
 
     /// Checks that a member uses at least the stored protocol version, even while other members are down.
@@ -464,12 +479,30 @@ async fn backup_of_de158ad5_restores_to_its_end_and_to_a_timestamp() {
     check_backup("de158ad5").await;
 }
 
+#[tokio::test]
+#[ignore = "slow"]
+async fn backups_of_all_releases_change_their_shard_count() {
+    for (release, shards) in RELEASES.into_iter().zip([["1", "3"], ["3", "1"]].into_iter().cycle())
+    {
+        let whole = Fixture::new(release, "backup");
+        whole.forget_positions();
+        let server = whole.restore(&["--shards", shards[0]]);
+        whole.check_reads(&server).await;
+        whole.check_writes(&server);
+
+        let earlier = Fixture::with_expected(release, "backup", "backup-until");
+        earlier.forget_positions();
+        let until = read(&earlier.expected.join("until.txt"));
+        let server = earlier.restore(&["--shards", shards[1], "--until", until.trim()]);
+        earlier.check_reads(&server).await;
+    }
+}
+
 /// One test covers all releases, because their clusters have the same peer addresses.
 #[tokio::test]
 #[ignore = "slow"]
 async fn clusters_of_all_releases_open() {
-    let releases = ["91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4", "de158ad5"];
-    for release in releases.into_iter().rev().take(sized(1, releases.len())) {
+    for release in RELEASES.into_iter().rev().take(sized(1, RELEASES.len())) {
         check_clusters(release).await;
     }
 }
