@@ -133,18 +133,23 @@ impl Entry {
         self.encode_first(self.events.len())
     }
 
-    /// Encodes the entry with only its first `count` events.
+    /// Encodes the entry with only its first `count` events. The metadata of the other events is omitted too, because its
+    /// idempotency keys and undo records would still count.
     pub fn encode_first(&self, count: usize) -> Result<Bytes, EntryError> {
+        let mut is_kept = vec![count >= self.events.len(); self.metadata.len()];
+        for event in self.events.iter().take(count) {
+            is_kept[usize::from(event.metadata)] = true;
+        }
+
         let mut builder = EntryBuilder::new();
         let mut numbers = Vec::with_capacity(self.metadata.len());
-        for metadata in &self.metadata {
-            numbers.push(builder.metadata(metadata)?);
+        for (metadata, is_kept) in self.metadata.iter().zip(is_kept) {
+            numbers.push(is_kept.then(|| builder.metadata(metadata)).transpose()?);
         }
         for event in self.events.iter().take(count) {
-            let metadata = numbers
-                .get(usize::from(event.metadata))
-                .expect("an event's metadata is in its entry");
-            builder.push(event.aggregate, event.version, event.kind, event.payload, *metadata)?;
+            let metadata =
+                numbers[usize::from(event.metadata)].expect("an event keeps its metadata");
+            builder.push(event.aggregate, event.version, event.kind, event.payload, metadata)?;
         }
         Ok(builder.finish_step(self.timestamp, self.sequence, &self.step))
     }

@@ -188,3 +188,20 @@ fn an_unknown_kind_is_an_error() {
         "could not decode a log entry: unknown kind 9"
     );
 }
+
+proptest! {
+    #[test]
+    fn a_truncated_entry_has_only_the_metadata_of_its_events(entry in entry()) {
+        for count in 1..entry.events.len() {
+            let metadata_of = |entry: &Entry| -> Vec<Metadata> {
+                let events = entry.events.iter().take(count);
+                events.map(|event| entry.metadata[usize::from(event.metadata)].clone()).collect()
+            };
+            let first = Entry::decode(entry.encode_first(count).unwrap()).unwrap();
+
+            let expected = metadata_of(&entry);
+            prop_assert!(first.metadata.iter().all(|metadata| expected.contains(metadata)));
+            prop_assert_eq!(metadata_of(&first), expected);
+        }
+    }
+}
