@@ -96,7 +96,7 @@ fn copy_events(
     if plan.shared_timestamps() > 0 {
         tracing::warn!(
             "{} changes share a timestamp, because more than {} have the same microsecond; \
-             histories and verdicts may order the changes of that microsecond differently",
+             histories, verdicts, scenarios and subscribers may order those changes differently",
             plan.shared_timestamps(),
             1 << LOGICAL_BITS
         );
