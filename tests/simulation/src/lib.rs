@@ -121,7 +121,7 @@ const SQL_BUGS: [(Bug, SqlWorkload); 26] = [
     (Bug::ConstraintReportedAsConflict, SqlWorkload::Overlaps),
     (Bug::ReadValuesIgnored, SqlWorkload::ReadLegs),
     (Bug::LostLockTrusted, SqlWorkload::LostLocks),
-    (Bug::WritesInFlightSkipped, SqlWorkload::Increments),
+    (Bug::WritesInFlightSkipped, SqlWorkload::WritesInFlight),
 ];
 
 /// The planted bugs that only a cluster with write nodes can have.

@@ -68,11 +68,13 @@ pub enum Workload {
     ReadLegs,
     /// A transaction adds to a row while a leader changes, and single statements add to it too.
     LostLocks,
+    /// The same, mostly under one leader, so that a lock is granted while a single statement waits for its sync.
+    WritesInFlight,
 }
 
 impl Workload {
     /// The workloads from which a seed chooses.
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 29] = [
         Self::Concurrent(Concurrent::Keys),
         Self::Concurrent(Concurrent::References),
         Self::Concurrent(Concurrent::RowLocks),
@@ -101,6 +103,7 @@ impl Workload {
         Self::Overlaps,
         Self::ReadLegs,
         Self::LostLocks,
+        Self::WritesInFlight,
     ];
 
     /// Returns the name that selects it on the command line.
@@ -120,7 +123,12 @@ impl Workload {
     pub(super) fn aims_at_locking(self) -> bool {
         matches!(
             self,
-            Self::Increments | Self::NewKeys | Self::Overlaps | Self::ReadLegs | Self::LostLocks
+            Self::Increments
+                | Self::NewKeys
+                | Self::Overlaps
+                | Self::ReadLegs
+                | Self::LostLocks
+                | Self::WritesInFlight
         )
     }
 
@@ -217,7 +225,9 @@ impl Workload {
         let rows = [(); 2].map(|()| rows.swap_remove(random.index(rows.len())));
         let common_level = match self {
             Self::SnapshotOrder | Self::Pipelines => Some(Isolation::Serializable),
-            Self::KnownLegs | Self::LostLocks => Some(Isolation::ReadCommitted),
+            Self::KnownLegs | Self::LostLocks | Self::WritesInFlight => {
+                Some(Isolation::ReadCommitted)
+            }
             Self::StaleRows | Self::AbsentIds | Self::OverflowedReads | Self::ReadLegs => {
                 Some(*random.pick(&ISOLATION_LEVELS[..2]))
             }
@@ -230,7 +240,8 @@ impl Workload {
             let isolation = common_level.unwrap_or_else(|| *random.pick(&ISOLATION_LEVELS));
             let mut script = explicit(label, client.steps(self, number), isolation);
 
-            let takes_no_locks = self == Self::LostLocks && number > 0;
+            let takes_no_locks =
+                matches!(self, Self::LostLocks | Self::WritesInFlight) && number > 0;
             if self == Self::StaleRows || takes_no_locks || script.is_pipelined() {
                 script.framing = Framing::Single;
             } else if script.steps.iter().all(Step::is_write) && random.chance(500) {
@@ -383,7 +394,7 @@ impl Client<'_> {
             (Workload::NewKeys, _) => vec![self.new_key_step()],
             (Workload::Overlaps, _) => approach_and_read(number),
             (Workload::ReadLegs, _) => self.read_and_write_legs(number),
-            (Workload::LostLocks, _) => vec![increment(&airport(0))],
+            (Workload::LostLocks | Workload::WritesInFlight, _) => vec![increment(&airport(0))],
             (Workload::LargeWrites, 0..5) if number == 0 => self.large_write(),
 
             (Workload::SnapshotOrder, _) if number == 0 => vec![read(other), self.change(own)],
