@@ -54,11 +54,12 @@ pub(super) async fn page(
     Extension(samples): Extension<Arc<Samples>>,
 ) -> Response {
     let more = layout::script(&request, "pages/cluster.js");
-    let body = body(&request, &samples).await;
-    layout::answer(&request, "/cluster", "Cluster", more, body).await
+    let title = layout::cluster_title(&request).await;
+    let body = body(&request, title, &samples).await;
+    layout::answer(&request, "/cluster", title, more, body).await
 }
 
-async fn body(request: &AuthenticatedRequest, samples: &Samples) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, title: &str, samples: &Samples) -> Result<Markup> {
     // Use eventual consistency, so that the page also works on a partitioned node.
     let mut settings = settings();
     settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
@@ -85,7 +86,7 @@ async fn body(request: &AuthenticatedRequest, samples: &Samples) -> Result<Marku
 
     Ok(html! {
         main.page.cluster #cluster data-part {
-            div.title { h1 { "Cluster" } p { "Refreshes every 5 seconds" } }
+            div.title { h1 { (title) } p { "Refreshes every 5 seconds" } }
             (render_problems(&problems(&nodes, &shards, upstream.as_ref()), &nodes))
             (samples.charts())
             section { h2 { "Nodes" } (nodes::table(&nodes, upstream.as_ref())) }

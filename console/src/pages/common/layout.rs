@@ -13,7 +13,7 @@ use super::{alarm, unsaved, wording};
 use crate::changes::{describe_save, record_failure};
 use crate::error::{HttpError, Result};
 use crate::format::{Address, grouped};
-use crate::sessions::AuthenticatedRequest;
+use crate::sessions::{AuthenticatedRequest, fetch, settings};
 
 /// The paths and labels of the navigation entries that require SELECT on `legs`.
 const PLANNING_PAGES: [(&str, &str); 6] = [
@@ -28,9 +28,6 @@ const PLANNING_PAGES: [(&str, &str); 6] = [
 /// The planning pages that also read rotations, airplanes and airports.
 const FLEET_PAGES: [&str; 2] = ["/violations", "/reports"];
 
-/// The entries that are in the user menu, unless the role is an administrator or has no other pages.
-const TECHNICAL_PAGES: [(&str, &str); 2] = [("/sql", "SQL"), ("/cluster", "Cluster")];
-
 /// Asset URLs for pages without a login. They have no real version, so browsers do not cache them.
 const STYLE: &str = "/assets/any/style.css";
 const ICON: &str = "/assets/any/pages/icon.svg";
@@ -39,6 +36,8 @@ const ICON: &str = "/assets/any/pages/icon.svg";
 struct Head {
     /// The planning pages that the role can read.
     pages: Vec<(&'static str, &'static str)>,
+    /// The entries that are in the user menu, unless the role is an administrator or has no other pages.
+    technical_pages: [(&'static str, &'static str); 2],
     /// Whether this node is a read replica.
     is_replica: bool,
     violations: u64,
@@ -58,12 +57,24 @@ async fn head(request: &AuthenticatedRequest) -> Result<Head> {
     let is_readable = |path| may_read && (may_read_fleet || !FLEET_PAGES.contains(&path));
     Ok(Head {
         pages: PLANNING_PAGES.into_iter().filter(|it| is_readable(it.0)).collect(),
+        technical_pages: [("/sql", "SQL"), ("/cluster", cluster_title(request).await)],
         is_replica,
         violations,
         unassigned,
         scenarios: Selector::read(request).await,
         alarm: alarm::render(request),
     })
+}
+
+/// Returns the name of the page at `/cluster`. The query also works on a partitioned node.
+pub(crate) async fn cluster_title(request: &AuthenticatedRequest) -> &'static str {
+    const NODES: &str = "SELECT node FROM rotabase.nodes";
+    let mut settings = settings();
+    settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
+
+    let plan = request.within(None);
+    let nodes = plan.work(settings, |session| Box::pin(fetch::<()>(session, NODES, &[]))).await;
+    if nodes.is_ok_and(|it| it.value.len() == 1) { "Server" } else { "Cluster" }
 }
 
 /// Counts the violations and the unassigned legs.
@@ -187,7 +198,7 @@ fn refused(refusal: &HttpError, role: &str) -> Markup {
         }
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => (
             "The database is unavailable".to_owned(),
-            "No data was lost. Reload the page in a moment, or check the Cluster page for problems.",
+            "No data was lost. Reload the page in a moment, or check the Server or Cluster page for problems.",
         ),
         _ => return error(refusal),
     };
@@ -206,8 +217,9 @@ fn header(request: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
     };
     let is_technical = request.is_administrator() || head.pages.is_empty();
     let is_temporary = request.console.options().is_temporary;
-    let technical_pages =
-        || TECHNICAL_PAGES.into_iter().filter(|(path, _)| !is_temporary || *path != "/cluster");
+    let technical_pages = || {
+        head.technical_pages.into_iter().filter(|(path, _)| !is_temporary || *path != "/cluster")
+    };
     html! {
         header.head.in-scenario[request.scenario.is_some()] {
             a.brand href=(request.link("/")) { "Rotabase" }

@@ -106,7 +106,7 @@ fn pages_report_errors() {
     browser.wait_for_text("crew does not have access to this page");
     open_page(&server, &browser, "/nowhere");
     browser.wait_for_text("Page not found");
-    browser.press("Cluster");
+    browser.press("Server");
     browser.wait_for_text("Healthy");
     server.kill();
     // Hold the mouse button for a moment, as a person does.

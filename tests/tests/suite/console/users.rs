@@ -53,7 +53,7 @@ fn each_level_has_its_privileges_and_navigation() {
         assert_eq!(answers.map(|it| it.status), statuses, "{level}");
         let page = user.get("/keys").body;
         let navigation = page.split_once("</nav>").unwrap().0;
-        for entry in [">Users<", ">SQL<", ">Cluster<"] {
+        for entry in [">Users<", ">SQL<", ">Server<"] {
             assert_eq!(navigation.contains(entry), level == "Administrator", "{level} {entry}");
         }
         assert_eq!(page.contains("retime"), statuses[1] == 200, "{level}");

@@ -428,7 +428,7 @@ fn the_board_is_the_only_port_and_needs_its_key() {
     let outcome = folder.finish(child);
     assert_eq!((ports, without_key), (1, None));
     assert!(page.body.contains("D-RBAA"), "{page:?}");
-    let shown = ["Edits are temporary", ">Users<", ">Cluster<"].map(|it| page.body.contains(it));
+    let shown = ["Edits are temporary", ">Users<", ">Server<"].map(|it| page.body.contains(it));
     assert_eq!(shown, [true, false, false]);
     assert_eq!((outcome.status, outcome.err.as_str()), (1, ""));
 }
