@@ -122,7 +122,8 @@ pub(crate) static REPORTS: [Report; 3] = [
     Report {
         name: "station",
         title: "Arrivals and departures",
-        method: "Dates and times are local.",
+        method: "Dates and times are local. A night stop lasts at least three hours, \
+                 and includes 03:00.",
         columns: &[
             column(&["Date"], Date),
             column(&["Time"], Text),
@@ -131,22 +132,48 @@ pub(crate) static REPORTS: [Report; 3] = [
             column(&["From or to"], Text),
             column(&["Type"], Text),
             column(&["Aircraft"], Text),
+            column(&["Next flight"], Text),
+            column(&["Next station"], Text),
+            column(&["Next date"], Date),
+            column(&["Next STD"], Text),
+            column(&["Ground time"], Text),
+            column(&["Remark"], Text),
         ],
-        query: "SELECT local::date, to_char(local, 'HH24:MI'), movement, flight, other, \
-                    aircraft_type, registration FROM (
-                SELECT coalesce(at AT TIME ZONE (SELECT time_zone FROM airports WHERE code \
-                    = {station}),
+        // The printed sheet has the same rule for night stops, in `board/turns.js`.
+        query: "WITH movements AS (
+                SELECT NULL::uuid AS arrival_id, departure_time AS at,
+                    departure_utc_offset AS utc_offset, 'Departure' AS movement,
+                    arrival_airport AS other, carrier || flight_number || suffix AS flight,
+                    aircraft_type, rotation_id
+                FROM legs WHERE departure_airport = {station}
+                UNION ALL SELECT id, arrival_time, arrival_utc_offset, 'Arrival', departure_airport,
+                    carrier || flight_number || suffix, aircraft_type, rotation_id
+                FROM legs WHERE arrival_airport = {station}),
+            timed AS (
+                SELECT coalesce(
+                    at AT TIME ZONE (SELECT time_zone FROM airports WHERE code = {station}),
                     at AT TIME ZONE 'UTC' + utc_offset * interval '1 minute') AS local, *
-                FROM (SELECT departure_time AS at, departure_utc_offset AS utc_offset, \
-                    'Departure' AS movement, arrival_airport AS other,
-                        carrier || flight_number || suffix AS flight, aircraft_type, rotation_id \
-                        FROM legs WHERE departure_airport = {station}
-                    UNION ALL SELECT arrival_time, arrival_utc_offset, 'Arrival', \
-                    departure_airport,
-                        carrier || flight_number || suffix, aircraft_type, rotation_id FROM legs \
-                        WHERE arrival_airport = {station}) movements) timed
-            LEFT JOIN airplane_rotations USING (rotation_id) WHERE local::date {days} \
-            ORDER BY at, movement, flight",
+                FROM movements),
+            turns AS (
+                SELECT leg_id, registration AS flown_by,
+                    carrier || flight_number || suffix AS next_flight,
+                    departure_airport AS next_from, arrival_airport AS next_to,
+                    coalesce(departure_time AT TIME ZONE time_zone, departure_time
+                        AT TIME ZONE 'UTC' + departure_utc_offset * interval '1 minute') AS leaves,
+                    (extract(epoch FROM ground_time) / 60)::int8 AS minutes
+                FROM ground_times JOIN legs ON id = next_leg_id
+                LEFT JOIN airports ON code = departure_airport WHERE airport = {station})
+            SELECT local::date, to_char(local, 'HH24:MI'), movement, flight, other, aircraft_type,
+                registration, next_flight, next_to, leaves::date, to_char(leaves, 'HH24:MI'),
+                CASE WHEN next_from = {station}
+                    THEN concat(minutes / 60, ':', lpad((minutes % 60)::text, 2, '0')) END,
+                CASE WHEN next_from <> {station} THEN 'Next leg departs ' || next_from
+                    WHEN minutes >= 180
+                        AND (leaves - interval '3 hours')::date > (local - interval '3 hours')::date
+                    THEN 'Night stop' END
+            FROM timed LEFT JOIN airplane_rotations USING (rotation_id)
+            LEFT JOIN turns ON leg_id = arrival_id AND flown_by IS NOT DISTINCT FROM registration
+            WHERE local::date {days} ORDER BY at, movement, flight",
     },
 ];
 

@@ -188,7 +188,13 @@ fn rows_of_the_reports_match_sql() {
     assert_rows(&server, client.open("/reports?from=2026-11-05"), utilisation);
 
     let movements = "SELECT to_char(at AT TIME ZONE 'Europe/Berlin', 'Dy FMDD Mon YYYY HH24:MI'), movement,
-            'RB' || flight_number, 'LIS', aircraft_type, (SELECT registration FROM airplane_legs a WHERE a.id = m.id)
+            'RB' || flight_number, 'LIS', aircraft_type, (SELECT registration FROM airplane_legs a WHERE a.id = m.id),
+            (SELECT concat_ws(' ', 'RB' || flight_number, 'LIS',
+                    to_char(departure_time AT TIME ZONE 'Europe/Berlin', 'Dy FMDD Mon YYYY HH24:MI'),
+                    to_char(extract(epoch FROM departure_time - at) * interval '1 second', 'FMHH24:MI'),
+                    CASE WHEN aircraft_type = '320' OR departure_time - at > '1 day' THEN 'Night stop' END)
+                FROM legs n WHERE movement = 'Arrival' AND n.rotation_id = m.rotation_id AND departure_time > at
+                ORDER BY departure_time LIMIT 1)
         FROM (SELECT *, CASE departure_airport WHEN 'FRA' THEN departure_time ELSE arrival_time END AS at,
             CASE departure_airport WHEN 'FRA' THEN 'Departure' ELSE 'Arrival' END AS movement FROM legs) m
         WHERE at < '2026-11-05 23:00Z' ORDER BY at, 2, 3";

@@ -48,3 +48,18 @@ fn each_report_downloads_as_a_workbook() {
         assert_eq!(sheet.matches("<row ").count(), rows, "{sheet}");
     }
 }
+
+#[test]
+fn each_arrival_has_its_next_departure() {
+    const DAY: &str = "/reports?report=station&from=2026-11-04&to=2026-11-04&station=";
+    let (server, client) = shuttle();
+    asked(&server, "DELETE FROM legs WHERE day_of_origin = '2026-11-05'");
+    let open = |station: &str| client.open(&format!("{DAY}{station}"));
+    open("MUC")
+        .shows(&["RB100 FRA 320 D-AAAA RB101 FRA Wed 4 Nov 2026 09:00 1:00"])
+        .lacks("Night stop");
+    open("FRA").shows(&["RB101 MUC 320 D-AAAA RB100 MUC Fri 6 Nov 2026 07:00 45:00 Night stop"]);
+
+    asked(&server, "DELETE FROM legs WHERE day_of_origin = '2026-11-06' AND flight_number = 100");
+    open("FRA").shows(&["RB101 FRA Fri 6 Nov 2026 09:00 Next leg departs MUC"]);
+}
