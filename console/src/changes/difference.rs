@@ -56,6 +56,11 @@ impl Difference {
         if self.before.is_null() { &self.after } else { &self.before }
     }
 
+    /// Returns whether the row is a deleted ferry flight. That is no cancellation, because it had no passengers.
+    pub(crate) fn is_removed_ferry(&self) -> bool {
+        self.after.is_null() && self.before["service_type"] == "P"
+    }
+
     pub(crate) fn differs(&self, field: &str) -> bool {
         self.before[field] != self.after[field]
     }
@@ -124,19 +129,28 @@ fn worded(phrases: BTreeMap<String, Phrase>, noun: &str, is_exact: bool) -> Vec<
 
 fn leg_phrases(rows: &[Difference], is_exact: bool) -> Vec<String> {
     let mut phrases: BTreeMap<String, Phrase> = BTreeMap::new();
+    let mut ferries: BTreeMap<String, Phrase> = BTreeMap::new();
     for leg in rows.iter().filter(|it| it.table == "legs" && it.before != it.after) {
         let named = leg.earliest();
-        let phrase = phrases.entry(leg_verbs(leg).join(", ")).or_default();
-        phrase.names.insert(flight(named));
-        phrase.subjects = phrase.names.len();
+        let group = if leg.is_removed_ferry() { &mut ferries } else { &mut phrases };
+        let phrase = group.entry(leg_verbs(leg).join(", ")).or_default();
+        if leg.is_removed_ferry() {
+            phrase.unnamed += 1;
+        } else {
+            phrase.names.insert(flight(named));
+        }
+        phrase.subjects = phrase.names.len() + phrase.unnamed;
         phrase.days.insert(text(named, "day_of_origin").to_owned());
         phrase.rows += 1;
     }
-    worded(phrases, "flight", is_exact)
+    [worded(phrases, "flight", is_exact), worded(ferries, "ferry flight", is_exact)].concat()
 }
 
 pub(crate) fn leg_verbs(leg: &Difference) -> Vec<String> {
     let Difference { before, after, .. } = leg;
+    if leg.is_removed_ferry() {
+        return vec!["removed".to_owned()];
+    }
     if before.is_null() || after.is_null() {
         return vec![if before.is_null() { "added" } else { "cancelled" }.to_owned()];
     }
@@ -216,15 +230,23 @@ fn other_phrases(rows: &[Difference], table: Target, is_exact: bool) -> Vec<Stri
     worded(phrases, description(table).noun, is_exact)
 }
 
-/// Returns the name of a rotation, unless it is empty or has the form of a generated one: `RB100 FRA 2026-11-02 (2)`.
-pub(crate) fn given_name(name: &str) -> Option<&str> {
+/// Returns whether a name is like those that procedures give: `D-RBAA 2026-11-02` or `RB100 FRA 2026-11-02 (2)`.
+pub(super) fn is_generated(name: &str) -> bool {
     let numbered = name.strip_suffix(')').and_then(|it| it.rsplit_once(" ("));
-    let stem = numbered.filter(|it| it.1.parse::<u32>().is_ok()).map_or(name, |it| it.0);
-    let is_code =
-        |word: &str| word.bytes().all(|it| it.is_ascii_uppercase() || it.is_ascii_digit());
-    let is_generated = matches!(stem.split(' ').collect::<Vec<_>>()[..], [flight, airport, day]
-        if is_code(flight) && is_code(airport) && day.len() == 10 && time::day_number(day).is_some());
-    (!name.is_empty() && !is_generated).then_some(name)
+    let name = match numbered {
+        Some((stem, number)) if number.parse::<u32>().is_ok() => stem,
+        _ => name,
+    };
+
+    name.rsplit_once(' ').is_some_and(|(codes, date)| {
+        let has_codes = codes.split(' ').count() <= 2 && !codes.contains(char::is_lowercase);
+        has_codes && date.len() == 10 && time::day_number(date).is_some()
+    })
+}
+
+/// Returns the name of a rotation, unless it is empty or generated.
+pub(crate) fn given_name(name: &str) -> Option<&str> {
+    (!name.is_empty() && !is_generated(name)).then_some(name)
 }
 
 /// Names a row that is not a leg. Returns `None` for a rotation without a [given name](given_name).
@@ -255,7 +277,7 @@ fn shared_verbs(rows: &[&Difference]) -> Vec<String> {
 }
 
 /// Describes the change to a row that is not a leg, except for an airplane's rotations.
-fn field_verbs(row: &Difference) -> Vec<String> {
+pub(crate) fn field_verbs(row: &Difference) -> Vec<String> {
     match (row.before.is_null(), row.after.is_null()) {
         (true, true) => return Vec::new(),
         (true, false) => return vec!["added".to_owned()],
@@ -296,4 +318,19 @@ fn assignments(rows: &[&Difference]) -> Vec<(&'static str, usize)> {
 pub(crate) fn assigned_rotations(airplane: &Value) -> BTreeSet<&str> {
     let several = airplane["rotations"].as_array().into_iter().flatten();
     several.chain([&airplane["rotation_id"]]).filter_map(Value::as_str).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generated_names_are_codes_with_a_date() {
+        for name in ["D-RBAA 2026-11-02", "RB100 FRA 2026-11-02 (2)"] {
+            assert!(is_generated(name), "{name}");
+        }
+        for name in ["", "D-RBAA", "Charter 2026-11-02", "D-RBAA 2026-11-02 (VIP)"] {
+            assert!(!is_generated(name), "{name}");
+        }
+    }
 }

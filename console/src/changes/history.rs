@@ -26,6 +26,9 @@ const SAMPLE_ROWS: u64 = 100;
 /// The start of the note of an import, which the name of the file follows.
 pub(crate) const IMPORT_NOTE: &str = "Import of ";
 
+/// The start of the note that the form "Plan season" stores.
+const SEASON_NOTE: &str = "Season planned";
+
 /// The numbers of rows that a change affected.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Extent {
@@ -153,12 +156,12 @@ pub(crate) async fn describe(
             (false, true) => phrases.join("; "),
             (false, false) => format!("{extent}, including: {}", phrases.join("; ")),
         };
-        let import = note
+        let title = note
             .as_deref()
             .and_then(|it| it.split(": ").next())
-            .filter(|it| it.starts_with(IMPORT_NOTE));
+            .filter(|it| it.starts_with(IMPORT_NOTE) || *it == SEASON_NOTE);
         described.push((
-            import.map(|it| format!("{it}: {text}")).unwrap_or(text),
+            title.map(|it| format!("{it}: {text}")).unwrap_or(text),
             extent.legs.max(aircraft.legs()),
         ));
     }

@@ -253,6 +253,7 @@ impl LegChanges {
             }
             (Some(before), None) => {
                 self.counts.cancelled += 1;
+                self.placements.removed_ferries += usize::from(before.service_type == "P");
                 &before.departure
             }
             (Some(before), Some(after)) => {

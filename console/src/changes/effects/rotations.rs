@@ -10,7 +10,8 @@ use serde::Serialize;
 
 use super::counts::RotationCounts;
 use super::select::{SIDES, by_keys, distinct, on_both_sides};
-use crate::format::{Digest, blank_if_none, time};
+use crate::changes::difference::is_generated;
+use crate::format::{Digest, blank_if_none};
 
 /// Selects the rotations of the airplanes in `$1`.
 pub(super) const OF_AIRPLANES: &str =
@@ -174,36 +175,7 @@ impl Rotations {
     }
 }
 
-/// Returns whether a name is like those that procedures give: `D-RBAA 2026-11-02` or `RB100 FRA 2026-11-02 (2)`.
-fn is_generated(name: &str) -> bool {
-    let numbered = name.strip_suffix(')').and_then(|it| it.rsplit_once(" ("));
-    let name = match numbered {
-        Some((stem, number)) if number.parse::<u32>().is_ok() => stem,
-        _ => name,
-    };
-
-    name.rsplit_once(' ').is_some_and(|(codes, date)| {
-        let has_codes = codes.split(' ').count() <= 2 && !codes.contains(char::is_lowercase);
-        has_codes && date.len() == 10 && time::day_number(date).is_some()
-    })
-}
-
 /// Returns whether two sorted lists have the same registrations.
 pub(super) fn is_same_fleet(one: &[Aircraft], other: &[Aircraft]) -> bool {
     one.iter().map(|it| &it.registration).eq(other.iter().map(|it| &it.registration))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn generated_names_are_codes_with_a_date() {
-        for name in ["D-RBAA 2026-11-02", "RB100 FRA 2026-11-02 (2)"] {
-            assert!(is_generated(name), "{name}");
-        }
-        for name in ["", "D-RBAA", "Charter 2026-11-02", "D-RBAA 2026-11-02 (VIP)"] {
-            assert!(!is_generated(name), "{name}");
-        }
-    }
 }

@@ -27,6 +27,8 @@ pub(super) struct Placements {
     pub(super) added_unassigned: usize,
     pub(super) unassigned: usize,
     pub(super) moved: usize,
+    /// The ferry flights among the deleted legs.
+    pub(super) removed_ferries: usize,
     pub(super) aircraft: Reassignments,
 }
 
@@ -134,7 +136,8 @@ fn retimed(legs: &LegCounts) -> String {
 
 /// Returns the phrases for the cancelled or unassigned legs, and for the other changed legs.
 fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
-    let Placements { added_unassigned, unassigned, moved, ref aircraft } = *placements;
+    let Placements { added_unassigned, unassigned, moved, removed_ferries, ref aircraft } =
+        *placements;
     let reassigned =
         usize::try_from(aircraft.assigned.legs.max(aircraft.others.legs)).unwrap_or(usize::MAX);
     // Only a leg that exists in both states can count in several kinds.
@@ -151,8 +154,11 @@ fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
         count if count == legs.added => "added (unassigned)".to_owned(),
         count => format!("added ({} unassigned)", grouped(count)),
     };
-    let mut lost =
-        phrases(&[(legs.cancelled, "leg", "cancelled"), (unassigned, "leg", "left unassigned")]);
+    let mut lost = phrases(&[
+        (legs.cancelled - removed_ferries, "leg", "cancelled"),
+        (unassigned, "leg", "left unassigned"),
+        (removed_ferries, "ferry flight", "removed"),
+    ]);
     let mut kept = phrases(&[(legs.added, "leg", added.as_str())]);
     if added_unassigned > 0 {
         lost.append(&mut kept);

@@ -129,7 +129,7 @@ fn row(
             td {
                 @match (before.is_null(), after.is_null()) {
                     (true, _) => { "added" @if leg["rotation_id"].is_string() { " to " (format.value(leg, "rotation_id", names)) } }
-                    (_, true) => "cancelled",
+                    (_, true) => { @if changed.is_removed_ferry() { "ferry flight removed" } @else { "cancelled" } }
                     _ => {
                         @for (field, name) in FIELDS.into_iter().filter(|(field, _)| before[field] != after[field]) {
                             @let [was, is] = [before, after].map(|it| format.value(it, field, names));

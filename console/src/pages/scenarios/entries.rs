@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::groups::{Group, Heading};
-use crate::format::{grouped, time};
+use crate::format::{counted, grouped, time};
 use crate::pages::common::{Times, fields, listing};
 use crate::sessions::AuthenticatedRequest;
 
@@ -15,6 +15,8 @@ pub(super) fn tables(
     has_buttons: bool,
 ) -> Markup {
     let (conflicts, changes) = groups.split_at(groups.partition_point(|it| !it.0.is_applied));
+    let (changes, folded) = changes.split_at(changes.partition_point(|it| !it.0.is_folded));
+    let folded_rows: usize = folded.iter().map(|(_, group)| group.keys.len()).sum();
     let [plan, scenario, departure] =
         ["Plan", "Scenario", "STD"].map(|it| format!("{it} ({})", fields::zone(times)));
     let table = |name: &str, titles: [&str; 2], last: Markup, groups: &[(&Heading, &Group)]| {
@@ -32,6 +34,12 @@ pub(super) fn tables(
     html! {
         (table("Conflicts", [&plan, &scenario], html! { th { "Conflict" } }, conflicts))
         (table("Changes by series", [&departure, "Change"], listing::unseen_heading("Actions"), changes))
+        @if !folded.is_empty() {
+            details.actions open[folded.len() == groups.len()] {
+                summary { "Generated rotations: " (counted(folded_rows, "changed row")) }
+                (table("Generated rotations", [&departure, "Change"], listing::unseen_heading("Actions"), folded))
+            }
+        }
     }
 }
 

@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use super::conflict::{PlanRows, Versions, plan_rows};
 use crate::changes::{
-    Authors, Difference, flight, given_name, leg_verbs, other_name, other_verbs, overruled, text,
+    Authors, Difference, assigned_rotations, field_verbs, flight, given_name, leg_verbs,
+    other_name, other_verbs, overruled, text,
 };
 use crate::error::{Result, SqlResult};
 use crate::format::{Digest, checksum};
@@ -20,6 +21,8 @@ use crate::sessions::{AuthenticatedRequest, FromRow, Row, Sql, fetch, settings};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Heading {
     pub(super) is_applied: bool,
+    /// Whether the entries only add or delete generated rotations. Their legs have entries of their own.
+    pub(super) is_folded: bool,
     pub(super) overrules_nothing: bool,
     pub(super) is_leg: bool,
     /// The flight, or the name of another row.
@@ -93,7 +96,7 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
             let in_conflict: Vec<_> =
                 rows.iter().zip(&conflicts).filter(|it| it.1.is_some()).map(|it| it.0).collect();
             let planned = plan_rows(session, in_conflict).await?;
-            let groups = grouped(rows.iter().zip(conflicts), &owners, &authors, &planned, times);
+            let groups = grouped(&rows, conflicts, &owners, &authors, &planned, times);
             Ok(Changes { version, groups })
         })
     });
@@ -120,15 +123,38 @@ impl FromRow for Entry {
     }
 }
 
-fn grouped<'r>(
-    entries: impl Iterator<Item = (&'r Difference, Option<String>)>,
+/// Returns the ids of the added or deleted rotations that have no given name.
+fn generated_rotations(rows: &[Difference]) -> BTreeSet<&str> {
+    let rotations = rows.iter().filter(|it| it.table == "rotations" && other_name(it).is_none());
+    rotations
+        .filter(|it| it.before.is_null() || it.after.is_null())
+        .map(|it| it.key.as_str())
+        .collect()
+}
+
+/// Returns whether a row is one of the `generated` rotations, or an airplane that only gains or loses them.
+fn is_folded(row: &Difference, generated: &BTreeSet<&str>) -> bool {
+    match row.table {
+        "rotations" => generated.contains(row.key.as_str()),
+        "airplanes" if field_verbs(row).is_empty() => {
+            let [before, after] = [&row.before, &row.after].map(assigned_rotations);
+            before.symmetric_difference(&after).all(|id| generated.contains(id))
+        }
+        _ => false,
+    }
+}
+
+fn grouped(
+    rows: &[Difference],
+    conflicts: Vec<Option<String>>,
     owners: &[RotationLabels; 2],
     authors: &Authors,
     planned: &PlanRows,
     times: Times,
 ) -> BTreeMap<Heading, Group> {
     let mut groups: BTreeMap<Heading, Group> = BTreeMap::new();
-    for (row, conflict) in entries {
+    let generated = generated_rotations(rows);
+    for (row, conflict) in rows.iter().zip(conflicts) {
         let author = authors.get(&row.key).filter(|_| row.table == "legs");
         let format = RowFormat::new(times, row.earliest());
         let (subject, route, departure, change) = describe(row, &format, owners);
@@ -138,6 +164,7 @@ fn grouped<'r>(
         });
         let heading = Heading {
             is_applied: conflict.is_none(),
+            is_folded: conflict.is_none() && is_folded(row, &generated),
             overrules_nothing: author.is_none(),
             is_leg: row.table == "legs",
             subject,
@@ -190,6 +217,7 @@ fn describe(
     }
     let (before, after) = (&row.before, &row.after);
     let verbs = leg_verbs(row).into_iter().map(|verb| match verb.as_str() {
+        _ if row.is_removed_ferry() => format!("ferry flight {verb}"),
         "assigned" => format!("assigned to {}", owner(1, after)),
         "added" if after["rotation_id"].is_string() => format!("added on {}", owner(1, after)),
         "unassigned" => format!("unassigned from {}", owner(0, before)),

@@ -96,8 +96,9 @@ async fn body(
 
 /// Returns the totals of the request's schedule by name. Block time is in minutes.
 async fn totals(request: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>> {
-    const TOTALS: &str = "SELECT 'legs', count(*) FROM legs
-        UNION ALL SELECT 'minutes', coalesce(extract(epoch FROM sum(arrival_time - departure_time))::int8 / 60, 0) FROM legs
+    const TOTALS: &str = "SELECT CASE service_type WHEN 'P' THEN 'ferries' ELSE 'legs' END, count(*) FROM legs GROUP BY 1
+        UNION ALL SELECT CASE service_type WHEN 'P' THEN 'ferry_minutes' ELSE 'minutes' END,
+            extract(epoch FROM sum(arrival_time - departure_time))::int8 / 60 FROM legs GROUP BY 1
         UNION ALL SELECT 'aircraft', count(DISTINCT registration) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE legs > 0
         UNION ALL SELECT kind, count(*) FROM schedule_violations GROUP BY kind";
     let sql = format!("{TOTALS} UNION ALL SELECT 'unassigned', ({COUNT_UNASSIGNED})");
@@ -108,17 +109,21 @@ async fn totals(request: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>>
 pub(crate) async fn comparison(request: &AuthenticatedRequest) -> Result<Markup> {
     let plan = request.within(None);
     let (plan, scenario) = tokio::try_join!(totals(&plan), totals(request))?;
-    let counts = [
-        ("legs", "Legs"),
-        ("minutes", "Block hours"),
-        ("aircraft", "Aircraft in use"),
-        ("unassigned", "Unassigned legs"),
-    ];
-    let columns: Vec<_> =
-        counts.into_iter().chain(KINDS.iter().map(|it| (it.kind, it.label))).collect();
+
+    let mut columns = vec![("legs", "Legs"), ("minutes", "Block hours")];
+    if plan.contains_key("ferries") || scenario.contains_key("ferries") {
+        columns.extend([("ferries", "Ferry flights"), ("ferry_minutes", "Ferry hours")]);
+    }
+    columns.extend([("aircraft", "Aircraft in use"), ("unassigned", "Unassigned legs")]);
+    columns.extend(KINDS.iter().map(|it| (it.kind, it.label)));
+
     let total = |of: &BTreeMap<String, i64>, name: &str| of.get(name).copied().unwrap_or(0);
     let shown = |name: &str, total: i64| {
-        if name == "minutes" { time::duration(total.abs()) } else { grouped(total.unsigned_abs()) }
+        if name.ends_with("minutes") {
+            time::duration(total.abs())
+        } else {
+            grouped(total.unsigned_abs())
+        }
     };
     let table = html! {
         table.rows.totals {
