@@ -81,9 +81,9 @@ export class Changes {
      *    the house rules.
      * @returns {Promise<Answer>}
      */
-    preview({ statements }, signal, isDrawn = false) {
+    preview({ statements, shownFrom }, signal, isDrawn = false) {
         const [from, to] = this.board.span;
-        const drawn_around = isDrawn ? isoTime(Math.round((from + to) / 2)) : null;
+        const drawn_around = isDrawn ? isoTime(shownFrom ?? Math.round((from + to) / 2)) : null;
         return this.board.remote.json('change', { statements, effects: true, preview: true, drawn_around, skips_house_rules: !isDrawn }, signal);
     }
 
@@ -146,7 +146,8 @@ export class Changes {
      */
     async #send(change, key) {
         const { title, statements, previewed, isByHand } = change;
-        const body = { key, title, statements, previewed, by_hand: isByHand, effects: true, ...(this.reason && !change.reverts ? { note: this.reason } : {}),
+        const note = [change.note, this.reason].filter(Boolean).join(': ');
+        const body = { key, title, statements, previewed, by_hand: isByHand, effects: true, ...(note && !change.reverts ? { note } : {}),
             ...(SCENARIO && change.reverts ? { reverts: change.reverts.id } : {}) };
         for (let hasConflict = false; ; hasConflict = true) {
             const answer = await this.#post(title, body).catch(error => error.sqlstate === SQLSTATE.conflict ? null : Promise.reject(error));

@@ -23,12 +23,14 @@ import { newId, newRotation, place } from './statements.js';
  * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
  * `subject` names the change in a dialog's progress, as in `the plan`.
  * `isByHand` means that the planner has chosen the aircraft of the moved legs, which later planning then keeps.
+ * `note` is stored before the planner's reason. With `shownFrom`, a preview opens at the first changed flights after that time.
  * `facts` replaces the server's description of the change.
  * `warning` must be visible before a dialog saves the change. `period` is a maintenance period for its preview to draw.
  * @typedef {{ title: string, statements: Statement[], moves: Placed[], prelude?: Statement[], expected?: string[],
  *    previewed?: import('./effects.js').Counts, onOutdated?: () => void, onCommitted?: (answer: Answer) => void, onSaved?: (answer: Answer) => void,
  *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, warning?: string,
  *    facts?: (effects: import('./effects.js').Effects, answer: Answer) => import('./effects.js').Effects['facts'],
+ *    note?: string, shownFrom?: number,
  *    isByHand?: boolean, subject?: string, period?: import('../board/periods.js').Period|null, actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**

@@ -54,7 +54,7 @@
  */
 /**
  * `figures` has the numbers and words of the message of an outcome.
- * @typedef {{ severity: string, message: string, detail: string|null, outcome?: { kind: string },
+ * @typedef {{ severity: string, message: string, detail: string|null, constraint?: string, outcome?: { kind: string },
  *    figures?: { field: string, count: number, label: string }[] }} Notice
  */
 

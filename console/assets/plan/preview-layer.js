@@ -15,6 +15,9 @@ import { counted } from './words.js';
  * @typedef {import('./rules.js').Leg & { row: string|null }} RowLeg
  */
 
+/** The space between the row headers and the first changed flight, in pixels. */
+const FIRST_MARGIN = 24;
+
 export class PreviewLayer {
     /** @type {{ before: RowLeg|null, after: RowLeg|null }[]} */
     legs = [];
@@ -106,8 +109,27 @@ export class PreviewLayer {
         const nearest = inSpan[0] ?? legs[0];
         if (!nearest || inSpan.some(it => this.#place(it))) return;
         board.goTo(null, nearest.departure);
-        const line = board.lines.find(it => it.id === nearest.row);
-        if (line && board.y(line) === null) board.goToLine(line.id);
+        this.#revealRow(nearest);
+    }
+
+    /** Scrolls the first flight that changes its row to the left edge. A ferry flight can be days before all others. */
+    revealFirst() {
+        const { board } = this;
+        const moved = this.legs.filter(it => it.before?.row !== it.after?.row);
+        const legs = moved.flatMap(it => it.after ?? it.before ?? []).sort((a, b) => a.departure - b.departure);
+        const first = legs.find(it => it.service !== 'P') ?? legs[0];
+        if (!first || board.isFar) return this.reveal();
+
+        board.scale.from = first.departure - FIRST_MARGIN * board.scale.perPixel;
+        board.fold();
+        board.moved();
+        this.#revealRow(first);
+    }
+
+    /** @param {RowLeg} leg */
+    #revealRow({ row }) {
+        const line = this.board.lines.find(it => it.id === row);
+        if (line && this.board.y(line) === null) this.board.goToLine(line.id);
     }
 
     /** @param {RowLeg} leg */

@@ -42,7 +42,7 @@ export function seasonFacts({ counts, departed, assigned, hand_built }, { notice
             ...fact(season.moved, 'leg changes aircraft', 'legs change aircraft'),
             ...fact(season.taken_from_other_types, 'leg taken from another type', 'legs taken from another type'),
             ...fact(season.added_ferries.count, `ferry flight ${added}`, `ferry flights ${added}`),
-            ...fact(season.deleted_ferries.count, 'ferry flight cancelled', 'ferry flights cancelled'),
+            ...fact(season.deleted_ferries.count, 'ferry flight removed', 'ferry flights removed'),
             ...loss(breaches?.added.count ?? 0, 'new breach of a house rule', 'new breaches of house rules'),
             ...loss(breaches?.unchecked.length ?? 0, 'house rule not checked', 'house rules not checked'),
             ...loss(missed, 'check is missed', 'checks are missed'),

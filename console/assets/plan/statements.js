@@ -18,6 +18,11 @@ import { MINUTE, isoTime } from '../board/time.js';
 /** Planning a large season can take longer than the console's usual statement timeout. */
 export const LONGER_TIMEOUT = { sql: "SET LOCAL statement_timeout = '10min'" };
 
+/**
+ * The cost of a ferry flight, where an unassigned leg costs 100. With different costs, "Plan season" would reverse a repair.
+ */
+export const FERRY_COST = 40;
+
 /** @param {string} value */
 export const quoted = value => `'${value.replaceAll("'", "''")}'`;
 

@@ -13,6 +13,7 @@ mod login;
 mod parameter;
 mod series;
 mod sql;
+pub(crate) mod unassigned;
 
 use std::sync::Arc;
 
@@ -41,6 +42,7 @@ pub(crate) fn router(log_in: MethodRouter<Arc<ConsoleState>>) -> Router<Arc<Cons
         .route("/api/breaches", post(breaches::answer))
         .route("/api/by-hand", get(by_hand::answer))
         .route("/api/series", post(series::answer))
+        .route("/api/unassigned", get(unassigned::answer))
         .route("/api/cancellation", get(cancellation::answer))
         .route("/api/live", get(live::answer))
         .route("/api/unload", get(load::unload))

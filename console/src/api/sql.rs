@@ -83,6 +83,9 @@ pub(crate) fn notice(TypedNotice { notice, outcome, .. }: &TypedNotice) -> Value
     if let Some(outcome) = outcome {
         (fields["outcome"], fields["figures"]) = (json!(outcome), json!(outcome.figures()));
     }
+    if let Some(constraint) = &notice.error.constraint {
+        fields["constraint"] = json!(constraint);
+    }
     fields["severity"] = json!(match notice.severity {
         Severity::Warning => "WARNING",
         Severity::Notice => "NOTICE",

@@ -23,7 +23,8 @@ import { breachesOf, changesOf, factsOf, warningsOf } from './preview.js';
  * `refusals` replaces the messages of errors, by SQLSTATE. `remedies`
  * returns controls that help after an error. A long change also needs its preview first. It shows its progress while it is
  * saved, and can be cancelled until it commits.
- * @typedef {{ save?: string, isDestructive?: boolean, isLong?: boolean, details?: (effects: Effects, answer: Answer) => Node[],
+ * @typedef {{ save?: string, isDestructive?: boolean, isLong?: boolean,
+ *    details?: (effects: Effects, answer: Answer, reversed: import('./kept.js').ReversedLeg[]) => Node[],
  *    hasOwnWarnings?: boolean, isComputed?: boolean, refusals?: Record<string, string>, remedies?: (error: ApiError) => Node[] }} Options
  */
 
@@ -211,8 +212,9 @@ export class Form {
             if (!effects) return this.#previewAgain(attempt);
             if (isChange(effects.counts)) this.#previewed = { ...change, previewed: effects.counts };
             this.#key = newId();
-            const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
-            const warnings = answer.notices
+            const reversed = this.#kept.reversedBy(answer);
+            const details = this.options.details?.(effects, answer, reversed.legs) ?? changesOf(this.board, effects);
+            const warnings = reversed.notices
                 .filter(it => it.severity === 'WARNING')
                 .map(it => make('p', { class: 'notice' }, `${worded(it.message)}. ${it.detail?.split('\n')[0] ?? ''}`));
             if (change.warning) warnings.unshift(make('p', { class: 'notice' }, change.warning));
@@ -220,7 +222,6 @@ export class Form {
             const limit = this.changes.layer.limitOf(effects);
             if (limit) details.push(make('p', { class: 'quiet' }, limit));
             const findings = this.options.hasOwnWarnings ? [] : [...warningsOf(effects), ...breachesOf(answer)];
-            const reversed = this.#kept.reversedBy(answer);
             const facts = [...reversed.facts, ...(change.facts?.(effects, answer) ?? effects.facts)];
             this.#show('', factsOf({ facts }), [...reversed.details, ...warnings, ...findings, ...details], drawn);
             // The user must see cancellations, new breaches and unchecked rules before confirming them.
@@ -279,7 +280,8 @@ export class Form {
         this.save.ariaDisabled = 'false';
         this.save.disabled = this.#previewed === null;
         this.changes.layer.show(this, drawn, this.#previewed?.period);
-        this.changes.layer.reveal();
+        if (this.#previewed?.shownFrom === undefined) this.changes.layer.reveal();
+        else this.changes.layer.revealFirst();
     }
 
     /** Saves the previewed change. If the input has changed since, waits for the new preview. */

@@ -14,6 +14,7 @@ import { table } from './preview.js';
 /** @typedef {import('../hand.js').Change} Change */
 /** @typedef {import('../statements.js').Statement} Statement */
 /** @typedef {Record<'id'|'registration'|'flight'|'route', string> & Record<'departure'|'arrival', number>} KeptLeg */
+/** @typedef {KeptLeg & { aircraft: string|null }} ReversedLeg A kept leg with its new aircraft. */
 /**
  * The response of `/api/by-hand`.
  * @typedef {{ legs: string[][], days: number, is_partial: boolean }} Found
@@ -52,6 +53,8 @@ export class KeptLegs {
      * @type {Set<string>}
      */
     #released = new Set();
+    /** Whether the latest change also keeps legs of its own, whose loss only a warning reports. */
+    #keepsUnlisted = false;
 
     /** @param {import('../../board/board.js').Board} board */
     constructor(board) {
@@ -69,6 +72,7 @@ export class KeptLegs {
         const { legs, days, warning } = await this.#read(change.statements, signal);
         if (signal.aborted) return change;
         this.#show(legs, days);
+        this.#keepsUnlisted = change.statements.some(it => it.keeps?.length);
 
         const kept = this.#all.input.checked ? legs.filter(it => !this.#released.has(it.id)) : [];
         const statements = change.statements.map(statement => {
@@ -145,26 +149,30 @@ export class KeptLegs {
     }
 
     /**
-     * Describes the assignments that a preview of `withCheck` reverses.
+     * Describes the assignments that a preview of `withCheck` reverses. `notices` omits the warnings that repeat them.
      * @param {import('../changes.js').Answer} answer
-     * @returns {{ facts: import('../effects.js').Effects['facts'], details: Node[] }}
+     * @returns {{ facts: import('../effects.js').Effects['facts'], details: Node[], legs: ReversedLeg[],
+     *    notices: import('../outcomes.js').Notice[] }}
      */
-    reversedBy({ results }) {
+    reversedBy({ results, notices }) {
         const found = (this.#legs.length && results.at(-1)?.rows) || [];
         const count = Number(found[0]?.[2] ?? 0);
-        if (!count) return { facts: [], details: [] };
+        if (!count) return { facts: [], details: [], legs: [], notices };
 
-        const rows = found.flatMap(([id, aircraft]) => {
-            const leg = this.#legs.find(it => it.id === id);
-            if (!leg) return [];
+        const legs = found.flatMap(([id, aircraft]) =>
+            this.#legs.filter(it => it.id === id).map(it => ({ ...it, aircraft })),
+        );
+        const rows = legs.map(({ aircraft, ...leg }) => {
             const [before, after] = [make('del', {}, leg.registration), make('ins', {}, aircraft ?? 'unassigned')];
-            return [[leg.flight, leg.route, departureOf(leg), make('span', {}, before, ' ', after)]];
+            return [leg.flight, leg.route, departureOf(leg), make('span', {}, before, ' ', after)];
         });
         const title = 'Assignments made by hand that are reversed';
         const text = counted(count, 'assignment made by hand is reversed', 'assignments made by hand are reversed');
         return {
             facts: [{ text, is_loss: true }],
             details: [make('h3', { class: 'warned' }, title), table(title, headings(), rows, count)],
+            legs,
+            notices: this.#keepsUnlisted ? notices : notices.filter(it => it.constraint !== 'keep'),
         };
     }
 }

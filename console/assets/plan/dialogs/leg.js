@@ -358,6 +358,8 @@ export const flightKey = leg => `${flightOf(leg)} ${leg.day}`;
  * @param {readonly Leg[]} legs
  */
 export function selectionName(legs) {
+    if (legs.length > 1 && new Set(legs.map(leg => routeName(leg))).size === 1)
+        return `${legs.length.toLocaleString('en')} legs of ${routeName(legs[0])}`;
     if (legs.length > 4) return `${legs.length.toLocaleString('en')} legs`;
     return legs.map(leg => (legs.length > 1 ? flightOf(leg) : routeName(leg))).join(', ');
 }

@@ -16,6 +16,17 @@ import { Form } from './form.js';
 /** @typedef {import('../changes.js').Changes} Changes */
 
 /**
+ * Rounds a time to the hour, but keeps it between the aircraft's previous arrival and next departure.
+ * @param {Board} board @param {import('../../board/lines.js').Line|null|undefined} line @param {number} time
+ */
+function roundedStart(board, line, time) {
+    const legs = line ? board.legsOf(line, time - HOUR, time + HOUR) : [];
+    const arrivals = legs.map(it => it.arrival).filter(it => it <= time);
+    const departures = legs.map(it => it.departure).filter(it => it >= time);
+    return Math.max(...arrivals, Math.min(Math.round(time / HOUR) * HOUR, ...departures));
+}
+
+/**
  * Returns a new period at the place of a click, or else at the selected leg. Reports an empty fleet and returns null.
  * @param {Board} board
  * @param {import('../rules.js').Leg|undefined} leg
@@ -31,7 +42,7 @@ export function newPeriod(board, leg, { line, time }, length) {
         ]);
         return null;
     }
-    const start = time === undefined && leg ? leg.departure : Math.round((time ?? board.span[0] + HOUR) / HOUR) * HOUR;
+    const start = time === undefined && leg ? leg.departure : roundedStart(board, line, time ?? board.span[0] + HOUR);
     return { registration, id: newId(), airport: null, start, end: start + length, description: null, revision: 1 };
 }
 

@@ -3,7 +3,7 @@
 import { periodTimes } from '../../board/periods.js';
 import { DAY, MINUTE, duration } from '../../board/time.js';
 import { periodChange } from '../periods.js';
-import { LONGER_TIMEOUT, instant, quoted } from '../statements.js';
+import { FERRY_COST, LONGER_TIMEOUT, instant, quoted } from '../statements.js';
 import { counted } from '../words.js';
 import { openFerry } from './ferry.js';
 import { field, fieldRow, selectInput } from './fields.js';
@@ -18,9 +18,6 @@ import { repairPreview } from './repair-preview.js';
 
 /** The maximum number of separate periods in which one change fits legs. */
 const PERIODS_MAX = 60;
-
-/** The cost of a ferry flight. A repair unassigns at most five legs to avoid one. */
-const FERRY_COST = 500;
 
 /** The choices for the longest delay, and the initial one, in minutes. */
 const DELAYS = [0, 15, 30, 60, 120, 180, 360, 720];

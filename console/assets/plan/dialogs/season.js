@@ -4,7 +4,7 @@ import { BASE } from '../../board/early.js';
 import { button, make } from '../../board/page.js';
 import { report } from '../messages.js';
 import { seasonFacts } from '../season-facts.js';
-import { LONGER_TIMEOUT, instant, quoted } from '../statements.js';
+import { FERRY_COST, LONGER_TIMEOUT, instant, quoted } from '../statements.js';
 import { field, fieldRow, textInput, tick } from './fields.js';
 import { Form } from './form.js';
 import { SeasonPeriod, proposedPeriod, readEarliestStart } from './season-period.js';
@@ -13,8 +13,8 @@ import { seasonPreview } from './season-preview.js';
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Changes} Changes */
 
-/** The cost of a ferry flight that the manual recommends. An unassigned leg costs 100, and a change of aircraft 1. */
-const FERRY_COST = 40;
+/** The title and the note of the change. The Changes page recognises this note. */
+const TITLE = 'Season planned';
 
 /** Adds the aircraft that the schedule needs. The manual shows the same statement. */
 const PLACEHOLDER_FLEET = `INSERT INTO airplanes (registration, aircraft_type)
@@ -113,7 +113,15 @@ function openForm(board, changes, period) {
             ...(whole.input.checked ? [{ sql: 'CALL assign_open_rotations()' }] : []),
             { sql: `CALL plan_season(${callArguments.join(', ')})`, plans: { from: span.from, to: span.to } },
         ];
-        return { title: 'Season planned', subject: 'the plan', statements, moves: [], facts: seasonFacts };
+        return {
+            title: TITLE,
+            note: TITLE,
+            shownFrom: span.from,
+            subject: 'the plan',
+            statements,
+            moves: [],
+            facts: seasonFacts,
+        };
     };
 
     const fields = [
@@ -126,11 +134,12 @@ function openForm(board, changes, period) {
     new Form(board, changes, 'Plan season', fields, read, {
         isLong: true,
         hasOwnWarnings: true,
-        details: (effects, answer) =>
+        details: (effects, answer, reversed) =>
             seasonPreview(
                 board,
                 effects,
                 answer,
+                reversed,
                 whole.input.checked ? [] : [make('p', {}, 'Rotations without an aircraft are dissolved. ', offer)],
             ),
     }).open();

@@ -3,7 +3,7 @@
 
 import { make } from '../../board/page.js';
 import { look } from '../../board/theme.js';
-import { DAY, dayName, isoDay, weekday } from '../../board/time.js';
+import { DAY, dayName, daysName, isoDay, weekday } from '../../board/time.js';
 import { counted, nameOfLeg } from '../words.js';
 import {
     daysOf,
@@ -213,7 +213,8 @@ export class Scope {
                 model: null,
                 isSame: true,
             }));
-            return { ...unchanged, legs, days: ` on ${dayName(shownDay(first))}` };
+            const [from, to] = [shownDay(first), shownDay(selected.at(-1) ?? first)];
+            return { ...unchanged, legs, days: from < to ? `, ${daysName(from, to)}` : ` on ${dayName(from)}` };
         }
         await this.filled;
         const flights = await this.#readFlights();

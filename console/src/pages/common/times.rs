@@ -29,7 +29,7 @@ pub(crate) enum Times {
 }
 
 impl Times {
-    fn value(self) -> &'static str {
+    pub(crate) fn value(self) -> &'static str {
         match self {
             Self::Utc => "utc",
             Self::Local => "local",

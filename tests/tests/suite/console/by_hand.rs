@@ -159,6 +159,8 @@ fn planning_keeps_a_swap_unless_the_planner_releases_it() {
     browser.click("dialog[open] [name=keep]");
     let summary = preview(&browser, "2 legs assigned");
     assert!(summary.starts_with("4 assignments made by hand are reversed"), "{summary}");
+    let details = browser.wait("document.querySelector('dialog[open] .details').textContent");
+    assert_eq!(details.as_str().unwrap().matches("RB5").count(), 1, "{details}");
     keep_picture(&browser, "reversed");
     save(&browser);
     assert_eq!(asked(&server, TAILS), "1A 2A 3A 4A 5B 6B 7A 8A");

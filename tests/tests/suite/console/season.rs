@@ -9,7 +9,7 @@ use super::empty_to_export::regional_season;
 use super::forms::shuttle;
 use super::import_page::choose;
 use super::previews::{await_saving, preview, save_as_previewed};
-use super::{BOARD, asked, enter, enter_as, keep_picture, open_page, said};
+use super::{BOARD, Client, asked, enter, enter_as, keep_picture, open_page, said};
 
 /// Opens the board on the shuttle's schedule after some statements.
 fn board_after(statements: &str) -> (Server, Browser) {
@@ -111,10 +111,14 @@ fn a_late_check_is_previewed_with_its_lost_legs_and_ferry_flights() {
     );
     let rotations = table(&browser, "Hand-built rotations", 3);
     assert!(rotations.starts_with("Shuttle|D-AAAA|2 legs unassigned"), "{rotations}");
+    let left_edge = browser.run(&format!("return new Date({BOARD}.span[0] / 1000).toISOString()"));
+    assert!(left_edge.as_str().unwrap().starts_with("2026-11-04T05"), "{left_edge}");
     keep_picture(&browser, "late-check");
     assert_eq!(table(&browser, "New ferry flights", 2), "RB9001|FRA–HAM\nRB9001|HAM–FRA");
     await_saving(&browser, || browser.press("Save"));
     assert_eq!(asked(&server, "SELECT count(*) FROM schedule_violations"), "0");
+    browser.press("Changes");
+    browser.wait_for_text("Season planned: ");
 
     // The card follows the plan.
     browser.click("#unassigned");
@@ -157,9 +161,92 @@ fn unassigned_legs_are_listed_by_flight_although_a_view_hides_their_relation() {
         "RB100 FRA–MUC 06:00 E90 6 Tue 10 Nov, Wed 11 Nov",
         "and 2 more until Sun 15 Nov 2026",
         "No aircraft of this type Add an aircraft",
-        "First date only:",
+        "Retime",
     ])
     .lacks("RB101");
+}
+
+/// Unassigns RB100 and RB101 for maintenance on 4, 5 and 12 November, and without a cause on 10 November.
+const TWO_CHECKS: &str = "UPDATE legs SET rotation_id = NULL WHERE extract(day FROM day_of_origin) IN (4, 5, 12);
+    INSERT INTO maintenance_periods (registration, starts_at, ends_at, description)
+    VALUES ('D-AAAA', '2026-11-04Z', '2026-11-06Z', 'C check'), ('D-AAAA', '2026-11-12Z', '2026-11-13Z', NULL),
+        ('D-AAAA', '2026-11-08 20:00Z', '2026-11-09Z', 'Wash'), ('D-BBBB', '-infinity', 'infinity', 'Stored');
+    UPDATE legs SET rotation_id = NULL WHERE day_of_origin = '2026-11-10'";
+
+#[test]
+fn unassigned_legs_name_the_maintenance_of_their_type_and_time() {
+    let (server, client) = shuttle();
+    asked(&server, TWO_CHECKS);
+    client
+        .open("/unassigned")
+        .shows(&[
+            "D-AAAA is in maintenance during 2 of these legs: C check, Wed 4 Nov 00:00",
+            "during 1 of these legs: Thu 12 Nov 00:00 – Fri 13 Nov 00:00 UTC Move the maintenance",
+        ])
+        .lacks("Wash")
+        .lacks("Stored");
+
+    asked(
+        &server,
+        "CREATE ROLE ben LOGIN; GRANT SELECT ON legs, rotations, airplanes, airports TO ben",
+    );
+    Client::with_key(&server, "ben")
+        .open("/unassigned")
+        .shows(&["RB100", "not named"])
+        .lacks("C check");
+}
+
+#[test]
+fn a_row_of_unassigned_legs_is_retimed_and_cancelled_as_one_change() {
+    const RETIMED: &str =
+        "SELECT string_agg(to_char(day_of_origin, 'DD'), ' ' ORDER BY day_of_origin)
+        FROM legs WHERE extract(minute FROM departure_time) = 10";
+    let (server, browser) = board_after(TWO_CHECKS);
+    browser.click("#unassigned");
+    browser.press("C check");
+    browser.wait("document.querySelector('dialog[open] [name=description]').value === 'C check'");
+
+    open_page(&server, &browser, "/unassigned");
+    let link = browser.wait("document.querySelector('a.bad').getAttribute('href')");
+    browser.press("Retime");
+    browser.fill("dialog[open] [name=time]", "0610");
+    preview(&browser, "3 legs retimed");
+    browser.click("dialog[open] button[type=submit]");
+    browser.wait_for_text("Saved: RB100 retimed +0:10, 3 days");
+    assert_eq!(asked(&server, RETIMED), "04 05 12");
+
+    asked(&server, "DELETE FROM legs WHERE day_of_origin = '2026-11-05'");
+    open_page(&server, &browser, link.as_str().unwrap());
+    said(&browser, "These unassigned legs have changed");
+
+    browser.click("#unassigned");
+    browser.click("a.bad");
+    preview(&browser, "2 legs cancelled");
+    browser.press("Confirm cancellation");
+    browser.wait_for_text("Saved: RB100 cancelled, 2 days");
+    assert_eq!(asked(&server, RETIMED), "");
+}
+
+#[test]
+fn reviews_count_ferry_flights_apart_and_fold_generated_rotations() {
+    let (server, client) = shuttle();
+    asked(
+        &server,
+        "UPDATE legs SET rotation_id = NULL; DELETE FROM airplane_rotations; DELETE FROM rotations;
+        UPDATE legs SET service_type = 'P' WHERE day_of_origin = '2026-11-04';
+        CALL create_scenario('x'); SET rotabase.scenario = 'x';
+        DELETE FROM legs WHERE service_type = 'P'; CALL plan_season()",
+    );
+
+    let page = client.open("/scenario:x/changes");
+    let page = page.shows(&["Plan 26 26:00 2 2:00", "Scenario 26 26:00 0 0:00"]).lacks("cancelled");
+    let text = page.text();
+    let (listed, _) = text.split_once("Generated rotations").expect(&text);
+    assert!(!listed.contains("rotation"), "{text}");
+    client.open(&page.link("/merge")).shows(&["2 ferry flights removed"]).lacks("cancelled");
+
+    asked(&server, "CALL merge_scenario('x')");
+    client.open("/changes").shows(&["2 ferry flights removed on Wed 4 Nov"]).lacks("cancelled");
 }
 
 #[test]
@@ -176,11 +263,14 @@ fn the_remedy_names_the_nearest_ferry_flight_of_the_type_and_route() {
                 AS leg (flight, destination, kind, departs)",
     );
 
-    let page = client.open("/unassigned").shows(&[
-        "Ferry flight RB100 flies this route at 06:00",
-        "retime the leg by +0:30",
-        "Plan the season. If the leg remains",
-    ]);
+    let page = client
+        .open("/unassigned")
+        .shows(&[
+            "Ferry flight RB100 flies this route at 06:00",
+            "retime the leg by +0:30",
+            "Change the flight's time or type",
+        ])
+        .lacks("lan the season");
     assert_eq!(page.text().matches("flies this route").count(), 1);
 }
 

@@ -1,16 +1,18 @@
-//! The Unassigned page: the legs without an aircraft by flight, with their reasons and remedies.
+//! Lists the legs without an aircraft by flight, with their reasons and remedies.
 
 use axum::extract::Query;
 use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
 
-use super::common::wording::capitalised;
-use super::common::{
-    IS_SCHEDULE_OVER, Reader, SortColumn, Times, layout, listing, plan_season_button,
-};
+use super::maintenance::{LegTimes, Maintenance};
+use crate::api::unassigned::{ROW_KEY, listed_legs};
 use crate::error::Result;
-use crate::format::{counted, grouped, or_blank, time};
+use crate::format::{Address, counted, grouped, or_blank, time};
+use crate::pages::common::wording::capitalised;
+use crate::pages::common::{
+    IS_SCHEDULE_OVER, Reader, SortColumn, Times, layout, listing, plan_season_button, saved,
+};
 use crate::sessions::{AuthenticatedRequest, Rights};
 
 const PATH: &str = "/unassigned";
@@ -18,18 +20,6 @@ const TITLE: &str = "Unassigned legs";
 
 /// The maximum number of dates that a row links to the board.
 const DATES_MAX: usize = 4;
-
-/// The unassigned legs, each with the nearest ferry flight of its type and route within two hours.
-const LEGS_WITH_FERRIES: &str = "SELECT DISTINCT ON (leg.id) leg.*, ferry.flight AS ferry,
-        ferry.departure_time - leg.departure_time AS shift
-    FROM rotabase.unassigned_legs leg
-    LEFT JOIN (SELECT concat(carrier, flight_number, suffix) AS flight, aircraft_type,
-            departure_airport, arrival_airport, departure_time
-        FROM legs WHERE service_type = 'P' AND rotation_id IN (SELECT rotation_id FROM airplane_rotations)) ferry
-    ON ferry.departure_airport = leg.departure_airport AND ferry.arrival_airport = leg.arrival_airport
-        AND ferry.aircraft_type = leg.aircraft_type AND leg.reason <> 'not planned'
-        AND ferry.departure_time - leg.departure_time BETWEEN interval '-2 hours' AND interval '2 hours'
-    ORDER BY leg.id, abs(extract(epoch FROM ferry.departure_time - leg.departure_time)), shift DESC, ferry.flight";
 
 const COLUMNS: [SortColumn; 7] = [
     ("flight", "Flight", "carrier, flight_number, suffix"),
@@ -46,12 +36,14 @@ const ORDER: &str = "has_departed, first_departure, carrier, flight_number, suff
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct PageParams {
+pub(crate) struct PageParams {
     sort: String,
     page: usize,
+    /// The id of the change that the user has just saved.
+    saved: String,
 }
 
-pub(super) async fn page(
+pub(crate) async fn page(
     Reader(request): Reader,
     times: Times,
     Query(asked): Query<PageParams>,
@@ -75,6 +67,10 @@ struct Flight {
     /// The id and the date of each of the first legs.
     first_legs: String,
     last_day: String,
+    first_departure: String,
+    last_arrival: String,
+    /// `None` if an aircraft is free, so that maintenance is not the cause.
+    leg_times: Option<LegTimes>,
     /// The name and the STD of a ferry flight on the route, and its distance in minutes.
     ferry: Option<(String, String, i64)>,
     is_schedule_over: bool,
@@ -82,12 +78,13 @@ struct Flight {
 
 /// Returns the query for a page of [`Flight`]s.
 fn query(times: Times, asked: &PageParams) -> String {
-    let (day, departure) = match times {
-        Times::Utc => ("departure_time::date", "departure_time"),
-        Times::Local => {
-            ("day_of_origin", "departure_time + departure_utc_offset * interval '1 minute'")
-        }
-    };
+    let legs = listed_legs(times == Times::Utc);
+    let [departures, arrivals] = ["departure_time", "arrival_time"].map(|time| {
+        format!(
+            "json_agg(extract(epoch FROM {time})::float8 ORDER BY {time})
+                FILTER (WHERE reason <> 'not planned')"
+        )
+    });
     let order = listing::order(&COLUMNS, &asked.sort, ORDER);
     let limit = listing::limit(asked.page);
 
@@ -95,17 +92,17 @@ fn query(times: Times, asked: &PageParams) -> String {
         "SELECT sum(legs) OVER () AS totals, sum(CASE WHEN has_departed THEN legs ELSE 0 END) OVER () AS departed,
             concat(carrier, flight_number, suffix) AS name, departure_airport || '–' || arrival_airport AS route,
             std, aircraft_type, reason, has_departed, legs, first_legs, last_day,
+            first_departure, last_arrival, departures AS leg_times, arrivals,
             ferry, ferry_std, (extract(epoch FROM shift) / 60)::int AS shift_minutes,
             {IS_SCHEDULE_OVER} AS is_schedule_over
-        FROM (SELECT carrier, flight_number, suffix, departure_airport, arrival_airport,
-                to_char({departure}, 'HH24:MI') AS std, aircraft_type, reason,
-                departure_time < now() AS has_departed, shift, count(*) AS legs,
+        FROM (SELECT {ROW_KEY}, count(*) AS legs,
+                {departures} AS departures, {arrivals} AS arrivals,
                 (array_agg(ferry ORDER BY departure_time))[1] AS ferry,
-                to_char(min({departure} + shift), 'HH24:MI') AS ferry_std,
-                min(departure_time) AS first_departure, max({day}) AS last_day,
-                array_to_string((array_agg(concat(id, ' ', {day}) ORDER BY departure_time))
+                to_char(min(shown_departure + shift), 'HH24:MI') AS ferry_std,
+                min(departure_time) AS first_departure, max(arrival_time) AS last_arrival, max(day) AS last_day,
+                array_to_string((array_agg(concat(id, ' ', day) ORDER BY departure_time))
                     [1:{DATES_MAX}], ',') AS first_legs
-            FROM ({LEGS_WITH_FERRIES}) unassigned GROUP BY 1, 2, 3, 4, 5, 6, 7, 8, 9, 10) flights
+            FROM ({legs}) listed GROUP BY {ROW_KEY}) flights
         ORDER BY {order} {limit}"
     )
 }
@@ -114,6 +111,15 @@ async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) 
     let rows: Vec<Flight> = request.query(query(times, asked), Vec::new()).await?;
     let rights = request.rights("legs").await?;
     let here = request.link(PATH).with("sort", &asked.sort);
+
+    let from = rows.iter().map(|it| it.first_departure.as_str()).min();
+    let to = rows.iter().map(|it| it.last_arrival.as_str()).max();
+    let maintenance = match from.zip(to) {
+        Some(range) => Maintenance::read(request, range.into()).await?,
+        None => Some(Maintenance::default()),
+    };
+    let back = here.with("page", asked.page);
+    let view = View { request, times, rights, maintenance, back };
 
     let subtitle = match rows.first().map_or([0, 0], |it| it.totals) {
         [0, _] => String::new(),
@@ -131,12 +137,14 @@ async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) 
                     (listing::unseen_heading("Actions"))
                 }
             }
-            tbody { @for flight in rows.iter().take(listing::ROWS) { (row(request, flight, rights)) } }
+            tbody { @for flight in rows.iter().take(listing::ROWS) { (row(&view, flight)) } }
         }
     };
     Ok(html! {
         main.page {
             (layout::title(TITLE, &subtitle, &buttons))
+            (saved::message(request, &asked.saved).await)
+            @if view.maintenance.is_none() { p.note { "Aircraft in maintenance are not named, because that needs access to the fleet and its maintenance." } }
             @if !rows.is_empty() { (listing::frame("Unassigned legs by flight", &table)) }
             @else if asked.page > 0 { p.empty.box { "The list ends before this page." } }
             @else { p.empty.box { "Every leg that needs an aircraft has one." } }
@@ -145,12 +153,25 @@ async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) 
     })
 }
 
-/// Renders a row. Its forms open with the first leg.
-fn row(request: &AuthenticatedRequest, flight: &Flight, rights: Rights) -> Markup {
-    let Flight { name, route, std, aircraft_type, reason, first_legs, last_day, .. } = flight;
-    let Flight { legs, has_departed, is_schedule_over, .. } = *flight;
+/// The state that rendering a row needs.
+struct View<'v> {
+    request: &'v AuthenticatedRequest,
+    times: Times,
+    rights: Rights,
+    /// `None` if the role may not read it.
+    maintenance: Option<Maintenance>,
+    /// The address to which a form returns.
+    back: Address,
+}
+
+fn row(view: &View<'_>, flight: &Flight) -> Markup {
+    let View { request, times, rights, .. } = *view;
+    let Flight { name, route, std, aircraft_type, first_legs, last_day, .. } = flight;
+    let Flight { legs, has_departed, .. } = *flight;
     let dates: Vec<_> = first_legs.split(',').filter_map(|it| it.split_once(' ')).collect();
     let board = request.link_to_leg(dates.first().map_or("", |(id, _)| id));
+    let first_date = board.with("times", times.value()).with("back", &view.back);
+    let all_dates = first_date.with("unassigned", legs);
 
     html! {
         tr {
@@ -167,23 +188,30 @@ fn row(request: &AuthenticatedRequest, flight: &Flight, rights: Rights) -> Marku
                 @if has_departed { " " span.badge { "past" } }
                 @if legs > dates.len() { div.quiet { "and " (grouped(legs - dates.len())) " more until " (time::day(last_day)) } }
             }
-            td {
-                (capitalised(&reason.replace("airplanes", "aircraft").replace("airplane", "aircraft")))
-                div.quiet {
-                    @if has_departed && !is_schedule_over { "Assign the aircraft that flew it, or cancel the leg." }
-                    @else if let Some((ferry, std, minutes)) = &flight.ferry { (ferry_remedy(ferry, std, *minutes)) }
-                    @else if let Some(aircraft_type) = aircraft_type { (remedy(request, reason, aircraft_type)) }
-                    @else { "Edit the flight to give it an aircraft type." }
-                }
-            }
+            td { (reason_and_remedy(view, flight)) }
             td.links {
-                @if legs > 1 && (rights.update || rights.delete) { div.quiet { "First date only:" } }
-                @if rights.update {
-                    a href=(board.with("do", "retime")) { "Retime" }
-                    a href=(board.with("do", "edit")) { "Edit" }
-                }
-                @if rights.delete { a.bad href=(board.with("do", "cancel")) { "Cancel…" } }
+                @if rights.update { a href=(all_dates.with("do", "retime")) { "Retime" } }
+                @if rights.delete { a.bad href=(all_dates.with("do", "cancel")) { "Cancel…" } }
+                @if rights.update { div { a href=(first_date.with("do", "edit")) { "Edit" @if legs > 1 { " first date" } } } }
             }
+        }
+    }
+}
+
+fn reason_and_remedy(view: &View<'_>, flight: &Flight) -> Markup {
+    let Flight { aircraft_type, reason, leg_times, .. } = flight;
+    let periods = view.maintenance.as_ref().and_then(|it| {
+        it.during(view.request, aircraft_type.as_ref()?, leg_times.as_ref()?, flight.legs)
+    });
+
+    html! {
+        (capitalised(&reason.replace("airplanes", "aircraft").replace("airplane", "aircraft")))
+        @if let Some(periods) = &periods { (periods) }
+        div.quiet {
+            @if flight.has_departed && !flight.is_schedule_over { "Assign the aircraft that flew it, or cancel the leg." }
+            @else if let Some((ferry, std, minutes)) = &flight.ferry { (ferry_remedy(ferry, std, *minutes)) }
+            @else if let Some(aircraft_type) = aircraft_type { (remedy(view.request, reason, aircraft_type, periods.is_some())) }
+            @else { "Edit the flight to give it an aircraft type." }
         }
     }
 }
@@ -193,23 +221,29 @@ fn ferry_remedy(flight: &str, std: &str, minutes: i64) -> Markup {
     html! {
         "Ferry flight " (flight) " flies this route at " (std) ". To replace it, "
         @if minutes != 0 { "retime the leg by " (time::shift(minutes)) ", " }
-        "cancel the ferry flight and plan the season."
+        "cancel the ferry flight and assign the leg to its aircraft."
     }
 }
 
 /// Renders the remedy for a value of `unassigned_legs.reason`.
-fn remedy(request: &AuthenticatedRequest, reason: &str, aircraft_type: &str) -> Markup {
+fn remedy(
+    request: &AuthenticatedRequest,
+    reason: &str,
+    aircraft_type: &str,
+    has_maintenance: bool,
+) -> Markup {
     let fleet = request.link("/data/airplanes").with("aircraft_type", aircraft_type);
-    let checks = request.link("/data/maintenance_periods");
 
     html! {
         @match reason {
             "not planned" => "Plan the season to assign it. An aircraft is free.",
             "no airplane of this type" => { a href=(fleet) { "Add an aircraft" } ", or change the flight's type." },
-            "all airplanes busy" => {
-                "Plan the season. If the leg remains, change its time or type, " a href=(checks) { "move a check" } " or " a href=(fleet) { "add an aircraft" } "."
+            _ => {
+                @if has_maintenance { "Move the maintenance, change" } @else { "Change" }
+                " the flight's time or type, "
+                @if reason != "all airplanes busy" { "add a ferry flight, " }
+                "or " a href=(fleet) { "add an aircraft" } "."
             },
-            _ => "Plan the season with ferry flights. If the leg remains, change its time or type.",
         }
     }
 }

@@ -1,0 +1,6 @@
+//! The Unassigned page.
+
+mod maintenance;
+mod page;
+
+pub(super) use page::page;
