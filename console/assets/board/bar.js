@@ -203,7 +203,7 @@ function drawText(context, leg, x, middle, width, colour, look) {
     const long = flightOf(leg);
     const isLong = levelOf(look.hour) >= LEVEL.airports && widthOf(long, strong) <= room;
     let text = isLong ? long : short;
-    if (levelOf(look.hour) === LEVEL.times && leg.type && hasAirports) {
+    if (levelOf(look.hour) === LEVEL.times && leg.type && leg.type !== look.fleetType && hasAirports) {
         const withType = `${text} · ${leg.type}`;
         if (widthOf(withType, strong) <= room) text = withType;
     }

@@ -303,6 +303,8 @@ export class Board extends EventTarget {
     arrange(isSorted = true) {
         colourBy(this.colours, this);
         look.airports = this.airports;
+        const [type = null, ...otherTypes] = new Set([...this.airplanes.values()].map(it => it.type));
+        look.fleetType = otherTypes.length ? null : type;
         const order = { sorting: this.sorting, isGrouped: this.isGrouped, isFiltered: this.filter.length > 0 };
         const places = () => this.rows.rows.map(it => it.line?.id).join(' ');
         const [before, height] = [places(), this.lineHeight];

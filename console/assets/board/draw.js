@@ -349,7 +349,7 @@ const DAY_FULL = 18 * 60;
 
 /**
  * Draws one cell per day, with a height proportional to its block hours and a marker for its worst violation. Cells
- * cover UTC days, and markers follow the days of the axis.
+ * cover UTC days, and markers follow the days of the axis. Maintenance periods lie over the cells.
  * @param {CanvasRenderingContext2D} context @param {Part} part @param {Content} content @param {number} y
  * @param {number} height @param {Look} look
  */
@@ -375,5 +375,6 @@ export function drawDays(context, { left, width, perPixel }, content, y, height,
         }
         if (cell.worst) marks.push([cell.worst, (look.zone.start(day) + DAY / 2) / perPixel - left]);
     }
+    for (const period of content.periods ?? []) drawPeriod(context, { left, width, perPixel }, period, y, height, look);
     for (const [kind, x] of marks) drawMark(context, kind, x, y + 7 * look.em, Math.min(8 * look.em, DAY / perPixel + 2), look);
 }

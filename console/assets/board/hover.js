@@ -40,7 +40,7 @@ export function attachHover(board) {
         const cell = board.isFar && line && x >= board.headWidth ? { line, day: localDay(time) } : null;
         board.surface.style.cursor = y < board.sheet.axisHeight ? 'ew-resize' : cell ? 'zoom-in' : '';
         const head = line && x < board.headWidth ? line : null;
-        const period = line && !leg && !cell && !head ? periodsIn(line, time, time).at(-1) : undefined;
+        const period = line && !leg && !head ? periodsIn(line, time, time).at(-1) : undefined;
         const what = leg ? leg.id : period ? period.id : cell ? `${cell.line.id} ${cell.day}` : head ? head.id : null;
         if (what === over) return;
         hide();

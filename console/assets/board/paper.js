@@ -234,7 +234,7 @@ async function wholeTimetable(board, { days, title, ...period }, station) {
         await board.reading.load(batch.flatMap(it => it ?? []), from, to);
         sources.push(...batch.map(line => ({ line, legs: board.legsOf(line, from, to).filter(it => !station || it.from === station || it.to === station) })));
     }
-    const timetable = station ? byStation(board, sources, days, station) : byAircraft(board, sources, days);
+    const timetable = station ? await byStation(board, sources, days, station) : byAircraft(board, sources, days);
     if (!timetable.rows.some(row => row.cells.some(it => it.length))) return [];
     return paintersOf(timetable, BODY).map(paint => ({ title: station ? `${station} · ${title}` : title, paint }));
 }

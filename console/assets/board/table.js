@@ -1,5 +1,6 @@
 // Shows the board's lines and days as an HTML table.
 
+import { offsetsOf } from './labels.js';
 import { isSurface } from './marks.js';
 import { button, make } from './page.js';
 import { look } from './theme.js';
@@ -16,7 +17,7 @@ const LINES_MAX = 30;
 
 export class Table {
     #first = 0;
-    /** The days and filter that the table shows. */
+    /** The days, filter and time mode that the table shows. */
     #shown = '';
 
     /** @param {Board} board */
@@ -24,7 +25,7 @@ export class Table {
         this.board = board;
         this.place = make('section', { class: 'table', hidden: '', tabindex: '-1', 'aria-label': 'The board as a table' });
         board.surface.after(this.place);
-        // The toolbar stays usable, so follow its days and filter.
+        // The toolbar stays usable, so follow its days, filter and time mode.
         board.addEventListener('rest', () => {
             if (this.place.hidden || this.#view === this.#shown) return;
             this.#first = 0;
@@ -46,7 +47,7 @@ export class Table {
         this.#show().catch(error => board.fail(error));
     }
 
-    get #view() { return JSON.stringify([daysInView(this.board), this.board.filter]); }
+    get #view() { return JSON.stringify([daysInView(this.board), this.board.filter, look.isLocal, look.zone.name]); }
 
     async #show(takesFocus = true) {
         const { board, place } = this;
@@ -70,7 +71,7 @@ export class Table {
         }), { disabled });
         const names = ['Aircraft', 'Rotation', 'Flight', 'From', 'To', 'Date', 'STD', 'STA', 'Ground time', 'Type', 'Violations and warnings'];
         place.replaceChildren(
-            make('div', { class: 'row' }, make('h2', {}, `${daysInView(board)}, UTC`),
+            make('div', { class: 'row' }, make('h2', {}, `${daysInView(board)}, ${look.isLocal ? 'local times' : 'UTC'}`),
                 make('span', { class: 'quiet' }, count ? `Board rows ${this.#first + 1}–${last} of ${count.toLocaleString('en')}` : 'No legs'),
                 go('Previous rows', -1, this.#first === 0), go('Next rows', 1, last === count), button('Back to the board', () => this.toggle(), 'L')),
             make('table', { class: 'rows' }, make('thead', {}, make('tr', {}, ...names.map(it => make('th', { scope: 'col' }, it)))), body));
@@ -89,8 +90,10 @@ export class Table {
         go.className = 'plain';
         const ground = before ? duration(before.minutes) : '';
         const rotation = board.schedule.rotations.get(leg.rotation ?? '')?.name ?? '';
-        const cells = [airplane, rotation, go, leg.from, leg.to, dayName(dayOf(leg.departure)), timeOf(leg, leg.departure),
-            timeOf(leg, leg.arrival), ground, leg.type, problemsOf(board, leg).map(it => it.text).join('; ')];
+        const [out, back] = offsetsOf(leg, look);
+        const day = look.isLocal ? leg.day : dayOf(leg.departure);
+        const cells = [airplane, rotation, go, leg.from, leg.to, dayName(day), timeOf({ ...leg, day }, leg.departure, out),
+            timeOf({ ...leg, day }, leg.arrival, back), ground, leg.type, problemsOf(board, leg).map(it => it.text).join('; ')];
         return make('tr', {}, ...cells.map(it => make('td', {}, it)));
     }
 }

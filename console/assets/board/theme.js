@@ -10,10 +10,10 @@ import { UTC } from './time.js';
  *    picked: { fill: string, text: string }, marks: Record<string, string>, ground: string, text: string, quiet: string,
  *    cell: string, row: string, hour: string, day: string, weekend: string, night: string, now: string, focus: string }} Theme
  * @typedef {{ theme: Theme, hour: number, em: number, zone: import('./time.js').Zone, isLocal: boolean,
- *    airports: ReadonlyMap<string, { zone: string|null }>,
+ *    airports: ReadonlyMap<string, { zone: string|null }>, fleetType?: string|null,
  *    colour: (leg: import('./store.js').Leg, theme: Theme) => keyof Theme & string | Colours, legend: () => Entry[] }} Look
  *    Rendering settings: colours, the width of an hour, the font scale relative to 16 px, and the time zone of the axis.
- *    With `isLocal`, legs and forms show the local time at each station.
+ *    With `isLocal`, legs and forms show the local time at each station. `fleetType` is the type that all aircraft share.
  * @typedef {['passenger'|'cargo'|'positioning'|'other', string]} Entry
  *    A legend entry: a colour and its label.
  */

@@ -258,7 +258,7 @@ fn browser_print_command_prints_the_view() {
 #[ignore = "slow"]
 fn printed_week_lists_stations_and_times() {
     let overnight = "UPDATE legs SET arrival_time = '2026-11-04 01:00Z' WHERE flight_number = 703;
-        INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin')";
+        INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin'), ('HAM', 'Europe/Berlin')";
     let schedule = format!("{ROTATION}; {UNASSIGNED}; {overnight}");
     let (_server, browser) = board(&schedule, "from=2026-11-02T00:00&hour=6.55");
     let print = |station: &str, wanted: &[&str]| {
@@ -281,7 +281,14 @@ fn printed_week_lists_stations_and_times() {
     let week = print("", &["D-RBCA 320 701 FRA 04:00 05:00 MUC", "703 HAM 18:00 01:00 FRA +1"]);
     assert_eq!(week.matches(" 11:00 ").count(), 60, "a divided row loses no leg");
     browser.press("Local time");
-    print("fra", &["from FRA 05:00 RB701 MUC D-RBCA", "at FRA 16:10 RB702 MUC D-RBCA 02:00 RB703"]);
+    print(
+        "fra",
+        &[
+            "from FRA 05:00 RB701 MUC D-RBCA",
+            "at FRA 16:10 RB702 MUC D-RBCA › 19:00 RB703 FRA ex HAM",
+            "02:00 RB703 HAM D-RBCA › 09:00 RB704 MUC 7:00 NS",
+        ],
+    );
 }
 
 #[test]
@@ -401,4 +408,58 @@ fn printed_week_marks_a_violation_that_starts_before_it() {
          import(new URL('../board/timetable.js', frame)).then(it =>
             window.entry = it.byAircraft({BOARD}, [{{ line: {BOARD}.lines[0], legs: [leg] }}], [leg.day]).rows[0].cells[0][0])"));
     assert_eq!(browser.wait("window.entry")["mark"], "continuity");
+}
+
+#[test]
+#[ignore = "slow"]
+fn table_follows_the_time_mode() {
+    let zone = "INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin'), ('MUC', 'Europe/Athens')";
+    let (_server, browser) = board(&format!("{ROTATION}; {zone}"), "from=2026-11-03T00:00");
+    browser.keys("l");
+    browser.wait_for_text("Tue 3 Nov\t04:00\t05:00");
+    browser.press("Local time");
+    browser.wait_for_text("Tue 3 Nov\t05:00\t07:00");
+}
+
+#[test]
+#[ignore = "slow"]
+fn chart_names_only_another_type_and_a_month_shows_maintenance() {
+    // The tall bars of a printout never have a type, so draw them as on the screen.
+    const BARS: &str = "const { board } = document.querySelector('#board');
+        const base = document.querySelector('script[src*=board]').src;
+        const modules = ['bar.js', 'svg.js'].map(it => import(new URL(it, base)));
+        return Promise.all(modules).then(([{ drawBar }, { SvgContext }]) => {
+            const svg = new SvgContext(300, 20);
+            for (const it of board.drawn().legs) drawBar(svg.context, board.leg(it.id), 0, 0, 300, 20);
+            return svg.element.textContent;
+        })";
+    const DRAWN: &str = "dispatchEvent(new Event('beforeprint'));
+        return [...document.querySelectorAll('.paper text')].map(it => it.textContent).join()";
+    let check = "INSERT INTO maintenance_periods (registration, starts_at, ends_at, description)
+        VALUES ('D-RBCA', '2026-11-10Z', '2026-11-20Z', 'C check')";
+    let (server, browser) =
+        board(&format!("{ROTATION}; {check}"), "from=2026-11-03T14:00&hour=200");
+    browser.wait(&format!("{BOARD}.canPrint"));
+    assert_eq!(browser.run(BARS), "RB702MUCFRARB703 · 359HAMFRA");
+
+    open_page(&server, &browser, "/?from=2026-11-01T00:00&hour=1.5");
+    browser.wait(&format!("{BOARD}.canPrint && {BOARD}.isFar"));
+    assert!(browser.run(DRAWN).as_str().unwrap().contains("C check"));
+}
+
+#[test]
+#[ignore = "slow"]
+fn breakdown_in_a_turn_starts_after_the_arrival() {
+    let (server, browser) = board(ROTATION, "from=2026-11-03T12:00&hour=120");
+    let arrival = bar(&browser, &first_leg(&server, 702));
+    let (x, y) = (arrival.x + arrival.width + 25.0, arrival.middle().1);
+    browser.run(&format!(
+        "{BOARD}.surface.dispatchEvent(new MouseEvent('contextmenu', {{ clientX: {x}, clientY: {y} }}))"
+    ));
+    browser.press("Take out of service");
+
+    assert_eq!(browser.wait("document.querySelector('[name=start]').value"), "2026-11-03 15:10");
+    browser.wait(
+        "document.querySelector('dialog[open] pre').textContent.includes('ferry_cost => 40')",
+    );
 }
