@@ -200,7 +200,7 @@ function checksOf({ missed_checks, parking_checks, stranded_airplanes, unreachab
     return [
         ...listOf('Missed checks: change their time or station', described(missed_checks)),
         ...listOf('Grounded by maintenance out of reach: add ferry flights', unreachable_periods),
-        ...listOf('Checks that keep an aircraft on the ground', described(parking_checks)),
+        ...listOf('Checks and positions that keep an aircraft on the ground', described(parking_checks)),
         ...listOf('Stranded aircraft', described({ ...stranded_airplanes, items: stranded })),
         ...listOf('Later maintenance that needs a ferry flight', missed_periods),
     ];

@@ -101,11 +101,16 @@ pub(super) fn warnings(
     let describe = |(leg, airplane): &(Leg, Registration)| {
         format!("kept leg {} was taken from airplane {airplane}", leg.label())
     };
-    warnings.extend(warn(
+    let mut reversals = warn(
         taken.iter().map(describe).collect(),
         "further kept legs were taken from their airplanes",
         "The leg conflicts with the airplane's other legs, its maintenance or a closure.",
-    ));
+    );
+    // The console lists these legs itself, and recognises their warnings by the constraint.
+    for it in &mut reversals {
+        it.notice.error.constraint = Some("keep".to_owned());
+    }
+    warnings.extend(reversals);
     Ok(warnings)
 }
 

@@ -182,6 +182,7 @@ fn a_repair_leads_with_the_dragged_leg_that_it_takes_away() {
     let heading =
         browser.wait("document.querySelector('dialog[open] .details').firstChild.textContent");
     assert_eq!(heading, "Assignments made by hand that are reversed");
+    assert!(!browser.text().contains("was taken from"));
 }
 
 fn save(browser: &Browser) {
