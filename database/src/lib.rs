@@ -134,6 +134,7 @@ pub mod unstable {
     pub use crate::state::node::creation::CREATION_MARKER;
     pub use crate::state::node::files::unopened_log;
     pub use crate::state::node::monitoring::{CertificateReport, publish_certificates};
+    pub use crate::state::session::notice_cause::{ExportProblem, NoticeCause};
     pub use crate::state::tls::{CertificateFiles, CertificateLoader, Credentials, HandshakeLog};
     pub use crate::transaction::rehearsals::{record_rehearsals, take_rehearsals};
 }

@@ -18,6 +18,7 @@ use super::embedded::Reply;
 use crate::state::session::api::{
     CopyOut, CopySource, CopyStep, ExecuteOptions, Execution, Notice, SessionApi,
 };
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{ChangedFlight, Listed};
 
 /// The options for the last statement of an implicit transaction.
@@ -166,6 +167,10 @@ impl CopySource for WatchedOutput {
 
     fn take_notices(&mut self) -> Vec<Notice> {
         self.source.take_notices()
+    }
+
+    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
+        self.source.take_typed_notices()
     }
 
     fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {

@@ -101,7 +101,9 @@ pub(super) fn parse_defaults(options: &ScheduleExport) -> Result<ExportDefaults>
 }
 
 fn invalid_list(option: &str, example: &str, cause: &InvalidDefault) -> SqlError {
-    error!(INVALID_PARAMETER_VALUE, "invalid value for COPY {option}")
+    let mut error = error!(INVALID_PARAMETER_VALUE, "invalid value for COPY {option}");
+    error.column = Some(option.to_lowercase());
+    error
         .with_detail(format!("The {cause}."))
         .with_hint(format!("Write a list such as '{example}'."))
 }

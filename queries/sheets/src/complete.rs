@@ -2,10 +2,16 @@
 //!
 //! Such a file cancels the flights that it lacks, so the reader must not lose a row that the user has not excluded.
 
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::Carrier;
 use rotabase_values::error::{Result, error};
 
 use crate::bad_file;
 use crate::field::Field;
+use crate::findings::SheetCause;
+use crate::report::Report;
+use crate::rows::Rows;
 use crate::sheet::Sheet;
 use crate::tables::ColumnId;
 
@@ -13,7 +19,49 @@ use crate::tables::ColumnId;
 pub(crate) const ASSIGNMENTS: [ColumnId; 3] =
     [ColumnId::Rotation, ColumnId::RotationId, ColumnId::Registration];
 
+/// The facts about a file's flights that decide whether it can be a complete schedule.
+#[derive(Clone, Debug, Default)]
+pub struct FlightFacts {
+    /// The carriers of the flights.
+    pub carriers: BTreeSet<Carrier>,
+    /// Whether the file's period has days of origin. Otherwise it has UTC dates.
+    pub has_local_dates: bool,
+    /// Whether a sheet has the ids, the stamps or the headings of an export.
+    pub is_export: bool,
+    /// Whether flights have rotations or registrations, which a complete schedule ignores.
+    pub has_assignments: bool,
+}
+
+impl FlightFacts {
+    /// Returns the facts about the sheets that have been read.
+    pub fn of(report: &Report) -> &Self {
+        &report.flights
+    }
+
+    pub(crate) fn add(&mut self, sheet: &Sheet<'_>, rows: &Rows) {
+        if !sheet.table.has_legs() {
+            return;
+        }
+
+        self.carriers.extend(rows.dated_legs().iter().map(|it| it.flight.carrier));
+        self.has_local_dates |= !rows.has_utc_dates;
+        self.is_export |= rows.export.has_headings || sheet.export_column().is_some();
+        self.has_assignments |= !sheet.assignment_columns().is_empty();
+    }
+}
+
 impl Sheet<'_> {
+    /// Returns the name of a column that only an export has.
+    fn export_column(&self) -> Option<String> {
+        self.field(ColumnId::Id).or(self.field(ColumnId::ExportStamp)).map(Field::name)
+    }
+
+    /// Returns the names of the columns that assign any leg.
+    fn assignment_columns(&self) -> Vec<String> {
+        let fields = ASSIGNMENTS.iter().filter_map(|id| self.field(*id));
+        fields.filter(|it| !it.is_empty()).map(Field::name).collect()
+    }
+
     /// Returns whether the sheet has flights of a complete schedule.
     pub(crate) fn is_whole_schedule(&self) -> bool {
         self.options.is_complete && self.table.has_legs()
@@ -21,8 +69,7 @@ impl Sheet<'_> {
 
     /// Fails if the sheet cannot be part of a complete schedule, and warns about its assignments.
     pub(crate) fn check_whole_schedule(&self) -> Result<()> {
-        if let Some(field) = self.field(ColumnId::Id).or(self.field(ColumnId::ExportStamp)) {
-            let name = field.name();
+        if let Some(name) = self.export_column() {
             return Err(bad_file("a complete schedule cannot have leg ids or export stamps")
                 .with_detail(format!(
                     "The file has {name}, so it is an export, which includes the planners' edits."
@@ -43,8 +90,7 @@ impl Sheet<'_> {
                 .with_hint("Load the hidden rows, or delete those that do not operate."));
         }
 
-        let fields = ASSIGNMENTS.iter().filter_map(|id| self.field(*id));
-        let names: Vec<String> = fields.filter(|it| !it.is_empty()).map(Field::name).collect();
+        let names = self.assignment_columns();
         if !names.is_empty() {
             let detail = format!(
                 "The import ignores {}. Matched legs keep their rotations, and new legs are open.",
@@ -53,7 +99,8 @@ impl Sheet<'_> {
             let hint = "Assign legs in a sheet with the headings Rotation, Flight, From and Date.";
             let warning =
                 error!(WARNING, "rotations and registrations are ignored in a complete schedule");
-            self.warn(warning.with_detail(detail).with_hint(hint));
+            let cause = SheetCause::IgnoredAssignments { columns: names };
+            self.warn_with_cause(warning.with_detail(detail).with_hint(hint), cause);
         }
         Ok(())
     }

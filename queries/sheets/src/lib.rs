@@ -71,6 +71,8 @@ mod zones;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Seek};
 
+pub use complete::FlightFacts;
+pub use findings::SheetCause;
 use fleet::Fleet;
 pub use format::{Format, HEAD_BYTES};
 pub use grid::CSV_BYTES_MAX;
@@ -122,6 +124,8 @@ pub struct Import {
     pub sheets: Vec<Rows>,
     /// The messages that state how the file was read. Those with the SQLSTATE 01000 are warnings.
     pub messages: Vec<SqlError>,
+    /// Those `messages` that have a cause.
+    pub causes: Vec<(SqlError, SheetCause)>,
 }
 
 /// Receives the memory that the reader uses, in bytes. It is called often, and an error ends the reading.
@@ -294,7 +298,7 @@ pub fn read(
     let mut found = file.recognise(options, &known.fleet)?;
     report.describe(&found, &options.layout);
     let removed = found.iter().filter_map(|it| Some(in_sheet(it.name, it.removed_rows()?)));
-    let mut import = Import { sheets: Vec::new(), messages: removed.collect() };
+    let mut import = Import { sheets: Vec::new(), messages: removed.collect(), causes: Vec::new() };
     let skipped: Vec<SqlError> = found.iter().filter_map(Recognised::skip_notice).collect();
     if options.is_complete {
         report.questions.extend(found.iter().filter_map(unread::skipped_flights));
@@ -334,6 +338,8 @@ pub fn read(
         let summary = summary(&sheet, &rows, &findings.readings, report.format);
         let messages = findings.messages(&known.given_layout(options));
         import.messages.extend([summary].into_iter().chain(messages).map(|it| in_sheet(name, it)));
+        import.causes.extend(findings.causes);
+        report.flights.add(&sheet, &rows);
         import.sheets.push(Rows { sheet: index, ..rows });
 
         for described in report.sheets.iter_mut().filter(|it| it.index == index) {

@@ -127,7 +127,7 @@ impl Rows {
             + self.count() * size_of::<DatedLeg>()
     }
 
-    fn dated_legs(&self) -> &[DatedLeg] {
+    pub(crate) fn dated_legs(&self) -> &[DatedLeg] {
         if let Order::Legs(legs) = &self.order { legs } else { &[] }
     }
 

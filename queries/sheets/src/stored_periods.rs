@@ -7,7 +7,7 @@ use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlState};
 
 use crate::Budget;
-use crate::findings::List;
+use crate::findings::{LISTED_MAX, List, SheetCause};
 use crate::options::Lookup;
 use crate::rows::{Rows, Value};
 use crate::sheet::Sheet;
@@ -86,6 +86,7 @@ pub(crate) fn check_overlaps(
 
     let by_start = lookup.matches_periods_by_start();
     let (mut has_overlap, mut lines) = (false, List::default());
+    let (mut first, mut count) = (Vec::new(), 0);
     for (airplane, listed) in by_airplane {
         for stored in lookup.periods(airplane)? {
             budget.charge(0)?;
@@ -93,6 +94,8 @@ pub(crate) fn check_overlaps(
             has_overlap |= !(by_start && listed.iter().any(|it| it.repeats(&stored)));
             if !listed.iter().any(|it| it.denotes(&stored, by_start)) {
                 lines.add(|| format!("line {}: period {} of {airplane}", row.line, stored.id.0));
+                first.extend((count < LISTED_MAX).then_some((row.line, airplane, stored.time)));
+                count += 1;
             }
         }
     }
@@ -100,7 +103,8 @@ pub(crate) fn check_overlaps(
     let text = "rows overlap stored maintenance periods that the file does not list";
     if let Some(warning) = lines.message(SqlState::WARNING, text) {
         let hint = "If a check has moved, delete its former period from maintenance_periods.";
-        sheet.warn(warning.with_hint(hint));
+        let cause = SheetCause::OverlappedPeriods { first, count };
+        sheet.warn_with_cause(warning.with_hint(hint), cause);
     }
     Ok(has_overlap)
 }

@@ -537,7 +537,9 @@ impl Column {
 
     /// Returns the heading in an exported workbook.
     pub fn title(&self) -> &'static str {
-        self.headings.first().unwrap_or(&self.name)
+        // The fleet's column of rotation ids has no heading.
+        let fallback = if self.id == ColumnId::RotationId { "Rotation ID" } else { self.name };
+        self.headings.first().copied().unwrap_or(fallback)
     }
 
     /// Returns whether a heading can select the column. A position needs a layout, because an airport in a fleet list

@@ -13,6 +13,7 @@ use crate::session::client::Session;
 use crate::state::node::session_registry::SessionActivity;
 use crate::state::node::statement_statistics::StatementStatistics;
 use crate::state::session::api::{CopyOut, CopySource, CopyStep, Notice, ResultRows, RowSource};
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{ChangedFlight, Listed};
 
 /// The observation of a statement whose data is in transfer.
@@ -124,6 +125,10 @@ impl CopySource for Observed<Box<dyn CopySource>> {
 
     fn take_notices(&mut self) -> Vec<Notice> {
         self.source.take_notices()
+    }
+
+    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
+        self.source.take_typed_notices()
     }
 
     fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {

@@ -22,6 +22,7 @@ use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::Effect;
 use rotabase_queries::types::{Datum, PgType, text};
 
+use super::notices::TypedNotice;
 use super::outcome::{ChangedFlight, Listed};
 use super::portals::{Formats, Portals};
 use super::wakeup::Wakeup;
@@ -378,6 +379,11 @@ pub trait CopySource: Send {
     /// Takes the notices to send to the client after the last row.
     fn take_notices(&mut self) -> Vec<Notice> {
         Vec::new()
+    }
+
+    /// Takes the same notices as [`Self::take_notices`], with their data.
+    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
+        self.take_notices().into_iter().map(TypedNotice::from).collect()
     }
 
     /// Takes the flights that an export of schedule messages changes, after its last row.

@@ -6,6 +6,7 @@ pub(crate) mod catalog;
 pub(crate) mod cause;
 pub(crate) mod cursor;
 pub(crate) mod early_barrier;
+pub(crate) mod notice_cause;
 pub(crate) mod notices;
 pub mod outcome;
 pub(crate) mod pace;

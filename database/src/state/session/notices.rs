@@ -4,6 +4,7 @@ use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::tables::MissingZone;
 
 use super::api::{Notice, Severity};
+use super::notice_cause::NoticeCause;
 use super::outcome::Outcome;
 
 /// The maximum number of queued notices.
@@ -23,18 +24,28 @@ pub struct TypedNotice {
     pub notice: Notice,
     /// The outcome, if the notice reports the result of a procedure or an import.
     pub outcome: Option<Box<Outcome>>,
+    pub(super) cause: Option<Box<NoticeCause>>,
+}
+
+impl TypedNotice {
+    /// Creates a notice with severity NOTICE, or WARNING if it has that SQLSTATE.
+    pub(crate) fn new(error: SqlError, cause: Option<NoticeCause>) -> Self {
+        let is_warning = error.state == SqlState::WARNING;
+        let severity = if is_warning { Severity::Warning } else { Severity::Notice };
+        Self { notice: Notice { severity, error }, outcome: None, cause: cause.map(Box::new) }
+    }
 }
 
 impl From<Notice> for TypedNotice {
     fn from(notice: Notice) -> Self {
-        Self { notice, outcome: None }
+        Self { notice, outcome: None, cause: None }
     }
 }
 
 impl From<Outcome> for TypedNotice {
     fn from(outcome: Outcome) -> Self {
         let notice = Notice { severity: Severity::Notice, error: outcome.notice() };
-        Self { notice, outcome: Some(Box::new(outcome)) }
+        Self { notice, outcome: Some(Box::new(outcome)), cause: None }
     }
 }
 
@@ -124,8 +135,7 @@ impl Notices {
     /// Queues each of `notices` with severity NOTICE, or WARNING if it has that SQLSTATE.
     pub(crate) fn add_all(&mut self, notices: &[SqlError]) {
         for notice in notices {
-            let is_warning = notice.state == SqlState::WARNING;
-            self.add(if is_warning { Severity::Warning } else { Severity::Notice }, notice.clone());
+            self.push(TypedNotice::new(notice.clone(), None));
         }
     }
 

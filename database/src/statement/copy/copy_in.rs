@@ -17,7 +17,7 @@ use super::storing::stream::CommandSource;
 use super::storing::temporary::TemporaryInput;
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
-use crate::state::session::api::{CopyInFormat, Notice, Severity};
+use crate::state::session::api::{CopyInFormat, Severity};
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::state::sqlstate;
@@ -107,7 +107,7 @@ pub(crate) async fn complete_copy(
     if let CopyTarget::Table { table, .. } = &copy.target
         && dump::is_read_only(table.schema())
     {
-        let notices = vec![dump::skipped_rows(table.schema())];
+        let notices = vec![TypedNotice::new(dump::skipped_rows(table.schema()), None)];
         return Ok(CompleteCopy { parts: Vec::new(), notices, entry });
     }
     Ok(CompleteCopy {
@@ -200,14 +200,7 @@ async fn store_parts(
             it
         }));
     }
-    let severity = |error: &SqlError| {
-        if error.state == SqlState::WARNING { Severity::Warning } else { Severity::Notice }
-    };
-    let mut notices: Vec<TypedNotice> = copy
-        .notices
-        .iter()
-        .map(|it| Notice { severity: severity(it), error: it.clone() }.into())
-        .collect();
+    let mut notices = copy.notices.clone();
     // The summary of an SSIM file or of messages stays the first notice, as in their own statements.
     let is_spooled = copy.parts.iter().any(|it| matches!(it.input, PartInput::Spooled(_)));
     let at = if is_spooled { 0 } else { notices.len() };

@@ -17,8 +17,8 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::types::datetime;
 use rotabase_sheets::tables::{TABLES, TableId};
 use rotabase_sheets::{
-    DateOrder, Discarded, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored,
-    TimeMode, Topic,
+    DateOrder, Discarded, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows,
+    SheetCause, Stored, TimeMode, Topic,
 };
 
 use super::conversion::sheets::sheet::SheetInput;
@@ -29,6 +29,8 @@ use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges}
 use super::storing::sheet_lookup::SheetLookup;
 use crate::state::blocking::blocking_for;
 use crate::state::node::copy_progress::Entry;
+use crate::state::session::notice_cause::NoticeCause;
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::statement::read::wait_until_latest;
 use crate::statement::ssim_merge::{CompleteFlights, SheetAction};
@@ -72,17 +74,13 @@ pub(super) async fn read(
                 copy: CopyFrom { target, options, ..copy.clone() },
                 input: PartInput::Spooled(spooled),
             };
-            (
-                vec![part],
-                vec![Topic::Reading.message(
-                    SqlState::SUCCESSFUL_COMPLETION,
-                    format!("read the file as {}", format.noun()),
-                )],
-            )
+            let text = format!("read the file as {}", format.noun());
+            let reading = Topic::Reading.message(SqlState::SUCCESSFUL_COMPLETION, text);
+            (vec![part], vec![TypedNotice::new(reading, None)])
         }
         _ => return Err(SqlError::internal(format!("no reader for {}", format.noun()))),
     };
-    notices.extend(ignored);
+    notices.extend(ignored.map(|it| TypedNotice::new(it, None)));
     Ok(CompleteCopy { parts, notices, entry })
 }
 
@@ -204,7 +202,7 @@ async fn read_sheets(
     (copy, load): (&CopyFrom, &ScheduleLoad),
     (format, spooled): (Format, Spooled),
     statement: &running::StatementGuard,
-) -> Result<(Vec<CopyPart>, Vec<SqlError>)> {
+) -> Result<(Vec<CopyPart>, Vec<TypedNotice>)> {
     let options = sheet_options(context, &copy.options, load)?;
     wait_until_latest(context, statement).await?;
     let (snapshot, cancel) = (newest_snapshot(context)?, statement.cancel());
@@ -243,6 +241,7 @@ async fn read_sheets(
             ),
         };
 
+        let mut warnings = Vec::new();
         let import = match &period {
             Some(period) => import.map_err(complete::without_skipping).and_then(|mut it| {
                 let bytes = |rows: &Rows| rows.bytes() + rows.count() * complete::LEG_BYTES;
@@ -252,21 +251,19 @@ async fn read_sheets(
                     complete::take_flights(&mut it, period, &options, &mut report, &cancel)?;
                 Ok((it, Some((flights, discarded))))
             }),
-            None => import.and_then(|mut it| {
+            None => import.and_then(|it| {
                 if compares_legs {
-                    let warnings =
-                        next_version::warnings(&it.sheets, overwrite, &snapshot, &cancel)?;
-                    it.messages.extend(warnings);
+                    warnings = next_version::warnings(&it.sheets, overwrite, &snapshot, &cancel)?;
                 }
                 memory.resize(it.sheets.iter().map(Rows::bytes).sum())?;
                 Ok((it, None))
             }),
         };
-        Ok((import, report, memory))
+        Ok((import, warnings, report, memory))
     };
-    let (import, report, memory) = blocking_for(statement, read).await?;
+    let (import, warnings, report, memory) = blocking_for(statement, read).await?;
     let report = context.import_report.insert(report).clone();
-    let (Import { sheets, messages }, flights) =
+    let (Import { sheets, messages, causes }, flights) =
         import.map_err(|error| statement.explain(error))?;
 
     let memory = Arc::new(memory);
@@ -295,7 +292,12 @@ async fn read_sheets(
         parts.insert(flights_at, flights_part(context, (copy, load), flights, discarded, &memory)?);
     }
     parts.extend(position_parts(context, copy, &parts)?);
-    Ok((parts, messages))
+    Ok((parts, messages.into_iter().map(|it| with_cause(it, &causes)).chain(warnings).collect()))
+}
+
+fn with_cause(message: SqlError, causes: &[(SqlError, SheetCause)]) -> TypedNotice {
+    let cause = causes.iter().find(|it| it.0 == message).map(|it| it.1.clone());
+    TypedNotice::new(message, cause.map(NoticeCause::Sheet))
 }
 
 /// Returns a part for each fleet list that has positions. These follow all other parts, whose legs and checks can

@@ -11,6 +11,7 @@ use rotabase_raft::Request;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::roles::Privilege;
 use crate::state::session::api::Severity;
+use crate::state::session::notice_cause::NoticeCause;
 use crate::state::session::outcome::{ImportOutcome, Listed};
 use crate::statement::copy::{CommandSink, LegList};
 
@@ -83,6 +84,7 @@ pub(super) fn outcome(report: &MergeReport, legs: u64, output: &CommandSink) -> 
         legs,
         counts: report.counts,
         released: Listed { items: report.released.clone(), count: report.released_count },
+        released_labels: report.released_labels.clone(),
         unassigned_registrations: Listed::default(),
         affected_edits: Listed { items: edits, count: report.affected_count },
     }
@@ -91,7 +93,17 @@ pub(super) fn outcome(report: &MergeReport, legs: u64, output: &CommandSink) -> 
 /// Sends the messages of a merge. A role that cannot read `legs` gets only the number of changes that ASMs suppress.
 pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
     if output.effects.may_read(Target::Legs) {
-        for notice in report.omissions.notices().chain(edits_notice(&report)) {
+        let omissions = &report.omissions;
+        if let Some(notice) = omissions.cancelled_notice() {
+            output
+                .notice_with_cause(notice, NoticeCause::CancelledLegs(omissions.cancelled.clone()));
+        }
+        if let Some(notice) = omissions.unfiled_notice() {
+            output
+                .notice_with_cause(notice, NoticeCause::KeptUnfiledLegs(omissions.unfiled.clone()));
+        }
+
+        if let Some(notice) = edits_notice(&report) {
             output.notice(Severity::Notice, notice);
         }
         for warning in report.warnings {
@@ -117,7 +129,7 @@ pub(super) fn report_other_carriers(carriers: &[Carrier], output: &mut CommandSi
     );
     notice.table = Some("legs".into());
     notice.column = Some("carrier".into());
-    output.notice(Severity::Notice, notice);
+    output.notice_with_cause(notice, NoticeCause::OtherCarriers(carriers.to_vec()));
 }
 
 /// Returns the notice that names the first affected edits, unless there are none.

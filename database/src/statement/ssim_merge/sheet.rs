@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::Leg;
-use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::planning::merge::{CompleteSheet, FlightList, SheetMerge, SheetSurvey};
@@ -15,6 +15,7 @@ use rotabase_sheets::Discarded;
 
 use super::output::{MergeOutput, outcome, report_other_carriers, warn};
 use crate::state::session::api::Severity;
+use crate::state::session::notice_cause::NoticeCause;
 use crate::state::session::outcome::Outcome;
 use crate::statement::copy::{CommandSink, SuspiciousLegs};
 
@@ -57,9 +58,7 @@ impl CompleteFlights {
         let overwrite = matches!(self.action, SheetAction::Merge { overwrite: true, .. });
         let merge = SheetMerge::new(&self.sheet, overwrite, snapshot, cancel)?;
         let (legs, may_read) = (merge.survey.legs, output.effects.may_read(Target::Legs));
-        for warning in self.warnings(&merge.survey) {
-            output.notice(Severity::Warning, warning);
-        }
+        self.warn_of_own_legs(&merge.survey, output);
 
         let SheetAction::Merge { cancel_limit, .. } = self.action else {
             let (edited, warnings) = merge.file_as_baseline(&mut MergeOutput::new(output))?;
@@ -91,8 +90,8 @@ impl CompleteFlights {
         format!("{}/{}", date(self.sheet.period.0), date(self.sheet.period.1))
     }
 
-    /// Returns the warnings about the file's own legs.
-    fn warnings(&self, survey: &SheetSurvey) -> Vec<SqlError> {
+    /// Sends the warnings about the file's own legs.
+    fn warn_of_own_legs(&self, survey: &SheetSurvey, output: &mut CommandSink) {
         let dates = if self.sheet.utc { "UTC dates" } else { "days of origin" };
         let outside = survey.outside.message(|legs| {
             error!(WARNING, "the file has {legs} outside the period {}", self.period()).with_hint(
@@ -102,6 +101,10 @@ impl CompleteFlights {
                 ),
             )
         });
+        if let Some(warning) = outside {
+            output.notice_with_cause(warning, NoticeCause::OutsidePeriod(survey.outside.clone()));
+        }
+
         let skipped = survey.skipped.message(|legs| {
             error!(WARNING, "skipped {legs} of through flights that begin before the period")
                 .with_hint(
@@ -114,7 +117,9 @@ impl CompleteFlights {
         for row in &self.sheet.legs {
             suspicious.note_leg(None, &row.leg);
         }
-        outside.into_iter().chain(skipped).chain(suspicious.warnings()).collect()
+        for warning in skipped.into_iter().chain(suspicious.warnings()) {
+            output.notice(Severity::Warning, warning);
+        }
     }
 
     /// Fails if the merge lacks a base for most legs. It would revert their edits, and keep the dropped flights.
@@ -194,10 +199,10 @@ impl CompleteFlights {
     }
 }
 
-fn report_baseline(legs: u64, edited: &FlightList, output: &mut CommandSink) {
-    let legs = counted(legs, "leg", "legs");
+fn report_baseline(count: u64, edited: &FlightList, output: &mut CommandSink) {
+    let legs = counted(count, "leg", "legs");
     let notice = error!(SUCCESSFUL_COMPLETION, "filed {legs} as the baseline, and changed no leg");
-    output.notice(Severity::Notice, notice);
+    output.notice_with_cause(notice, NoticeCause::BaselineFiled(count));
 
     let warning = edited.message(|legs| {
         error!(WARNING, "the schedule differs from the baseline in {legs}").with_hint(
@@ -206,6 +211,6 @@ fn report_baseline(legs: u64, edited: &FlightList, output: &mut CommandSink) {
         )
     });
     if let Some(warning) = warning.filter(|_| output.effects.may_read(Target::Legs)) {
-        output.notice(Severity::Warning, warning);
+        output.notice_with_cause(warning, NoticeCause::BaselineDiffers(edited.clone()));
     }
 }

@@ -120,7 +120,7 @@ pub(super) fn note_maintenance_airports(
     }
     // The rows are already stored, so a failed lookup must not fail the statement.
     match airports.notice(snapshot) {
-        Ok(Some(notice)) => context.notices.add(notice.severity, notice.error),
+        Ok(Some(notice)) => context.notices.push(notice),
         Ok(None) => {}
         Err(error) => context.notices.add(Severity::Warning, error),
     }

@@ -135,6 +135,7 @@ impl ImportCounts {
         MergeReport {
             counts: self.counts,
             released: self.released.iter().map(describe).collect(),
+            released_labels: self.released.iter().map(|it| it.label().to_string()).collect(),
             released_count: self.released_count,
             affected_edits: self.affected_edits,
             affected_count: self.affected_count,

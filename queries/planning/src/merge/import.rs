@@ -23,6 +23,7 @@ use super::moves::{self, Move};
 use super::options::{FileOptions, MergeOptions};
 use crate::filing_history::never_filed;
 use crate::missed_changes::{ReturnedLeg, returned_legs};
+use crate::season::is_automatic;
 
 /// The inputs of one import.
 pub(super) struct Import<'a> {
@@ -155,7 +156,8 @@ impl<'a> Import<'a> {
         !self.is_empty && self.carriers[&flight.carrier].replace
     }
 
-    /// Returns the legs that a flight keeps without a filing, on the dates for which the file is complete.
+    /// Returns the legs that a flight keeps without a filing, on the dates for which the file is complete. It skips
+    /// automatic ferry flights, which no file is expected to have.
     pub(super) fn unfiled_legs(&self, flight: FlightId, merged: &MergedFlight) -> Result<Vec<Leg>> {
         let filed = merged.compared.filed.iter().filter(|it| it.layer().is_effective());
         let known: FxHashSet<LegId> =
@@ -168,7 +170,9 @@ impl<'a> Import<'a> {
         let rows = self.snapshot.legs(&ids)?;
         let legs = || rows.iter().flatten().map(|row| &row.leg);
         let omitted = legs().zip(flight_dates(legs())).filter(|(leg, date)| {
-            options.coverage.is_complete_on(*date) && !options.coverage.omits(leg)
+            options.coverage.is_complete_on(*date)
+                && !options.coverage.omits(leg)
+                && !is_automatic(leg)
         });
         Ok(omitted.map(|(leg, _)| *leg).collect())
     }

@@ -59,7 +59,7 @@ pub use filed_runs::FiledRun;
 pub use filing::filed_legs;
 pub use messages::{MergedMessages, MessageRejection, merge_messages};
 pub use offsets::with_offsets;
-pub use omissions::{FlightList, Omissions};
+pub use omissions::{FlightList, Omissions, Span};
 pub use options::FileOptions;
 pub use report::{AffectedEdit, LegCounts, MergeReport};
 pub use rotabase_executor::tables::affected_edits::EditOutcome;

@@ -13,10 +13,13 @@ const FLIGHTS_LISTED_MAX: usize = 50;
 
 /// The number of some legs of one flight, and their first and last day of origin.
 #[derive(Clone, Copy, Debug)]
-struct Span {
-    legs: u64,
-    first: i32,
-    last: i32,
+pub struct Span {
+    /// The number of legs.
+    pub legs: u64,
+    /// The first day, counted from 2000.
+    pub first: i32,
+    /// The last day.
+    pub last: i32,
     /// Whether a leg departs on another UTC date, which a file may show instead.
     has_other_date: bool,
 }
@@ -42,6 +45,11 @@ impl FlightList {
     /// Returns the number of legs.
     pub fn legs(&self) -> u64 {
         self.0.values().map(|it| it.legs).sum()
+    }
+
+    /// Returns the flights in ascending order.
+    pub fn flights(&self) -> impl ExactSizeIterator<Item = (&FlightId, &Span)> {
+        self.0.iter()
     }
 
     /// Returns the flights of one carrier.
@@ -78,22 +86,25 @@ impl FlightList {
 pub struct Omissions {
     /// The legs that the file cancels.
     pub cancelled: FlightList,
-    /// The legs that stay, because they are not filed.
+    /// The legs that stay, because they are not filed. Automatic ferry flights are not among them.
     pub unfiled: FlightList,
 }
 
 impl Omissions {
-    /// Returns the notices that name the flights. They reveal stored legs.
-    pub fn notices(&self) -> impl Iterator<Item = SqlError> {
-        let cancelled = self.cancelled.message(|legs| {
+    /// Returns the notice that names the flights with cancelled legs. It reveals stored legs.
+    pub fn cancelled_notice(&self) -> Option<SqlError> {
+        self.cancelled.message(|legs| {
             error!(SUCCESSFUL_COMPLETION, "the import cancels {legs} that the file omits")
                 .with_hint("Check that these flights no longer operate on the omitted days.")
-        });
-        let unfiled = self.unfiled.message(|legs| {
+        })
+    }
+
+    /// Returns the notice that names the flights with unfiled legs. It reveals stored legs.
+    pub fn unfiled_notice(&self) -> Option<SqlError> {
+        self.unfiled.message(|legs| {
             error!(SUCCESSFUL_COMPLETION, "the import keeps {legs} that the file omits").with_hint(
                 "A leg without a filing counts as a planner's. Delete it if it does not operate.",
             )
-        });
-        cancelled.into_iter().chain(unfiled)
+        })
     }
 }

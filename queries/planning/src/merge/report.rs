@@ -13,6 +13,8 @@ pub struct MergeReport {
     pub counts: LegCounts,
     /// The descriptions of the first legs that became open because of an overlap.
     pub released: Vec<String>,
+    /// The labels of those legs.
+    pub released_labels: Vec<String>,
     /// The number of all such legs.
     pub released_count: u64,
     /// The first legs that `affected_edits()` will list: the kept edits, then the ended ones, then the overruled ones.

@@ -321,6 +321,9 @@ pub struct ImportOutcome {
     pub counts: LegCounts,
     /// The descriptions of the legs that became open because of an overlap.
     pub released: Listed<String>,
+    /// The labels of the listed ones, such as `RB100/02NOV26 FRA-MUC`.
+    #[serde(skip)]
+    pub released_labels: Vec<String>,
     /// The registrations that messages name. An import does not assign them.
     pub unassigned_registrations: Listed<String>,
     /// The legs that `affected_edits()` lists after the commit: the kept edits, then the ended ones, then the overruled
@@ -363,6 +366,7 @@ mod tests {
             legs: 1204,
             counts,
             released: Listed::default(),
+            released_labels: Vec::new(),
             unassigned_registrations: Listed::default(),
             affected_edits: Listed::default(),
         };

@@ -21,6 +21,7 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::roles::Effects;
 use crate::state::session::api::{Notice, Severity};
 use crate::state::session::cause::LastCause;
+use crate::state::session::notice_cause::NoticeCause;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::Outcome;
 use crate::transaction::StatementContext;
@@ -184,6 +185,11 @@ impl CommandSink {
         self.notices.push(Notice { severity, error }.into());
     }
 
+    /// Queues a notice or a warning, depending on its SQLSTATE, with the values that it names.
+    pub(crate) fn notice_with_cause(&mut self, error: SqlError, cause: NoticeCause) {
+        self.notices.push(TypedNotice::new(error, Some(cause)));
+    }
+
     /// Queues the notice that reports an outcome.
     pub(crate) fn outcome(&mut self, outcome: Outcome) {
         self.notices.push(outcome.into());
@@ -248,7 +254,7 @@ impl CommandSink {
                 let warning = error!(WARNING, "{rows} skipped due to errors");
                 self.notice(Severity::Warning, warning.with_detail(first_lines(lines, count)));
             }
-            self.notices.extend(self.airports.notice(snapshot)?.map(TypedNotice::from));
+            self.notices.extend(self.airports.notice(snapshot)?);
             if self.has_open_legs {
                 self.hint_at_findings();
             }

@@ -10,6 +10,8 @@ use rotabase_queries::tables::interval;
 use rotabase_queries::types::{Datum, Interval, PgType};
 
 use crate::state::session::api::{Notice, Severity};
+use crate::state::session::notice_cause::NoticeCause;
+use crate::state::session::notices::TypedNotice;
 use crate::state::sqlstate;
 
 /// The maximum number of airports listed in a notice.
@@ -104,7 +106,7 @@ impl MaintenanceAirports {
     }
 
     /// Returns a notice that lists the unregistered airports, if there are any.
-    pub(crate) fn notice(&self, snapshot: &Snapshot) -> Result<Option<Notice>> {
+    pub(crate) fn notice(&self, snapshot: &Snapshot) -> Result<Option<TypedNotice>> {
         let Some((count, named)) = unregistered(self.0.iter().copied(), snapshot)? else {
             return Ok(None);
         };
@@ -112,7 +114,7 @@ impl MaintenanceAirports {
         let error =
             error!(SUCCESSFUL_COMPLETION, "{count} maintenance {airports} not registered: {named}")
                 .with_hint("Correct maintenance_periods.airport, or add the airport to airports.");
-        Ok(Some(Notice { severity: Severity::Notice, error }))
+        Ok(Some(TypedNotice::new(error, Some(NoticeCause::UnregisteredMaintenanceAirports(named)))))
     }
 }
 
@@ -157,7 +159,7 @@ impl Airports {
     }
 
     /// Returns a notice that lists the unregistered airports, if there are any.
-    pub(crate) fn notice(&self, snapshot: &Snapshot) -> Result<Option<Notice>> {
+    pub(crate) fn notice(&self, snapshot: &Snapshot) -> Result<Option<TypedNotice>> {
         let is_used = |index: &usize| self.of_legs[index / 64] >> (index % 64) & 1 == 1;
         let codes = (0..LETTERS * LETTERS * LETTERS).filter(is_used).filter_map(|index| {
             let letters = [index / LETTERS / LETTERS, index / LETTERS % LETTERS, index % LETTERS];
@@ -174,6 +176,6 @@ impl Airports {
         let mut error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
             .with_hint("The view unregistered_airports lists all such airports.");
         error.table = Some("unregistered_airports".into());
-        Ok(Some(Notice { severity: Severity::Notice, error }))
+        Ok(Some(TypedNotice::new(error, Some(NoticeCause::UnregisteredAirports(named)))))
     }
 }

@@ -203,13 +203,10 @@ impl MessageExport {
         }
         entry.rows(written.legs);
 
-        let notices = [
-            warning(&written.left_out),
-            unsent_warning(&unsent),
-            published_now.warning(),
-            review.finish()?,
-        ];
-        let notices = notices.into_iter().flatten().collect();
+        let notices =
+            [warning(&written.left_out), unsent_warning(&unsent), published_now.warning()];
+        let notices =
+            notices.into_iter().flatten().map(Into::into).chain(review.finish()?).collect();
         Ok(Written { legs: written.legs, notices, changed_flights })
     }
 

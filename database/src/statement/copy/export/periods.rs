@@ -15,7 +15,8 @@ use rotabase_queries::tables::{Target, legs};
 use rotabase_queries::types::Datum;
 use rotabase_ssim::SsimWriter;
 
-use crate::state::session::api::{Notice, Severity};
+use crate::state::session::notice_cause::NoticeCause;
+use crate::state::session::notices::TypedNotice;
 
 /// The number of legs scanned at a time.
 const SCAN_ROWS: usize = 4096;
@@ -146,7 +147,7 @@ fn omit_days(
 }
 
 /// Returns the notice for a file whose periods may include omitted legs.
-pub(super) fn incomplete_period() -> Notice {
+pub(super) fn incomplete_period() -> TypedNotice {
     let detail = "A remark in the carrier record protects them when Rotabase imports the file. \
                   Another system may cancel them.";
     let error = error!(
@@ -155,7 +156,7 @@ pub(super) fn incomplete_period() -> Notice {
     )
     .with_detail(detail)
     .with_hint("For another system, export whole days of origin in local time.");
-    Notice { severity: Severity::Notice, error }
+    TypedNotice::new(error, Some(NoticeCause::IncompletePeriod))
 }
 
 /// The days of origin to which a condition limits an export, and the legs that have or ever had one of them.

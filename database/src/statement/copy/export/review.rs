@@ -15,7 +15,9 @@ use rotabase_ssim::{SsimExportError, SsimRefused, SsimWritten};
 use rustc_hash::FxHashMap;
 
 use super::onward::{OnwardCheck, OnwardFault};
-use crate::state::session::api::{Notice, Severity};
+use crate::state::session::notice_cause::{ExportProblem, NoticeCause};
+use crate::state::session::notices::TypedNotice;
+use crate::state::session::outcome::Listed;
 use crate::statement::published::Published;
 
 /// The maximum number of examples for each kind of problem.
@@ -53,6 +55,10 @@ impl Problem {
         self.examples.len() < EXAMPLES_MAX && self.examples.iter().all(|it| it.0 != flight)
     }
 
+    fn listed(&self) -> Listed<String> {
+        Listed { items: self.examples.iter().map(|it| it.1.clone()).collect(), count: self.count }
+    }
+
     /// Returns the count with its `noun` and the `rest` of the heading, and then a line for each example.
     fn paragraph(&self, noun: &str, rest: &str) -> Option<String> {
         if self.count == 0 {
@@ -80,6 +86,8 @@ pub(super) struct Review<'s> {
     /// Whether each rotation of the `pending` legs has an airplane.
     is_assigned: FxHashMap<RotationId, bool>,
     violations: Problem,
+    /// The label of a leg for each example of `violations`.
+    violating_legs: Vec<String>,
     without_airplane: Problem,
     automatic_flights: Problem,
     without_seats: Problem,
@@ -100,6 +108,7 @@ impl<'s> Review<'s> {
             pending: FxHashMap::default(),
             is_assigned: FxHashMap::default(),
             violations: Problem::default(),
+            violating_legs: Vec::new(),
             without_airplane: Problem::default(),
             automatic_flights: Problem::default(),
             without_seats: Problem::default(),
@@ -202,7 +211,7 @@ impl<'s> Review<'s> {
     }
 
     /// Returns the notice, unless the legs have no problem.
-    pub(super) fn finish(mut self) -> Result<Option<Notice>> {
+    pub(super) fn finish(mut self) -> Result<Option<TypedNotice>> {
         self.find_violations()?;
 
         let paragraphs = [
@@ -229,7 +238,25 @@ impl<'s> Review<'s> {
             let types = listed(self.types_without_seats.iter(), TYPES_MAX);
             error = error.with_hint(format!("To add seats, specify CONFIGURATIONS for {types}."));
         }
-        Ok(Some(Notice { severity: Severity::Notice, error }))
+        Ok(Some(TypedNotice::new(error, Some(self.into_cause()))))
+    }
+
+    fn into_cause(self) -> NoticeCause {
+        let violations = Listed { items: self.violating_legs, count: self.violations.count };
+        let mut problems = vec![
+            (ExportProblem::Violation, violations),
+            (ExportProblem::NoAirplane, self.without_airplane.listed()),
+            (ExportProblem::AutomaticFlight, self.automatic_flights.listed()),
+            (ExportProblem::NoSeats, self.without_seats.listed()),
+            (ExportProblem::UncertainDetails, self.uncertain_details.listed()),
+            (ExportProblem::CancelledOnward, self.cancelled_onward.listed()),
+            (ExportProblem::OtherOnward, self.other_onward.listed()),
+            (ExportProblem::RefusedRecord, self.refused_records.listed()),
+        ];
+        problems.retain(|(_, legs)| legs.count > 0);
+
+        let types_without_seats = self.types_without_seats.into_iter().collect();
+        NoticeCause::ExportReview { problems, types_without_seats }
     }
 
     fn has_airplane(&mut self, rotation: Option<RotationId>) -> Result<bool> {
@@ -258,10 +285,12 @@ impl<'s> Review<'s> {
                 for id in violation.other_leg(self.snapshot)?.into_iter().chain([violation.leg()]) {
                     if let Some(flight) = self.pending.remove(&id) {
                         self.violations.count += 1;
-                        named = Some(flight);
+                        named = Some((flight, id));
                     }
                 }
-                if let Some(flight) = named.filter(|it| self.violations.wants_example(*it)) {
+                if let Some((flight, id)) = named.filter(|it| self.violations.wants_example(it.0)) {
+                    let row = self.snapshot.leg(id)?;
+                    self.violating_legs.extend(row.map(|it| it.leg.label().to_string()));
                     self.violations.examples.push((flight, violation.detail(self.snapshot)?));
                 }
             }

@@ -31,6 +31,7 @@ use crate::state::session::api::{
     CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice, Severity,
 };
 use crate::state::session::notices::MessageLevel;
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{ChangedFlight, Listed};
 use crate::state::session::running;
 use crate::statement::published::{PublishedAttributes, parse_defaults};
@@ -90,7 +91,7 @@ pub(crate) async fn copy_ssim_out(
 pub(super) struct Written {
     pub(super) legs: u64,
     /// The warnings about omitted legs and fields, and last the notice of the [`Review`].
-    pub(super) notices: Vec<Notice>,
+    pub(super) notices: Vec<TypedNotice>,
     pub(super) changed_flights: Listed<ChangedFlight>,
 }
 
@@ -198,11 +199,11 @@ fn write(
         published.warning(),
         repeated_warning(&written.repeated_flights),
         ended_segments_warning(&written),
-        review.finish()?,
     ];
+    let notices = notices.into_iter().flatten().map(TypedNotice::from);
     Ok(Written {
         legs: count - written.left_out.count,
-        notices: notices.into_iter().flatten().collect(),
+        notices: notices.chain(review.finish()?).collect(),
         changed_flights: Listed::default(),
     })
 }
@@ -288,7 +289,7 @@ pub(super) fn stream(
 struct SsimExport {
     waiting: mpsc::Receiver<Vec<u8>>,
     writing: Option<tokio::task::JoinHandle<Result<Written>>>,
-    notices: Vec<Notice>,
+    notices: Vec<TypedNotice>,
     changed_flights: Listed<ChangedFlight>,
     level: MessageLevel,
     statement: running::StatementGuard,
@@ -309,7 +310,7 @@ impl SsimExport {
         let Written { legs, notices, changed_flights } =
             written.map_err(|error| self.statement.explain(error))?;
         self.changed_flights = changed_flights;
-        self.notices.extend(notices.into_iter().filter(|it| self.level.admits(it.severity)));
+        self.notices.extend(notices.into_iter().filter(|it| self.level.admits(it.notice.severity)));
         Ok(CopyStep::Done(format!("COPY {legs}")))
     }
 }
@@ -320,6 +321,10 @@ impl CopySource for SsimExport {
     }
 
     fn take_notices(&mut self) -> Vec<Notice> {
+        self.notices.drain(..).map(|it| it.notice).collect()
+    }
+
+    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
         std::mem::take(&mut self.notices)
     }
 

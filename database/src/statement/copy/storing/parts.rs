@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::error::Result;
 use rotabase_queries::sql::{CopyConflict, CopyFrom, CopyTarget, dump};
 use rotabase_queries::tables::Target;
 
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
+use crate::state::session::notices::TypedNotice;
 use crate::statement::copy::conversion::sheets::sheet::SheetInput;
 use crate::statement::copy::formats::spool::Spooled;
 use crate::statement::ssim_merge::CompleteFlights;
@@ -19,7 +20,7 @@ use crate::transaction::StatementContext;
 pub(crate) struct CompleteCopy {
     pub(crate) parts: Vec<CopyPart>,
     /// The notices that state how the file was read.
-    pub(crate) notices: Vec<SqlError>,
+    pub(crate) notices: Vec<TypedNotice>,
     pub(crate) entry: Arc<Entry>,
 }
 

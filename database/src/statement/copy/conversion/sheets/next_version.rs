@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use rotabase_engine::schedule::{Carrier, FlightDesignator, FlightId, Leg, LegId};
-use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::merge::{FlightList, filed_legs};
+use rotabase_queries::planning::season::is_automatic;
 use rotabase_queries::projection::{Count, Snapshot};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::datetime::DAY;
@@ -17,6 +18,8 @@ use rotabase_sheets::{Rows, flight_dates};
 
 use super::row::{SheetRow, has_values_of};
 use super::stored_days::RETIMING_MAX;
+use crate::state::session::notice_cause::NoticeCause;
+use crate::state::session::notices::TypedNotice;
 use crate::statement::copy::commands::leg_warnings::LegList;
 use crate::statement::copy::conversion::identity::leg_id;
 
@@ -42,6 +45,7 @@ struct Comparison<'s> {
     omitted: FlightList,
     omitted_count: u64,
     reverted: LegList,
+    reverted_flights: FlightList,
     restored: LegList,
 }
 
@@ -51,7 +55,7 @@ pub(crate) fn warnings(
     overwrite: bool,
     snapshot: &Snapshot,
     cancel: &Cancel,
-) -> Result<Vec<SqlError>> {
+) -> Result<Vec<TypedNotice>> {
     let with_legs = || sheets.iter().filter(|it| it.table.has_legs());
     // An export has exact checks of its own.
     let is_export = |it: &Rows| it.position(ColumnId::Id).is_some() || !it.export.series.is_empty();
@@ -68,6 +72,7 @@ pub(crate) fn warnings(
         omitted: FlightList::default(),
         omitted_count: 0,
         reverted: LegList::default(),
+        reverted_flights: FlightList::default(),
         restored: LegList::default(),
     };
     comparison.add_carriers(&by_flight(with_legs(), cancel)?, cancel)?;
@@ -83,9 +88,15 @@ pub(crate) fn warnings(
             date(last)
         ))
     });
+    let kept = kept.map(|it| TypedNotice::new(it, Some(NoticeCause::KeptOmittedLegs(omitted))));
+
+    let reverted =
+        reverted.warning("new values that could not be checked against later edits", EDITS_HINT);
+    let restored = restored.warning("a cancellation that this file reverts", EDITS_HINT);
+    let unchecked = NoticeCause::UncheckedEdits(comparison.reverted_flights);
     let edits = [
-        reverted.warning("new values that could not be checked against later edits", EDITS_HINT),
-        restored.warning("a cancellation that this file reverts", EDITS_HINT),
+        reverted.map(|it| TypedNotice::new(it, Some(unchecked))),
+        restored.map(|it| TypedNotice::new(it, Some(NoticeCause::RestoredLegs))),
     ];
     // A file that repeats no leg is a reload after a deletion.
     let edits = edits.into_iter().flatten().filter(|_| !overwrite && repeated > 0);
@@ -168,6 +179,7 @@ impl Comparison<'_> {
                 rows.table.id == TableId::Legs && rows.position(ColumnId::Revision).is_none();
             if is_unchecked && leg.revision > 1 && !has_values_of(rows, at, leg, true) {
                 self.reverted.add(|| format!("Line {line} changes leg {}.", leg.label()));
+                self.reverted_flights.add(leg);
             }
         }
         if added.is_empty() {
@@ -192,7 +204,7 @@ impl Comparison<'_> {
         } else {
             i64::from(leg.designator.day_of_origin.0)
         };
-        if self.dates.contains(&date) {
+        if self.dates.contains(&date) && !is_automatic(leg) {
             self.omitted.add(leg);
             self.omitted_count += 1;
         }

@@ -15,6 +15,7 @@ use rotabase_sheets::tables::{ColumnId, POSITION_DESCRIPTION};
 
 use super::row::SheetRow;
 use crate::state::session::api::Severity;
+use crate::state::session::notice_cause::NoticeCause;
 use crate::statement::copy::conversion::converter::CopyConverter;
 use crate::statement::copy::conversion::identity::RowIds;
 
@@ -75,7 +76,12 @@ pub(super) fn store(positions: &[Position], converter: &mut CopyConverter) -> Re
             let count = counted_plain(names.len(), "airplane that has", "airplanes that have");
             let names = listed(names.iter(), NAMED_MAX);
             let warning = error!(WARNING, "skipped the position of {count} {cause}: {names}");
-            converter.output.notice(Severity::Warning, warning.with_hint(hint));
+            let warning = warning.with_hint(hint);
+            if outcome == Outcome::HasLegs {
+                converter.output.notice_with_cause(warning, NoticeCause::PositionsWithLegs(names));
+            } else {
+                converter.output.notice(Severity::Warning, warning);
+            }
         }
     }
 

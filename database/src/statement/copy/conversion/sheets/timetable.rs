@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{FlightDesignator, FlightId, Leg};
 use rotabase_queries::error::{Remedy, Result, error};
+use rotabase_queries::planning::merge::FlightList;
 use rotabase_queries::projection::LegRow;
 use rotabase_queries::tables::{Target, legs};
 use rotabase_raft::Request;
@@ -19,6 +20,7 @@ use super::later_legs::LaterLegs;
 use super::row::{each_row, has_values_of};
 use crate::state::node::Database;
 use crate::state::session::api::Severity;
+use crate::state::session::notice_cause::NoticeCause;
 use crate::statement::copy::commands::leg_warnings::LegList;
 use crate::statement::copy::conversion::converter::CopyConverter;
 
@@ -59,6 +61,7 @@ pub(super) struct Timetable<'r> {
     cancelled_legs: LegList,
     kept_legs: LegList,
     unchecked_legs: LegList,
+    unchecked_flights: FlightList,
 }
 
 /// Names the rows that add legs although their series is `gone`. An earlier import may have moved it to another flight.
@@ -94,8 +97,16 @@ impl<'r> Timetable<'r> {
         converter: &mut CopyConverter,
     ) -> Result<Self> {
         let (refused, cancelled, cancelled_legs, kept_legs, unchecked_legs) = Default::default();
-        let mut this =
-            Self { rows, sources, refused, cancelled, cancelled_legs, kept_legs, unchecked_legs };
+        let mut this = Self {
+            rows,
+            sources,
+            refused,
+            cancelled,
+            cancelled_legs,
+            kept_legs,
+            unchecked_legs,
+            unchecked_flights: FlightList::default(),
+        };
         let mut flights: BTreeMap<FlightId, (Vec<&ExportedSeries>, Vec<_>)> = BTreeMap::new();
         for series in &rows.export.series {
             if rows.export.is_beside_legs || sources.contains(&series.source) {
@@ -222,6 +233,7 @@ impl<'r> Timetable<'r> {
             } else if !converter.copy.options.ssim.overwrite {
                 self.unchecked_legs
                     .add(|| format!("Line {line} changes leg {}.", designator.label()));
+                self.unchecked_flights.add(&versions.stored[0].leg);
             }
         }
     }
@@ -319,7 +331,14 @@ impl<'r> Timetable<'r> {
              Check these legs, or edit a new export.",
         );
         if converter.output.effects.may_read(Target::Legs) {
-            for warning in cancelled.into_iter().chain(unchecked).chain(kept) {
+            if let Some(warning) = cancelled {
+                converter.output.notice(Severity::Warning, warning);
+            }
+            if let Some(warning) = unchecked {
+                let flights = std::mem::take(&mut self.unchecked_flights);
+                converter.output.notice_with_cause(warning, NoticeCause::UncheckedEdits(flights));
+            }
+            if let Some(warning) = kept {
                 converter.output.notice(Severity::Warning, warning);
             }
         }

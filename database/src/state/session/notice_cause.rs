@@ -1,0 +1,76 @@
+//! The values that the usual notices of imports and exports name, as data. The console words them for planners.
+
+use rotabase_engine::schedule::{AircraftType, Carrier};
+use rotabase_queries::planning::merge::FlightList;
+use rotabase_sheets::SheetCause;
+
+use super::notices::TypedNotice;
+use super::outcome::Listed;
+
+/// The cause of a notice or a warning.
+#[derive(Clone, Debug)]
+pub enum NoticeCause {
+    /// A replacing file cancels the legs that it omits.
+    CancelledLegs(FlightList),
+    /// A replacing file keeps the omitted legs that have no filing.
+    KeptUnfiledLegs(FlightList),
+    /// An ordinary sheet keeps the legs that it omits.
+    KeptOmittedLegs(FlightList),
+    /// An ordinary sheet changes legs that planners may have edited.
+    UncheckedEdits(FlightList),
+    /// An ordinary sheet adds cancelled legs again. The notice's detail lists them.
+    RestoredLegs,
+    /// A complete sheet has legs outside its period.
+    OutsidePeriod(FlightList),
+    /// A complete sheet keeps the filed legs of these carriers.
+    OtherCarriers(Vec<Carrier>),
+    /// A baseline has filed this number of legs.
+    BaselineFiled(u64),
+    /// The stored legs differ from a baseline.
+    BaselineDiffers(FlightList),
+    /// Legs use the unregistered airports in this list.
+    UnregisteredAirports(String),
+    /// Maintenance periods use the unregistered airports in this list.
+    UnregisteredMaintenanceAirports(String),
+    /// The positions in this list are skipped, because their airplanes have legs.
+    PositionsWithLegs(String),
+    /// The reader of sheets has a warning.
+    Sheet(SheetCause),
+    /// The period of an SSIM export may include legs that the file omits.
+    IncompletePeriod,
+    /// The exported legs need a review.
+    ExportReview {
+        /// The problems that occur, each with examples.
+        problems: Vec<(ExportProblem, Listed<String>)>,
+        /// The aircraft types of the legs without seats.
+        types_without_seats: Vec<AircraftType>,
+    },
+}
+
+impl NoticeCause {
+    /// Returns the cause of a notice, if it has a typed one.
+    pub fn of(notice: &TypedNotice) -> Option<&Self> {
+        notice.cause.as_deref()
+    }
+}
+
+/// A problem of an exported leg.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ExportProblem {
+    /// It has a violation.
+    Violation,
+    /// It has no airplane.
+    NoAirplane,
+    /// It is an automatic ferry flight.
+    AutomaticFlight,
+    /// It has no seats.
+    NoSeats,
+    /// Its details depend on the unknown order of a move and an import.
+    UncertainDetails,
+    /// Its onward flight is cancelled or missed.
+    CancelledOnward,
+    /// Its onward flight contradicts the rotations.
+    OtherOnward,
+    /// A strict reader would refuse its record.
+    RefusedRecord,
+}
