@@ -52,6 +52,22 @@ function store(list) {
     }
 }
 
+/**
+ * Returns a question that the server no longer asks, if the user can still change its answer. A warning that its own
+ * correction has ended keeps only its choices.
+ * @param {HTMLFieldSetElement} question
+ */
+function retained(question) {
+    const { answered, applied } = question.dataset;
+    if (answered === undefined) return [];
+    if (applied === undefined) return [question];
+    if (question.querySelector('[value="{}"]:checked')) return [];
+
+    question.querySelector('legend')?.replaceChildren(applied);
+    question.querySelector('.detail')?.remove();
+    return [question];
+}
+
 /** The choices for one file. */
 export class Choices {
     /**
@@ -119,6 +135,10 @@ export class Choices {
             this.#add(maps, inSheet({ table: select.value }));
             return;
         }
+        // This choice takes precedence over a warning's correction.
+        this.#questions = this.#questions.filter(
+            ({ dataset: { corrects, sheet: other } }) => corrects !== heading || other !== sheet,
+        );
         // The heading that the user chose for this column before loses it.
         const others = Object.entries(own(this.layout()).columns ?? {}).filter(
             ([, it]) => column && (it?.column ?? it) === column,
@@ -167,11 +187,7 @@ export class Choices {
         const list = result.querySelector('.questions');
         if (!list) return;
         const asked = [...list.querySelectorAll('fieldset')];
-        list.prepend(
-            ...this.#questions.flatMap(
-                old => asked.find(it => it.name === old.name) ?? (old.hasAttribute('data-answered') ? old : []),
-            ),
-        );
+        list.prepend(...this.#questions.flatMap(old => asked.find(it => it.name === old.name) ?? retained(old)));
         this.#questions = [...list.querySelectorAll('fieldset')];
         /** @type {{ name: string, headings: string[] }[]} */
         const sheets = JSON.parse(result.querySelector('[data-headings]')?.getAttribute('data-headings') ?? '[]');

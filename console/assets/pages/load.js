@@ -5,7 +5,7 @@ import { Choices } from './choices.js';
 import { HEAD_BYTES, factsOf, objection } from './file-type.js';
 import { BASE, countAgain, part, savedPart } from './parts.js';
 import { KEY_FIELD, UnknownOutcome, newKey } from './resend.js';
-import { applyMode, showOptions } from './sheet-mode.js';
+import { SheetMode } from './sheet-mode.js';
 
 /** The file types that are not CSV tables. */
 const FORMATS = ['auto', 'ssim', 'messages', 'xlsx'];
@@ -41,6 +41,7 @@ class ImportForm {
     constructor(form) {
         this.form = form;
         this.choices = new Choices(form);
+        this.mode = new SheetMode(form);
     }
 
     reset() {
@@ -50,6 +51,7 @@ class ImportForm {
         this.file = null;
         this.selectedType = 'auto';
         this.choices = new Choices(this.form);
+        this.mode = new SheetMode(this.form);
         this.form.reset();
         this.label.textContent = this.invitation;
         for (const element of [this.options, this.decision, this.progress, this.remembered]) element.hidden = true;
@@ -108,15 +110,15 @@ class ImportForm {
                 file: file.name,
                 [KEY_FIELD]: isPreview ? '' : this.key,
             });
-            applyMode(this.form, this.type.value, fields, query);
-            const [address, { signal }] = [`${this.form.action}?${query}`, request];
+            const [type, { action }, { signal }] = [this.type.value, this.form, request];
             // Reading fails at once if the file has changed on disk, whereas its upload would be retried.
             await file.slice(0, 1).arrayBuffer();
-            this.show(
-                await (isPreview
-                    ? part(address, { method: 'POST', body: file, signal })
-                    : savedPart(address, file, signal)),
-            );
+            const post = { method: 'POST', body: file, signal };
+            const result = await (isPreview
+                ? this.mode.preview(type, query, it => part(`${action}?${it}`, post))
+                : savedPart(`${action}?${this.mode.query(type, query)}`, file, signal));
+            if (this.mode.cancelsUnasked(type, result)) setTimeout(() => this.send(true));
+            else this.show(result);
         } catch (error) {
             if (this.running !== request) return;
             if (error instanceof UnknownOutcome) {
@@ -178,7 +180,7 @@ class ImportForm {
     show(result) {
         const [state, type, board] = ['state', 'type', 'board'].map(name => result.getAttribute(`data-${name}`));
         if (type && this.selectedType === 'auto') this.type.value = type;
-        showOptions(this.form, this.type.value, result);
+        this.mode.showOptions(this.type.value, result);
         this.choices.complete(result);
         this.outcome.replaceChildren(result);
         this.showAnswerFields();
@@ -266,6 +268,7 @@ function attachChoices(upload) {
             upload.selectedType = upload.type.value;
             upload.choices.clear();
         } else if (target instanceof HTMLSelectElement) upload.choices.dropAnswers(target.name);
+        upload.mode.noteChange(target);
         upload.send(true);
     });
     upload.outcome.addEventListener('change', ({ target }) => {

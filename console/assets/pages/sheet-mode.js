@@ -1,40 +1,147 @@
 // The import form's choice between an update of rows, a complete schedule and its previous version.
 
-/**
- * Returns the word by which `data-for` selects the options of a file.
- * @param {HTMLFormElement} form
- * @param {string} type the file type
- */
-function kindOf(form, type) {
-    if (['ssim', 'messages'].includes(type)) return type;
-    const mode = /** @type {HTMLSelectElement} */ (form.querySelector('[name=mode]'));
-    return mode.value || 'table';
-}
+/** The modes that need a period. */
+const WITH_PERIOD = ['complete', 'baseline'];
+
+/** @typedef {(query: URLSearchParams) => Promise<Element>} Preview requests a preview of the file */
 
 /**
- * Shows the options that apply to the file, and the dates of its flights.
- * @param {HTMLFormElement} form @param {string} type @param {Element} result
+ * Returns a request without the options that do not apply to a kind of file, and with its period.
+ * @param {URLSearchParams} options @param {string} kind @param {string} period
  */
-export function showOptions(form, type, result) {
-    const kind = kindOf(form, type);
-    for (const option of form.querySelectorAll('#choices [data-for]')) {
-        option.toggleAttribute('hidden', !option.getAttribute('data-for')?.includes(kind));
-    }
-    const dates = result.getAttribute('data-dates');
-    form.querySelector('#flight-dates')?.replaceChildren(dates ? `The file has flights from ${dates}.` : '');
-}
-
-/**
- * Removes the options that do not apply to the file from a request, and adds the period of a complete schedule.
- * @param {HTMLFormElement} form @param {string} type @param {FormData} fields @param {URLSearchParams} query
- */
-export function applyMode(form, type, fields, query) {
-    const kind = kindOf(form, type);
+function queryFor(options, kind, period) {
+    const query = new URLSearchParams(options);
     if (kind !== 'ssim' && kind !== 'complete') query.delete('revert');
-    if (kind !== 'complete' && kind !== 'baseline') return;
+    if (!WITH_PERIOD.includes(kind)) return query;
 
     for (const name of ['skip', 'overwrite']) query.delete(name);
-    const days = [fields.get('first_day'), fields.get('last_day')];
-    // The server answers an empty period with the file's dates, and imports nothing.
-    query.set(kind, days.every(Boolean) ? days.join('/') : '');
+    query.set(kind, period);
+    return query;
+}
+
+/**
+ * Describes the cancellations in the preview of a complete schedule.
+ * @param {Element} result
+ */
+function cancellations(result) {
+    const count = result.getAttribute('data-cancelled');
+    if (count === null) return 'needs a correction first. Select it to see the cause.';
+    if (count === '0') return 'cancels no leg.';
+    return `cancels ${Number(count).toLocaleString('en')} ${count === '1' ? 'leg' : 'legs'} that the file omits.`;
+}
+
+/** The fields "Import as", "Period from" and "Period to" for one file. They follow the file until the user sets them. */
+export class SheetMode {
+    #isChosen = false;
+    #isPeriodTyped = false;
+
+    /** @param {HTMLFormElement} form */
+    constructor(form) {
+        const input = (/** @type {string} */ name) => /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
+        this.form = form;
+        this.field = /** @type {HTMLSelectElement} */ (form.elements.namedItem('mode'));
+        this.days = [input('first_day'), input('last_day')];
+    }
+
+    /**
+     * Returns the word by which `data-for` selects the options of a file.
+     * @param {string} type the file type
+     */
+    #kind(type) {
+        return ['ssim', 'messages'].includes(type) ? type : this.field.value || 'table';
+    }
+
+    /** The server answers an empty period with the file's dates, and imports nothing. */
+    #period() {
+        return this.days.every(it => it.value) ? this.days.map(it => it.value).join('/') : '';
+    }
+
+    /**
+     * Fills in the file's first and last date. Returns whether the period has changed.
+     * @param {Element} result
+     */
+    #fillPeriod(result) {
+        const period = result.getAttribute('data-period');
+        if (this.#isPeriodTyped || !period || period === this.#period()) return false;
+        for (const [at, day] of this.days.entries()) day.value = period.split('/')[at] ?? '';
+        return true;
+    }
+
+    /**
+     * Records that the user has changed an option.
+     * @param {EventTarget | null} option
+     */
+    noteChange(option) {
+        const isAnswer = option instanceof HTMLInputElement && option.name === 'mode_answer';
+        if (isAnswer) this.field.value = option.value;
+        this.#isPeriodTyped ||= this.days.some(it => it === option);
+        this.#isChosen ||= isAnswer || option === this.field || this.#isPeriodTyped;
+    }
+
+    /**
+     * Returns the request that imports the file in the current mode.
+     * @param {string} type @param {URLSearchParams} options
+     */
+    query(type, options) {
+        return queryFor(options, this.#kind(type), this.#period());
+    }
+
+    /**
+     * Returns the preview in the user's mode, or else selects the default mode and returns the preview in that.
+     * @param {string} type @param {URLSearchParams} options @param {Preview} request
+     */
+    async preview(type, options, request) {
+        const kind = this.#kind(type);
+        if (!this.#isChosen && kind !== type) return this.#previewDefault(options, request);
+
+        const result = await request(this.query(type, options));
+        return this.#fillPeriod(result) && WITH_PERIOD.includes(kind) ? request(this.query(type, options)) : result;
+    }
+
+    /** @param {URLSearchParams} options @param {Preview} request */
+    async #previewDefault(options, request) {
+        const query = queryFor(options, 'table', '');
+        query.set('default_mode', 'true');
+        const ordinary = await request(query);
+        this.#fillPeriod(ordinary);
+
+        const mode = ordinary.getAttribute('data-mode');
+        const complete = mode ? await request(queryFor(options, 'complete', this.#period())) : null;
+        if (mode === 'complete' && complete?.getAttribute('data-cancelled') === '0') {
+            this.field.value = mode;
+            return complete;
+        }
+
+        this.field.value = mode === 'ask' ? mode : '';
+        if (complete) this.form.querySelector('#cancellations')?.replaceChildren(cancellations(complete));
+        return ordinary;
+    }
+
+    /**
+     * Returns whether a preselected mode would cancel legs, which another user has imported since the first preview.
+     * @param {string} type @param {Element} result
+     */
+    cancelsUnasked(type, result) {
+        const cancels = result.matches('[data-state=tried]') && Number(result.getAttribute('data-cancelled')) > 0;
+        return cancels && !this.#isChosen && this.#kind(type) === 'complete';
+    }
+
+    /**
+     * Shows the options that apply to the file, and the dates of its flights.
+     * @param {string} type @param {Element} result
+     */
+    showOptions(type, result) {
+        const own = this.#kind(type);
+        const kind = (own === 'table' && result.getAttribute('data-list')) || own;
+        const isInQuestion = document.activeElement?.closest('#mode-question');
+        for (const option of this.form.querySelectorAll('#choices [data-for]')) {
+            option.toggleAttribute('hidden', !option.matches(`[data-for~="${kind}"]`));
+        }
+        if (isInQuestion && kind !== 'ask') this.field.focus();
+
+        const dates = result.getAttribute('data-dates');
+        for (const place of this.form.querySelectorAll('.flight-dates')) {
+            place.replaceChildren(dates ? `The file covers ${dates}.` : '');
+        }
+    }
 }

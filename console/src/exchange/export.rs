@@ -7,7 +7,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use rotabase_database::session::outcome::{ChangedFlight, Listed};
-use rotabase_database::session::{CopyStep, Session, SessionApi as _};
+use rotabase_database::session::{CopyStep, Session, SessionApi as _, TypedNotice};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::PgType;
 use rotabase_sheets::csv::Parser;
@@ -18,7 +18,7 @@ use serde::Deserialize;
 use tokio::sync::{Semaphore, mpsc};
 
 use super::csv::{records, write_record};
-use super::filter::{FilterTerm, condition};
+use super::filter::{FilterTerm, condition, selects_whole_carriers};
 use super::parameters::{date_literal, literal, parse_time_mode};
 use super::tables::{VIOLATIONS, exported_tables, is_child, read_only_expression, sort_order};
 use super::workbook_writer;
@@ -54,6 +54,11 @@ pub(crate) struct ExportOptions {
     /// The first and the last day of origin.
     pub(crate) from: String,
     pub(crate) to: String,
+    /// Whether an SSIM file or messages omit the legs with the service type P.
+    pub(crate) omit_ferries: bool,
+    /// The point in time of an SSIM file, in UTC. The default is the present.
+    #[serde(skip)]
+    pub(crate) as_of: Option<String>,
     /// `utc` or `local`. The default is local time for SSIM and UTC for workbooks.
     pub(crate) time_mode: String,
     /// Whether a timetable in CSV has export stamps. One in a workbook always has them.
@@ -107,6 +112,25 @@ impl ExportOptions {
         Ok(parse_time_mode(&self.time_mode)?)
     }
 
+    fn filter_terms(&self) -> Result<Vec<FilterTerm>> {
+        serde_json::from_str(self.filter.as_deref().unwrap_or("[]"))
+            .map_err(|error| HttpError::malformed(format!("invalid filter: {error}")))
+    }
+
+    /// Returns whether only carriers and days are selected. Any other SSIM file lacks cancellations: it marks the days
+    /// with omitted legs as incomplete, and its period does not cover the days that have lost all legs.
+    pub(crate) fn selects_whole_days(&self) -> Result<bool> {
+        Ok(!self.omit_ferries && selects_whole_carriers(&self.filter_terms()?))
+    }
+
+    /// Returns the session settings for an SSIM file or for messages.
+    fn schedule_settings(&self) -> BTreeMap<String, String> {
+        let mut settings = without_timeout(settings());
+        settings
+            .extend(self.as_of.iter().map(|it| ("rotabase.as_of".to_owned(), format!("{it}Z"))));
+        settings
+    }
+
     /// Returns the COPY statement for an SSIM file or for messages.
     fn schedule_statement(&self) -> Result<String> {
         let mut options =
@@ -116,7 +140,9 @@ impl ExportOptions {
                 return Err(HttpError::malformed(
                     "messages need the time since which they describe the changes",
                 )
-                .with_hint("Enter \"Changes since\" for the first download for a partner."));
+                .with_hint(
+                    "Download an SSIM file for the partner first, or enter \"Changes since\".",
+                ));
             }
             let times = [("SINCE", &self.since), ("UNTIL", &self.until)]
                 .into_iter()
@@ -148,17 +174,19 @@ impl ExportOptions {
         table.map(Some).ok_or_else(unknown)
     }
 
-    /// Returns the conditions on legs for the carrier and the period.
+    /// Returns the conditions on legs for the carrier, the period and the ferry flights.
     fn selection(&self) -> Result<Vec<String>> {
         let carrier = self.carrier.trim().to_uppercase().replace('\'', "''");
         let (from, to) = (date_literal("from", &self.from)?, date_literal("to", &self.to)?);
         if from.is_some() && to.is_some() && from > to {
             return Err(HttpError::malformed("the period ends before it begins"));
         }
+        let is_published = matches!(self.format.as_str(), "ssim" | "ssm");
         let conditions = [
             (!carrier.is_empty()).then(|| format!("carrier = '{carrier}'")),
             from.map(|day| format!("day_of_origin >= {day}")),
             to.map(|day| format!("day_of_origin <= {day}")),
+            (self.omit_ferries && is_published).then(|| "service_type <> 'P'".to_owned()),
         ];
         Ok(conditions.into_iter().flatten().collect())
     }
@@ -166,9 +194,7 @@ impl ExportOptions {
     /// Returns the WHERE clause for the table `name`. Rotations are selected by their legs, and airports and airplanes
     /// are always complete.
     pub(crate) fn where_clause(&self, name: &str) -> Result<String> {
-        let terms: Vec<FilterTerm> =
-            serde_json::from_str(self.filter.as_deref().unwrap_or("[]"))
-                .map_err(|error| HttpError::malformed(format!("invalid filter: {error}")))?;
+        let terms = self.filter_terms()?;
         let (mut of_legs, mut of_table) = (self.selection()?, Vec::new());
         // The filter of a CSV file refers to the columns of its own table.
         if self.format == "csv" { &mut of_table } else { &mut of_legs }.extend(condition(&terms)?);
@@ -350,7 +376,7 @@ pub(crate) async fn download(
     let settings = without_timeout(if uses_defaults { BTreeMap::new() } else { settings() });
     let (content_type, name, body) = match options.format.as_str() {
         "ssim" | "ssm" => {
-            let sql = options.schedule_statement()?;
+            let (sql, settings) = (options.schedule_statement()?, options.schedule_settings());
             ("text/plain; charset=us-ascii", "schedule", request.copy_out(settings, sql).await?)
         }
         "csv" => {
@@ -420,7 +446,7 @@ pub(crate) async fn try_schedule(
     options: &ExportOptions,
 ) -> Result<SessionResult<ExportSummary>> {
     let sql = options.schedule_statement()?;
-    let tried = request.work(without_timeout(settings()), move |session| {
+    let tried = request.work(options.schedule_settings(), move |session| {
         Box::pin(async move {
             let mut copy = session.copy_out(&sql).await?;
             let mut checksum = 0;
@@ -431,9 +457,9 @@ pub(crate) async fn try_schedule(
                 }
             };
 
-            let notices = copy.source.take_notices();
+            let notices = copy.source.take_typed_notices();
             let mut fingerprint = checksum;
-            for notice in &notices {
+            for TypedNotice { notice, .. } in &notices {
                 let text = notice.error.detail.as_ref().unwrap_or(&notice.error.message);
                 fingerprint = crc32c::crc32c_append(fingerprint, text.as_bytes());
             }
@@ -443,7 +469,7 @@ pub(crate) async fn try_schedule(
         })
     });
     let SessionResult { value: (value, notices), position, .. } = tried.await?;
-    Ok(SessionResult { value, position, notices: notices.into_iter().map(Into::into).collect() })
+    Ok(SessionResult { value, position, notices })
 }
 
 /// Adds whole SSIM records to a checksum, without the creation date and time of carrier records.

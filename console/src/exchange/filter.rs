@@ -66,6 +66,11 @@ pub(crate) fn unassigned_condition(terms: &[FilterTerm]) -> Result<Option<String
     condition(&leg_terms.cloned().collect::<Vec<_>>())
 }
 
+/// Returns whether a filter selects all legs of its carriers.
+pub(super) fn selects_whole_carriers(terms: &[FilterTerm]) -> bool {
+    terms.iter().all(|term| term.kind == "carrier")
+}
+
 fn any_of(kind: &str, condition: &str, values: &[&str]) -> String {
     if kind == "violations" && values.contains(&ANY) {
         return "rotation_id IN (SELECT rotation_id FROM schedule_violations)".to_owned();

@@ -6,20 +6,24 @@ use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use maud::{Markup, html};
 use rotabase_database::session::outcome::{ChangedFlight, Listed};
+use rotabase_queries::error::SqlState;
 use serde::Deserialize;
 
 use super::export_cookies::{options_cookie, remembered_options};
 use super::marks::{Mark, Marks};
-use super::{export_breaches, export_form};
-use crate::error::Result;
+use super::{export_breaches, export_form, notices};
+use crate::error::{HttpError, Result};
 use crate::exchange::export::{
     ExportOptions, ExportSummary, PublishingOptions, download, try_schedule, verified,
 };
 use crate::format::{counted, encoded, time};
-use crate::pages::common::{Reader, layout, listing};
+use crate::pages::common::{Reader, layout, listing, wording};
 use crate::sessions::AuthenticatedRequest;
 
 const TITLE: &str = "Export";
+
+/// The format in which the times of marks sort as text.
+const MARK_FORMAT: &str = "YYYY-MM-DD\"T\"HH24:MI:SS.US";
 
 /// The query parameters that the form adds to the options of an export.
 #[derive(Debug, Default, Deserialize)]
@@ -31,8 +35,14 @@ pub(super) struct FormParams {
     reviewed: Option<u32>,
     /// Whether the request has the form's publishing options, which replace the remembered ones even if they are empty.
     remember: bool,
-    /// The receiver of messages.
+    /// The receiver of an SSIM file or of messages.
     partner: String,
+}
+
+impl FormParams {
+    fn wants_review(&self) -> bool {
+        self.check || self.reviewed.is_some()
+    }
 }
 
 /// Downloads a file such as `legs.csv` or `schedule.xlsx`. An error is shown as a page.
@@ -53,7 +63,19 @@ pub(super) async fn answer(
 
     let marks = Marks::read(&request, &headers);
     let response = respond(&request, options, &form, marks, &query.unwrap_or_default()).await;
-    layout::or_error(&request, "/data", TITLE, response).await
+    layout::or_error(&request, "/data", TITLE, response.map_err(for_planners)).await
+}
+
+/// Names the form's field in place of an option of COPY.
+fn for_planners(mut refusal: HttpError) -> HttpError {
+    let error = &mut refusal.error;
+    error.message = match (error.state, error.column.as_deref()) {
+        (SqlState::INVALID_PARAMETER_VALUE, Some(field @ ("configurations" | "terminals"))) => {
+            format!("The list under \"{}\" cannot be read.", wording::capitalised(field))
+        }
+        _ => wording::capitalised(&error.message),
+    };
+    refusal
 }
 
 /// Completes the times of messages from the marks and the clock, and writes them so that they sort as text.
@@ -64,11 +86,10 @@ async fn complete_times(
     marks: &Marks,
 ) -> Result<()> {
     const TIMES: &str = "SELECT to_char(nullif($1, '')::timestamptz, $3), to_char(coalesce(nullif($2, '')::timestamptz, now()), $3)";
-    const FORMAT: &str = "YYYY-MM-DD\"T\"HH24:MI:SS.US";
     let next = Mark::new(partner, options);
     let since = Some(options.since.trim()).filter(|it| !it.is_empty()).or(marks.sent_until(&next));
     let times: [Option<String>; 2] =
-        request.row(TIMES, &[since.unwrap_or_default(), &options.until, FORMAT]).await?;
+        request.row(TIMES, &[since.unwrap_or_default(), &options.until, MARK_FORMAT]).await?;
     // An infinite time has no such form, and stays as it is.
     for (option, time) in [&mut options.since, &mut options.until].into_iter().zip(times) {
         if let Some(time) = time.filter(|it| !it.is_empty()) {
@@ -89,7 +110,12 @@ async fn respond(
     if is_messages {
         complete_times(request, &mut options, &form.partner, &marks).await?;
     }
-    let needs_check = form.check || form.reviewed.is_some();
+    // Messages describe the plan, so they cannot continue a scenario's file.
+    if options.format == "ssim" && !form.partner.trim().is_empty() && request.scenario.is_none() {
+        options.as_of = request.row("SELECT to_char(now(), $1)", &[MARK_FORMAT]).await?;
+    }
+
+    let needs_check = form.wants_review() || options.as_of.is_some();
     if needs_check && (is_messages || options.format == "ssim") {
         return check(request, options, form, &marks, query).await;
     }
@@ -118,13 +144,21 @@ async fn check(
     mark = Mark::new(&form.partner, &options);
     let tried = try_schedule(request, &options).await?;
 
+    let file_mark =
+        options.as_of.as_ref().map(|it| Mark::of_file(&form.partner, &options, it, marks));
+    // A file without legs has no carrier record, so it cancels nothing.
+    let has_cancellations = options.selects_whole_days()? && tried.value.legs > 0;
+    let kept_time = marks.sent_until(&mark).filter(|_| !has_cancellations);
+
     let cookie = options_cookie(request, &options.publishing);
     let is_forgotten = form.remember && cookie.is_none();
-    let is_reviewed = form.reviewed == Some(tried.value.fingerprint);
+    let is_reviewed = !form.wants_review() || form.reviewed == Some(tried.value.fingerprint);
     let breaches =
         if is_reviewed { Vec::new() } else { export_breaches::warnings(request, &options).await? };
     let has_warnings = is_forgotten || !tried.notices.is_empty() || !breaches.is_empty();
-    let needs_review = !is_reviewed && (form.reviewed.is_some() || has_warnings);
+    // A response has space for one cookie, so the review sets the options, and the download the mark.
+    let needs_review =
+        !is_reviewed && (form.reviewed.is_some() || has_warnings || file_mark.is_some());
 
     let mut response = if is_messages || needs_review {
         let skipped =
@@ -135,39 +169,71 @@ async fn check(
                 p.notice { "The changes between " (shown(time)) " and " (shown(&options.since)) " UTC have not been downloaded for these flights." }
             }
             @if is_messages { (mark_warnings(request, marks, &mark)) }
+            @if let Some(mark) = &file_mark { (file_mark_notice(request, marks, mark, kept_time)) }
             @if is_forgotten { p.notice { "The options apply to this download, but are too long for the browser to remember." } }
-            @for it in &tried.notices { (layout::notice(it)) }
+            @for it in &tried.notices { (notices::render(it)) }
             @for it in &breaches { (it) }
         };
         let body = confirmation(request, (&options, &mark), &tried.value, &warnings, query);
         layout::page(request, "/data", TITLE, html! {}, body).await
     } else {
-        // The download reads a later snapshot than the check.
+        // Without a partner, the download reads a later snapshot than the check.
         let checksum = tried.value.checksum;
         download(request, &options).await?.map(|file| verified(file, checksum))
     };
 
-    if form.remember {
-        response.headers_mut().extend(cookie.map(|it| (header::SET_COOKIE, it)));
-    }
+    let cookie = match file_mark.filter(|_| !needs_review && kept_time.is_none()) {
+        Some(mark) => marks.cookie_with(request, mark).0,
+        None => cookie.filter(|_| form.remember),
+    };
+    response.headers_mut().extend(cookie.map(|it| (header::SET_COOKIE, it)));
     Ok(response)
 }
 
-/// Warns of earlier downloads after which the partner can have values that these messages do not correct, and of
-/// the marks that this download displaces.
-fn mark_warnings(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Markup {
-    let overlapping: Vec<&Mark> = marks.overlapping(next).collect();
+/// States where a partner's next messages start after an SSIM file: at the `kept_time`, or else at that file.
+fn file_mark_notice(
+    request: &AuthenticatedRequest,
+    marks: &Marks,
+    mark: &Mark,
+    kept_time: Option<&str>,
+) -> Markup {
+    html! {
+        @if let Some(time) = kept_time {
+            p.notice {
+                "The file has only some of the legs, so it does not replace messages: it lacks cancellations. The next messages for "
+                b { (mark.partner) } " still start on " (shown(time)) " UTC. Send them together with this file."
+            }
+        } @else {
+            p { "The next messages for " b { (mark.partner) } " continue from this file." }
+            (displaced_marks(request, marks, mark))
+        }
+    }
+}
+
+fn displaced_marks(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Markup {
     let (_, dropped) = marks.cookie_with(request, next.clone());
     html! {
-        @if marks.is_from_other_database(next, &request.console.database.stamp_source()) {
-            p.notice { "The database has been restored or replaced since the previous download, so the partner may have changes that it has lost. Send a full SSIM file." }
-        }
         @if !dropped.is_empty() {
             div.notice {
                 p { "After this download, the browser has no space to remember these ones. Note their times for \"Changes since\":" }
                 ul { @for it in &dropped { li { (export_form::title(it)) ", sent until " (it.until.replace('T', " ")) " UTC" } } }
             }
         }
+    }
+}
+
+/// Warns of earlier downloads after which the partner can have values that these messages do not correct, and of
+/// the marks that this download displaces.
+fn mark_warnings(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Markup {
+    let overlapping: Vec<&Mark> = marks.overlapping(next).collect();
+    html! {
+        @if marks.is_from_other_database(next, &request.console.database.stamp_source()) {
+            p.notice { "The database has been restored or replaced since the previous download, so the partner may have changes that it has lost. Send a full SSIM file." }
+        }
+        @if marks.adds_ferries(next) {
+            p.notice { "The partner's earlier downloads omitted ferry flights, but these messages include them. To omit them, go back and select \"Omit\" under \"Ferry flights\"." }
+        }
+        (displaced_marks(request, marks, next))
         @if !overlapping.is_empty() {
             div.notice {
                 p { "The partner has received other selections in this time. If one of their changes was reverted afterwards, these messages lack the correction. Continue those downloads first:" }
@@ -177,9 +243,9 @@ fn mark_warnings(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> 
     }
 }
 
-/// Formats a time of a mark without the fraction of its second.
-fn shown(time: &str) -> String {
-    time.split_once('.').map_or(time, |(seconds, _)| seconds).replace('T', " ")
+/// Formats a time of a mark as `Mon 2 Nov 2026 08:05`.
+fn shown(at: &str) -> String {
+    format!("{} {}", time::day(at), time::clock(at))
 }
 
 /// Returns the address of the checked download, which no longer depends on the clock or the cookies.
@@ -218,7 +284,7 @@ fn confirmation(
                     p {
                         "The messages change " b { (counted(legs, "leg")) } ". They cover the time from "
                         (shown(&options.since)) " to " (shown(&options.until)) " UTC."
-                        @if !options.asm_until.is_empty() { " Days up to " (options.asm_until) " are written as ASMs." }
+                        @if !options.asm_until.is_empty() { " Days up to " (time::day(&options.asm_until)) " are written as ASMs." }
                     }
                 } @else {
                     p { "The file has " b { (counted(legs, "leg")) } "." }

@@ -24,6 +24,7 @@ pub(super) fn render(request: &AuthenticatedRequest, headers: &HeaderMap) -> Mar
     let row = |title: &str, name: &str, other: (&str, &str)| {
         html! { li { span { (title) } (button(title, name, ("xlsx", "Excel"))) (button(title, name, other)) } }
     };
+    let marks = Marks::read(request, headers);
     html! {
         form #export action=(request.link("/data/export/schedule.xlsx")) {
             input type="hidden" name="check" value="true";
@@ -36,6 +37,11 @@ pub(super) fn render(request: &AuthenticatedRequest, headers: &HeaderMap) -> Mar
                 } }
                 label { span { "Period from" } input type="date" name="from" title="First day of origin"; }
                 label { span { "Period to" } input type="date" name="to" title="Last day of origin"; }
+                @if request.scenario.is_none() { (partner(&marks)) }
+                label { span { "Ferry flights (SSIM, messages)" } select name="omit_ferries" {
+                    option value="false" { "Include" }
+                    option value="true" { "Omit" }
+                } }
             }
             (publishing(&remembered_options(request, headers)))
             ul.downloads { (row("Full schedule", "schedule", ("ssim", "SSIM"))) }
@@ -45,7 +51,7 @@ pub(super) fn render(request: &AuthenticatedRequest, headers: &HeaderMap) -> Mar
             }
             h3 { "Changes as SSM and ASM messages" }
             @if request.scenario.is_some() { p.quiet { "Messages describe changes to the plan. Merge the scenario first." } }
-            @else { (messages(request, &Marks::read(request, headers))) }
+            @else { (messages(request, &marks)) }
         }
     }
 }
@@ -79,18 +85,22 @@ fn publishing(options: &PublishingOptions) -> Markup {
     }
 }
 
-fn messages(request: &AuthenticatedRequest, Marks(marks): &Marks) -> Markup {
+fn partner(Marks(marks): &Marks) -> Markup {
     let partners: BTreeSet<&str> = marks.iter().map(|it| it.partner.as_str()).collect();
-    let since =
-        if marks.is_empty() { "2026-10-01 12:00" } else { "The partner's previous download" };
     html! {
+        label { span { "Partner (SSIM, messages)" } input name="partner" list="partners" maxlength="40" placeholder="optional" autocomplete="off"; }
+        datalist #partners { @for it in partners { option value=(it) {} } }
+    }
+}
+
+fn messages(request: &AuthenticatedRequest, Marks(marks): &Marks) -> Markup {
+    html! {
+        p.quiet { "Messages continue from the partner's previous SSIM file or messages." }
         div.export-filters.fields {
-            label { span { "Partner" } input name="partner" list="partners" maxlength="40" placeholder="optional" autocomplete="off"; }
             label { span { "ASMs for days up to" } input type="date" name="asm_until" autocomplete="off"; }
-            label.wide { span { "Changes since (UTC)" } input name="since" placeholder=(since) autocomplete="off"; }
+            label { span { "Changes since (UTC)" } input name="since" placeholder="Previous download" title="For example, 1 Oct 2026 12:00" autocomplete="off"; }
             button type="submit" formaction=(request.link(MESSAGES)) { "Messages…" }
         }
-        datalist #partners { @for it in partners { option value=(it) {} } }
         @if !marks.is_empty() {
             p.quiet { "Continue a download of this browser:" }
             ul { @for mark in marks { li { (continuation(request, mark)) } } }
@@ -107,6 +117,7 @@ pub(super) fn continuation(request: &AuthenticatedRequest, mark: &Mark) -> Marku
         ("from", from),
         ("to", to),
         ("filter", filter),
+        ("omit_ferries", if mark.omits_ferries { "true" } else { "false" }),
         ("time_mode", time_mode),
     ]);
     html! { a href=(address) { (title(mark)) } br; span.quiet { "sent until " (time::day(until)) " " (time::clock(until)) " UTC" } }
@@ -121,5 +132,6 @@ pub(super) fn title(mark: &Mark) -> Markup {
         @if !from.is_empty() { " from " (time::day(from)) }
         @if !to.is_empty() { " to " (time::day(to)) }
         @if !filter.is_empty() { ", filtered" }
+        @if mark.omits_ferries { ", without ferry flights" }
     }
 }

@@ -88,6 +88,7 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         option value="" { "Add or update rows" }
                         option value="complete" { "Complete schedule" }
                         option value="baseline" { "Previous version" }
+                        option value="ask" hidden disabled { "Choose…" }
                     } }
                     label data-for="complete baseline" { span { "Period from" } input type="date" name="first_day"; }
                     label data-for="complete baseline" { span { "Period to" } input type="date" name="last_day"; }
@@ -107,25 +108,26 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         span { "Date or period, if missing" }
                         input name="date" size="26" placeholder="e.g. 2027-01-11/2027-01-17" autocomplete="off" spellcheck="false";
                     }
-                    label data-for="ssim messages table complete baseline" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
+                    label data-for="ssim messages table complete baseline ask" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
                     label data-for="messages" { span { "Sent on (for dates without a year)" } input type="date" name="sent_on"; }
                 }
+                (mode_question())
                 p.quiet data-for="complete baseline" {
-                    span #flight-dates {} " "
-                    span data-for="complete" { "Flights of its carriers that it omits in the period are cancelled." }
+                    span.flight-dates {} " "
+                    span data-for="complete" { "Flights of its carriers that it omits in the period are cancelled. Legs outside the period stay." }
                     span data-for="baseline" { "No leg changes. The next complete schedule is compared with this file." }
                 }
-                div.checks {
+                div.checks data-for="ssim messages table list exported-list complete" {
                     label data-for="ssim" { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" }
                     label data-for="ssim complete" { input type="checkbox" name="revert"; " Revert edits and ASMs: the file takes precedence" }
-                    label data-for="table complete" {
+                    label data-for="table list exported-list complete" {
                         input type="checkbox" name="update" checked;
                         " Update existing rows" span data-for="complete" { " of other tables" }
                     }
-                    label data-for="table" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
-                    label data-for="messages table" {
+                    label data-for="table exported-list" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
+                    label data-for="messages table list exported-list" {
                         input type="checkbox" name="skip";
-                        " Skip " span data-for="messages" { "messages" } span data-for="table" { "rows" } " with errors"
+                        " Skip " span data-for="messages" { "messages" } span data-for="table list exported-list" { "rows" } " with errors"
                     }
                 }
             }
@@ -147,6 +149,24 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                 label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
             }
             datalist #time-zones {}
+        }
+    }
+}
+
+/// Renders the question for a sheet whose period has filed legs. The script fills in the dates and the cancellations.
+fn mode_question() -> Markup {
+    html! {
+        fieldset.question #mode-question data-for="ask" hidden {
+            legend { "Is this file the complete schedule of its carriers?" }
+            p { span.flight-dates {} " An earlier import has flights in this period." }
+            label {
+                input type="radio" name="mode_answer" value="complete";
+                span { b { "Complete schedule: " span #cancellations {} } " Planners' edits are kept unless the file changes the same values. Legs outside the period stay." }
+            }
+            label {
+                input type="radio" name="mode_answer" value="";
+                span { b { "Add or update rows: cancels no leg." } " The file's rows overwrite planners' edits." }
+            }
         }
     }
 }

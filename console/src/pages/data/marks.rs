@@ -1,4 +1,4 @@
-//! Remembers where each series of message downloads has ended. The browser keeps one mark for each partner and selection in a
+//! Remembers the time of each partner's last SSIM file or messages. The browser keeps one mark for each partner and selection in a
 //! cookie, so that a download never hides changes from one with another selection.
 
 use axum::http::{HeaderMap, HeaderValue};
@@ -7,12 +7,17 @@ use super::export_cookies::{COOKIE_BYTES_MAX, join_fields, set_cookie, split_fie
 use crate::exchange::export::ExportOptions;
 use crate::sessions::{AuthenticatedRequest, cookie};
 
+/// The last field of a mark whose selection omits ferry flights.
+const OMITS_FERRIES: &str = "P";
+
 /// The downloads for one partner and selection. The times are in UTC, and sort as text.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Mark {
     pub(super) partner: String,
     /// The carrier, the first and the last day of origin, and the board's filter.
     pub(super) selection: [String; 4],
+    /// Whether the selection omits ferry flights.
+    pub(super) omits_ferries: bool,
     pub(super) time_mode: String,
     /// The start of the first download.
     since: String,
@@ -29,23 +34,49 @@ impl Mark {
             options.clone();
         let selection = [carrier.trim().to_uppercase(), from, to, filter.unwrap_or_default()];
         let (partner, source) = (partner.trim().to_owned(), String::new());
-        Self { partner, selection, time_mode, since, until, asm_until, source }
+        let omits_ferries = options.omit_ferries;
+        Self { partner, selection, omits_ferries, time_mode, since, until, asm_until, source }
     }
 
-    /// Earlier releases wrote only the first two fields.
+    /// Returns the mark of an SSIM file that shows the schedule at `time`.
+    pub(super) fn of_file(
+        partner: &str,
+        options: &ExportOptions,
+        time: &str,
+        marks: &Marks,
+    ) -> Self {
+        let mark = Self::new(partner, options);
+        // A file does not end the precedence of the ASMs that the partner has had.
+        let asm_until = marks.asm_until(&mark).to_owned();
+        Self { since: time.to_owned(), until: time.to_owned(), asm_until, ..mark }
+    }
+
+    /// Earlier releases wrote fewer fields.
     fn parse(text: &str) -> Self {
-        let [until, asm_until, since, time_mode, partner, selection @ .., source]: [String; 10] =
-            split_fields(text);
-        Self { partner, selection, time_mode, since, until, asm_until, source }
+        let [until, asm_until, since, time_mode, partner, selection @ .., source, ferries] =
+            split_fields::<11>(text);
+        let omits_ferries = ferries == OMITS_FERRIES;
+        Self { partner, selection, omits_ferries, time_mode, since, until, asm_until, source }
     }
 
     fn text(&self) -> String {
         let fields = [&self.until, &self.asm_until, &self.since, &self.time_mode, &self.partner];
-        join_fields(fields.into_iter().chain(&self.selection).chain([&self.source]))
+        let ferries = self.omits_ferries.then(|| OMITS_FERRIES.to_owned());
+        join_fields(fields.into_iter().chain(&self.selection).chain([&self.source]).chain(&ferries))
     }
 
     fn has_partner_of(&self, other: &Self) -> bool {
         self.partner.to_lowercase() == other.partner.to_lowercase()
+    }
+
+    fn has_selection_of(&self, other: &Self) -> bool {
+        self.selection == other.selection && self.omits_ferries == other.omits_ferries
+    }
+
+    /// Returns whether this selection is known to have all legs of the other one.
+    fn covers(&self, other: &Self) -> bool {
+        (self.selection == other.selection || self.is_unfiltered())
+            && (other.omits_ferries || !self.omits_ferries)
     }
 
     pub(super) fn is_unfiltered(&self) -> bool {
@@ -70,8 +101,7 @@ impl Marks {
     /// that is the start of the partner's first one.
     pub(super) fn sent_until(&self, next: &Mark) -> Option<&str> {
         let own = self.0.iter().filter(|it| it.has_partner_of(next));
-        let covering =
-            own.clone().filter(|it| it.selection == next.selection || it.is_unfiltered());
+        let covering = own.clone().filter(|it| it.covers(next));
         covering.map(|it| &*it.until).max().or_else(|| own.map(|it| &*it.since).min())
     }
 
@@ -79,7 +109,13 @@ impl Marks {
     /// been reverted since, which the net difference of `next` lacks.
     pub(super) fn overlapping(&self, next: &Mark) -> impl Iterator<Item = &Mark> {
         let own = self.0.iter().filter(|it| it.has_partner_of(next));
-        own.filter(|it| it.selection != next.selection && it.until > next.since)
+        own.filter(|it| !it.has_selection_of(next) && it.until > next.since)
+    }
+
+    /// Returns whether `next` has ferry flights, although all of the partner's downloads have omitted them.
+    pub(super) fn adds_ferries(&self, next: &Mark) -> bool {
+        let mut own = self.0.iter().filter(|it| it.has_partner_of(next)).peekable();
+        !next.omits_ferries && own.peek().is_some() && own.all(|it| it.omits_ferries)
     }
 
     /// Returns whether `next` continues a download from another database, such as this one before a restore.
@@ -102,7 +138,7 @@ impl Marks {
     ) -> (Option<HeaderValue>, Vec<Mark>) {
         sent.source = request.console.database.stamp_source();
         let mut others = self.0.clone();
-        let is_own = |it: &Mark| it.has_partner_of(&sent) && it.selection == sent.selection;
+        let is_own = |it: &Mark| it.has_partner_of(&sent) && it.has_selection_of(&sent);
         if let Some(at) = others.iter().position(is_own) {
             sent.since = sent.since.min(others.remove(at).since);
         }

@@ -12,6 +12,7 @@ mod import;
 mod marks;
 mod missing_airports;
 mod next_step;
+mod notices;
 mod rows;
 mod save;
 mod tables;

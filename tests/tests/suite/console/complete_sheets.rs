@@ -3,10 +3,10 @@
 use rotabase_tests::browser::Browser;
 use rotabase_tests::http;
 
-use super::files::{assert_rejected, upload};
+use super::files::{assert_rejected, export, upload};
 use super::import_page::choose;
 use super::sheets::workbook;
-use super::{CLOSE, asked, empty, enter, keep_picture};
+use super::{CLOSE, asked, empty, enter, keep_picture, open_page};
 
 const HEADINGS: &str = "Flight,Date,From,To,STD (local),STA (local)";
 const COMPLETE: &str = "complete=2027-11-01/2027-11-07";
@@ -123,9 +123,9 @@ fn the_form_leads_from_an_ordinary_sheet_to_a_complete_schedule() {
     browser.press("Data");
     let select = |mode: &str| {
         set(&browser, "mode", mode);
+        browser.wait_for_text("The file covers Mon 1 Nov – Wed 3 Nov 2027");
+        set(&browser, "last_day", "");
         browser.wait_for_text("Enter the period");
-        browser.wait_for_text("from 2027-11-01 to 2027-11-03");
-        set(&browser, "first_day", "2027-11-01");
         set(&browser, "last_day", "2027-11-07");
     };
     let accept = || {
@@ -144,9 +144,110 @@ fn the_form_leads_from_an_ordinary_sheet_to_a_complete_schedule() {
 
     // One of three legs exceeds the default limit.
     choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
-    select("complete");
+    browser.click("#mode-question:not([hidden]) [value=complete]");
     browser.wait_for_text("1 leg cancelled");
     keep_picture(&browser, "complete-schedule");
     accept();
     assert_eq!(asked(&server, "SELECT flight_number FROM legs ORDER BY 1"), "1\n3");
+}
+
+/// Waits for the response to a file, and returns the value of "Import as".
+fn mode(browser: &Browser) -> serde_json::Value {
+    browser.wait("document.querySelector('#outcome:not([inert]) [data-state]')");
+    browser.run("return document.querySelector('[name=mode]').value")
+}
+
+#[test]
+fn the_next_version_keeps_edits_and_cancels_only_after_an_answer() {
+    const LEGS: &str = "SELECT flight_number, to_char(arrival_time, 'MI') FROM legs ORDER BY 1";
+    let (server, _client) = empty();
+    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
+    browser.press("Data");
+    choose(&browser, &directory, "first.csv", &sheet(&[1, 2, 3, 4]));
+    assert_eq!(mode(&browser), "complete");
+    browser.click("#decision:not([hidden]) #accept");
+    browser.wait("location.pathname === '/'");
+    asked(&server, "UPDATE legs SET arrival_time = '2027-11-01 08:10Z' WHERE flight_number = 1");
+
+    open_page(&server, &browser, "/data");
+    choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
+    browser.wait_for_text("Complete schedule: cancels 1 leg that the file omits.");
+    browser.wait("document.querySelector('#accept').disabled && !document.querySelector('#mode-question :checked')");
+
+    browser.click("#mode-question [value='']");
+    browser.wait_for_text("The file overrules planners' edits of 1 leg");
+    let text = browser.text();
+    assert!(text.find("The file overrules") < text.find("Warning"), "{text}");
+
+    set(&browser, "mode", "complete");
+    browser.wait_for_text("RB2: 1 leg, Tue 2 Nov 2027");
+    browser.click("#decision:not([hidden]) #accept");
+    browser.wait_for_text("The file was imported");
+    assert_eq!(asked(&server, LEGS), "1|10\n3|00\n4|00");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_complete_schedule_is_not_preselected_if_it_is_refused_or_cancels_legs() {
+    let (server, client) = empty();
+    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
+    browser.press("Data");
+    let unread = sheet(&[1, 3]) + "RB2 FRA-MUC 08:00 09:00\n";
+    choose(&browser, &directory, "unread.csv", &unread);
+    assert_eq!(mode(&browser), "");
+
+    // Another user imports a schedule between the preview and its confirmation.
+    open_page(&server, &browser, "/data");
+    choose(&browser, &directory, "first.csv", &sheet(&[1, 3]));
+    assert_eq!(mode(&browser), "complete");
+    assert_eq!(upload(&client, COMPLETE, sheet(&[2]).as_bytes()).status, 200);
+    browser.click("#decision:not([hidden]) #accept");
+    browser.wait_for_text("Complete schedule: cancels 1 leg");
+    assert_eq!(asked(&server, "SELECT flight_number FROM legs"), "2");
+}
+
+#[test]
+fn the_default_mode_depends_on_the_legs_of_the_files_carriers_and_dates() {
+    let (_server, client) = empty();
+    assert_eq!(upload(&client, COMPLETE, sheet(&[1, 2]).as_bytes()).status, 200);
+    assert_eq!(upload(&client, "", sheet(&[4]).as_bytes()).status, 200);
+    let assigned = format!("{HEADINGS},Registration\nRB6,2027-11-06,FRA,MUC,08:00,09:00,D-RBAA");
+
+    for (file, expected) in [
+        (sheet(&[2, 4]), Some("ask")),
+        (sheet(&[2]).replace("local", "UTC"), Some("ask")),
+        (sheet(&[2]).replace("RB", "LH"), Some("complete")),
+        (sheet(&[3]), Some("complete")),
+        (sheet(&[3, 5]), None),
+        (assigned, None),
+        (export(&client, "legs.csv").body, None),
+        (export(&client, "timetable.csv").body, None),
+    ] {
+        let headers =
+            [("Cookie", client.cookie.as_str()), ("Sec-Fetch-Site", "same-origin"), CLOSE];
+        let path = "/data/load?format=auto&preview=true&default_mode=true";
+        let page = http::ask(client.port, "POST", path, &headers, file.as_bytes()).body;
+        let found = page.split_once("data-mode=\"").and_then(|it| it.1.split('"').next());
+        assert_eq!(found, expected, "{file}: {page}");
+    }
+}
+
+#[test]
+fn only_a_ferry_flight_that_a_planner_has_edited_counts_as_omitted() {
+    let (server, client) = empty();
+    let file =
+        sheet(&[1, 2, 3]).replace("STA (local)", "STA (local),Type").replace("09:00", "09:00,320");
+    assert_eq!(upload(&client, COMPLETE, file.as_bytes()).status, 200);
+    asked(&server, "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320')");
+    asked(&server, "CALL plan_season(ferry_cost => 40)");
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs WHERE service_type = 'P'"), "2");
+
+    let reports = |query| upload(&client, query, file.as_bytes()).body.contains("the file omits");
+    assert_eq!([COMPLETE, ""].map(reports), [false; 2]);
+    let review = export(&client, "schedule.ssim?check=true").body;
+    assert!(review.contains("2 ferry flights") && review.contains("seats of 320"), "{review}");
+    assert!(!review.contains("plan_season") && !review.contains("CONFIGURATIONS"), "{review}");
+
+    asked(&server, "UPDATE legs SET flight_number = 77 WHERE service_type = 'P'");
+    assert_eq!([COMPLETE, ""].map(reports), [true; 2]);
 }

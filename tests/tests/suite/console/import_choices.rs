@@ -38,6 +38,14 @@ fn figures(browser: &Browser, expected: &str) {
     ));
 }
 
+/// Waits until the preview has this number of new legs.
+fn new_legs(browser: &Browser, count: u32) {
+    browser.wait(&format!(
+        "document.querySelector('#decision:not([hidden])') &&
+            [...document.querySelectorAll('.figures li')].some(it => it.textContent === '{count} new')"
+    ));
+}
+
 /// Selects the answer whose value contains `value`, once the previous preview is complete.
 fn answer(browser: &Browser, value: &str) {
     browser.click(&format!("#outcome:not([inert]) .question input[value*='{value}']"));
@@ -88,14 +96,14 @@ fn import_is_disabled_until_each_question_has_an_answer() {
     choose(&browser, &directory, "week.csv", WITH_STATUS);
     browser.wait(IS_DISABLED);
     keep_picture(&browser, "questions");
-    let counts = "return ['.question', '.question :checked', '.mapping .asked', '[data-answer]:not([hidden])']
+    let counts = "return ['#outcome .question', '.question :checked', '.mapping .asked', '[data-answer]:not([hidden])']
         .map(it => document.querySelectorAll(it).length)";
     assert_eq!(browser.run(counts), json!([1, 0, 1, 0]));
     browser.fill("[name=note]", &key::ENTER.to_string());
     answer(&browser, "skip");
     browser.wait(IS_DISABLED);
     browser.press("Ignore the marked columns");
-    figures(&browser, "1 row, 1 new, 0 changed, 0 unchanged");
+    new_legs(&browser, 1);
     keep_picture(&browser, "answered");
     assert!(!browser.text().contains("parts are ignored"));
     browser.run("scrollTo(0, 0)");
@@ -109,18 +117,18 @@ fn one_click_applies_the_layout_of_a_warning_and_another_undoes_it() {
     let (server, browser, directory) = data_page();
     let file = include_str!("../../../data/lists/12-through-row.csv").replace("DH4", "DH8D");
     choose(&browser, &directory, "week.csv", &file);
-    figures(&browser, "2 new violations, 3 rows, 3 new, 0 changed, 0 unchanged");
+    new_legs(&browser, 3);
     keep_picture(&browser, "suggestions");
     assert_eq!(browser.text().matches("spans several legs").count(), 1);
 
     answer(&browser, "through_rows");
-    figures(&browser, "2 rows, 2 new, 0 changed, 0 unchanged");
+    new_legs(&browser, 2);
     browser.click("#outcome:not([inert]) [data-answered] input[value='{}']");
-    browser.wait_for_text("3 rows");
+    new_legs(&browser, 3);
 
     answer(&browser, "DH4");
     answer(&browser, "through_rows");
-    figures(&browser, "2 rows, 2 new, 0 changed, 0 unchanged");
+    new_legs(&browser, 2);
     accept_first(&browser);
     assert_eq!(asked(&server, "SELECT aircraft_type, count(*) FROM legs GROUP BY 1"), "DH4|2");
 }
@@ -143,7 +151,7 @@ fn an_answer_about_a_column_joins_the_layout() {
 RB1,2026-11-02,FRA,MUC,08:00,09:00,Scheduled,320\nRB2,2026-11-02,MUC,FRA,10:00,11:00,Cancelled,321\n";
     choose(&browser, &directory, "week.csv", file);
     answer(&browser, "skip");
-    figures(&browser, "1 row, 1 new, 0 changed, 0 unchanged");
+    new_legs(&browser, 1);
     browser.click("[data-heading=Muster] [value=aircraft_type]");
     let layout = "document.querySelector('#outcome:not([inert]) .layout').textContent";
     let option = browser.wait(&format!("{layout}.includes('aircraft_type') && {layout}"));

@@ -193,7 +193,7 @@ fn downloads_show_omitted_legs_and_messages_continue_the_previous_download() {
             .contains("RB    2")
     );
     browser.fill("[name=since]", "2020-01-01 00:00");
-    assert!(download("schedule.ssm", "could not write leg").contains("NEW\nRB002"));
+    assert!(download("schedule.ssm", "Could not write leg").contains("NEW\nRB002"));
     asked(&server, "DELETE FROM legs WHERE flight_number = 2");
     assert_eq!(
         download("schedule.ssm", "change 1 leg"),

@@ -293,6 +293,74 @@ fn each_partner_and_selection_of_messages_has_its_own_mark() {
     assert!(export(&client, "schedule.ssm?check=true").body.contains("Send a full SSIM file"));
 }
 
+/// Reviews and downloads a file, and keeps its mark as a browser does. Returns the review and the file.
+fn publish(client: &mut Client, format: &str, query: &str) -> (String, String) {
+    let page = export(client, &format!("schedule.{format}?check=true&remember=true&{query}")).body;
+    let query = between(&page, "main\" href=\"?", "\"").replace("&amp;", "&");
+    let file = export(client, &format!("schedule.{format}?{query}"));
+    if let Some(marks) = file.header("set-cookie").filter(|it| it.contains("_sent=")) {
+        let login = client.cookie.split(';').next().unwrap();
+        client.cookie = format!("{login}; {}", between(marks, "", ";"));
+    }
+    (page, file.body)
+}
+
+#[test]
+fn messages_continue_from_the_partners_ssim_file() {
+    let (server, mut client) = shuttle();
+    publish(&mut client, "ssim", "partner=");
+    assert_eq!(client.get("/data/export/schedule.ssm?check=true").status, 400);
+
+    publish(&mut client, "ssim", "partner=Agent");
+    asked(&server, &format!("{RETIME} {TUESDAY}"));
+    assert!(publish(&mut client, "ssm", "partner=Agent").0.contains("change <b>1 leg<"));
+
+    // The file's period conveys the cancellation of a whole day.
+    asked(&server, "DELETE FROM legs WHERE day_of_origin = '2026-11-15'");
+    let (_, file) = publish(&mut client, "ssim", "partner=Agent");
+    assert!(between(&file, "\n2", "\n").contains("02NOV2615NOV26"), "{file}");
+    assert_eq!(publish(&mut client, "ssm", "partner=Agent").1, "");
+}
+
+#[test]
+fn a_file_without_ferry_flights_sets_only_a_partners_first_mark() {
+    const AGENT: &str = "partner=Agent&omit_ferries=true";
+    const AIRPORT: &str = "partner=Airport&omit_ferries=true";
+    let (server, mut client) = shuttle();
+    asked(&server, "UPDATE legs SET service_type = 'P' WHERE flight_number = 101");
+    publish(&mut client, "ssim", "partner=Airport");
+    let (_, file) = publish(&mut client, "ssim", AGENT);
+    assert!(file.contains("INCOMPLETE") && !file.contains("\n3 RB  101"), "{file}");
+    assert!(client.get("/data").body.contains("Agent: All flights, without ferry flights"));
+
+    asked(&server, "DELETE FROM legs WHERE day_of_origin = '2026-11-03'");
+    for query in [AGENT, AIRPORT] {
+        assert!(publish(&mut client, "ssim", query).0.contains("lacks cancellations"));
+        assert_eq!(
+            publish(&mut client, "ssm", query).1,
+            "SSM\nUTC\nCNL\nRB100\n03NOV26 03NOV26 2\n"
+        );
+    }
+
+    let (page, messages) = publish(&mut client, "ssm", "partner=Agent");
+    assert!(page.contains("omitted ferry flights") && messages.contains("RB101"), "{page}");
+}
+
+#[test]
+fn maintenance_warnings_name_times_and_pages_instead_of_ids_and_columns() {
+    let (server, client) = empty();
+    asked(&server, "INSERT INTO airplanes (registration) VALUES ('D-RBAA')");
+    let check = |start: &str| {
+        let row = format!("D-RBAA,2026-11-09 {start}Z,2026-11-09 11:00Z,BZO");
+        on_page(&client, "", format!("Registration,Start,End,Airport\n{row}").as_bytes())
+    };
+
+    assert!(check("06:00").contains("The file has unregistered airports: BZO."));
+    let page = check("07:00");
+    assert!(page.contains("D-RBAA is in maintenance from Mon 9 Nov 2026 06:00"), "{page}");
+    assert!(!page.contains("maintenance_periods."), "{page}");
+}
+
 #[test]
 fn exports_remember_their_options_and_show_the_notice_and_the_changed_flights() {
     let (server, mut client) = shuttle();

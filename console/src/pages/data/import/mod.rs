@@ -3,25 +3,31 @@
 mod affected_edits;
 mod columns;
 mod flights;
+mod mode;
 mod overruled;
 mod questions;
+mod refusals;
 mod unassigned;
 
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::Query;
+use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_database::session::inspection::Side;
 use rotabase_database::session::outcome::{Figure, ImportOutcome, Outcome};
 use rotabase_database::session::{Cause, Session, Severity, TypedNotice};
-use rotabase_queries::error::{Remedy, SqlError, SqlState};
+use rotabase_database::unstable::NoticeCause;
+use rotabase_queries::error::{Remedy, SqlState};
+use rotabase_queries::types::wording::first_lines;
 use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Counts, Format, Report, SheetReport, Topic};
 use serde::Deserialize;
 
 use self::flights::Flights;
+use self::mode::DefaultMode;
 use crate::changes::{
     Applied, BreachChanges, Departed, Detail, Effects, Ending, IMPORT_NOTE, Overruled, Transaction,
     ViolationSeries, describe_save, overruled_by_transaction, preview_or_save, record_failure,
@@ -29,12 +35,12 @@ use crate::changes::{
 };
 use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
-use crate::exchange::upload::{Upload, with_location};
-use crate::format::{Address, checksum, counted, grouped};
-use crate::pages::common::{Reader, breaches, layout, preview, wording};
-use crate::pages::data::missing_airports;
+use crate::exchange::upload::Upload;
+use crate::format::{Address, checksum, counted, grouped, time};
+use crate::pages::common::{Reader, breaches, layout, preview};
 use crate::pages::data::missing_airports::{MissingAirport, Offer};
 use crate::pages::data::next_step::next_step;
+use crate::pages::data::{missing_airports, notices};
 use crate::sessions::{AuthenticatedRequest, Settings, settings};
 
 /// The figures of an outcome that [`losses`] shows.
@@ -52,6 +58,8 @@ pub(super) struct FormParams {
     new_scenario: Option<String>,
     /// The name of the file, for the note of the change.
     file: Option<String>,
+    /// Whether a preview also reports the default of "Import as", because the user has not chosen yet.
+    default_mode: bool,
 }
 
 /// The changes that an import would make.
@@ -92,68 +100,92 @@ pub(super) async fn answer(
     describe_save(&format!("Import of {}", form.file.as_deref().unwrap_or("a file")));
     let fail = |refusal: &HttpError, report: Option<&Report>| {
         record_failure(&request, (!options.preview).then_some(refusal));
-        match report.filter(|it| options.lacks_period() && it.flight_dates.is_some()) {
-            Some(report) if refusal.error.state == SqlState::INVALID_DATETIME_FORMAT => {
-                ask_for_period(refusal, report)
-            }
-            _ => refused(refusal, report),
-        }
+        let lacks_period =
+            options.lacks_period() && refusal.error.state == SqlState::INVALID_DATETIME_FORMAT;
+        let part = match report.filter(|it| lacks_period && it.flight_dates.is_some()) {
+            Some(report) => Part::asking("Enter the period to see a preview", report),
+            None => refused(refusal, report),
+        };
+        Part { status: refusal.status, ..part }
     };
     let (upload, _request) = match Upload::open(&options, body).await {
         Ok(opened) => opened,
-        Err(error) => return fail(&error.into(), None),
+        Err(error) => return fail(&error.into(), None).respond(None, None),
     };
-    let report = Arc::clone(&upload.report);
+
+    let (report, wants_default) =
+        (Arc::clone(&upload.report), form.default_mode && options.preview);
     let loaded = match form.new_scenario.clone() {
         Some(name) => load_into_new(&request, &name, &options, upload, form).await,
         None => load(&request, &options, upload, form).await,
     };
-    match loaded {
-        Ok(result) => layout::bare("Import", result).into_response(),
-        Err(refusal) => fail(&refusal, Some(&report.lock())),
+
+    // A next version can be refused as an update of rows, so a refusal gets the default too.
+    let report = report.lock().clone();
+    let default = if wants_default { DefaultMode::find(&request, &report).await } else { Ok(None) };
+    let part = match (&default, loaded.as_ref()) {
+        (Ok(Some(DefaultMode::Ask)), _) => {
+            Part::asking("Choose how to import the file to see a preview", &report)
+        }
+        (_, Err(refusal)) | (Err(refusal), _) => fail(refusal, Some(&report)),
+        (Ok(_), Ok(part)) => part.clone(),
+    };
+    part.respond(Some(&report), default.ok().flatten())
+}
+
+/// The content that the script shows in the form, and the facts that it acts on.
+#[derive(Clone, Default)]
+struct Part {
+    status: StatusCode,
+    /// `refused`, `tried` or `loaded`.
+    state: &'static str,
+    /// Whether the user must answer before the import can continue.
+    asks: bool,
+    /// The number of legs that a merge cancels.
+    cancelled: Option<u64>,
+    /// The page that the script opens next.
+    board: Option<Address>,
+    content: Markup,
+}
+
+impl Part {
+    fn asking(heading: &str, report: &Report) -> Self {
+        let content =
+            html! { h3 { (heading) } (questions::render(report)) (columns::render(report, false)) };
+        Self { state: "refused", asks: true, content, ..Self::default() }
+    }
+
+    fn respond(self, report: Option<&Report>, default: Option<DefaultMode>) -> Response {
+        let Self { status, state, asks, cancelled, board, content } = self;
+        let dates = report.and_then(|it| it.flight_dates.as_ref());
+        let period = dates.map(|(first, last)| format!("{first}/{last}"));
+        let dates = dates.map(|(first, last)| time::period(first, last));
+
+        let section = html! {
+            section data-part data-state=(state) data-asks[asks] data-type=[report.map(file_type)]
+                data-board=[board] data-dates=[dates] data-period=[period] data-cancelled=[cancelled]
+                data-list=[report.and_then(mode::list_kind)] data-mode=[default.map(DefaultMode::name)] { (content) }
+        };
+        (status, layout::bare("Import", section)).into_response()
     }
 }
 
-fn ask_for_period(refusal: &HttpError, report: &Report) -> Response {
-    let result = html! {
-        section data-part data-state="refused" data-type=(file_type(report)) data-dates=[flight_dates(report)] {
-            h3 { "Enter the period to see a preview" }
-            (questions::render(report))
-            (columns::render(report, false))
-        }
-    };
-    (refusal.status, layout::bare("Import", result)).into_response()
-}
-
-fn flight_dates(report: &Report) -> Option<String> {
-    report.flight_dates.as_ref().map(|(first, last)| format!("{first} to {last}"))
-}
-
-/// Returns whether a message recommends `COMPLETE` or `BASELINE`.
-fn is_about_filings(error: &SqlError) -> bool {
-    error.table.as_deref() == Some("filed_legs")
-}
-
-fn refused(refusal: &HttpError, report: Option<&Report>) -> Response {
+fn refused(refusal: &HttpError, report: Option<&Report>) -> Part {
     let asks = Topic::Question.is_of(&refusal.error);
     // An error with a context arose when a row was stored, after its columns had been read.
     let opens_columns = !asks && refusal.error.context.is_none();
-    let error = with_form_hint(wording::for_planners(refusal), report.map(|it| it.format));
-    let result = html! {
-        section data-part data-state="refused" data-asks[asks] data-type=[report.map(file_type)]
-            data-dates=[report.and_then(flight_dates)] {
-            @if asks { h3 { "Answer the questions to see a preview" } }
-            @if let Some(report) = report { (questions::render(report)) }
-            @if !asks {
-                (layout::sql_error(&with_location(error)))
-                @if let Some(Cause::MissingTimeZones { airports }) = refusal.cause.as_deref() {
-                    @if !airports.is_empty() { (missing_airports::time_zone_form(airports.iter().map(String::as_str))) }
-                }
+    let content = html! {
+        @if asks { h3 { "Answer the questions to see a preview" } }
+        @if let Some(report) = report { (questions::render(report)) }
+        @if !asks {
+            (refusals::render(refusal, report.map(|it| it.format)))
+            @if let Some(Cause::MissingTimeZones { airports }) = refusal.cause.as_deref() {
+                @if !airports.is_empty() { (missing_airports::time_zone_form(airports.iter().map(String::as_str))) }
             }
-            @if let Some(report) = report { (columns::render(report, opens_columns)) }
         }
+        @if let Some(report) = report { (columns::render(report, opens_columns)) }
     };
-    (refusal.status, layout::bare("Import", result)).into_response()
+    Part { state: "refused", asks, content, ..Part::default() }
 }
 
 /// Returns the value of the form's field "File type": the name of the format or, for a CSV file, of its table.
@@ -172,46 +204,6 @@ fn has_legs(report: &Report) -> bool {
         || report.sheets.iter().any(|sheet| sheet.table.is_ok_and(Table::has_legs))
 }
 
-/// Replaces a hint about SQL syntax with one that refers to the upload form.
-fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlError {
-    let hint = match error.remedy() {
-        _ if error.state == SqlState::UNIQUE_VIOLATION && error.hint.is_some() => {
-            "Select \"Update existing rows\", or remove those rows from the file."
-        }
-        _ if error.state == SqlState::EXCLUSION_VIOLATION
-            && error.table.as_deref() == Some("legs") =>
-        {
-            "Correct the times, or select \"Skip rows with errors\" to leave the overlapping legs unassigned."
-        }
-        _ if is_about_filings(&error) && error.state == SqlState::WARNING => {
-            "To cancel these legs, import the file as \"Complete schedule\" instead."
-        }
-        _ if is_about_filings(&error) => {
-            "First import the file from which these legs come as \"Previous version\". \
-             Or select \"Revert edits and ASMs\", which keeps the omitted legs."
-        }
-        Some(Remedy::IgnoreRevisions) => {
-            "Export the data again, or select \"Skip rows with errors\" to import only the other rows. \"Overwrite changes made since the export\" reverts the later changes."
-        }
-        Some(Remedy::SkipErrors) if format == Some(Format::Messages) => {
-            "Correct the message, or select \"Skip messages with errors\"."
-        }
-        Some(Remedy::SkipErrors) => "Correct the file, or select \"Skip rows with errors\".",
-        Some(Remedy::SetLayout) => "Select the file type above, or the columns below.",
-        Some(Remedy::SetHorizon) => "Enter the last day of operation under \"Horizon\".",
-        Some(Remedy::SetSentOn) => "Enter the date of the messages under \"Sent on\".",
-        Some(Remedy::ReadAsSsim) => "Select the file type \"Schedule (SSIM)\".",
-        Some(Remedy::ReadAsMessages) => "Select the file type \"SSM or ASM messages\".",
-        Some(Remedy::WithdrawAdHoc) => {
-            "To accept the change of one date, import it as an SSM with NEW XASM or CNL XASM. \
-             To accept all, select \"Revert edits and ASMs\", which applies to all flights."
-        }
-        Some(Remedy::SetTimeZones) => "Set the time zones below.",
-        _ => return error,
-    };
-    error.with_hint(hint)
-}
-
 /// Imports the file into a new scenario, and drops that again if the import fails.
 async fn load_into_new(
     request: &AuthenticatedRequest,
@@ -219,7 +211,7 @@ async fn load_into_new(
     options: &ImportOptions,
     upload: Upload,
     form: FormParams,
-) -> Result<Markup> {
+) -> Result<Part> {
     // Only the import is the request's save, and uses its key.
     let plan = request.within(None);
     plan.rows::<()>(scenarios::CREATE, &[name, options.note.as_deref().unwrap_or_default()])
@@ -232,7 +224,8 @@ async fn load_into_new(
         // The error of the import matters more than that of a role which cannot drop scenarios.
         let _ = plan.rows::<()>(scenarios::DROP, &[name]).await;
     }
-    loaded.map(|_| html! { section data-part data-state="loaded" data-board=(Address::new(Some(name), "/changes")) {} })
+    let board = Some(Address::new(Some(name), "/changes"));
+    loaded.map(|_| Part { state: "loaded", board, ..Part::default() })
 }
 
 async fn load(
@@ -240,7 +233,7 @@ async fn load(
     options: &ImportOptions,
     upload: Upload,
     form: FormParams,
-) -> Result<Markup> {
+) -> Result<Part> {
     const FIRST_DAY: &str = "SELECT min(departure_time)::date FROM legs";
     let (report, is_preview) = (Arc::clone(&upload.report), options.preview);
     let settings: Settings = settings().into_iter().chain(options.settings()).collect();
@@ -255,8 +248,8 @@ async fn load(
     let (mut imported, ending) = result.value;
     imported.notices.extend(result.notices);
     for TypedNotice { notice, .. } in &mut imported.notices {
-        if notice.error.remedy() == Some(Remedy::WithdrawAdHoc) || is_about_filings(&notice.error) {
-            notice.error = with_form_hint(notice.error.clone(), None);
+        if notice.error.remedy() == Some(Remedy::WithdrawAdHoc) {
+            notice.error = refusals::with_form_hint(notice.error.clone(), None);
         }
     }
 
@@ -337,55 +330,59 @@ fn render(
     ending: &Ending,
     advice: &Markup,
     board: Option<Address>,
-) -> Markup {
+) -> Part {
     let summary = notices.iter().find_map(|it| it.outcome.as_deref());
     let losses = losses(summary, report, preview.as_ref());
     let preview = preview.as_ref().filter(|_| !matches!(ending, Ending::Saved(_)));
-    html! {
-        section data-part data-state=(if preview.is_some() { "tried" } else { "loaded" }) data-type=(file_type(report)) data-board=[board]
-            data-dates=[flight_dates(report)] {
-            @match ending {
-                Ending::Previewed | Ending::Outdated => {
-                    @if *ending == Ending::Outdated { (preview::outdated()) }
-                    h3 { "Preview: the file has not been imported yet" }
-                    // The script adds the answered questions.
-                    div.questions { @for it in questions::applicable(report) { (questions::suggestion(it)) } }
-                },
-                Ending::Saved(None) => p.success { "The file was imported. It contained no changes." },
-                Ending::Saved(Some(id)) => p.success {
-                    "The file was imported. "
-                    @if id.is_empty() || request.scenario.is_some() { a href=(request.link("/changes")) { "View the changes" } }
-                    @else { a href=(Address::of_change(id, "")) { "View or undo the change" } }
-                },
-            }
-            (advice)
-            (losses)
-            @match (&summary, report.sheets.as_slice()) {
-                (Some(outcome), _) => ul.figures {
-                    @for it in outcome.figures().iter().filter(|it| it.count == 0 || !LOSSES.contains(&it.field)) { (figure(&grouped(it.count), label(it))) }
-                },
-                (None, []) => ul.figures { (total(*rows, "leg")) },
-                (None, [sheet]) if report.format == Format::Csv => (row_figures(sheet)),
-                (None, sheets) => (sheet_table(sheets)),
-            }
-            @if summary.is_some() { (other_tables(report)) }
-            @if let Some(preview) = preview { (missing_airports::form(&preview.missing_airports)) }
-            (render_notices(notices, report, preview))
-            @if let Some(import) = import_outcome(notices) { (affected_edits::render(import)) }
-            @if let Some(Preview { violations, breaches, flights, overruled, checksum, .. }) = preview {
-                input type="hidden" name="seen" value=(checksum);
-                (overruled::render(overruled))
-                (columns::render(report, false))
-                // Omit "no violations" if the summary already reports that.
-                @if summary.is_none() || !violations.is_empty() { (preview::violations(violations)) }
-                (breaches::changes(breaches))
-                @match flights {
-                    Some((before, after)) => (flights::render(before, after)),
-                    None => @if has_legs(report) { p.quiet { "The schedule is too large to list the changed series." } },
-                }
+    let content = html! {
+        @match ending {
+            Ending::Previewed | Ending::Outdated => {
+                @if *ending == Ending::Outdated { (preview::outdated()) }
+                h3 { "Preview: the file has not been imported yet" } " "
+            },
+            Ending::Saved(None) => p.success { "The file was imported. It contained no changes." },
+            Ending::Saved(Some(id)) => p.success {
+                "The file was imported. "
+                @if id.is_empty() || request.scenario.is_some() { a href=(request.link("/changes")) { "View the changes" } }
+                @else { a href=(Address::of_change(id, "")) { "View or undo the change" } }
+            },
+        }
+        (advice)
+        (losses)
+        @match (&summary, report.sheets.as_slice()) {
+            (Some(outcome), _) => ul.figures {
+                @for it in outcome.figures().iter().filter(|it| it.count == 0 || !LOSSES.contains(&it.field)) { (figure(&grouped(it.count), label(it))) }
+            },
+            (None, []) => ul.figures { (total(*rows, "leg")) },
+            (None, [sheet]) if report.format == Format::Csv => (row_figures(sheet)),
+            (None, sheets) => (sheet_table(sheets)),
+        }
+        @if summary.is_some() { (other_tables(report)) }
+        @if let Some(preview) = preview { (overruled::render(&preview.overruled)) }
+        @for it in notices.iter().filter(|it| notices::reports_reverted_edits(it)) { (notices::render(it)) }
+        @if let Some(preview) = preview {
+            // The script adds the answered questions.
+            div.questions { @for it in questions::applicable(report) { (questions::suggestion(report, it)) } }
+            (missing_airports::form(&preview.missing_airports))
+        }
+        (render_notices(notices, report, preview))
+        @if let Some(import) = import_outcome(notices) { (affected_edits::render(import)) }
+        @if let Some(Preview { violations, breaches, flights, checksum, .. }) = preview {
+            input type="hidden" name="seen" value=(checksum);
+            (columns::render(report, false))
+            // Omit "no violations" if the summary already reports that.
+            @if summary.is_none() || !violations.is_empty() { (preview::violations(violations)) }
+            (breaches::changes(breaches))
+            @match flights {
+                Some((before, after)) => (flights::render(before, after)),
+                None => @if has_legs(report) { p.quiet { "The schedule is too large to list the changed series." } },
             }
         }
-    }
+    };
+
+    let state = if preview.is_some() { "tried" } else { "loaded" };
+    let cancelled = import_outcome(notices).map(|it| it.counts.cancelled);
+    Part { state, cancelled, board, content, ..Part::default() }
 }
 
 /// Renders the figures that a planner must not overlook, unless all are zero.
@@ -398,7 +395,11 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
     let losses = [
         (cancelled.or(Some(from_sheets)), "leg", " cancelled"),
         (preview.map(|it| it.unassigned).max(released), "leg", " left unassigned"),
-        (overruled, "leg", " with planners' edits overruled"),
+        (
+            overruled.or(preview.map(|it| overruled::legs(&it.overruled))),
+            "leg",
+            " with planners' edits overruled",
+        ),
         (appeared.or(preview.map(added)), "new violation", ""),
     ];
     let text = |(count, noun, rest): (Option<u64>, &str, &str)| {
@@ -415,8 +416,12 @@ fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Pre
     let is_among_questions = |it: &TypedNotice| {
         preview.is_some() && questions::applicable(report).any(|own| own.warning == it.notice.error)
     };
-    let is_about_airports =
-        |it: &TypedNotice| it.notice.error.table.as_deref() == Some("unregistered_airports");
+    let about_airports = |it: &TypedNotice| match NoticeCause::of(it) {
+        Some(NoticeCause::UnregisteredAirports(codes)) => {
+            Some(notices::unregistered_airports(codes))
+        }
+        _ => None,
+    };
     // These notices recommend SQL statements, for which the console has pages.
     let is_for_sql = |it: &TypedNotice| {
         matches!(
@@ -424,27 +429,29 @@ fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Pre
             Some("schedule_findings" | "known_airports" | "affected_edits")
         )
     };
-    // The figures and the columns repeat most notices about sheets. One with a hint needs attention, and so
-    // does the one about other carriers.
+    // The figures and the columns repeat most notices about sheets. One with a hint or a cause needs attention.
     let is_harmless = |it: &&TypedNotice| {
-        let is_about_sheets = !report.sheets.is_empty() && it.outcome.is_none();
+        let is_about_sheets = !report.sheets.is_empty();
         let is_plain_notice = it.notice.severity != Severity::Warning
             && it.notice.error.hint.is_none()
-            && it.notice.error.column.as_deref() != Some("carrier");
+            && NoticeCause::of(it).is_none();
         Topic::Reading.is_of(&it.notice.error) || (is_about_sheets && is_plain_notice)
     };
     let (readings, shown): (Vec<_>, Vec<_>) = notices
         .iter()
-        .filter(|it| !is_about_airports(it) && !is_for_sql(it) && !is_among_questions(it))
+        .filter(|it| it.outcome.is_none() && !notices::reports_reverted_edits(it))
+        .filter(|it| about_airports(it).is_none() && !is_for_sql(it) && !is_among_questions(it))
         .partition(is_harmless);
     html! {
-        @for it in shown {
-            @let error = &it.notice.error;
-            @if it.outcome.is_none() { (layout::notice(it)) }
-            @else if let Some(detail) = &error.detail { details { summary { "Legs that become unassigned" } p.detail { (detail) } } }
+        @for it in shown { (notices::render(it)) }
+        @if let Some(import) = import_outcome(notices).filter(|it| it.released.count > 0) {
+            details {
+                summary { "Legs that become unassigned" }
+                p.detail { (first_lines(import.released_labels.clone(), import.released.count)) }
+            }
         }
-        @if !readings.is_empty() { details { summary { "How the file was read" } @for it in readings { (layout::notice(it)) } } }
-        @for it in notices.iter().filter(|it| !offers_airports && is_about_airports(it)) { p.quiet { (it.notice.error.message) } }
+        @if !readings.is_empty() { details { summary { "How the file was read" } @for it in readings { (notices::render(it)) } } }
+        @if !offers_airports { @for it in notices.iter().filter_map(about_airports) { p.quiet { (it) } } }
     }
 }
 
@@ -514,6 +521,7 @@ fn label(figure: &Figure) -> &str {
         "retimed" => "retimed",
         "appeared" => "new violations",
         "ended" => "resolved",
+        "unknown" => "changed without a check for planners' edits",
         _ => &figure.label,
     }
 }

@@ -1,7 +1,5 @@
 //! Lists the planners' edits that an import would overrule.
 
-use std::collections::BTreeSet;
-
 use maud::{Markup, html};
 
 use crate::changes::Overruled;
@@ -11,7 +9,13 @@ use crate::pages::common::listing;
 /// The maximum number of listed series.
 const SERIES_MAX: usize = 100;
 
-pub(super) fn render(Overruled(edits): &Overruled) -> Markup {
+/// Counts the legs with overruled edits.
+pub(super) fn legs(Overruled(edits): &Overruled) -> u64 {
+    edits.values().flatten().map(|_| 1).sum()
+}
+
+pub(super) fn render(overruled: &Overruled) -> Markup {
+    let Overruled(edits) = overruled;
     let table = html! {
         table.rows.overruled {
             thead { tr { th { "Flight" } th { "The file's change" } th { "Edited by" } th { "Period" } th.number { "Legs" } } }
@@ -28,7 +32,7 @@ pub(super) fn render(Overruled(edits): &Overruled) -> Markup {
     };
     html! {
         @if !edits.is_empty() {
-            h3 { "The file overrules planners' edits of " (counted(edits.values().map(BTreeSet::len).sum::<usize>(), "leg")) }
+            h3 { "The file overrules planners' edits of " (counted(legs(overruled), "leg")) }
             (listing::frame("Overruled edits", &table))
             @if edits.len() > SERIES_MAX { p.quiet { "and " (counted(edits.len() - SERIES_MAX, "more row")) } }
         }

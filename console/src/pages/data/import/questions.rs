@@ -2,7 +2,8 @@
 
 use maud::{Markup, html};
 use rotabase_engine::schedule::AirportCode;
-use rotabase_sheets::{Answer, Choice, Question, Report, Suggestion};
+use rotabase_sheets::tables::ColumnId;
+use rotabase_sheets::{Answer, Choice, HeadingReport, Question, Report, Suggestion};
 
 use super::columns;
 use crate::exchange::import_options::parameter_of;
@@ -21,16 +22,46 @@ pub(super) fn applicable(report: &Report) -> impl Iterator<Item = &Suggestion> {
     report.suggestions.iter().filter(|it| matches!(it.choice.answer, Answer::Layout(_)))
 }
 
-/// Renders a warning as a question that needs no answer. Its second choice undoes the first.
-pub(super) fn suggestion(suggestion: &Suggestion) -> Markup {
-    let title = format!("Warning: {}", suggestion.warning.message);
+/// Returns the unused heading that a correction reads, and the name of its new column.
+fn corrected<'r>(
+    report: &'r Report,
+    suggestion: &'r Suggestion,
+) -> Option<(&'r HeadingReport, &'r str)> {
+    let Answer::Layout(layout) = &suggestion.choice.answer else { return None };
+    let own = layout.sheets.values().next().unwrap_or(layout);
+    let sheet = report.sheets.iter().find(|it| it.name == suggestion.sheet)?;
+    let mut unused = sheet.headings.iter().filter(|it| it.column.is_none());
+    unused.find_map(|it| Some((it, own.columns.get(&it.key)?.column.as_deref()?)))
+}
+
+/// Renders a warning as a question that needs no answer. Its second choice undoes the first. Once the correction has
+/// ended the warning, the script shows `data-applied` in its place.
+pub(super) fn suggestion(report: &Report, suggestion: &Suggestion) -> Markup {
+    let name = format!("Warning: {}", capitalised(&suggestion.warning.message));
+    let (mut title, mut detail) = (name.clone(), suggestion.warning.detail.as_deref());
+    let (mut applied, mut correction) =
+        ("Correction applied".to_owned(), suggestion.choice.clone());
+
+    let corrected = corrected(report, suggestion);
+    if let Some((HeadingReport { key, .. }, column)) = corrected {
+        applied = format!("Correction applied to column \"{key}\"");
+        if column == ColumnId::Position.name() {
+            title = format!(
+                "Warning: Column \"{key}\" is ignored, but may show where each aircraft is."
+            );
+            detail = Some("Without it, planning assumes where an aircraft without legs starts.");
+            correction.text = "Read the column as aircraft positions".into();
+        }
+    }
+
     html! {
-        fieldset.question name=(title) data-sheet=[&suggestion.sheet] {
+        fieldset.question name=(name) data-sheet=[&suggestion.sheet] data-applied=(applied)
+            data-corrects=[corrected.map(|it| &it.0.key)] {
             legend { (title) }
-            @if let Some(detail) = &suggestion.warning.detail { p.detail { (detail) } }
-            (choice(&suggestion.choice, &title))
+            @if let Some(detail) = detail { p.detail { (detail) } }
+            (choice(&correction, &name))
             label {
-                input type="radio" name=(title) value="{}" data-parameter="layout" checked;
+                input type="radio" name=(name) value="{}" data-parameter="layout" checked;
                 span { "Import the file without this correction" }
             }
         }

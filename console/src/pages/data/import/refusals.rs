@@ -1,0 +1,72 @@
+//! Words the refusals of an import for planners, who see the form's options and not those of COPY.
+
+use maud::{Markup, html};
+use rotabase_queries::error::{Remedy, SqlError, SqlState};
+use rotabase_sheets::Format;
+
+use crate::error::HttpError;
+use crate::exchange::upload::with_location;
+use crate::pages::common::{layout, wording};
+
+pub(super) fn render(refusal: &HttpError, format: Option<Format>) -> Markup {
+    let mut error = with_form_hint(wording::for_planners(refusal), format);
+    error.message = wording::capitalised(&error.message);
+    if lacks_previous_version(&error) {
+        error.message = "The existing legs were not imported as a complete schedule.".into();
+        error = error.with_detail(
+            "Without the previous version, \
+             the import cannot distinguish the file's changes from planners' edits.",
+        );
+    }
+
+    // The message names both legs. The detail has their ids, but also the file's other bad rows.
+    let folded = if is_overlap(&error) { error.detail.take() } else { None };
+    html! {
+        (layout::sql_error(&with_location(error)))
+        @if let Some(detail) = folded { details { summary { "Details of all rejected rows" } pre.plan { (detail) } } }
+    }
+}
+
+fn lacks_previous_version(error: &SqlError) -> bool {
+    error.state == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
+        && error.table.as_deref() == Some("filed_legs")
+}
+
+fn is_overlap(error: &SqlError) -> bool {
+    error.state == SqlState::EXCLUSION_VIOLATION && error.table.as_deref() == Some("legs")
+}
+
+/// Replaces a hint about SQL syntax with one that refers to the upload form.
+pub(super) fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlError {
+    let hint = match error.remedy() {
+        _ if error.state == SqlState::UNIQUE_VIOLATION && error.hint.is_some() => {
+            "Select \"Update existing rows\", or remove those rows from the file."
+        }
+        _ if is_overlap(&error) => {
+            "Correct the times, or select \"Skip rows with errors\" to leave the overlapping legs unassigned."
+        }
+        _ if lacks_previous_version(&error) => {
+            "First import the file from which these legs come as \"Previous version\". \
+             Or select \"Revert edits and ASMs\", which keeps the omitted legs."
+        }
+        Some(Remedy::IgnoreRevisions) => {
+            "Export the data again, or select \"Skip rows with errors\" to import only the other rows. \"Overwrite changes made since the export\" reverts the later changes."
+        }
+        Some(Remedy::SkipErrors) if format == Some(Format::Messages) => {
+            "Correct the message, or select \"Skip messages with errors\"."
+        }
+        Some(Remedy::SkipErrors) => "Correct the file, or select \"Skip rows with errors\".",
+        Some(Remedy::SetLayout) => "Select the file type above, or the columns below.",
+        Some(Remedy::SetHorizon) => "Enter the last day of operation under \"Horizon\".",
+        Some(Remedy::SetSentOn) => "Enter the date of the messages under \"Sent on\".",
+        Some(Remedy::ReadAsSsim) => "Select the file type \"Schedule (SSIM)\".",
+        Some(Remedy::ReadAsMessages) => "Select the file type \"SSM or ASM messages\".",
+        Some(Remedy::WithdrawAdHoc) => {
+            "To accept the change of one date, import it as an SSM with NEW XASM or CNL XASM. \
+             To accept all, select \"Revert edits and ASMs\", which applies to all flights."
+        }
+        Some(Remedy::SetTimeZones) => "Set the time zones below.",
+        _ => return error,
+    };
+    error.with_hint(hint)
+}
