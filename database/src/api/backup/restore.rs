@@ -3,6 +3,7 @@
 //! The log is written to a subdirectory, verified and then moved into place. An interrupted restore therefore leaves no
 //! database that could be opened.
 
+use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -94,6 +95,7 @@ pub async fn restore_with_revision(
     let data = &options.data;
     refuse_used(data)?;
     make_directory(data)?;
+    let _lock = lock_unused(data)?;
     let unfinished = data.join(UNFINISHED_DIRECTORY);
     if unfinished.exists() {
         remove_unfinished(data).map_err(failed("remove an unfinished restore"))?;
@@ -247,6 +249,25 @@ pub(crate) fn check_not_restoring(data: &Path) -> Result<()> {
         .with_hint("Run the restore again."))
 }
 
+/// Keeps other restores out of a directory until the result is dropped. They would remove this one as unfinished.
+fn lock_unused(data: &Path) -> Result<File> {
+    let directory = File::open(data).map_err(failed("open the directory"))?;
+    // Some network file systems cannot lock a directory, which must not prevent a restore.
+    if let Err(TryLockError::WouldBlock) = directory.try_lock() {
+        return Err(error!(
+            OBJECT_IN_USE,
+            "another restore into \"{}\" is running",
+            data.display()
+        )
+        .with_detail("Another process has locked the directory.")
+        .with_hint("Wait for that restore to finish, or stop it first."));
+    }
+
+    // Another restore may have finished just before the lock.
+    refuse_used(data)?;
+    Ok(directory)
+}
+
 /// Rejects a directory that is not empty. Ignores `lost+found` and the remainder of an interrupted restore.
 fn refuse_used(data: &Path) -> Result<()> {
     let entries = match std::fs::read_dir(data) {
@@ -275,5 +296,5 @@ pub(super) fn io_error(what: &str, error: &std::io::Error) -> SqlError {
 }
 
 pub(super) fn sync_directory(path: &Path) -> std::io::Result<()> {
-    std::fs::File::open(path)?.sync_all()
+    File::open(path)?.sync_all()
 }

@@ -269,6 +269,23 @@ fn killed_restore_does_not_start_and_can_be_repeated() {
 }
 
 #[test]
+fn restore_leaves_the_files_of_a_running_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let [backup, data] = ["backup", "data"].map(|it| directory.path().join(it));
+    command::back_up(&Server::start(), &backup).expect_success();
+
+    let in_progress = data.join("restoring/source");
+    std::fs::create_dir_all(&in_progress).unwrap();
+    let running = std::fs::File::open(&data).unwrap();
+    running.lock().unwrap();
+
+    let mut restore = Command::new(binary());
+    restore.args(["restore", "--from", text(&backup), "--data", text(&data)]);
+    let printed = tool::run(&mut restore, "");
+    assert!(printed.err.contains("another restore") && in_progress.exists(), "{printed:?}");
+}
+
+#[test]
 #[ignore = "slow"]
 fn runbook_turns_a_single_node_into_a_cluster() {
     let before = "rotabase start --data plan > plan.log 2>&1 --listen 127.0.0.1:7432 \
