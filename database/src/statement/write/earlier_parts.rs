@@ -145,7 +145,7 @@ impl<'e> CurrentRows<'e> {
         };
         let Some(current) = &self.current else { return update(old, new) };
         let Some(row) = find_row(context, self.target, old, current)? else {
-            return update(old, new).map(without_commands);
+            return self.after_cascade(update(old, new)?);
         };
 
         let mut rebased = row.clone();
@@ -172,6 +172,25 @@ impl<'e> CurrentRows<'e> {
             };
         }
         update(&row, rebased)
+    }
+
+    /// Adapts the update of a row that a cascade has deleted. The row survives only if it moves to another airplane, and no
+    /// part has deleted that airplane or the row's rotation.
+    fn after_cascade(&self, mut change: RowChange) -> Result<RowChange> {
+        let may_move =
+            matches!(self.target, Target::AirplaneRotations | Target::MaintenancePeriods);
+        if !may_move || change.requests.is_empty() {
+            return Ok(without_commands(change));
+        }
+
+        // Only the first command goes to the former airplane.
+        change.requests.remove(0);
+        for id in change.requests.iter().map(|request| &request.id) {
+            if exists(id, None, &self.selected.snapshot)? && !exists(id, None, self.snapshot())? {
+                return Ok(without_commands(change));
+            }
+        }
+        Ok(change)
     }
 
     /// Returns whether an earlier part has deleted `rotation`, to which a leg or an airplane belonged.
