@@ -17,14 +17,14 @@
 //! an exclusive lock again for a later statement. That statement still takes the barrier, because a lock does not cover
 //! the leg's neighbours.
 //!
-//! In a locking transaction, INSERT, UPDATE and DELETE lock a child row itself, such as an assignment. Other writes lock
+//! In a locking transaction, INSERT, UPDATE and DELETE lock only a child row, such as an assignment. Other writes also lock
 //! its owner: a plan depends on the airplane's other rows, and an optimistic COMMIT can conflict with changes to them.
 
 use std::collections::BTreeSet;
 
 use rotabase_engine::domain::{Domain as _, OWN_PART};
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::schedule::{AggregateId, Command, LegId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, LegId, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Part;
 use rotabase_queries::projection::{Snapshot, part_of};
@@ -106,6 +106,9 @@ pub(crate) fn note_new_keys(
 
     let keys = keys();
     written.new_legs.extend(keys.iter().filter_map(leg_of));
+    if is_locking {
+        written.rows.extend(keys.iter().filter_map(insertion_lock));
+    }
     note_written(context, || keys.into_iter().map(|(id, part)| (id, Some(part))).collect());
 }
 
@@ -162,6 +165,17 @@ pub(crate) fn new_key(id: AggregateId, command: &Command) -> Option<Row<Schedule
     }
 }
 
+/// Returns the lock that orders the inserts of an airplane, an airport or one of their children. Unlike the row's own lock, it
+/// blocks no command, so an INSERT that continues without it can commit. It has the form of a leg that does not exist.
+pub(crate) fn insertion_lock((id, part): &Row<Schedule>) -> Option<Row<Schedule>> {
+    Schedule::has_child_rows(id).then(|| {
+        let mut owner = Vec::new();
+        Schedule::encode_id(id, &mut owner);
+        let key = Uuid::new_v5(&Uuid::from_u128(*part), &owner);
+        (AggregateId::Rotation(RotationId(Uuid::max())), key.as_u128())
+    })
+}
+
 /// Returns the leg that a lock protects, if any.
 pub(crate) fn leg_of(row: &Row<Schedule>) -> Option<LegId> {
     leg_or_child_of(row).filter(|_| !Schedule::has_child_rows(&row.0))
@@ -193,9 +207,7 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
         txn.has_unlocked_writes = false;
 
         let shares_owners = R::SHARES_OWNERS && txn.is_locking();
-        if shares_owners {
-            add_cascaded_children(&mut written.rows, txn.events_since(mark));
-        }
+        add_cascaded_children(&mut written.rows, txn.events_since(mark));
 
         // Held rows are current, but their neighbours, with which they must not overlap, may not be.
         let needs_barrier = written.may_lag && runs == 1 && !written.rows.is_empty();
@@ -263,7 +275,10 @@ fn missing_locks(
     for row in rows {
         let holder = leg_of(row).map(|leg| txn.stored_holder(leg)).transpose()?.flatten();
         let lock = RowLock::<Schedule> { row: (holder.unwrap_or(row.0), row.1), shared: false };
-        wanted.insert(if shares_owners { lock.row } else { lock.widened().row });
+        wanted.insert(lock.row);
+        if !shares_owners {
+            wanted.insert(lock.widened().row);
+        }
     }
     Ok(wanted.difference(&context.transaction.settled_rows).copied().collect())
 }

@@ -73,7 +73,6 @@ pub enum WritesInFlight {
 #[derive(Clone, Copy, Debug)]
 struct LockOptions {
     if_busy: IfBusy,
-    /// Whether all members support [`Feature::LockQueue`].
     has_queue: bool,
     /// Whether a remote leader that grants the request at once also passes the barrier.
     with_barrier: bool,
@@ -97,6 +96,8 @@ pub struct HeldRows<D: Domain> {
     follows_leaders: bool,
     /// The number of rows that the transaction has asked for.
     requested: usize,
+    /// Whether all members supported [`Feature::LockQueue`] at its first lock. Mixing both kinds of locks could deadlock.
+    has_queue: bool,
 }
 
 /// A transaction's locks, shared with the task that follows leader changes.
@@ -142,7 +143,12 @@ impl<D: Domain> Node<D> {
     /// these locks.
     pub fn lock_rows_for(&self, transaction: Uuid) -> HeldRows<D> {
         let holder = LockHolder { node: self.clone(), transaction, leaders: Mutex::default() };
-        HeldRows { holder: Arc::new(holder), follows_leaders: false, requested: 0 }
+        HeldRows {
+            holder: Arc::new(holder),
+            follows_leaders: false,
+            requested: 0,
+            has_queue: self.supports(Feature::LockQueue),
+        }
     }
 
     /// Returns pairs of a waiting and a blocking transaction, without contacting other nodes. A wait of this node's
@@ -238,12 +244,11 @@ impl<D: Domain> HeldRows<D> {
         with_barrier: bool,
     ) -> Result<WritesInFlight, LockError<D>> {
         self.requested += rows.len();
-        let has_queue = self.holder.node.supports(Feature::LockQueue);
-        let options = LockOptions { if_busy, has_queue, with_barrier };
+        let options = LockOptions { if_busy, has_queue: self.has_queue, with_barrier };
 
         let mut writes = WritesInFlight::Proposed;
         let mut busy = BTreeSet::new();
-        for (shard, (numbers, rows)) in self.split_by_shard(rows, has_queue) {
+        for (shard, (numbers, rows)) in self.split_by_shard(rows) {
             match self.lock_in(shard, rows, options).await {
                 Err(LockError::Busy(of_shard)) => {
                     busy.extend(of_shard.into_iter().map(|number| numbers[number]));
@@ -261,7 +266,7 @@ impl<D: Domain> HeldRows<D> {
     }
 
     /// Groups locks by shard, and adds their home locks.
-    fn split_by_shard(&self, locks: Vec<RowLock<D>>, has_queue: bool) -> ShardLocks<D> {
+    fn split_by_shard(&self, locks: Vec<RowLock<D>>) -> ShardLocks<D> {
         let mut by_shard = ShardLocks::new();
         let mut add = |shard: ShardId, number: usize, lock: RowLock<D>| {
             let (numbers, locks) = by_shard.entry(shard).or_default();
@@ -271,11 +276,11 @@ impl<D: Domain> HeldRows<D> {
 
         for (number, lock) in locks.into_iter().enumerate() {
             // An older leader checks only the owner's lock before it changes a child row.
-            let lock = if has_queue { lock } else { lock.widened() };
+            let lock = if self.has_queue { lock } else { lock.widened() };
             let (id, part) = &lock.row;
             let shard = self.holder.node.shard_of(id);
 
-            let fixed_home = (has_queue && shard != HOME_SHARD).then(|| id.clone());
+            let fixed_home = (self.has_queue && shard != HOME_SHARD).then(|| id.clone());
             let home = if D::has_child_rows(id) {
                 fixed_home
             } else if self.requested <= HOME_LOCKS_MAX.get() {

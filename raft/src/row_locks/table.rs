@@ -2,16 +2,16 @@
 //!
 //! Two locks conflict unless both are shared, if they are on the same row, or on a
 //! [child row](Domain::has_child_rows) and its owner. Different children of one owner are independent. A request is
-//! granted as a whole, after the earlier ones that conflict with it. [`WaitGraph`] has the exceptions.
+//! granted as a whole, after the earlier ones that conflict with it. [`super::wait_graph`] has the exceptions.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use rotabase_engine::domain::{Domain, OWN_PART};
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use super::wait_graph::WaitGraph;
+use super::wait_graph::LazyGraph;
 use super::{IfBusy, LockRequest, Locked, Queueing, ROWS_MAX, Row, RowLock, WAITERS_MAX, WaitEnd};
 
 #[derive(Debug)]
@@ -52,7 +52,12 @@ impl<D: Domain> Table<D> {
             if self.rows.len() + request.rows.len() > ROWS_MAX.get() {
                 return Locked::Full;
             }
+            let ignores_queue = request.queueing == Queueing::Relock;
             self.grant(request);
+            if ignores_queue {
+                // The transaction may wait for other rows, behind a request that now waits for it.
+                self.end_waits();
+            }
             return Locked::Granted;
         }
 
@@ -93,11 +98,11 @@ impl<D: Domain> Table<D> {
     fn busy(&self, request: &LockRequest<D>) -> Vec<usize> {
         let transaction = request.transaction;
         let overtaken = LazyCell::new(|| {
-            if self.may_be_awaited(transaction) {
-                WaitGraph::of(self).waiting_for(transaction)
-            } else {
-                BTreeSet::new()
-            }
+            let mut graph = LazyGraph::default();
+            graph
+                .around(self, transaction)
+                .map(|it| it.waiting_for(transaction))
+                .unwrap_or_default()
         });
 
         let keeps_order = self.keeps_order(request);
@@ -137,7 +142,7 @@ impl<D: Domain> Table<D> {
         self.waiting.retain(|waiter| !waiter.end.is_closed());
 
         // A granted request had no blocker, so it was on no cycle, and the graph stays valid.
-        let mut graph = None;
+        let mut graph = LazyGraph::default();
         let mut position = 0;
         while position < self.waiting.len() {
             let Some(result) = self.end_of_wait(position, &mut graph) else {
@@ -151,20 +156,18 @@ impl<D: Domain> Table<D> {
             if end.send(result).is_ok() && result == WaitEnd::Granted {
                 self.grant(request);
             } else {
-                (graph, position) = (None, 0);
+                (graph, position) = (LazyGraph::default(), 0);
             }
         }
     }
 
-    /// Decides one waiter. It builds the `graph` only if the waiter can be on a cycle, which is rare.
-    fn end_of_wait(&self, position: usize, graph: &mut Option<WaitGraph>) -> Option<WaitEnd> {
+    fn end_of_wait(&self, position: usize, graph: &mut LazyGraph) -> Option<WaitEnd> {
         let request = &self.waiting[position].request;
         let LockRequest { transaction, if_busy, .. } = *request;
 
         if self.blocking_holders(request).next().is_some() {
             let gives_way = if_busy == IfBusy::WaitUnlessDeadlocked
-                && self.may_be_awaited(transaction)
-                && graph.get_or_insert_with(|| WaitGraph::of(self)).is_on_cycle(transaction);
+                && graph.around(self, transaction).is_some_and(|it| it.is_on_cycle(transaction));
             return gives_way.then_some(WaitEnd::Deadlocked);
         }
 
@@ -173,8 +176,8 @@ impl<D: Domain> Table<D> {
             return Some(WaitEnd::Granted);
         }
 
-        let overtakes = self.may_be_awaited(transaction)
-            && !graph.get_or_insert_with(|| WaitGraph::of(self)).has_blocker(transaction);
+        let overtakes =
+            graph.around(self, transaction).is_some_and(|it| !it.has_blocker(transaction));
         overtakes.then_some(WaitEnd::Granted)
     }
 }
@@ -216,19 +219,21 @@ impl<D: Domain> Table<D> {
     fn keeps_order(&self, request: &LockRequest<D>) -> bool {
         match request.queueing {
             Queueing::Home => true,
-            Queueing::Stored | Queueing::Legacy => {
-                !self.by_holder.contains_key(&request.transaction)
-            }
+            Queueing::Stored | Queueing::Legacy => !self.is_holder(request.transaction),
             Queueing::Relock => false,
         }
     }
 
-    /// Returns `false` if no waiter needs one of the transaction's locks.
-    fn may_be_awaited(&self, transaction: Uuid) -> bool {
-        self.by_holder.get(&transaction).into_iter().flatten().any(|row| {
-            let held = RowLock { row: row.clone(), shared: false };
-            self.waiting.iter().any(|waiter| waiter.excludes(&held))
-        })
+    /// Returns the transactions that have got the owner of a child row that `transaction` holds exclusively.
+    pub(super) fn overtakers(&self, transaction: Uuid) -> impl Iterator<Item = Uuid> {
+        let held = self.by_holder.get(&transaction).into_iter().flatten();
+        let written = held.filter(|row| D::has_child_rows(&row.0) && !self.rows[*row][0].shared);
+        let owners = written.filter_map(owner::<D>);
+        rivals(owners.filter_map(|owner| self.rows.get(&owner)), transaction, false)
+    }
+
+    pub(super) fn is_holder(&self, transaction: Uuid) -> bool {
+        self.by_holder.contains_key(&transaction)
     }
 
     /// Returns the other transactions with a conflicting lock on the wanted row or its owner.

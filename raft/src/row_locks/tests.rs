@@ -136,6 +136,26 @@ fn the_first_of_two_child_holders_gets_the_owner() {
 }
 
 #[test]
+fn two_child_holders_do_not_overtake_each_other() {
+    let mut locks = Locks::default();
+    locks.lock(1, "A1 B1");
+    locks.lock(2, "A2 B2");
+    locks.lock(1, "A");
+    assert_eq!(locks.lock(2, "B"), [2]);
+    assert_eq!(locks.lock(1, "B"), [2]);
+}
+
+#[test]
+fn a_restored_lock_lets_its_holder_overtake() {
+    let mut locks = Locks::default();
+    locks.lock(1, "A");
+    locks.lock(2, "A B C");
+    assert_eq!(locks.lock(3, "C"), [2, 3]);
+    locks.ask(3, "B", IfBusy::Fail, Queueing::Relock);
+    assert_eq!(locks.waiting(), [2]);
+}
+
+#[test]
 fn an_optional_lock_ends_a_deadlock_that_a_later_wait_closes() {
     let mut locks = Locks::default();
     locks.lock(1, "A");

@@ -4,10 +4,11 @@
 //! would close a cycle:
 //!
 //! 1. It waits for the holders of its rows' children. If such a holder waits for it, it takes the owner's lock anyway. The
-//!    holder then keeps its child, but cannot commit before the owner is free again.
+//!    holder then keeps its child, but cannot commit before the owner is free again. That future wait counts when
+//!    cycles are avoided, so that two transactions never overtake each other.
 //! 2. It waits for earlier requests for the same rows, so that a large request cannot starve.
 //!
-//! A cycle in the result is therefore a deadlock that no order of grants avoids.
+//! A cycle in the result therefore consists of waits for held locks, and is a deadlock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +21,39 @@ use super::table::Table;
 #[derive(Debug, Default)]
 pub(super) struct WaitGraph {
     waiters_by_blocker: BTreeMap<Uuid, BTreeSet<Uuid>>,
+    /// The waiters whose COMMIT will wait for each transaction. These are no edges, because they may never write.
+    overtaken_by: BTreeMap<Uuid, BTreeSet<Uuid>>,
     blocked: BTreeSet<Uuid>,
+}
+
+/// A [`WaitGraph`] that is built only if needed, because it compares all pairs of waiters.
+#[derive(Debug, Default)]
+pub(super) struct LazyGraph {
+    awaited_holders: Option<BTreeSet<Uuid>>,
+    graph: Option<WaitGraph>,
+}
+
+impl LazyGraph {
+    /// Returns the graph if a waiter needs one of the transaction's locks. Otherwise it can overtake no other.
+    pub(super) fn around<D: Domain>(
+        &mut self,
+        table: &Table<D>,
+        transaction: Uuid,
+    ) -> Option<&WaitGraph> {
+        let awaited_holders = || {
+            let mut holders = BTreeSet::new();
+            for request in table.waiting.iter().map(|waiter| &waiter.request) {
+                holders.extend(table.blocking_holders(request));
+                holders.extend(table.blocking_child_holders(request));
+                holders.extend(table.overtakers(request.transaction));
+            }
+            holders
+        };
+
+        let is_awaited = table.is_holder(transaction)
+            && self.awaited_holders.get_or_insert_with(awaited_holders).contains(&transaction);
+        is_awaited.then(|| &*self.graph.get_or_insert_with(|| WaitGraph::of(table)))
+    }
 }
 
 impl WaitGraph {
@@ -29,6 +62,9 @@ impl WaitGraph {
         let mut graph = Self::default();
         for request in requests() {
             graph.add(request.transaction, table.blocking_holders(request));
+            for overtaker in table.overtakers(request.transaction) {
+                graph.overtaken_by.entry(overtaker).or_default().insert(request.transaction);
+            }
         }
 
         // The edge that is added last is dropped, so the earliest request for an owner gets it, as in PostgreSQL.
@@ -61,7 +97,8 @@ impl WaitGraph {
         let mut found = BTreeSet::new();
         let mut next = vec![blocker];
         while let Some(blocker) = next.pop() {
-            for waiter in self.waiters_by_blocker.get(&blocker).into_iter().flatten() {
+            let waiters = [&self.waiters_by_blocker, &self.overtaken_by];
+            for waiter in waiters.into_iter().filter_map(|it| it.get(&blocker)).flatten() {
                 if found.insert(*waiter) {
                     next.push(*waiter);
                 }

@@ -355,6 +355,7 @@ const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::ReadGuardSkipped, 5),
     (Bug::NewKeysUnlocked, 1),
     (Bug::LockingQueriesLag, 2),
+    (Bug::WritesInFlightSkipped, 4),
 ];
 
 /// Returns whether some seed detects a planted bug. That seed must pass without the bug.

@@ -1,15 +1,15 @@
 //! The locks on an INSERT's new keys, in the two cases that [`crate::transaction::locked_writes`] does not cover.
 
-use rotabase_engine::schedule::{AggregateId, Command};
+use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlState};
 use rotabase_queries::tables::command::Target;
 use rotabase_queries::types::Datum;
-use rotabase_raft::RowLock;
+use rotabase_raft::{Row, RowLock};
 
 use super::rows::StatementCommands;
 use crate::state::session::running;
 use crate::state::session::settings::Concurrency;
-use crate::transaction::locked_writes::leg_of;
+use crate::transaction::locked_writes::{insertion_lock, leg_of, new_key};
 use crate::transaction::row_locks::{lock_if_possible, lock_rows};
 use crate::transaction::{StatementContext, exists};
 
@@ -35,19 +35,8 @@ pub(super) async fn lock_free_key(
     changes: &StatementCommands,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    let [key] = changes.new_keys()[..] else { return Ok(()) };
-    let change = &changes.rows[0].change.requests[0];
-
-    let stored = context.database.projections().snapshot();
-    let is_stored = match (leg_of(&key), change.id, &change.command) {
-        (Some(leg), ..) => stored.leg(leg)?.is_some(),
-        (None, AggregateId::Airplane(airplane), Command::AddRotation(rotation)) => {
-            stored.assigned_rotation(airplane, *rotation)?.is_some()
-        }
-        (None, id, command) => exists(&id, command.child_key(), &stored)?,
-    };
-    if !is_stored {
-        lock_if_possible(context, key, statement).await?;
+    for key in free_keys(context, changes)? {
+        lock_if_possible(context, insertion_lock(&key).unwrap_or(key), statement).await?;
     }
 
     let newest = context.database.projections().snapshot();
@@ -70,16 +59,13 @@ pub(super) async fn lock_in_autocommit(
     }
 
     // `DO NOTHING` still has the commands of the rows that it will skip.
-    let snapshot = context.database.projections().snapshot();
-    let mut rows = Vec::new();
-    for (id, part) in changes.new_keys() {
-        if leg_of(&(id, part)).is_some() || !exists(&id, None, &snapshot)? {
-            rows.push((id, part));
-        }
-    }
+    let mut rows = free_keys(context, changes)?;
     if rows.is_empty() {
         return Ok(());
     }
+
+    let insertions: Vec<_> = rows.iter().filter_map(insertion_lock).collect();
+    rows.extend(insertions);
 
     // Waiting for the stored rows only later would invite a deadlock.
     rows.extend(changes.subjects().into_iter().filter_map(|(id, part)| Some((id, part?))));
@@ -92,4 +78,28 @@ pub(super) async fn lock_in_autocommit(
             locked => return locked,
         }
     }
+}
+
+/// Returns the keys that the commands insert, and that no stored row has.
+fn free_keys(
+    context: &StatementContext,
+    changes: &StatementCommands,
+) -> Result<Vec<Row<Schedule>>> {
+    let stored = context.database.projections().snapshot();
+    let mut keys = Vec::new();
+    for first in changes.rows.iter().filter_map(|row| row.change.requests.first()) {
+        let Some(key) = new_key(first.id, &first.command) else { continue };
+        let is_stored = match (leg_of(&key), first.id, &first.command) {
+            (Some(leg), ..) => stored.leg(leg)?.is_some(),
+            (None, AggregateId::Airplane(airplane), Command::AddRotation(rotation)) => {
+                stored.assigned_rotation(airplane, *rotation)?.is_some()
+            }
+            (None, id, command) => exists(&id, command.child_key(), &stored)?,
+        };
+
+        if !is_stored {
+            keys.push(key);
+        }
+    }
+    Ok(keys)
 }
