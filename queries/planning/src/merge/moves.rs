@@ -228,7 +228,13 @@ pub(super) fn warn_renumbered(
         {
             continue;
         }
+        let is_former = |it: &&FileLeg| {
+            it.leg.designator == before.designator && dated_route(&it.leg) == dated_route(&before)
+        };
         match by_id.get(&now.id) {
+            None if by_id.values().any(is_former) => {
+                warnings.push(&LegWarning::FormerLoaded { now, filed: before });
+            }
             None => warnings.push(&LegWarning::CancellationSkipped { now, filed: before }),
             Some(filed) => warn_skipped(stored, now, &before, filed, warnings),
         }

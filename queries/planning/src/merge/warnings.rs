@@ -54,6 +54,8 @@ impl Carried {
 pub(super) enum LegWarning {
     /// The file cancels the flight and day that a leg has left.
     CancellationSkipped { now: Leg, filed: Leg },
+    /// The former flight of a renumbered leg gets a new leg, as with `OVERWRITE`.
+    FormerLoaded { now: Leg, filed: Leg },
     /// The file has `new` values for the flight and day that a leg has left.
     ChangeSkipped { now: Leg, filed: Leg, new: Leg },
     /// The file changes only the seats, terminals or other attributes of the flight and day that a leg has left.
@@ -129,6 +131,7 @@ impl LegWarning {
     fn topic(&self) -> Topic {
         match self {
             Self::CancellationSkipped { .. }
+            | Self::FormerLoaded { .. }
             | Self::ChangeSkipped { .. }
             | Self::DetailsSkipped { .. }
             | Self::DayVacant { .. }
@@ -159,6 +162,9 @@ impl LegWarning {
         let (leg, result) = match self {
             Self::CancellationSkipped { now, filed } => {
                 (now, format!("stays, although the file cancels {}", former(now, filed)))
+            }
+            Self::FormerLoaded { now, filed } => {
+                (now, format!("stays, and the file also has {}", former(now, filed)))
             }
             Self::ChangeSkipped { now, filed, new } => {
                 let skipped = format!("the new flight {} was not loaded", without_id(new));
