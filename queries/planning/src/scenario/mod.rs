@@ -12,6 +12,7 @@
 //! and variation, because repairs and files change them without changing the flight.
 
 mod adoption;
+mod competing_moves;
 mod conflict;
 mod constraints;
 mod deleted_imports;
