@@ -77,7 +77,7 @@ pub trait Domain: Debug + Send + Sync + Sized + 'static {
         false
     }
 
-    /// Returns whether the aggregate's parts are *child rows*. They never move, and the lock of [`OWN_PART`] covers them.
+    /// Returns whether the aggregate's parts are *child rows*. The lock of [`OWN_PART`] covers them.
     fn has_child_rows(_id: &Self::Id) -> bool {
         false
     }
@@ -85,6 +85,11 @@ pub trait Domain: Debug + Send + Sync + Sized + 'static {
     /// Returns a fixed aggregate id for a part that can move between aggregates. Transactions queue for the part's lock
     /// under that id, wherever the part is.
     fn lock_home(_part: u128) -> Option<Self::Id> {
+        None
+    }
+
+    /// Like [`Domain::lock_home`], for the child rows of `owner`.
+    fn child_lock_home(_owner: &Self::Id) -> Option<Self::Id> {
         None
     }
 

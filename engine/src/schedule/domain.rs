@@ -228,9 +228,14 @@ impl Domain for Schedule {
         matches!(id, AggregateId::Airplane(_) | AggregateId::Airport(_))
     }
 
-    /// Only legs move.
     fn lock_home(part: u128) -> Option<AggregateId> {
         (part != OWN_PART).then_some(AggregateId::Rotation(super::RotationId(uuid::Uuid::max())))
+    }
+
+    /// Assignments and periods move between airplanes. Their home differs from that of legs, which can have the same ids.
+    fn child_lock_home(owner: &AggregateId) -> Option<AggregateId> {
+        let home = super::RotationId(uuid::Uuid::from_u128(u128::MAX - 1));
+        matches!(owner, AggregateId::Airplane(_)).then_some(AggregateId::Rotation(home))
     }
 
     fn fits(state: &AggregateState, event: &Event) -> bool {

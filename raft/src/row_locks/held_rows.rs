@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use rotabase_engine::domain::Domain;
+use rotabase_engine::domain::{Domain, OWN_PART};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::threshold::Threshold;
@@ -280,21 +280,27 @@ impl<D: Domain> HeldRows<D> {
             let (id, part) = &lock.row;
             let shard = self.holder.node.shard_of(id);
 
-            let fixed_home = (self.has_queue && shard != HOME_SHARD).then(|| id.clone());
-            let home = if D::has_child_rows(id) {
-                fixed_home
-            } else if self.requested <= HOME_LOCKS_MAX.get() {
-                D::lock_home(*part).or(fixed_home)
-            } else {
-                None
-            };
-
-            if let Some(home) = home {
+            for home in self.homes(&lock.row, shard).into_iter().flatten() {
                 add(HOME_SHARD, number, RowLock { row: (home, *part), shared: lock.shared });
             }
             add(shard, number, lock);
         }
         by_shard
+    }
+
+    /// Returns the aggregate ids under which the home shard locks a row that is stored in `shard`.
+    fn homes(&self, (id, part): &Row<D>, shard: ShardId) -> [Option<D::Id>; 2] {
+        let is_within_limit = self.requested <= HOME_LOCKS_MAX.get();
+        let own_id = (self.has_queue && shard != HOME_SHARD).then(|| id.clone());
+
+        if D::has_child_rows(id) {
+            // Under its own id, a child meets its owner's lock. Under the other, its waiters keep their turn if it moves.
+            [own_id, D::child_lock_home(id).filter(|_| is_within_limit && *part != OWN_PART)]
+        } else if is_within_limit {
+            [D::lock_home(*part).or(own_id), None]
+        } else {
+            [None, None]
+        }
     }
 
     /// Locks rows of one shard. If the leader changes meanwhile, asks the next one, until the [`RetryBudget`] is spent.
