@@ -152,9 +152,9 @@ fn competing_moves_warning(moves: Vec<String>, readable: &[&str]) -> Option<SqlE
         counted(moves.count, "rotation or maintenance period", "rotations or maintenance periods");
     let warning = SqlError::new(
         SqlState::WARNING,
-        format!("both the scenario and the plan have moved {rows}"),
+        format!("the merge moves {rows} that the plan has moved or deleted"),
     )
-    .with_hint("Both moves apply. Remove the one that you do not want.");
+    .with_hint("Check the airplanes, and remove the rows that you do not want.");
 
     let tables = ["airplanes", "rotations", "maintenance_periods"];
     if !tables.iter().all(|table| readable.contains(table)) {
