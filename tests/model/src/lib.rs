@@ -54,6 +54,8 @@ pub enum Action {
     RemoveRotation(u8),
     Schedule { leg: u8, flight: u8, day: u8, from: u8, to: u8, departure: u8, minutes: u8 },
     Reschedule { leg: u8, to: u8, departure: u8, minutes: u8 },
+    // Changes only the aircraft type of a leg.
+    Retype(u8, u8),
     // Moves a leg twice in one statement. `None` makes it an open leg.
     Move(u8, [Option<u8>; 2]),
     Delete(u8),
@@ -276,6 +278,10 @@ impl Model {
             Action::Reschedule { leg, to, departure, minutes } => {
                 return self.reschedule(leg, to, departure, minutes);
             }
+            Action::Retype(leg, ty) => {
+                let Some((owner, leg)) = self.find(leg_id(leg)) else { return Vec::new() };
+                replace(owner, Leg { aircraft_type: Some(aircraft_type(ty)), ..leg })
+            }
             Action::Move(leg, through) => return self.moves(leg, through),
             Action::Delete(leg) => {
                 let Some((owner, leg)) = self.find(leg_id(leg)) else { return Vec::new() };
@@ -350,12 +356,7 @@ impl Model {
         if minutes.is_multiple_of(4) {
             leg.designator.departure_airport = airport(minutes % 3);
         }
-        let leg = Box::new(leg);
-        let command = match owner {
-            AggregateId::Rotation(_) => Command::RescheduleLeg { leg, expected: None },
-            _ => Command::RescheduleOpenLeg { leg, expected: None },
-        };
-        vec![(owner, command)]
+        vec![replace(owner, leg)]
     }
 
     fn moves(&self, leg: u8, through: [Option<u8>; 2]) -> Vec<(AggregateId, Command)> {
@@ -370,6 +371,15 @@ impl Model {
         }
         commands
     }
+}
+
+fn replace(owner: AggregateId, leg: Leg) -> (AggregateId, Command) {
+    let leg = Box::new(leg);
+    let command = match owner {
+        AggregateId::Rotation(_) => Command::RescheduleLeg { leg, expected: None },
+        _ => Command::RescheduleOpenLeg { leg, expected: None },
+    };
+    (owner, command)
 }
 
 fn leave(owner: AggregateId, leg: Leg) -> (AggregateId, Command) {

@@ -102,6 +102,12 @@ impl<R: WriteRows> Fold<R> {
     ) -> Result<()> {
         let was = RotationLeg::of(rotation, before);
         let is = RotationLeg::of(rotation, after);
+        if self.affects_only_index(&was, &is)? {
+            self.rows.put(is.key(), &is.encode());
+            self.orders.replace(&was, &is);
+            return Ok(());
+        }
+
         let keeps_order = |(previous, next): &(RotationLeg, RotationLeg)| {
             previous.departure < is.departure && is.departure < next.departure
         };
@@ -121,6 +127,29 @@ impl<R: WriteRows> Fold<R> {
             self.pair(leg, &next, change)?;
         }
         Ok(())
+    }
+
+    /// Returns whether replacing `was` with `is` changes no derived row except the leg's own index entry.
+    ///
+    /// That holds for a new aircraft type with the same minimum at the arrival airport: the order, both turns and the
+    /// maintenance periods then have the same inputs. It does not hold for a rotation's first and last leg, which its
+    /// assignments copy.
+    pub(super) fn affects_only_index(
+        &mut self,
+        was: &RotationLeg,
+        is: &RotationLeg,
+    ) -> Result<bool> {
+        let retyped = RotationLeg { aircraft_type: is.aircraft_type, ..*was };
+        if retyped != *is
+            || TURN_RULES.iter().any(TurnRule::may_read_aircraft_type)
+            || self.minimum_after(was)? != self.minimum_after(is)?
+        {
+            return Ok(false);
+        }
+
+        let ends =
+            self.rotation(is.rotation)?.and_then(|it| it.first_departure.zip(it.last_arrival));
+        Ok(ends.is_some_and(|(first, last)| first < is.departure && is.arrival < last))
     }
 
     /// Rechecks a rotation's ground times after an airplane was assigned (`before` is `None`), was unassigned (`after`

@@ -8,7 +8,7 @@ use rotabase_test_size::sized;
 
 use super::Fold;
 use crate::layout::rows::{MemoryRows, WriteRows};
-use crate::rules::turn_rules::TurnRule;
+use crate::rules::turn_rules::{TURN_RULES, TurnRule};
 use crate::rules::turn_violation::TurnViolation;
 use crate::store::overlay::Overlay;
 use crate::verify::check;
@@ -291,4 +291,29 @@ fn a_scan_for_a_changed_minimum_caches_all_rotations() {
     assert!(!fold.orders.is_complete());
     fold.orders.take(rotation(0), legs);
     assert!(fold.orders.is_complete());
+}
+
+#[test]
+fn a_new_aircraft_type_needs_neighbours_only_at_an_end_or_under_a_rule() {
+    use Action as A;
+    let mut planned = vec![A::CreateRotation(0, 1), A::RegisterAirport(1, 0), A::SetRule(1, 1, 7)];
+    for (leg, to) in (0..).zip([0, 0, 1, 0]) {
+        let (flight, day, from, departure, minutes) = (0, leg, 0, 5 * leg, 20);
+        planned.push(A::Schedule { leg, flight, day, from, to, departure, minutes });
+        planned.push(A::Move(leg, [Some(0), Some(0)]));
+    }
+
+    for (leg, needs_neighbours) in (0..).zip([true, false, true, true]) {
+        let mut model = Model::of(&planned);
+        let mut fold = Fold::new(folded(&std::mem::take(&mut model.happened)));
+        model.act(A::Retype(leg, 1));
+        apply(&mut fold, &model.happened[0]);
+
+        let has_searched = !fold.lookups.is_empty() || fold.orders.get(rotation(0)).is_some();
+        let has_other_rules = TURN_RULES.iter().any(TurnRule::may_read_aircraft_type);
+        assert_eq!(has_searched, needs_neighbours || has_other_rules, "leg {leg}");
+
+        fold.settle().unwrap();
+        assert_eq!(maintained(&fold.rows).unwrap(), recomputed(&fold.rows).unwrap());
+    }
 }

@@ -129,6 +129,46 @@ proptest! {
     }
 
     #[test]
+    fn new_aircraft_types_give_the_rows_of_a_rebuild(
+        rounds in prop::collection::vec(
+            (prop::collection::vec((0u8..5, 0u8..2), 1..4), 0u8..24, actions(0..2), any::<bool>()),
+            40,
+        ),
+    ) {
+        let directory = tempfile::tempdir().unwrap();
+        let feed = MemoryFeed::new(3, 1000);
+        let mut kept = follower(&directory.path().join("kept"), &feed);
+        let mut model = Model::of(&actions_planned(10));
+        model.act(Action::RegisterAirport(1, 0));
+
+        for (types, rule, others, is_bulk) in rounds {
+            for (leg, ty) in types {
+                model.act(Action::Retype(2 * leg, ty));
+            }
+            // The legs arrive at airport 1, and their turns are shorter than this rule.
+            let rule = match rule {
+                0 | 1 => Some(Action::SetRule(1, rule, 7)),
+                2..8 => Some(Action::RemoveRule(1, rule)),
+                _ => None,
+            };
+            for action in rule.into_iter().chain(others) {
+                model.act(action);
+            }
+
+            feed.append(&std::mem::take(&mut model.happened));
+            kept = kept.with_bulk_threshold(if is_bulk { 0 } else { usize::MAX });
+            catch_up(&mut kept);
+            let report = verify(&kept.snapshot()).unwrap();
+            prop_assert!(report.is_clean(), "{:?}", report.findings);
+        }
+
+        // A single bulk fold only inserts legs, so it takes no shortcut.
+        let mut rebuilt = follower(&directory.path().join("anew"), &feed).with_bulk_threshold(0);
+        catch_up(&mut rebuilt);
+        prop_assert_eq!(contents(kept.store()), contents(rebuilt.store()));
+    }
+
+    #[test]
     fn bulk_fold_matches_event_by_event_fold(
         actions in actions(20..200),
         cuts in prop::collection::vec(any::<prop::sample::Index>(), 0..4),

@@ -40,6 +40,12 @@ impl TurnRule {
         count: Count::GroundTimeViolations,
         check: Check::GroundTime,
     };
+
+    /// Returns whether the rule may depend on a leg's aircraft type other than through the airport's minimum. Every
+    /// rule may unless it is listed here, so that a new one misses no recheck.
+    pub(crate) fn may_read_aircraft_type(&self) -> bool {
+        ![Self::CONTINUITY, Self::GROUND_TIME].contains(self)
+    }
 }
 
 /// A rule about two consecutive legs. Rules are compared by their tables.

@@ -133,6 +133,8 @@ enum PreviousLegs {
     Unread,
     /// The rotation has this many legs, and only the neighbours of its changes must be read.
     Sparse(u64),
+    /// No leg must be read, because the changes only replace index entries.
+    Unneeded,
 }
 
 /// The result of one work item of rotations.
@@ -150,10 +152,17 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         let mut changing: Vec<Vec<Changing<'_>>> = Vec::new();
         for changes in by_rotation {
             let rotation = changes[0].leg.rotation;
-            let previous = self.previous_legs(rotation, changes.len(), remembers)?;
-            if self.may_meet_periods(rotation)? {
-                self.mark_moves(changes)?;
-            }
+            let previous = if self.affect_only_index(changes)? {
+                for [was, is] in changes.as_chunks().0 {
+                    self.orders.replace(&was.leg, &is.leg);
+                }
+                PreviousLegs::Unneeded
+            } else {
+                if self.may_meet_periods(rotation)? {
+                    self.mark_moves(changes)?;
+                }
+                self.previous_legs(rotation, changes.len(), remembers)?
+            };
             match changing.last_mut().filter(|few| few.len() < ROTATIONS_AT_ONCE.get()) {
                 Some(few) => few.push((changes, previous)),
                 None => changing.push(vec![(changes, previous)]),
@@ -189,6 +198,20 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         }
         self.push_violations(violations);
         Ok(())
+    }
+
+    /// Returns whether all sorted changes of a rotation are replacements that satisfy [`Self::affects_only_index`].
+    fn affect_only_index(&mut self, changes: &[LegMove]) -> Result<bool> {
+        let (pairs, []) = changes.as_chunks() else { return Ok(false) };
+        for [was, is] in pairs {
+            if was.is_insertion
+                || !is.is_insertion
+                || !self.affects_only_index(&was.leg, &is.leg)?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Marks moves for the check of maintenance periods. That check reads the new legs, so the moves are also written
@@ -253,6 +276,12 @@ impl AllReordered {
             let rotation = changes[0].leg.rotation;
             let (before, skipped) = match previous {
                 PreviousLegs::Known(legs) => (legs, 0),
+                PreviousLegs::Unneeded => {
+                    for LegMove { leg, .. } in changes.iter().filter(|it| it.is_insertion) {
+                        all.run.put(&leg.key(), &leg.encode());
+                    }
+                    continue;
+                }
                 PreviousLegs::Unread => (Vec::new(), 0),
                 PreviousLegs::Sparse(legs) => {
                     let positions: Vec<Key> = changes.iter().map(|it| it.leg.key()).collect();
