@@ -19,8 +19,9 @@ use rotabase_queries::exec::{Cursor, ExecContext};
 use rotabase_queries::optimize::optimize;
 use rotabase_queries::plan::Plan;
 use rotabase_queries::projection::{ProjectionOptions, Projections, Snapshot, ViolationScan};
-use rotabase_queries::relation::{AccessPath, Relation, RelationSchema, RowScan};
+use rotabase_queries::relation::{AccessPath, Bound, Relation, RelationSchema, RowScan};
 use rotabase_queries::tables;
+use rotabase_queries::types::Datum;
 
 use crate::common;
 
@@ -207,6 +208,46 @@ fn the_keys_of_a_list_or_a_join_share_one_lookup() {
     ] {
         let rows = common::run(&optimised(&catalog, &query), &context).unwrap();
         assert_eq!((rows.len(), counted.1.swap(0, Ordering::Relaxed)), expected, "{query}");
+    }
+}
+
+#[test]
+fn only_a_long_list_of_legs_becomes_one_scan() {
+    let violations = relations().into_iter().find(|it| it.schema().name == "schedule_violations");
+    let context = ExecContext { snapshot: schedule(4, 60), ..common::context() };
+    let key = |leg| AccessPath::Index {
+        index: 1,
+        prefix: vec![Datum::Uuid(leg_id(leg).0)],
+        lower: Bound::Open,
+        upper: Bound::Open,
+        backward: false,
+    };
+
+    for (legs, is_scanned) in [(10, false), (100, true)] {
+        let mut scan = violations.as_ref().unwrap().scan(&context, &key(0), &[0]).unwrap();
+        assert_eq!(scan.take_keys(&(1..legs).map(key).collect::<Vec<_>>()).unwrap(), is_scanned);
+    }
+}
+
+#[test]
+fn a_list_of_legs_has_the_rows_of_a_filtered_scan() {
+    let catalog = Catalog::new(relations());
+    for (days, legs) in [(2, 4), (4, 60), (250, 1)] {
+        let context = ExecContext { snapshot: schedule(days, legs), ..common::context() };
+        for step in [1, 2, 7, 100] {
+            let ids = (0..=255).step_by(step).chain([0]).map(|leg| format!("'{}'", leg_id(leg).0));
+            let list = ids.collect::<Vec<_>>().join(", ");
+
+            let [listed, filtered] = ["leg_id", "leg_id || ''"].map(|key| {
+                let query =
+                    format!("SELECT * FROM schedule_violations WHERE {key} IN ({list}, NULL)");
+                let mut rows = common::run(&optimised(&catalog, &query), &context).unwrap();
+                rows.sort();
+                rows
+            });
+            assert!(!listed.is_empty());
+            assert_eq!(listed, filtered);
+        }
     }
 }
 

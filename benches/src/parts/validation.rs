@@ -26,6 +26,14 @@ const ROTABASE_LEG: &str =
     "SELECT kind, rotation_id, leg_id, other_leg_id FROM schedule_violations WHERE leg_id = $1";
 const POSTGRES_LEG: &str = "SELECT * FROM violations_of_leg($1)";
 
+/// List the violations of 5,000 legs.
+const LISTED_LEGS: &str = "SELECT array_agg(id)::text FROM (SELECT id FROM legs ORDER BY md5(id::text) LIMIT 5000) sample";
+const ROTABASE_LEGS: &str = "SELECT kind, rotation_id, leg_id, other_leg_id FROM schedule_violations \
+    WHERE leg_id = ANY ($1::uuid[])";
+const COMPUTED_LEGS: &str =
+    "SELECT found.* FROM unnest($1::uuid[]) id, violations_of_leg(id) found";
+const MAINTAINED_LEGS: &str = "SELECT * FROM listed_violations WHERE leg_id = ANY ($1::uuid[])";
+
 /// Loads the first legs a second time, as a planner can by mistake. Each pair has two designator violations.
 const DUPLICATE_LEGS: &str = "INSERT INTO legs (id, carrier, flight_number, suffix, day_of_origin, \
         departure_airport, arrival_airport, departure_time, arrival_time) \
@@ -52,6 +60,12 @@ pub(super) fn run(options: &Options) -> Section {
     let list =
         compare(options, season, &format!("List of all {} violations", violations()), &calls);
 
+    let ids: String =
+        season.rotabase.query(LISTED_LEGS).rows.into_iter().flatten().flatten().collect();
+    let calls = [ROTABASE_LEGS, COMPUTED_LEGS, MAINTAINED_LEGS]
+        .map(|sql| vec![Call { sql: sql.to_owned(), arguments: vec![Argument(ids.clone())] }]);
+    let legs = compare(options, season, "Violations of a list of 5,000 legs", &calls);
+
     for session in season.sessions() {
         session.query(DUPLICATE_LEGS);
         session.query("VACUUM");
@@ -63,7 +77,7 @@ pub(super) fn run(options: &Options) -> Section {
         compare(options, season, &format!("One leg's violations among {}", violations()), &calls);
 
     let markdown =
-        table(["Query", "Time (ms)", RELATIVE, WITH_TRIGGERS], &[all, rotation, list, leg]);
+        table(["Query", "Time (ms)", RELATIVE, WITH_TRIGGERS], &[all, rotation, list, legs, leg]);
     Section { markdown, chart: None, headlines }
 }
 

@@ -257,7 +257,8 @@ async fn violations_of(session: &mut Session, change: &ChangeRequest) -> SqlResu
     const SELECT: &str = "SELECT kind, rotation_id, leg_id, other_leg_id, detail, registration FROM schedule_violations";
     const FIELDS: [&str; 6] = ["kind", "rotation", "leg", "other", "detail", "registration"];
 
-    // `OFFSET 0` keeps the optimiser from scanning all duplicates through the index on `kind`.
+    // `OFFSET 0` keeps the optimiser from scanning all duplicates through the index on `kind`. Its counts omit
+    // those of a scenario and of the change itself.
     let of_legs = format!(
         "SELECT * FROM ({SELECT} WHERE leg_id = ANY ($1::uuid[]) OFFSET 0) v WHERE kind = 'designator'"
     );

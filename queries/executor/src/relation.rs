@@ -254,6 +254,12 @@ pub trait RowScan: Send {
         None
     }
 
+    /// Offers the remaining keys of a list to the scan of its first key, before any row is read. Returns whether the scan
+    /// will return their rows too, in any order. Only an index that is not [ordered](Index::ordered) may accept.
+    fn take_keys(&mut self, _keys: &[AccessPath]) -> Result<bool> {
+        Ok(false)
+    }
+
     /// Closes the scan. Returns its state if that saves work in further ranges.
     fn close(self: Box<Self>) -> Option<Box<dyn ClosedScan>> {
         None

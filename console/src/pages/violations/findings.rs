@@ -14,23 +14,26 @@ use crate::format::{Address, ViolationKind, or_blank};
 use crate::pages::common::{SortColumn, Times, listing};
 use crate::sessions::{AuthenticatedRequest, FromRow, Row};
 
-/// A query for all violations, extended by their legs and by ground times in minutes. An overlap begins with the later
-/// rotation, so its two legs are swapped: `leg_id` always dates and locates a violation. The optimiser would underestimate
-/// a list of kinds, and look up each leg separately.
-const VIOLATIONS: &str = "SELECT v.*, l.day_of_origin AS day, l.departure_time, o.day_of_origin AS next_day,
+/// Returns a query for all violations, extended by their legs and by ground times in minutes. An overlap begins with the later
+/// rotation, so its two legs are swapped: `leg_id` always dates and locates a violation.
+fn violations() -> String {
+    // Unlike `<>`, a list of kinds uses the index, so that the ground times are read only once.
+    let other_kinds = ViolationKind::sql_list(|it| it.kind != "ground_time");
+    format!("SELECT v.*, l.day_of_origin AS day, l.departure_time, o.day_of_origin AS next_day,
         l.carrier || l.flight_number || l.suffix AS flight, l.departure_airport AS origin, l.arrival_airport AS destination,
         o.carrier || o.flight_number || o.suffix AS next_flight, o.departure_airport AS next_origin,
         o.arrival_airport AS next_destination, l.arrival_time, l.arrival_utc_offset
     FROM (SELECT kind, CASE WHEN kind = 'airplane' THEN coalesce(other_leg_id, leg_id) ELSE leg_id END AS leg_id,
                 CASE WHEN kind = 'airplane' AND other_leg_id IS NOT NULL THEN leg_id ELSE other_leg_id END AS other_leg_id,
                 rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
-            FROM schedule_violations WHERE kind <> 'ground_time'
+            FROM schedule_violations WHERE kind IN ({other_kinds})
         UNION ALL SELECT 'ground_time', leg_id, next_leg_id, rotation_id, registration,
                 extract(epoch FROM ground_time)::int8 / 60, extract(epoch FROM required)::int8 / 60
             FROM ground_time_violations) v
-    JOIN legs l ON l.id = v.leg_id LEFT JOIN legs o ON o.id = v.other_leg_id";
+    JOIN legs l ON l.id = v.leg_id LEFT JOIN legs o ON o.id = v.other_leg_id")
+}
 
-/// The columns of [`VIOLATIONS`] that identify a series. Its ground time can vary with a clock change, and its minimum with
+/// The columns of [`violations`] that identify a series. Its ground time can vary with a clock change, and its minimum with
 /// the aircraft.
 const PATTERN: &str =
     "kind, flight, origin, destination, next_flight, next_origin, next_destination";
@@ -113,11 +116,12 @@ impl Filter {
     /// Returns a FROM and WHERE clause for the violations that match `find` and `series`, with its two parameters.
     fn source(&self) -> (String, Vec<Option<String>>) {
         let turns = ViolationKind::sql_list(|it| it.is_turn);
+        let violations = violations();
         let sql = format!(
             "FROM (SELECT v.*, r.name AS rotation_name,
                     CASE WHEN kind IN ({turns}) THEN destination ELSE origin END AS airport,
                     floor(date_part('epoch', departure_time - now()) / 86400)::int8 AS days
-                FROM ({VIOLATIONS}) v LEFT JOIN rotations r ON r.id = v.rotation_id) v
+                FROM ({violations}) v LEFT JOIN rotations r ON r.id = v.rotation_id) v
             WHERE ($1 = '' OR strpos(upper(concat_ws(' ', flight, next_flight, airport, registration, rotation_name)), upper($1)) > 0)
                 AND ($2 = '' OR $2 IN (concat_ws('-', {PATTERN}), concat_ws('-', {PATTERN}, ground, minimum)))"
         );

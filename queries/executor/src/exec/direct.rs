@@ -302,15 +302,18 @@ impl DirectPlan {
         let width = source.read_width(env);
         let (mut rows_read, mut room) = (0, BATCH_BYTES_MAX);
         let mut values = Vec::new();
-        let accesses = source.accesses(env)?;
+        let mut accesses = source.accesses(env)?;
         // A long list of keys would probably exceed the limit, after much wasted work.
         if limit.is_none() && accesses.len() > DIRECT_ROWS_MAX {
             return Ok(false);
         }
 
-        let mut closed = None;
-        for access in accesses {
+        let (mut closed, mut is_first) = (None, true);
+        while let Some(access) = accesses.pop_front() {
             let mut scan = source.open(&access, closed, env)?;
+            if std::mem::take(&mut is_first) {
+                source.offer_keys(&mut *scan, &mut accesses, env)?;
+            }
             loop {
                 values.clear();
                 let wanted = limit

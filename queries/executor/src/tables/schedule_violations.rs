@@ -10,15 +10,17 @@ use rotabase_projection::encoded::RotationLegKey;
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_projection::snapshot::{CachedRows, Snapshot};
+use rotabase_projection::statistics::{ColumnStatistics, TableStatistics};
 use rotabase_projection::violations::{
     Kind, Violation, ViolationLookup, ViolationRenderer, ViolationScan, Violations,
 };
 use rotabase_values::Datum;
 use rotabase_values::PgType::{Text, Uuid};
 use rotabase_values::error::{Result, SqlError};
+use rustc_hash::FxHashSet;
 
 use super::stored::range::{KeyPart, range};
-use crate::exec::ExecContext;
+use crate::exec::{BATCH_ROWS, ExecContext};
 use crate::relation::{
     AccessPath, Bound, ClosedScan, Column, Index, Relation, RelationSchema, RowScan,
 };
@@ -27,6 +29,17 @@ use crate::relation::{
 const ROTATION_INDEX: usize = 0;
 const LEG_INDEX: usize = 1;
 const KIND_INDEX: usize = 2;
+
+const KIND_COLUMN: usize = 0;
+
+/// The number of violations that a scan reads in the time of one lookup of a leg.
+const ROWS_PER_LOOKUP: u64 = 32;
+
+/// The number of violations that a scan reads in the time of its seeks, of which it needs one for each kind.
+const ROWS_PER_START: u64 = 64;
+
+/// The count of a kind below which its changes are no reason to plan a statement again.
+const REPLANNED_ROWS_MIN: u64 = 64;
 
 /// The relation `schedule_violations`.
 #[derive(Debug)]
@@ -83,20 +96,40 @@ impl Relation for ScheduleViolationsRelation {
     }
 
     fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
-        let mut rows = 0;
-        for kind in Kind::all() {
-            rows += context.snapshot.count(kind.count)?;
-        }
-        Ok(Some(rows))
+        count_all(&context.snapshot).map(Some)
     }
 
     fn estimate(&self) -> u64 {
         Kind::all().map(|kind| self.estimates.get(kind.count)).sum()
     }
 
+    fn statistics(&self) -> Option<&dyn TableStatistics> {
+        Some(self)
+    }
+
     fn has_past(&self) -> bool {
         true
     }
+}
+
+impl TableStatistics for ScheduleViolationsRelation {
+    fn column(&self, column: usize) -> Option<Arc<ColumnStatistics>> {
+        if column != KIND_COLUMN {
+            return None;
+        }
+        let counts = Kind::all().map(|it| (Datum::text(it.name), self.estimates.get(it.count)));
+        ColumnStatistics::of_counts(&counts.collect::<Vec<_>>()).map(Arc::new)
+    }
+
+    /// Changes whenever the count of a kind has doubled or halved.
+    fn version(&self) -> u64 {
+        let counts = Kind::all().map(|it| self.estimates.get(it.count).max(REPLANNED_ROWS_MIN));
+        counts.fold(0, |version: u64, rows| version.rotate_left(6) ^ u64::from(rows.ilog2()))
+    }
+}
+
+fn count_all(snapshot: &Snapshot) -> Result<u64> {
+    Kind::all().map(|kind| Ok(snapshot.count(kind.count)?)).sum()
 }
 
 /// The state that all ranges of a scan share.
@@ -135,7 +168,7 @@ impl ClosedScan for Reader {
             _ => return Err(SqlError::internal("a lookup of a leg's violations has no leg id")),
         };
         let direction = if *backward { Direction::Backward } else { Direction::Forward };
-        Ok(Box::new(LookupScan { reader: self, found, left, direction }))
+        Ok(Box::new(LookupScan { reader: self, found, left, direction, listed: None }))
     }
 }
 
@@ -178,7 +211,7 @@ impl RowScan for FullScan {
     }
 }
 
-/// A scan of the violations of a leg, a rotation or a range of rotations.
+/// A scan of the violations of a leg, a list of legs, a rotation or a range of rotations.
 struct LookupScan {
     reader: Box<Reader>,
     // The unread violations of the leg or of the current rotation.
@@ -186,6 +219,14 @@ struct LookupScan {
     // The remaining range of the index of legs by rotation, or `None` if no rotation follows.
     left: Option<Range>,
     direction: Direction,
+    listed: Option<ListedLegs>,
+}
+
+/// Legs whose violations are picked from a scan of all. A lookup of a leg returns exactly the rows of that scan with its
+/// id, so only the order differs.
+struct ListedLegs {
+    ids: FxHashSet<LegId>,
+    left: ViolationScan,
 }
 
 impl RowScan for LookupScan {
@@ -198,6 +239,16 @@ impl RowScan for LookupScan {
                 renderer.write(&rows, &violation, out)?;
                 written += 1;
                 continue;
+            }
+
+            if let Some(mut listed) = self.listed.take() {
+                let mut batch = listed.left.read(&rows, BATCH_ROWS)?;
+                let has_more = batch.len() == BATCH_ROWS;
+                batch.retain(|violation| listed.ids.contains(&violation.leg()));
+                self.found = Box::new(batch.into_iter());
+                self.listed = has_more.then_some(listed);
+                // The caller checks for cancellation between batches.
+                return Ok(true);
             }
 
             let Some(mut range) = self.left.take() else { return Ok(false) };
@@ -219,9 +270,29 @@ impl RowScan for LookupScan {
         Ok(true)
     }
 
+    fn take_keys(&mut self, keys: &[AccessPath]) -> Result<bool> {
+        let lookups = u64::try_from(keys.len()).expect("usize fits in u64");
+        if keys.first().and_then(leg_of).is_none()
+            || lookups * ROWS_PER_LOOKUP < ROWS_PER_START + count_all(&self.reader.snapshot)?
+        {
+            return Ok(false);
+        }
+
+        let ids: Option<_> = keys.iter().map(leg_of).collect();
+        self.listed = ids.map(|ids| ListedLegs { ids, left: ViolationScan::all() });
+        Ok(self.listed.is_some())
+    }
+
     fn close(self: Box<Self>) -> Option<Box<dyn ClosedScan>> {
         Some(self.reader)
     }
+}
+
+/// Returns the leg that an access looks up, if it uses the index on `leg_id`.
+fn leg_of(access: &AccessPath) -> Option<LegId> {
+    let AccessPath::Index { index: LEG_INDEX, prefix, .. } = access else { return None };
+    let [Datum::Uuid(id)] = prefix.as_slice() else { return None };
+    Some(LegId(*id))
 }
 
 /// Returns the violations of one rotation. Several rotations should share a [`ViolationLookup`].

@@ -10,6 +10,9 @@ use rotabase_values::compare::any as compare;
 /// The number of sampled timestamps in one bucket of the histogram.
 const BUCKET_VALUES: usize = 16;
 
+/// The size of the sample that represents known counts.
+const COUNTED_SAMPLE_VALUES: u64 = 128;
+
 /// The source of a table's statistics.
 pub trait TableStatistics: Debug + Send + Sync {
     /// Returns the statistics of a column, if they are available without a long wait.
@@ -57,6 +60,19 @@ impl ColumnStatistics {
         let rare_frequency = once.max(1.0) / present / (distinct - seen + once).max(1.0);
         let null_fraction = 1.0 - float(values.len()) / sampled;
         Some(Self { values, null_fraction, distinct, match_probability, rare_frequency })
+    }
+
+    /// Computes the statistics of a column with a few values, from the number of rows that have each. Returns `None` if
+    /// there are no rows. No value is estimated as absent, because a transaction or a scenario may have added it.
+    pub fn of_counts(counts: &[(Datum, u64)]) -> Option<Self> {
+        let rows: u64 = counts.iter().map(|(_, count)| count).sum();
+
+        let mut sample = Vec::new();
+        for (value, count) in counts {
+            let share = count.saturating_mul(COUNTED_SAMPLE_VALUES).checked_div(rows)?;
+            sample.extend((0..share.max(1)).map(|_| value.clone()));
+        }
+        Self::new(sample, rows)
     }
 
     /// Returns the fraction of the rows in which the column is null.

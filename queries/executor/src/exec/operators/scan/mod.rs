@@ -249,6 +249,20 @@ impl Source {
         self.relation.scan_within(context, access, &columns, &reserve)
     }
 
+    /// Offers the `rest` of a list to the scan of its first key. Removes and returns the keys that the scan will read.
+    pub(crate) fn offer_keys(
+        &self,
+        scan: &mut dyn RowScan,
+        rest: &mut VecDeque<AccessPath>,
+        env: &Env<'_>,
+    ) -> Result<VecDeque<AccessPath>> {
+        if rest.is_empty() || !scan.take_keys(rest.make_contiguous())? {
+            return Ok(VecDeque::new());
+        }
+        rest.iter().try_for_each(|access| self.note_access(access, env))?;
+        Ok(std::mem::take(rest))
+    }
+
     /// Records a range that is read, if the transaction tracks individual rows.
     pub(crate) fn note_access(&self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
         let Some((tracked, reads, snapshot)) = self.tracking(env) else { return Ok(()) };
@@ -495,6 +509,23 @@ impl Scan {
         Ok(Progress::Reading { scan, access, rest })
     }
 
+    /// Opens a scan of the first range, which may take over the others.
+    fn open_first(
+        &mut self,
+        mut accesses: VecDeque<AccessPath>,
+        env: &Env<'_>,
+    ) -> Result<Progress> {
+        let Some(first) = accesses.pop_front() else { return Ok(Progress::End) };
+        let mut state = self.open(first, accesses, env)?;
+
+        if let Progress::Reading { scan, rest, .. } = &mut state {
+            for access in self.source.offer_keys(&mut **scan, rest, env)? {
+                self.note_predicate(&access, env)?;
+            }
+        }
+        Ok(state)
+    }
+
     /// Ends the current range, and returns the remaining ones.
     fn close(&mut self) -> VecDeque<AccessPath> {
         let state = std::mem::replace(&mut self.state, Progress::End);
@@ -591,12 +622,9 @@ impl Scan {
             if self.keeps_nothing() {
                 return Ok(None);
             }
-            let mut accesses = self.source.accesses(env)?;
+            let accesses = self.source.accesses(env)?;
             if !self.search(&accesses, env)? {
-                self.state = match accesses.pop_front() {
-                    Some(first) => self.open(first, accesses, env)?,
-                    None => Progress::End,
-                };
+                self.state = self.open_first(accesses, env)?;
             }
         }
         if matches!(self.state, Progress::Searching) {
