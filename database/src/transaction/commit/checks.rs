@@ -184,6 +184,9 @@ impl CommitRequest {
             cancel.check()?;
             let mut aggregate = PartialAggregate::load(&id, snapshot)?;
             let has_changed = aggregate.version != self.bases[&id];
+            if !has_changed {
+                aggregate.skip_overlap_searches();
+            }
 
             for index in indexes {
                 let decided = aggregate.decide(&self.command_at(index), snapshot)?;

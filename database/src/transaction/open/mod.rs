@@ -429,8 +429,9 @@ impl OpenTransaction {
             return Ok(Some(base.clone()));
         }
 
-        // Only a locking transaction advances at any size, and might then apply all its events for each statement.
-        if !self.is_locking() || self.draft.changes_leg(id) {
+        // Only its own events change a leg's row, so the others change just the version. The base of a scenario has
+        // uncommitted rows, which setting the version would copy.
+        if self.in_scenario() || self.draft.changes_leg(id) {
             return Ok(None);
         }
         Ok(Some(base.clone().with_version(&owner, self.version(&owner)?)))

@@ -178,6 +178,11 @@ proptest! {
                 }
                 Step::Query => {
                     let view = txn.snapshot(1).unwrap();
+                    for id in (0..10).map(leg_id) {
+                        let Some(base) = txn.base_for_stored_leg(id).unwrap() else { continue };
+                        prop_assert_eq!(base.leg(id).unwrap(), view.leg(id).unwrap());
+                        prop_assert_eq!(base.version(&ROTATION).unwrap(), view.version(&ROTATION).unwrap());
+                    }
                     for (id, (state, version)) in &model.states {
                         prop_assert_eq!(&stored_state(id, &view).unwrap(), state);
                         prop_assert_eq!(view.version(id).unwrap(), *version);
@@ -194,6 +199,18 @@ proptest! {
                 }
             }
             prop_assert_eq!(txn.draft.events(), &model.events[stored..]);
+        }
+
+        // Without its searches, a rehearsal on the same version gives the same events.
+        let base = txn.base().unwrap().clone();
+        let Some(request) = txn.finish(true) else { return Ok(()) };
+        let mut rehearsed = PartialAggregate::load(&ROTATION, &base).unwrap();
+        rehearsed.skip_overlap_searches();
+        for (index, (_, _, event)) in request.events.iter().enumerate().filter(|(_, it)| it.0 == ROTATION) {
+            let command = request.revisions.command(index, &request.events);
+            let decided = rehearsed.decide(&command, &base).unwrap().unwrap();
+            prop_assert_eq!(&decided[..], std::slice::from_ref(event));
+            rehearsed.apply(event);
         }
     }
 }
@@ -233,4 +250,13 @@ fn rollback_keeps_the_earlier_events_in_the_view() {
     assert_eq!(txn.view.behind(&txn.draft), 0);
     assert!(txn.snapshot(1).unwrap().leg(leg_id(50)).unwrap().is_some());
     assert!(matches!(txn.draft.events().last(), Some((_, _, Event::LegRemoved { .. }))));
+}
+
+#[test]
+fn an_unchanged_leg_of_a_written_rotation_needs_no_view() {
+    let mut txn = transaction(&Model::new(2, 0).snapshot());
+    decide(&mut txn, &[(ROTATION, Command::RemoveLeg { id: leg_id(0), expected: None })]).unwrap();
+
+    assert!(txn.base_for_stored_leg(leg_id(0)).unwrap().is_none());
+    assert!(txn.base_for_stored_leg(leg_id(1)).unwrap().is_some());
 }

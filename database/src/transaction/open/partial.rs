@@ -43,6 +43,8 @@ pub(crate) struct PartialAggregate {
     unloaded: u64,
     /// The time from a rotation's first departure to its last arrival in the base.
     span: Option<BlockTime>,
+    /// Whether the commands are known to overlap no leg that has not been looked up.
+    is_free_of_overlaps: bool,
     /// The number of searches for overlapping legs so far.
     searches: u64,
     /// A rotation's index entries in the base, once searching individually has cost as much as reading them.
@@ -109,10 +111,20 @@ impl PartialAggregate {
             looked_up: FxHashMap::default(),
             unloaded,
             span,
+            is_free_of_overlaps: false,
             searches: 0,
             order: Vec::new(),
             scanned_to: None,
         })
+    }
+
+    /// Omits the searches for overlapping legs. The same commands must have been accepted before, in the same order and
+    /// on the same version.
+    ///
+    /// Those searches would find only legs that earlier commands have loaded and moved away. Besides, an overlapping leg
+    /// can cause a refusal but never another event, and the shard checks for overlaps itself.
+    pub(crate) fn skip_overlap_searches(&mut self) {
+        self.is_free_of_overlaps = true;
     }
 
     /// Returns the approximate memory use in bytes.
@@ -305,7 +317,7 @@ impl PartialAggregate {
             current.filter(|it| (it.departure()..it.arrival()).contains(&leg.block.departure()));
         let is_covered = free.is_some_and(|free| leg.block.arrival() <= free.arrival());
         let is_outside = self.span.is_some_and(|span| !span.overlaps(leg.block));
-        if self.unloaded == 0 || is_outside || is_covered {
+        if self.unloaded == 0 || self.is_free_of_overlaps || is_outside || is_covered {
             return Ok(());
         }
         let found = self.stored_overlapping(id, leg.block, free.is_some(), base)?;
