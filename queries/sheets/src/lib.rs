@@ -342,9 +342,7 @@ pub fn read(
         report.flights.add(&sheet, &rows);
         import.sheets.push(Rows { sheet: index, ..rows });
 
-        for described in report.sheets.iter_mut().filter(|it| it.index == index) {
-            described.counts.skipped = findings.bad_rows;
-        }
+        report.note_skipped_rows(index, findings.bad_rows);
         report.questions.extend(findings.questions);
         report.suggestions.extend(findings.suggestions);
         report.confirmations.extend(findings.confirmations);

@@ -94,6 +94,13 @@ impl Report {
         sheet.table = Err(UNCERTAIN);
     }
 
+    /// Records the number of bad rows in the sheet at `index`.
+    pub(crate) fn note_skipped_rows(&mut self, index: usize, rows: u64) {
+        for sheet in self.sheets.iter_mut().filter(|it| it.index == index) {
+            sheet.counts.skipped = rows;
+        }
+    }
+
     /// Describes the sheets of a file, and completes the user's `layout` with their tables and columns.
     pub(crate) fn describe(&mut self, found: &[Recognised<'_>], layout: &Layout) {
         self.layout.clone_from(layout);

@@ -278,12 +278,7 @@ impl<D: Domain> NodeSession<D> {
             }
             LeaderRequest::Transfer { shard, to } => {
                 let node = node.clone();
-                async move {
-                    let response: Result<(), WriteError<D>> =
-                        node.transfer_on_request(shard, to).await;
-                    pack(&response)
-                }
-                .boxed()
+                async move { pack(&node.transfer_on_request(shard, to).await) }.boxed()
             }
         }
     }
