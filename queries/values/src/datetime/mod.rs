@@ -10,6 +10,7 @@ pub(crate) mod arithmetic;
 mod decode;
 mod error;
 pub mod interval;
+mod iso;
 mod number;
 mod parts;
 mod read;

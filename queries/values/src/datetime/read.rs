@@ -5,7 +5,7 @@ use super::decode::{Decoded, Decoder};
 use super::parts::split;
 use super::{
     DATE_INFINITY, DATE_MINUS_INFINITY, DAY, SECOND, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY,
-    interval,
+    interval, iso, zone,
 };
 use crate::error::{Result, SqlError, SqlState, error};
 use crate::text::ReadContext;
@@ -24,6 +24,24 @@ const UNIX_EPOCH: i64 = -calendar::UNIX_DAYS * DAY;
 
 /// Parses a value of a date, time, timestamp or interval type.
 pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> {
+    read_iso(ty, text, context).map_or_else(|| read_any_format(ty, text, context), Ok)
+}
+
+fn read_iso(ty: PgType, text: &str, context: &ReadContext<'_>) -> Option<Datum> {
+    match ty {
+        PgType::Date => iso::date(text.as_bytes()).map(Datum::Date),
+        PgType::Timestamp => iso::timestamp(text.as_bytes()).map(|it| Datum::Timestamp(it.local)),
+        PgType::TimestampTz => {
+            let iso::IsoTimestamp { local, offset } = iso::timestamp(text.as_bytes())?;
+            let offset =
+                offset.unwrap_or_else(|| zone::offset_of_local(&context.settings.time_zone, local));
+            Some(Datum::TimestampTz(local - offset * SECOND))
+        }
+        _ => None,
+    }
+}
+
+fn read_any_format(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> {
     let name = match ty {
         PgType::Time => "time",
         PgType::Timestamp => "timestamp",
@@ -32,11 +50,6 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
     if ty == PgType::Interval {
         return interval::read(text, IntervalFields::FULL, context.settings.interval_style)
             .map(Datum::Interval);
-    }
-    if ty == PgType::Date
-        && let Some(days) = plain_date(text)
-    {
-        return Ok(Datum::Date(days));
     }
     let time_only = matches!(ty, PgType::Time | PgType::TimeTz);
     let decoded = split(text)
@@ -54,21 +67,6 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
         PgType::Timestamp => timestamp(&decoded, false, text).map(Datum::Timestamp),
         _ => timestamp(&decoded, true, text).map(Datum::TimestampTz),
     }
-}
-
-/// The fast path for `YYYY-MM-DD`, whose meaning does not depend on any setting.
-fn plain_date(text: &str) -> Option<i32> {
-    let bytes: &[u8; 10] = text.as_bytes().try_into().ok()?;
-    let number = |digits: &[u8]| {
-        let digit = |byte: &u8| byte.is_ascii_digit().then(|| i64::from(byte - b'0'));
-        digits.iter().try_fold(0, |number, byte| Some(10 * number + digit(byte)?))
-    };
-    let (year, month, day) = (number(&bytes[..4])?, number(&bytes[5..7])?, number(&bytes[8..])?);
-    let is_date = (bytes[4], bytes[7]) == (b'-', b'-')
-        && year > 0
-        && (1..=12).contains(&month)
-        && (1..=calendar::month_days(year, month)).contains(&day);
-    is_date.then(|| i32::try_from(calendar::days(year, month, day)).ok()).flatten()
 }
 
 fn date(decoded: &Decoded, text: &str) -> Result<Datum> {
@@ -101,8 +99,46 @@ fn timestamp(decoded: &Decoded, with_zone: bool, text: &str) -> Result<i64> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use proptest::sample::select;
+
     use super::*;
     use crate::context::Settings;
+    use crate::datetime::DateOrder;
+
+    /// Generates valid timestamps, many of them at the clock changes of Berlin or at the limit of a field.
+    fn iso_timestamp() -> impl Strategy<Value = String> {
+        let day = "[0-9]{3}[1-9]-(0[1-9]|1[0-2])-[0-2][1-8]|2026-03-29|2026-10-25|2028-02-29|0001-01-01|9999-12-31";
+        let time = "[ T](0[1-3]|[01][0-9]|2[0-3]):(00|[0-5][0-9])(:00|:[0-5][0-9])?";
+        let offset = "(Z|[+-](0[0-9]|1[0-5])(:00|:[0-5][0-9])?)?";
+        (day, time, offset).prop_map(|(day, time, offset)| format!("{day}{time}{offset}"))
+    }
+
+    proptest! {
+        #[test]
+        fn timestamp_fast_path_matches_general_parser(
+            text in iso_timestamp(),
+            ty in select(vec![PgType::Timestamp, PgType::TimestampTz]),
+            name in select(vec!["UTC", "Europe/Berlin", "America/St_Johns"]),
+            order in select(vec![DateOrder::Mdy, DateOrder::Dmy, DateOrder::Ymd]),
+        ) {
+            let time_zone = zone::find(name).unwrap();
+            let mut settings = Settings { time_zone, ..Settings::default() };
+            settings.date_style.order = order;
+            let context = ReadContext { settings: &settings, now: 0 };
+            prop_assert!(read_iso(ty, &text, &context).is_some());
+
+            // Replace each character, and append one. Some replacements leave the text unchanged.
+            for at in 0..=text.len() {
+                for other in "0123456789 :.+-TZé".chars() {
+                    let text = format!("{}{other}{}", &text[..at], text.get(at + 1..).unwrap_or(""));
+                    let Some(fast) = read_iso(ty, &text, &context) else { continue };
+                    let general = read_any_format(ty, &text, &context);
+                    prop_assert_eq!(format!("Ok({fast:?})"), format!("{general:?}"), "{}", text);
+                }
+            }
+        }
+    }
 
     #[test]
     fn date_fast_path_matches_general_parser() {
@@ -113,12 +149,11 @@ mod tests {
             for month in 0..14 {
                 for day in 0..33 {
                     let text = format!("{year:04}-{month:02}-{day:02}");
-                    // A trailing space forces the general parser.
-                    let long = match read(PgType::Date, &format!("{text} "), &context) {
+                    let long = match read_any_format(PgType::Date, &text, &context) {
                         Ok(Datum::Date(days)) => Some(days),
                         _ => None,
                     };
-                    let short = plain_date(&text);
+                    let short = iso::date(text.as_bytes());
                     assert_eq!(short, long, "{text}");
                     plain += usize::from(short.is_some());
                 }
@@ -126,7 +161,7 @@ mod tests {
         }
         assert_eq!(plain, 9 * 365 + 2);
         for text in ["2026-1-010", "2026/01/01", "+026-01-01", "20260101  ", "2026-01-01 ", ""] {
-            assert_eq!(plain_date(text), None, "{text}");
+            assert_eq!(iso::date(text.as_bytes()), None, "{text}");
         }
     }
 }
