@@ -159,3 +159,34 @@ async fn binary_input_needs_no_trailer() {
         assert_eq!(copy.finish().await.unwrap(), expected);
     }
 }
+
+/// The input fills more batches than the decoding thread holds.
+#[test]
+fn long_input_reports_errors_and_warnings_in_line_order() {
+    let server = Server::start();
+    let copy = |changes: &[(usize, &str)]| {
+        let mut script = String::from(
+            "COPY legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, \
+             arrival_time) FROM STDIN;\n",
+        );
+        for line in 1..=3000 {
+            let day = changes.iter().find(|it| it.0 == line).map_or("2026-11-02", |it| it.1);
+            let _ = writeln!(
+                script,
+                "RB\t{line}\t{day}\tFRA\tMUC\t2026-11-02 08:00Z\t2026-11-02 09:00Z"
+            );
+        }
+        server.psql(&(script + "\\.\n")).err
+    };
+
+    // A null passes the decoding, and fails in a later step than the other two values.
+    let error = copy(&[(700, "\\N"), (701, "soon"), (3000, "late")]);
+    let lines = error.split("COPY legs, line ").skip(1);
+    let lines: Vec<_> = lines.filter_map(|it| it.split([',', ':', '\n']).next()).collect();
+    assert_eq!(lines, ["700", "701", "3000", "700"], "{error}");
+
+    let warning = copy(&[(300, "11/02/2026"), (2000, "11.02.2026"), (3000, "11.02.2026")]);
+    assert!(warning.contains("date \"11/02/2026\" in line 300 was read as"), "{warning}");
+    assert!(warning.contains("This applies to 3 values."), "{warning}");
+    assert_eq!(server.rows("SELECT count(*) FROM legs").trim(), "3000");
+}

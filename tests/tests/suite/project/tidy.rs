@@ -198,6 +198,7 @@ const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
         &[".blocking_send(", ".blocking_recv("],
         &[
             "database/src/statement/copy/commands/sink.rs",
+            "database/src/statement/copy/conversion/pipeline.rs",
             "database/src/statement/copy/export/ssim.rs",
             "console/src/exchange/workbook_writer.rs",
         ],

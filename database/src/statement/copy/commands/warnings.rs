@@ -51,6 +51,12 @@ impl SuspiciousValues {
         self.first.get_or_insert_with(|| (line, written.to_owned(), sqlstate::text_of(read, ty)));
     }
 
+    /// Adds the values of later lines.
+    pub(crate) fn append(&mut self, later: Self) {
+        self.rows += later.rows;
+        self.first = self.first.take().or(later.first);
+    }
+
     /// Returns the warning if any value was recorded. `what` names the kind of value.
     pub(crate) fn notice(&self, what: &str, hint: &str) -> Option<Notice> {
         let (line, written, read) = self.first.as_ref()?;

@@ -163,7 +163,7 @@ impl AirplaneRotations {
             ];
             converter.send(line, requests)?;
             // The dumped revision of the airplane already counts its assignments.
-            if dump::is_restoring(&converter.settings)
+            if dump::is_restoring(&converter.fields.settings)
                 && let Some(stored) = converter.snapshot.airplane(registration)?
             {
                 converter.send(line, [Request::new(id, Command::Revise(stored.revision))])?;

@@ -6,24 +6,23 @@ use std::sync::Arc;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::{Cancel, Evaluator, ExecContext, Part, Settings};
+use rotabase_queries::exec::{Cancel, Evaluator, ExecContext, Part};
 use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
 use rotabase_queries::tables::MissingZone;
-use rotabase_queries::types::binary::recode;
-use rotabase_queries::types::datetime::DateOrder;
-use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::Request;
 use rotabase_sheets::Counts;
 use tokio::sync::mpsc;
 
+use super::fields::FieldDecoder;
 use crate::state::session::api::Notice;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::statement::copy::commands::chunk::Chunk;
 use crate::statement::copy::commands::sink::CommandSink;
-use crate::statement::copy::commands::warnings::{SuspiciousValues, is_ambiguous_date};
+use crate::statement::copy::commands::warnings::SuspiciousValues;
 use crate::statement::copy::formats::record::Record;
 use crate::statement::read::exec_context;
 use crate::statement::write::SEVERAL_ROTATIONS_FEATURE;
@@ -46,8 +45,7 @@ pub(crate) struct ReadRows {
 pub(crate) struct CopyConverter {
     pub(crate) copy: CopyFrom,
     pub(crate) output: CommandSink,
-    pub(super) settings: Arc<Settings>,
-    pub(super) now: i64,
+    pub(super) fields: FieldDecoder,
     pub(crate) snapshot: Snapshot,
     clock: Arc<dyn Clock>,
     random: Arc<dyn Random>,
@@ -93,8 +91,12 @@ impl CopyConverter {
         Ok(Self {
             copy: copy.clone(),
             output: CommandSink::new(chunks, context),
-            settings: context.settings.shared(),
-            now: context.now(),
+            fields: FieldDecoder {
+                settings: context.settings.shared(),
+                now: context.now(),
+                is_binary: copy.options.format == CopyFormat::Binary,
+                null: copy.options.null.clone(),
+            },
             snapshot,
             clock: Arc::clone(&shared.config.clock),
             random: Arc::clone(&shared.config.random),
@@ -145,26 +147,7 @@ impl CopyConverter {
 
     /// Decodes the field at index `at` as a value of type `ty`.
     pub(crate) fn value(&self, record: &Record, at: usize, ty: PgType) -> Result<Datum> {
-        if self.copy.options.format == CopyFormat::Binary {
-            let read = |bytes| recode::read(ty, bytes, self.settings.encoding);
-            return record.field(at).map_or(Ok(Datum::Null), read);
-        }
-        let Some(text) = record.text(at)? else { return Ok(Datum::Null) };
-        let value = self.parse(ty, text)?;
-        // Most dates are in ISO format, which the hyphen at offset 4 identifies cheaply.
-        if matches!(ty, PgType::Date | PgType::TimestampTz)
-            && text.as_bytes().get(4) != Some(&b'-')
-            && self.settings.date_style.order == DateOrder::Mdy
-            && is_ambiguous_date(text)
-        {
-            self.dates.borrow_mut().note(record.line, text, &value, ty);
-        }
-        Ok(value)
-    }
-
-    /// Parses text as a value of type `ty`.
-    pub(crate) fn parse(&self, ty: PgType, value: &str) -> Result<Datum> {
-        text::read(ty, value, &text::ReadContext { settings: &self.settings, now: self.now })
+        self.fields.value(record, at, ty, &mut self.dates.borrow_mut())
     }
 
     /// Returns whether a row passes the WHERE clause, if there is one. Omitted columns take their defaults; generated

@@ -1,9 +1,12 @@
 //! Converts spooled COPY input into commands, on a blocking thread.
 
+use std::cell::Cell;
 use std::io::Read;
+use std::sync::OnceLock;
 
 use rotabase_engine::schedule::DayOfOrigin;
 use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::exec::Cancel;
 use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyTarget, LEG_ROTATIONS_COLUMNS, SsimLoad};
 use rotabase_queries::types::{Datum, Encoding, PgType};
 use rotabase_sheets::Counts;
@@ -11,7 +14,8 @@ use rotabase_ssim::{Instruction, MessageOptions, SsimOptions};
 
 use super::converter::{CopyConverter, ReadRows, located};
 use super::leg_rotations::{self, LegRotations};
-use super::table::{TableRecords, layouts};
+use super::pipeline;
+use super::table::{RowDecoder, TableRecords, layouts};
 use crate::state::node::copy_progress::Entry;
 use crate::statement::copy::formats::encoding::utf8;
 use crate::statement::copy::formats::header::{InputHead, InputShape};
@@ -49,10 +53,14 @@ impl CopyConverter {
                 let target = target_of(&table)?;
                 let layouts = if self.copy.named { vec![columns.clone()] } else { layouts(target) };
                 let text = self.begin(reader, (target.table(), target.columns()), layouts)?;
-                let mut rows = TableRecords::new(&table, target, &columns, &text.shape, &mut self)?;
-                let count = self.read_records(text, entry, &mut |this, record, layout| {
-                    rows.record(this, record, layout)
-                })?;
+                let decoder = RowDecoder::new(&table, target, &columns, &text.shape, &self);
+                let mut rows = TableRecords::new(&table, &decoder, &mut self)?;
+                let count = self.read_records(
+                    text,
+                    entry,
+                    |record, layout| decoder.decode(record, layout),
+                    |this, record, layout, row| rows.record(this, record, layout, row),
+                )?;
                 rows.finish(&mut self)?;
                 count
             }
@@ -63,9 +71,12 @@ impl CopyConverter {
                     vec![columns],
                 )?;
                 let mut rotations = LegRotations::new(&text.shape.layouts[0]);
-                let rows = self.read_records(text, entry, &mut |this, record, _| {
-                    rotations.row(this, record).map(|()| true)
-                })?;
+                let rows = self.read_records(
+                    text,
+                    entry,
+                    |_, _| Ok(()),
+                    |this, record, _, ()| rotations.row(this, record).map(|()| true),
+                )?;
                 rotations.flush(&mut self)?;
                 rows
             }
@@ -100,7 +111,7 @@ impl CopyConverter {
     }
 
     fn date_option(&self, text: Option<&str>) -> Result<Option<DayOfOrigin>> {
-        Ok(match text.map(|text| self.parse(PgType::Date, text)).transpose()? {
+        Ok(match text.map(|text| self.fields.parse(PgType::Date, text)).transpose()? {
             Some(Datum::Date(day)) => Some(DayOfOrigin(day)),
             _ => None,
         })
@@ -146,7 +157,7 @@ impl CopyConverter {
         let options = &self.copy.options;
         let mut beginning = InputHead::default();
         if options.format != CopyFormat::Binary {
-            let encoding = options.encoding.unwrap_or(self.settings.encoding);
+            let encoding = options.encoding.unwrap_or(self.fields.settings.encoding);
             reader = utf8(reader, encoding).map_err(located)?;
             let mut head = Vec::new();
             let limit = u64::try_from(READ_BYTES).unwrap_or(u64::MAX);
@@ -160,65 +171,99 @@ impl CopyConverter {
         Ok(RecordInput { reader, table, shape })
     }
 
-    /// Splits the input into records, calls `take` for each, and returns the number of copied rows.
+    /// Splits the input into records, calls `decode` and `take` for each, and returns the number of copied rows.
     ///
-    /// `take` returns whether the record counts as a copied row, and its errors are recorded as bad records. The first
-    /// record selects the layout for all of them.
-    fn read_records(
+    /// `take` runs in input order, and returns whether the record counts as a copied row. The errors of both are recorded
+    /// as bad records. The first record selects the layout for all of them.
+    fn read_records<T: Send>(
         &mut self,
         records: RecordInput,
         entry: &Entry,
-        take: &mut dyn FnMut(&mut Self, &Record, usize) -> Result<bool>,
+        decode: impl Fn(&Record, usize) -> Result<T> + Sync,
+        mut take: impl FnMut(&mut Self, &Record, usize, T) -> Result<bool>,
     ) -> Result<u64> {
-        let RecordInput { mut reader, table, shape } = records;
+        let RecordInput { reader, table, shape } = records;
         let mut options = self.copy.options.clone();
-        let mut header = options.header == CopyHeader::Match;
+        let matches_header = options.header == CopyHeader::Match;
         if shape.heading {
             options.header = CopyHeader::Present;
         }
-        let mut source = RecordParser::new(&options);
-        let (mut rows, mut layout, mut is_first) = (0, None, true);
-        let mut buffer = vec![0; READ_BYTES];
-        loop {
-            self.cancel.check()?;
-            let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
+        // The fields of `leg_rotations` are decoded in `take`.
+        let is_parallel =
+            matches!(self.copy.target, CopyTarget::Table { .. }) && pipeline::has_second_core();
+
+        let selected = OnceLock::new();
+        let layout_of =
+            |record: &Record| *selected.get_or_init(|| shape.layout_of(record, matches_header));
+        let (cancel, rows) = (self.cancel.clone(), Cell::new(0));
+        let read = |push: &mut dyn FnMut(&Record) -> Result<()>| {
+            let mut is_header = matches_header;
             let mut each = |record: &Record| {
-                let layout = *layout.get_or_insert_with(|| shape.layout_of(record, header));
-                if std::mem::take(&mut header) {
-                    return shape
-                        .check_header(record, layout)
-                        .map_err(|error| located(error, table, record.line));
+                let layout = layout_of(record);
+                if !std::mem::take(&mut is_header) {
+                    return push(record);
                 }
-                let is_first = std::mem::take(&mut is_first);
-                let taken = shape.check_count(record, layout);
-                match taken.and_then(|()| take(self, record, layout)) {
-                    Ok(taken) => rows += u64::from(taken),
-                    Err(error) if error.state == SqlState::QUERY_CANCELED => return Err(error),
-                    // Ignore blank records, which spreadsheets write for cleared rows.
-                    Err(_) if options.format != CopyFormat::Binary && record.is_blank() => {}
-                    Err(mut error) => {
-                        if is_first {
-                            error = shape.explain(&options, error);
-                        }
-                        self.output.fault(located(error, table, record.line));
+                shape
+                    .check_header(record, layout)
+                    .map_err(|error| located(error, table, record.line))
+            };
+            let progress = || entry.rows(rows.get());
+            split(reader, RecordParser::new(&options), table, &cancel, progress, &mut each)
+        };
+        let decode = |record: &Record| {
+            let layout = layout_of(record);
+            shape.check_count(record, layout)?;
+            decode(record, layout)
+        };
+
+        let mut is_first = true;
+        pipeline::run(is_parallel, read, decode, |record, values: Result<T>| {
+            let is_first = std::mem::take(&mut is_first);
+            match values.and_then(|values| take(self, record, layout_of(record), values)) {
+                Ok(taken) => rows.set(rows.get() + u64::from(taken)),
+                Err(error) if error.state == SqlState::QUERY_CANCELED => {
+                    return Err(located(error, table, record.line));
+                }
+                // Ignore blank records, which spreadsheets write for cleared rows.
+                Err(_) if options.format != CopyFormat::Binary && record.is_blank() => {}
+                Err(mut error) => {
+                    if is_first {
+                        error = shape.explain(&options, error);
                     }
+                    self.output.fault(located(error, table, record.line));
                 }
-                Ok(())
-            };
-            let result = if read == 0 {
-                source.finish(&mut each)
-            } else {
-                source.feed(&buffer[..read], &mut each)
-            };
-            // After a framing error the record boundaries are unknown, so reading stops.
-            result.map_err(|error| match error.context {
-                Some(_) => error,
-                None => located(error, table, source.line()),
-            })?;
-            entry.rows(rows);
-            if read == 0 {
-                return Ok(rows);
             }
+            Ok(())
+        })?;
+        entry.rows(rows.get());
+        Ok(rows.get())
+    }
+}
+
+/// Calls `each` for every record of the input, and `progress` after every read.
+fn split(
+    mut reader: Input,
+    mut parser: RecordParser,
+    table: &str,
+    cancel: &Cancel,
+    progress: impl Fn(),
+    each: &mut dyn FnMut(&Record) -> Result<()>,
+) -> Result<()> {
+    let mut buffer = vec![0; READ_BYTES];
+    loop {
+        cancel.check()?;
+        let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
+        let result =
+            if read == 0 { parser.finish(each) } else { parser.feed(&buffer[..read], each) };
+
+        // After a framing error the record boundaries are unknown, so reading stops.
+        result.map_err(|error| match error.context {
+            Some(_) => error,
+            None => located(error, table, parser.line()),
+        })?;
+        if read == 0 {
+            return Ok(());
         }
+        progress();
     }
 }

@@ -2,12 +2,14 @@
 
 mod airplane_rotations;
 pub(super) mod converter;
+mod fields;
 mod identity;
 mod input;
 mod leg_rotations;
 mod listed_legs;
 mod moved_legs;
 mod on_conflict;
+mod pipeline;
 mod rotation_names;
 pub(super) mod sheets;
 mod table;

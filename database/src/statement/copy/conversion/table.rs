@@ -9,6 +9,7 @@ use rotabase_queries::tables::{Target, airplane_rotations, legs};
 use rotabase_queries::types::{Datum, PgType};
 
 use super::converter::CopyConverter;
+use super::fields::FieldDecoder;
 use super::table_rows::{InputRow, TableRows};
 use crate::statement::copy::commands::warnings::{self, MINUTES_HINT, SuspiciousValues};
 use crate::statement::copy::formats::header::InputShape;
@@ -46,11 +47,24 @@ pub(super) fn layouts(target: Target) -> Vec<Vec<usize>> {
     layouts
 }
 
-/// The state of a COPY into one table while its records are read.
-pub(super) struct TableRecords {
+/// Decodes the records of a COPY into one table, each independently of the others.
+pub(super) struct RowDecoder {
     target: Target,
     /// The fields of each accepted layout.
     layouts: Vec<Vec<Field>>,
+    fields: FieldDecoder,
+}
+
+/// The values of one record.
+pub(super) struct DecodedRow {
+    /// The value of each of the table's columns, or `None` for its default.
+    row: Vec<Option<Datum>>,
+    ambiguous_dates: SuspiciousValues,
+}
+
+/// The state of a COPY into one table while its records are read.
+pub(super) struct TableRecords<'d> {
+    decoder: &'d RowDecoder,
     /// The index of the minimum ground time column, if the table has one.
     ground_time: Option<usize>,
     ground_times: SuspiciousValues,
@@ -87,15 +101,15 @@ impl EmptyCell {
     }
 }
 
-impl TableRecords {
+impl RowDecoder {
     /// Prepares to read records with the layouts in `shape`. The FORCE options refer to positions in `columns`.
     pub(super) fn new(
         table: &Arc<dyn Relation>,
         target: Target,
         columns: &[usize],
         shape: &InputShape,
-        converter: &mut CopyConverter,
-    ) -> Result<Self> {
+        converter: &CopyConverter,
+    ) -> Self {
         let options = &converter.copy.options;
         let forced = |which: &CopyColumns, column: usize| match which {
             CopyColumns::None => false,
@@ -118,9 +132,57 @@ impl TableRecords {
         };
         let layouts = shape.layouts.iter();
         let layouts = layouts.map(|columns| columns.iter().map(field).collect()).collect();
+        Self { target, layouts, fields: converter.fields.clone() }
+    }
+
+    /// Decodes a record with the layout at index `layout`.
+    pub(super) fn decode(&self, record: &Record, layout: usize) -> Result<DecodedRow> {
+        let mut ambiguous_dates = SuspiciousValues::default();
+        let mut row = vec![None; self.target.columns().len()];
+        for (at, field) in self.layouts[layout].iter().enumerate() {
+            // The input's values for generated columns are ignored.
+            let value = if self.target.insertable(field.column) {
+                value(&self.fields, record, at, field, &mut ambiguous_dates)
+            } else {
+                self.check_maintained(record, at, field).map(|()| None)
+            };
+            row[field.column] = value.map_err(|mut error| {
+                error.column = Some(self.target.columns()[field.column].to_owned());
+                error
+            })?;
+        }
+        Ok(DecodedRow { row, ambiguous_dates })
+    }
+
+    /// Returns the columns of a row whose cells were empty and select the default.
+    fn defaulted(&self, layout: usize, row: &[Option<Datum>]) -> impl Iterator<Item = usize> {
+        let columns = self.layouts[layout].iter().map(|field| field.column);
+        columns.filter(move |column| row[*column].is_none() && self.target.insertable(*column))
+    }
+
+    /// Fails if the field for the version column is not a number. The value is ignored on import, so a field that was
+    /// meant for another column would otherwise be silently lost.
+    fn check_maintained(&self, record: &Record, at: usize, field: &Field) -> Result<()> {
+        let is_version = self.target.version_column() == Some(field.column);
+        if self.fields.is_binary {
+            let fits = record.field(at).is_none_or(|bytes| bytes.len() == size_of::<i64>());
+            return if is_version && !fits { Err(not_a_version("")) } else { Ok(()) };
+        }
+        let found = record.text(at)?.unwrap_or_default();
+        let fits = !is_version || found.bytes().all(|it| it.is_ascii_digit());
+        if fits { Ok(()) } else { Err(not_a_version(found)) }
+    }
+}
+
+impl<'d> TableRecords<'d> {
+    pub(super) fn new(
+        table: &Arc<dyn Relation>,
+        decoder: &'d RowDecoder,
+        converter: &mut CopyConverter,
+    ) -> Result<Self> {
+        let target = decoder.target;
         Ok(Self {
-            target,
-            layouts,
+            decoder,
             ground_time: target.columns().iter().position(|it| *it == "minimum_ground_time"),
             ground_times: SuspiciousValues::default(),
             rows: TableRows::new(table, target, converter, false)?,
@@ -134,27 +196,17 @@ impl TableRecords {
         converter: &mut CopyConverter,
         record: &Record,
         layout: usize,
+        DecodedRow { row, ambiguous_dates }: DecodedRow,
     ) -> Result<bool> {
-        let mut row = vec![None; self.target.columns().len()];
-        for (at, field) in self.layouts[layout].iter().enumerate() {
-            // The input's values for generated columns are ignored.
-            let value = if self.target.insertable(field.column) {
-                value(converter, record, at, field)
-            } else {
-                self.check_maintained(converter, record, at, field).map(|()| None)
-            };
-            row[field.column] = value.map_err(|mut error| {
-                error.column = Some(self.target.columns()[field.column].to_owned());
-                error
-            })?;
-        }
+        converter.dates.get_mut().append(ambiguous_dates);
+
         // Skip a row that a spreadsheet has cleared, even if every column has a default.
-        if record.is_blank() && self.defaulted(layout, &row).next().is_some() {
+        if record.is_blank() && self.decoder.defaulted(layout, &row).next().is_some() {
             return Ok(false);
         }
         let ground_time = self.ground_time.map(|column| (column, row[column].clone()));
         let defaulted: Vec<usize> = if self.rows.has_existing() {
-            self.defaulted(layout, &row).collect()
+            self.decoder.defaulted(layout, &row).collect()
         } else {
             Vec::new()
         };
@@ -169,12 +221,6 @@ impl TableRecords {
         Ok(is_copied)
     }
 
-    /// Returns the columns of a row whose cells were empty and select the default.
-    fn defaulted(&self, layout: usize, row: &[Option<Datum>]) -> impl Iterator<Item = usize> {
-        let columns = self.layouts[layout].iter().map(|field| field.column);
-        columns.filter(move |column| row[*column].is_none() && self.target.insertable(*column))
-    }
-
     fn check_ground_time(
         &mut self,
         record: &Record,
@@ -183,7 +229,7 @@ impl TableRecords {
         read: Option<&Datum>,
     ) {
         let Some(read) = read.filter(|it| warnings::is_suspicious(it)) else { return };
-        let at = self.layouts[layout].iter().position(|field| field.column == column);
+        let at = self.decoder.layouts[layout].iter().position(|field| field.column == column);
         // Warn only about text without a unit. A value with an explicit unit is intentional, and a binary value is
         // unambiguous.
         if let Some(Ok(Some(written))) = at.map(|at| record.text(at))
@@ -200,25 +246,6 @@ impl TableRecords {
         }
         self.rows.finish(converter).map(drop)
     }
-
-    /// Fails if the field for the version column is not a number. The value is ignored on import, so a field that was
-    /// meant for another column would otherwise be silently lost.
-    fn check_maintained(
-        &self,
-        converter: &CopyConverter,
-        record: &Record,
-        at: usize,
-        field: &Field,
-    ) -> Result<()> {
-        let is_version = self.target.version_column() == Some(field.column);
-        if converter.copy.options.format == CopyFormat::Binary {
-            let fits = record.field(at).is_none_or(|bytes| bytes.len() == size_of::<i64>());
-            return if is_version && !fits { Err(not_a_version("")) } else { Ok(()) };
-        }
-        let found = record.text(at)?.unwrap_or_default();
-        let fits = !is_version || found.bytes().all(|it| it.is_ascii_digit());
-        if fits { Ok(()) } else { Err(not_a_version(found)) }
-    }
 }
 
 fn not_a_version(found: &str) -> SqlError {
@@ -230,20 +257,19 @@ fn not_a_version(found: &str) -> SqlError {
 
 /// Returns the value of a field, or `None` if it selects the column's default.
 fn value(
-    converter: &CopyConverter,
+    decoder: &FieldDecoder,
     record: &Record,
     at: usize,
     field: &Field,
+    dates: &mut SuspiciousValues,
 ) -> Result<Option<Datum>> {
-    let (null, cell) = (converter.copy.options.null.as_bytes(), record.field(at));
+    let (null, cell) = (decoder.null.as_bytes(), record.field(at));
     let value = match (field.if_empty, cell.unwrap_or(null).is_empty()) {
         (EmptyCell::Default, true) => return Ok(None),
         (EmptyCell::Null, true) => Datum::Null,
-        _ if field.force_not_null && cell.is_none() => {
-            converter.parse(field.ty, &converter.copy.options.null)?
-        }
+        _ if field.force_not_null && cell.is_none() => decoder.parse(field.ty, &decoder.null)?,
         _ if field.force_null && cell == Some(null) => Datum::Null,
-        _ => converter.value(record, at, field.ty)?,
+        _ => decoder.value(record, at, field.ty, dates)?,
     };
     Ok(Some(value))
 }

@@ -52,6 +52,11 @@ impl Record {
         self.fields.len()
     }
 
+    /// Returns the number of bytes that a clone allocates.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.bytes.len() + size_of_val(self.fields.as_slice())
+    }
+
     /// Returns a field's bytes, or `None` if it is NULL or missing.
     pub(crate) fn field(&self, at: usize) -> Option<&[u8]> {
         let (end, null) = *self.fields.get(at)?;

@@ -110,7 +110,8 @@ fn store_one(position: Position, converter: &mut CopyConverter) -> Result<Outcom
         ChildRow::Period(period) => Some(period),
         ChildRow::Rule(_) => None,
     });
-    let begun: Vec<_> = periods.filter(|it| it.time.departure().0 <= converter.now).collect();
+    let begun: Vec<_> =
+        periods.filter(|it| it.time.departure().0 <= converter.fields.now).collect();
     let former = begun.iter().find(|it| it.description.as_deref() == Some(POSITION_DESCRIPTION));
     let is_elsewhere = |period: &MaintenancePeriod| period.airport.is_some_and(|it| it != airport);
     if begun.iter().any(|it| Some(it) != former && is_elsewhere(it)) {
@@ -121,7 +122,7 @@ fn store_one(position: Position, converter: &mut CopyConverter) -> Result<Outcom
     }
 
     // Forms and spreadsheets have no seconds.
-    let end = converter.now.div_euclid(MINUTE) * MINUTE;
+    let end = converter.fields.now.div_euclid(MINUTE) * MINUTE;
     let time = BlockTime::new(UtcTime(end - MINUTE), UtcTime(end))
         .ok_or_else(|| SqlError::internal("a position has no duration"))?;
     let row = |id, revision| {
