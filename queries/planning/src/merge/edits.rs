@@ -75,7 +75,8 @@ impl Writes {
         cancel: &Cancel,
         tally: &mut ImportCounts,
     ) -> Result<()> {
-        self.ids.sort_shared();
+        // A first import has an id for every leg, for which the shared sort is too slow.
+        self.ids.sort_unstable();
         let change = PendingChange { snapshot, cancel, writes: self };
         let mut listed = Vec::new();
 
