@@ -66,8 +66,6 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
             ));
         }
         PgType::Void => Datum::Null,
-        _ if ty.is_array() => array::read(ty, text, context)?,
-        _ if ty.is_reg() => Datum::Oid(reg::read(ty, text, context)?),
         PgType::Text
         | PgType::Varchar
         | PgType::Bpchar
@@ -75,6 +73,8 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
         | PgType::Cstring
         | PgType::AclItem
         | PgType::PgNodeTree => Datum::text(text),
+        _ if ty.is_array() => array::read(ty, text, context)?,
+        _ if ty.is_reg() => Datum::Oid(reg::read(ty, text, context)?),
         _ => return Err(SqlError::unsupported(format!("cannot accept a value of type {ty}"))),
     })
 }
