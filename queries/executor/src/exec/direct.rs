@@ -312,7 +312,12 @@ impl DirectPlan {
         while let Some(access) = accesses.pop_front() {
             let mut scan = source.open(&access, closed, env)?;
             if std::mem::take(&mut is_first) {
+                let offered = accesses.len();
                 source.offer_keys(&mut *scan, &mut accesses, env)?;
+                // A scan for so long a list can skip any number of rows, and only a cursor can be cancelled.
+                if offered > accesses.len() + DIRECT_ROWS_MAX {
+                    return Ok(false);
+                }
             }
             loop {
                 values.clear();

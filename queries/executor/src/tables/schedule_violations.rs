@@ -121,7 +121,7 @@ impl TableStatistics for ScheduleViolationsRelation {
         ColumnStatistics::of_counts(&counts.collect::<Vec<_>>()).map(Arc::new)
     }
 
-    /// Changes whenever the count of a kind has doubled or halved.
+    /// Changes whenever the count of a kind crosses a power of two.
     fn version(&self) -> u64 {
         let counts = Kind::all().map(|it| self.estimates.get(it.count).max(REPLANNED_ROWS_MIN));
         counts.fold(0, |version: u64, rows| version.rotate_left(6) ^ u64::from(rows.ilog2()))

@@ -235,6 +235,7 @@ impl CopyConverter {
             }
             Ok(())
         })?;
+        cancel.check()?;
         entry.rows(rows.get());
         Ok(rows.get())
     }
