@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use maud::Markup;
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_queries::error::SqlError;
 use serde::Deserialize;
 
 use crate::changes::{Pattern, given_name};
@@ -14,15 +13,29 @@ use crate::format::{Address, ViolationKind, or_blank};
 use crate::pages::common::{SortColumn, Times, listing};
 use crate::sessions::{AuthenticatedRequest, FromRow, Row};
 
+/// Whether a query reads the columns of a violation's other leg. This affects only its speed.
+#[derive(Clone, Copy)]
+enum OtherLeg {
+    Read,
+    Unread,
+}
+
 /// Returns a query for all violations, extended by their legs and by ground times in minutes. An overlap begins with the later
 /// rotation, so its two legs are swapped: `leg_id` always dates and locates a violation.
-fn violations() -> String {
+fn violations(other_leg: OtherLeg) -> String {
     // Unlike `<>`, a list of kinds uses the index, so that the ground times are read only once.
     let other_kinds = ViolationKind::sql_list(|it| it.kind != "ground_time");
-    format!("SELECT v.*, l.day_of_origin AS day, l.departure_time, o.day_of_origin AS next_day,
+    // An inner join hashes the violations. An outer join hashes all legs, but the optimiser removes it if it is unread.
+    let join = match other_leg {
+        OtherLeg::Read => "JOIN",
+        OtherLeg::Unread => "LEFT JOIN",
+    };
+
+    format!("SELECT v.*, r.name AS rotation_name, l.day_of_origin AS day, l.departure_time,
         l.carrier || l.flight_number || l.suffix AS flight, l.departure_airport AS origin, l.arrival_airport AS destination,
-        o.carrier || o.flight_number || o.suffix AS next_flight, o.departure_airport AS next_origin,
-        o.arrival_airport AS next_destination, l.arrival_time, l.arrival_utc_offset
+        CASE WHEN other_leg_id IS NOT NULL THEN o.carrier || o.flight_number || o.suffix END AS next_flight,
+        CASE WHEN other_leg_id IS NOT NULL THEN o.departure_airport END AS next_origin,
+        CASE WHEN other_leg_id IS NOT NULL THEN o.arrival_airport END AS next_destination
     FROM (SELECT kind, CASE WHEN kind = 'airplane' THEN coalesce(other_leg_id, leg_id) ELSE leg_id END AS leg_id,
                 CASE WHEN kind = 'airplane' AND other_leg_id IS NOT NULL THEN leg_id ELSE other_leg_id END AS other_leg_id,
                 rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
@@ -30,7 +43,8 @@ fn violations() -> String {
         UNION ALL SELECT 'ground_time', leg_id, next_leg_id, rotation_id, registration,
                 extract(epoch FROM ground_time)::int8 / 60, extract(epoch FROM required)::int8 / 60
             FROM ground_time_violations) v
-    JOIN legs l ON l.id = v.leg_id LEFT JOIN legs o ON o.id = v.other_leg_id")
+    LEFT JOIN rotations r ON r.id = v.rotation_id
+    JOIN legs l ON l.id = v.leg_id {join} legs o ON o.id = coalesce(v.other_leg_id, v.leg_id)")
 }
 
 /// The columns of [`violations`] that identify a series. Its ground time can vary with a clock change, and its minimum with
@@ -49,11 +63,11 @@ pub(super) const TIMES: [(&str, &str, std::ops::Range<i64>); 5] = [
 
 /// The sortable columns of the list.
 pub(super) const COLUMNS: [SortColumn; 5] = [
-    ("violation", "Violation", "kind, destination, min(ground)"),
+    ("violation", "Violation", "kind, destination, least_ground"),
     ("legs", "Legs", "flight, origin"),
-    ("period", "Period", "min(day), max(day)"),
-    ("count", "Count", "count(*)"),
-    ("aircraft", "Aircraft", "min(registration)"),
+    ("period", "Period", "first_day, last_day"),
+    ("count", "Count", "count"),
+    ("aircraft", "Aircraft", "first_aircraft"),
 ];
 
 /// The query parameters that filter the violations.
@@ -114,14 +128,14 @@ impl Filter {
     }
 
     /// Returns a FROM and WHERE clause for the violations that match `find` and `series`, with its two parameters.
-    fn source(&self) -> (String, Vec<Option<String>>) {
+    fn source(&self, other_leg: OtherLeg) -> (String, Vec<Option<String>>) {
         let turns = ViolationKind::sql_list(|it| it.is_turn);
-        let violations = violations();
+        let violations = violations(other_leg);
         let sql = format!(
-            "FROM (SELECT v.*, r.name AS rotation_name,
+            "FROM (SELECT v.*,
                     CASE WHEN kind IN ({turns}) THEN destination ELSE origin END AS airport,
                     floor(date_part('epoch', departure_time - now()) / 86400)::int8 AS days
-                FROM ({violations}) v LEFT JOIN rotations r ON r.id = v.rotation_id) v
+                FROM ({violations}) v) v
             WHERE ($1 = '' OR strpos(upper(concat_ws(' ', flight, next_flight, airport, registration, rotation_name)), upper($1)) > 0)
                 AND ($2 = '' OR $2 IN (concat_ws('-', {PATTERN}), concat_ws('-', {PATTERN}, ground, minimum)))"
         );
@@ -134,7 +148,7 @@ impl Filter {
         const CRITERIA: &str = "($3 = '' OR kind = $3) AND ($4 = '' OR airport = $4)
             AND ($5 = '' OR registration = $5) AND ($6 = '' OR rotation_id::text = $6)
             AND ($7 = '' OR days >= $8 AND days < $9)";
-        let (source, mut parameters) = self.source();
+        let (source, mut parameters) = self.source(OtherLeg::Read);
         let criteria = [&self.kind, &self.airport, &self.airplane, &self.rotation, &self.time];
         parameters.extend(criteria.map(|it| Some(it.clone())));
         parameters.extend([self.days().start, self.days().end].map(|it| Some(it.to_string())));
@@ -158,12 +172,18 @@ pub(super) struct Tally {
 
 /// Counts the violations that match the filter's search text and series.
 pub(super) async fn tallies(request: &AuthenticatedRequest, filter: &Filter) -> Result<Vec<Tally>> {
-    let (source, parameters) = filter.source();
+    let is_unfiltered = filter.find.is_empty() && filter.series.is_empty();
+    let other_leg = if is_unfiltered { OtherLeg::Unread } else { OtherLeg::Read };
+    let (source, parameters) = filter.source(other_leg);
     let sql = format!(
-        "SELECT kind, airport, registration, rotation_id AS rotation, rotation_name,
-            CASE WHEN days < 0 THEN -1 WHEN days < 3 THEN 0 WHEN days < 7 THEN 3 WHEN days < 30 THEN 7 ELSE 30 END AS days,
-            count(*)
-        {source} GROUP BY 1, 2, 3, 4, 5, 6"
+        "SELECT t.*, r.name AS rotation_name
+        FROM (SELECT kind, airport, registration, rotation_id AS rotation,
+                CASE WHEN departure_time < now() THEN -1 WHEN departure_time < now() + interval '3 days' THEN 0
+                    WHEN departure_time < now() + interval '7 days' THEN 3
+                    WHEN departure_time < now() + interval '30 days' THEN 7 ELSE 30 END AS days,
+                count(*)
+            {source} GROUP BY 1, 2, 3, 4, 5) t
+        LEFT JOIN rotations r ON r.id = t.rotation"
     );
     request.query(sql, parameters).await
 }
@@ -249,11 +269,11 @@ pub(super) struct Violation {
     pub(super) turn: String,
 }
 
-/// Returns the expressions for the date and the STA of a violation's leg.
+/// Returns the expressions for the date of a violation and the STA of its leg `l`.
 fn date_and_arrival(times: Times) -> [&'static str; 2] {
     match times {
-        Times::Utc => ["departure_time::date", "arrival_time"],
-        Times::Local => ["day", "arrival_time + arrival_utc_offset * interval '1 minute'"],
+        Times::Utc => ["departure_time::date", "l.arrival_time"],
+        Times::Local => ["day", "l.arrival_time + l.arrival_utc_offset * interval '1 minute'"],
     }
 }
 
@@ -265,26 +285,39 @@ pub(super) async fn series(
     times: Times,
     lists_each: bool,
 ) -> Result<Vec<Series>> {
+    // Null sorts last, so past departures follow all upcoming ones.
+    const UPCOMING: &str = "CASE WHEN departure_time >= now() THEN departure_time END";
+    const DEFAULT_ORDER: &str = "next_departure, CASE WHEN next_departure IS NULL THEN last_departure END DESC,
+        leg, other NULLS FIRST, rotation NULLS FIRST, least_ground IS NOT NULL, series, first_aircraft";
+
     let ((source, parameters), [date, arrival]) = (filter.matching(), date_and_arrival(times));
-    // The text starts with the distance from now, so its minimum belongs to the nearest violation.
-    let nearest = format!(
-        "min(concat((days < 0)::int, lpad(abs(date_part('epoch', departure_time - now()))::int8::text, 14, '0'),
-            ' ', leg_id, ' ', other_leg_id, ' ', rotation_id, ' ', day, ' ', next_day,
-            ' ', CASE WHEN ground IS NOT NULL THEN
-                to_char({arrival}, 'HH24:MI') || '–' || to_char({arrival} + ground * interval '1 minute', 'HH24:MI') END))"
-    );
     let each = if lists_each { ", leg_id, other_leg_id, registration" } else { "" };
-    let order = listing::order(&COLUMNS, &filter.sort, "1, 2, 7");
-    let limit = listing::limit(filter.page);
-    let sql = format!(
-        "SELECT {nearest} AS nearest, concat_ws('-', {PATTERN}) AS series, count(*),
-            min({date}) AS first_date, max({date}) AS last_date,
+    let nearest_first = format!(
+        "ORDER BY {UPCOMING}, departure_time DESC, leg_id, other_leg_id, rotation_id NULLS FIRST"
+    );
+    let all_series = format!(
+        "SELECT min({UPCOMING}) AS next_departure, max(departure_time) AS last_departure,
+            concat_ws('-', {PATTERN}) AS series, count(*),
+            (array_agg(leg_id {nearest_first}))[1] AS leg, (array_agg(other_leg_id {nearest_first}))[1] AS other,
+            (array_agg(rotation_id {nearest_first}))[1] AS rotation,
+            min({date}) AS first_date, max({date}) AS last_date, min(day) AS first_day, max(day) AS last_day,
             bit_or(1 << (date_part('isodow', {date})::int - 1)) AS weekdays,
             min(registration) AS first_aircraft, count(DISTINCT registration) AS aircraft,
             min(rotation_name) AS first_rotation, count(DISTINCT rotation_id) AS rotations, {PATTERN},
             min(ground) AS least_ground, min(minimum) AS least_minimum,
             max(ground) AS most_ground, max(minimum) AS most_minimum
-        {source} GROUP BY {PATTERN}{each} ORDER BY {order} {limit}"
+        {source} GROUP BY {PATTERN}{each}"
+    );
+
+    // Only the rows of the page need the days and times of their nearest violation.
+    let order = listing::order(&COLUMNS, &filter.sort, DEFAULT_ORDER);
+    let limit = listing::limit(filter.page);
+    let sql = format!(
+        "SELECT shown.*, l.day_of_origin AS day, o.day_of_origin AS other_day,
+            CASE WHEN least_ground IS NOT NULL THEN to_char({arrival}, 'HH24:MI') || '–' || to_char({arrival}
+                + extract(epoch FROM o.departure_time - l.arrival_time)::int8 / 60 * interval '1 minute', 'HH24:MI') END AS turn
+        FROM (SELECT * FROM ({all_series}) s ORDER BY {order} {limit}) shown
+        JOIN legs l ON l.id = leg LEFT JOIN legs o ON o.id = other ORDER BY {order}"
     );
     request.query(sql, parameters).await
 }
@@ -318,11 +351,14 @@ impl Series {
 
 impl FromRow for Series {
     fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        let nearest: String = row.get("nearest")?;
-        let parts: Vec<String> = nearest.split(' ').map(str::to_owned).collect();
-        let Ok([_, leg, other, rotation, day, other_day, turn]) = <[String; 7]>::try_from(parts)
-        else {
-            return Err(SqlError::internal(format!("invalid violation \"{nearest}\"")));
+        let text = |name: &str| row.get::<Option<String>>(name).map(Option::unwrap_or_default);
+        let nearest = Violation {
+            leg: row.get("leg")?,
+            other: text("other")?,
+            rotation: text("rotation")?,
+            day: row.get("day")?,
+            other_day: text("other_day")?,
+            turn: text("turn")?,
         };
 
         let (route, next_route) = (row.get("flight")?, row.get("next_flight")?);
@@ -335,7 +371,7 @@ impl FromRow for Series {
             weekdays: row.get("weekdays")?,
             aircraft: row.get("first_aircraft")?,
             rotations: row.get("first_rotation")?,
-            nearest: Violation { leg, other, rotation, day, other_day, turn },
+            nearest,
         })
     }
 }
