@@ -132,9 +132,11 @@ fn leg_phrases(rows: &[Difference], is_exact: bool) -> Vec<String> {
     let mut ferries: BTreeMap<String, Phrase> = BTreeMap::new();
     for leg in rows.iter().filter(|it| it.table == "legs" && it.before != it.after) {
         let named = leg.earliest();
-        let group = if leg.is_removed_ferry() { &mut ferries } else { &mut phrases };
+        let is_ferry =
+            leg.is_removed_ferry() || (leg.before.is_null() && named["service_type"] == "P");
+        let group = if is_ferry { &mut ferries } else { &mut phrases };
         let phrase = group.entry(leg_verbs(leg).join(", ")).or_default();
-        if leg.is_removed_ferry() {
+        if is_ferry {
             phrase.unnamed += 1;
         } else {
             phrase.names.insert(flight(named));

@@ -247,6 +247,8 @@ impl LegChanges {
             (None, None) => return,
             (None, Some(after)) => {
                 self.counts.added += 1;
+                self.placements.added_ferries +=
+                    usize::from(after.service_type == "P" && !after.aircraft.is_empty());
                 self.placements.added_unassigned += usize::from(after.aircraft.is_empty());
                 self.counts.open += usize::from(after.rotation.is_none());
                 &after.departure

@@ -27,6 +27,8 @@ pub(super) struct Placements {
     pub(super) added_unassigned: usize,
     pub(super) unassigned: usize,
     pub(super) moved: usize,
+    /// The ferry flights among the added legs that have an aircraft.
+    pub(super) added_ferries: usize,
     /// The ferry flights among the deleted legs.
     pub(super) removed_ferries: usize,
     pub(super) aircraft: Reassignments,
@@ -136,8 +138,14 @@ fn retimed(legs: &LegCounts) -> String {
 
 /// Returns the phrases for the cancelled or unassigned legs, and for the other changed legs.
 fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
-    let Placements { added_unassigned, unassigned, moved, removed_ferries, ref aircraft } =
-        *placements;
+    let Placements {
+        added_unassigned,
+        unassigned,
+        moved,
+        added_ferries,
+        removed_ferries,
+        ref aircraft,
+    } = *placements;
     let reassigned =
         usize::try_from(aircraft.assigned.legs.max(aircraft.others.legs)).unwrap_or(usize::MAX);
     // Only a leg that exists in both states can count in several kinds.
@@ -151,7 +159,7 @@ fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
     };
     let added = match added_unassigned {
         0 => "added".to_owned(),
-        count if count == legs.added => "added (unassigned)".to_owned(),
+        count if count == legs.added - added_ferries => "added (unassigned)".to_owned(),
         count => format!("added ({} unassigned)", grouped(count)),
     };
     let mut lost = phrases(&[
@@ -159,7 +167,10 @@ fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
         (unassigned, "leg", "left unassigned"),
         (removed_ferries, "ferry flight", "removed"),
     ]);
-    let mut kept = phrases(&[(legs.added, "leg", added.as_str())]);
+    let mut kept = phrases(&[
+        (legs.added - added_ferries, "leg", added.as_str()),
+        (added_ferries, "ferry flight", "added"),
+    ]);
     if added_unassigned > 0 {
         lost.append(&mut kept);
     }

@@ -183,7 +183,7 @@ fn ferry_flight_resolves_a_station_mismatch() {
 
     // A link only opens the form.
     look(&server, &browser, &format!("leg={}&do=ferry", first_leg(&server, 200)));
-    assert_eq!(save_as_previewed(&server, &browser, "1 leg added"), [1, 0, 1]);
+    assert_eq!(save_as_previewed(&server, &browser, "1 ferry flight added"), [1, 0, 1]);
     assert_eq!(flight(&server, 9001), ferry);
 }
 
@@ -209,7 +209,7 @@ fn ferry_flight_waits_for_a_curfew_or_names_the_closure_that_it_breaks() {
         browser.wait_for_text(notice);
     }
 
-    assert_eq!(save_as_previewed(&server, &browser, "1 leg added"), [1, 0, 1]);
+    assert_eq!(save_as_previewed(&server, &browser, "1 ferry flight added"), [1, 0, 1]);
     assert_eq!(flight(&server, 9001), "2026-10-19|MUCHAM|19 07:40|19 09:00|320|P|D-B");
 }
 
@@ -223,7 +223,10 @@ fn ferry_flight_that_does_not_fit_offers_to_delay_the_next_leg() {
     select(&server, &browser, 200);
     open_with(&browser, "y");
     browser.wait_for_text("The ferry flight takes 1:20 plus ground times");
-    assert_eq!(save_as_previewed(&server, &browser, "1 leg added · 1 leg retimed"), [2, 0, 1]);
+    assert_eq!(
+        save_as_previewed(&server, &browser, "1 ferry flight added · 1 leg retimed"),
+        [2, 0, 1]
+    );
     assert!(flight(&server, 301).starts_with("2026-10-19|HAMFRA|19 09:20|"));
 }
 

@@ -98,6 +98,8 @@ pub(super) fn numbers_in(text: &str) -> [usize; 3] {
                 Some("stay" | "stays") => {}
                 _ => updated = count.max(updated),
             }
+        } else if matches!(rest, "ferry flight added" | "ferry flights added") {
+            numbers[0] += count;
         } else if rest.starts_with("new ") {
             numbers[1] += count;
         } else if rest.ends_with(" resolved") {

@@ -153,7 +153,7 @@ fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() 
     let headings = "[...document.querySelectorAll('dialog[open] .details h3')].map(it => it.textContent).join()";
     assert_eq!(browser.wait(headings), "Departed legs that become unassigned,Needed ferry flights");
     await_saving(&browser, || browser.press("Save and add"));
-    preview(&browser, "1 leg added");
+    preview(&browser, "1 ferry flight added");
     save(&browser);
     let ferry = "SELECT registration, departure_airport, arrival_airport, departure_time FROM airplane_legs WHERE flight_number > 9000";
     // Before the check, there is no time for a full turn after the breakdown, which needs none.
