@@ -269,7 +269,10 @@ impl<'g> Sheet<'g> {
 
     /// Quotes a cell with its line, as in `"0805" in line 2`.
     pub(crate) fn example(&self, field: &Field<'_>, row: usize) -> String {
-        format!("{} in line {}", quoted(field.value(row).text()), self.grid.lines[row])
+        // The text of a workbook's date has seconds and milliseconds, which its user does not see.
+        let text = field.value(row).text();
+        let shown = text.strip_suffix(":00.000").filter(|it| it.contains(':')).unwrap_or(text);
+        format!("{} in line {}", quoted(shown), self.grid.lines[row])
     }
 
     pub(crate) fn ignore(&self, part: impl FnOnce() -> String) {

@@ -105,6 +105,10 @@ fn of_cause(cause: &NoticeCause, detail: &str) -> Text {
                 "They are imported too. Omitted flights are cancelled only within the period.",
             )
         }
+        NoticeCause::SkippedThroughLegs(list) => {
+            Text::of_flights("The import skips", list, "of flights that begin before the period")
+                .advice("These legs stay as they are. Edit them on the board if they have changed.")
+        }
         NoticeCause::OtherCarriers(carriers) => Text::new(format!(
             "The import keeps the flights of other carriers in the period: {}.",
             listed(carriers.iter(), CODES_MAX)

@@ -22,6 +22,8 @@ pub enum NoticeCause {
     RestoredLegs,
     /// A complete sheet has legs outside its period.
     OutsidePeriod(FlightList),
+    /// A complete sheet has later legs of flights from before its period.
+    SkippedThroughLegs(FlightList),
     /// A complete sheet keeps the filed legs of these carriers.
     OtherCarriers(Vec<Carrier>),
     /// A baseline has filed this number of legs.

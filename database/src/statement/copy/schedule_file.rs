@@ -132,7 +132,7 @@ fn ignored_options(
 ) -> Option<SqlError> {
     let can_skip = is_check || format != Format::Ssim;
     let is_sheet = matches!(format, Format::Csv | Format::Workbook);
-    let is_baseline = load.complete.as_ref().is_some_and(|it| it.is_baseline);
+    let is_baseline = load.is_baseline();
     let ignored = [
         ("TIME_MODE", options.messages.utc.is_some() && !is_sheet),
         ("DATE_ORDER", load.date_order.is_some() && !is_sheet),
@@ -156,7 +156,7 @@ fn ignored_options(
 
     let noun = if is_baseline { "a baseline" } else { format.noun() };
     let warning = error!(WARNING, "these options are ignored for {noun}: {}", ignored.join(", "));
-    if options.ssim.replace && is_sheet && load.complete.is_none() {
+    if options.ssim.replace && is_sheet && load.version.is_none() {
         return Some(warning.with_hint(
             "To cancel the flights that a sheet omits, specify its period, \
              as in COMPLETE '2027-03-28/2027-10-30'.",
@@ -193,7 +193,7 @@ fn sheet_options(
         layout: load.layout.as_deref().map(Layout::parse).transpose()?.unwrap_or_default(),
         skips_errors: options.messages.skips_errors == Some(true),
         assumes_answers: load.assumes_answers == Some(true),
-        is_complete: load.complete.is_some(),
+        is_complete: load.version.is_some(),
     })
 }
 
@@ -211,7 +211,7 @@ async fn read_sheets(
     // since the export.
     let is_new_fleet = format == Format::Workbook && snapshot.count(Count::Airplanes)? == 0;
     let mut memory = PoolShare::new(&context.resources.memory_pool);
-    let (period, overwrite) = (load.complete.clone(), copy.options.ssim.overwrite);
+    let (period, overwrite) = (load.version.clone(), copy.options.ssim.overwrite);
     let compares_legs = copy.options.on_conflict == CopyConflict::Update
         && context.names.effects().may_read(Target::Legs);
 
@@ -331,7 +331,7 @@ fn flights_part(
     memory: &Arc<PoolShare>,
 ) -> Result<CopyPart> {
     let options = CopyOptions { on_conflict: CopyConflict::Refuse, ..copy.options.clone() };
-    let action = if load.complete.as_ref().is_some_and(|it| it.is_baseline) {
+    let action = if load.is_baseline() {
         SheetAction::FileAsBaseline
     } else {
         SheetAction::Merge { overwrite: options.ssim.overwrite, cancel_limit: load.cancel_limit }

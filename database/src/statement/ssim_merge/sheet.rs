@@ -1,4 +1,4 @@
-//! `COPY schedule` with `COMPLETE` or `BASELINE`: passes a file's flights to the merge, and guards against its losses.
+//! `COPY schedule` with `COMPLETE`, `PARTIAL` or `BASELINE`: passes a file's flights to the merge, and guards against its losses.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -74,20 +74,22 @@ impl CompleteFlights {
 
         let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
         let mut sink = MergeOutput::new(output);
-        let report = merge.merge(threads, &mut sink, &|leg| self.check_discarded(leg, may_read))?;
+        let report = merge.merge(threads, &mut sink, &|leg| self.check_cancelled(leg, may_read))?;
         sink.finish(&report);
         self.check_cancellations(&report.omissions.cancelled, cancel_limit, may_read)?;
 
         output.outcome(Outcome::Import(outcome(&report, legs, output)));
-        if may_read {
+        if may_read && self.sheet.period.is_some() {
             report_other_carriers(&merge.other_carriers()?, output);
         }
         warn(report, output);
         Ok(legs)
     }
 
+    /// Returns the period, or a placeholder for a partial sheet.
     fn period(&self) -> String {
-        format!("{}/{}", date(self.sheet.period.0), date(self.sheet.period.1))
+        let period = self.sheet.period.map(|(from, to)| format!("{}/{}", date(from), date(to)));
+        period.unwrap_or_else(|| "FIRST/LAST".to_owned())
     }
 
     /// Sends the warnings about the file's own legs.
@@ -112,12 +114,18 @@ impl CompleteFlights {
                      That file cancels the legs that it omits.",
                 )
         });
+        if let Some(warning) = skipped {
+            output.notice_with_cause(
+                warning,
+                NoticeCause::SkippedThroughLegs(survey.skipped.clone()),
+            );
+        }
 
         let mut suspicious = SuspiciousLegs::default();
         for row in &self.sheet.legs {
             suspicious.note_leg(None, &row.leg);
         }
-        for warning in skipped.into_iter().chain(suspicious.warnings()) {
+        for warning in suspicious.warnings() {
             output.notice(Severity::Warning, warning);
         }
     }
@@ -151,8 +159,15 @@ impl CompleteFlights {
         Err(error.with_detail(detail).with_hint(hint))
     }
 
-    /// Fails if a cancelled leg may be in the columns that an assumed answer ignores.
-    fn check_discarded(&self, leg: &Leg, may_read: bool) -> Result<()> {
+    /// Fails if the sheet is partial, or if a cancelled leg may be in the columns that an assumed answer ignores.
+    fn check_cancelled(&self, leg: &Leg, may_read: bool) -> Result<()> {
+        if self.sheet.period.is_none() {
+            let name = if may_read { format!("leg {}", leg.label()) } else { "a leg".to_owned() };
+            return Err(error!(BAD_COPY_FILE_FORMAT, "a partial schedule cannot cancel legs")
+                .with_detail(format!("The file's rows would displace {name}."))
+                .with_hint("Import the complete schedule instead."));
+        }
+
         for discarded in &self.discarded {
             if let Some(line) = discarded.line_with(leg) {
                 let example =

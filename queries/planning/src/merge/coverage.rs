@@ -114,6 +114,13 @@ pub(super) struct Period {
 }
 
 impl Period {
+    /// Returns a period of all dates, on each of which a file can lack flights and legs.
+    pub(super) fn partial(utc: bool) -> Self {
+        /// More days than lie between 2000 and any year of four digits.
+        const DAYS: i32 = 3_000_000;
+        Self { complete_days: None, ..Self::complete((-DAYS, DAYS), utc) }
+    }
+
     /// Returns a period for which a file has all flights.
     pub(super) fn complete((from, to): (i32, i32), utc: bool) -> Self {
         let complete_days = ExportScope::ALL_DAYS;

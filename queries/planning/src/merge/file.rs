@@ -47,7 +47,7 @@ pub fn merge_file(
     merge_flights(&import, legs, threads, output, &mut |_, _| Ok(()))
 }
 
-/// Merges all flights of an import with `legs` dated legs. `inspect` gets each flight that can replace stored legs.
+/// Merges all flights of an import with `legs` dated legs. `inspect` gets each flight, unless the database is empty.
 pub(super) fn merge_flights(
     import: &Import<'_>,
     legs: u64,
@@ -61,8 +61,10 @@ pub(super) fn merge_flights(
     for flights in import.flights()?.chunks(FLIGHTS_TOGETHER * threads.get().min(THREADS_MAX)) {
         cancel.check()?;
         for (flight, merged) in flights.iter().zip(merge_in_parallel(import, flights)?) {
-            if import.replaces(*flight) {
+            if !import.is_empty {
                 inspect(*flight, &merged)?;
+            }
+            if import.replaces(*flight) {
                 merged.cancelled().for_each(|leg| omissions.cancelled.add(leg));
                 for leg in import.unfiled_legs(*flight, &merged)? {
                     omissions.unfiled.add(&leg);

@@ -34,7 +34,7 @@ pub(super) struct Import<'a> {
     /// The legs of a complete sheet, which has no records. Those of each flight are ordered by day.
     dated: BTreeMap<FlightId, Vec<FileLeg>>,
     /// Whether the database has no legs and no filings, so that all lookups can be skipped.
-    is_empty: bool,
+    pub(super) is_empty: bool,
     /// Whether some legs may have name-based ids from an earlier release, which lie outside their flight's id range.
     may_be_named: bool,
     /// Finds the filed values of moved legs.

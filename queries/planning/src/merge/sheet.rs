@@ -1,4 +1,4 @@
-//! Adapts a complete sheet to the merge of a file with `REPLACE`.
+//! Adapts a complete sheet to the merge of a file with `REPLACE`, and a partial sheet to that of an incomplete file.
 //!
 //! The missing values of a row come from the leg that it matches, and only the merge knows that leg. Each flight is
 //! therefore merged on trial first, with the values of the nearest filed legs.
@@ -41,12 +41,12 @@ use super::warnings::{Input, LegWarnings};
 /// The maximum number of days between a flight's day of origin and the departure of its last leg.
 const FLIGHT_DAYS_MAX: i32 = 2;
 
-/// The whole schedule of some carriers for a period.
+/// The whole schedule of some carriers for a period, or a part of it.
 pub struct CompleteSheet {
     /// The legs, ordered by flight and departure.
     pub legs: Vec<SheetLeg>,
-    /// The first and the last date of the period, in days since 2000.
-    pub period: (i32, i32),
+    /// The first and the last date of the period, in days since 2000. A partial sheet has none, and cancels no leg.
+    pub period: Option<(i32, i32)>,
     /// Whether these are UTC dates. Otherwise they are days of origin.
     pub utc: bool,
     /// Whether a sheet has the headings of an export, and so probably contains planners' edits.
@@ -92,7 +92,8 @@ impl<'a> SheetMerge<'a> {
         snapshot: &'a Snapshot,
         cancel: &'a Cancel,
     ) -> Result<Self> {
-        let period = Period::complete(sheet.period, sheet.utc);
+        let period =
+            sheet.period.map_or(Period::partial(sheet.utc), |it| Period::complete(it, sheet.utc));
         let coverage = Coverage {
             periods: vec![period],
             utc: sheet.utc,
@@ -104,7 +105,7 @@ impl<'a> SheetMerge<'a> {
         let carriers: BTreeSet<Carrier> = flights().map(|it| it[0].leg.carrier()).collect();
         let coverages = carriers.iter().map(|it| (*it, coverage.clone())).collect();
 
-        let options = FileOptions { overwrite, replace: true };
+        let options = FileOptions { overwrite, replace: sheet.period.is_some() };
         let import = Import::covering(snapshot, cancel, options, coverages)?;
         let mut this = Self {
             import,

@@ -142,11 +142,20 @@ impl Row<'_> {
 
         let Some(Filed { own: FileLeg { leg: filed, .. }, first }) = self.nearest else { return };
         let filed_date = FlightDate::of(first);
-        self.is_skipped = filed != first
-            && (if period.utc { filed_date.utc } else { filed_date.day }) < period.from
+        let is_later_leg = filed != first
             && distance(filed, &self.leg) < RETIMING_MICROSECONDS_MAX
             && (lacks_sequence || self.leg.leg_sequence > 1)
             && (self.read.derives_origin || filed.has_flight_and_day_of(&self.leg));
+        self.is_skipped = is_later_leg && period.date_of(first) < period.from;
+
+        // The earlier legs that a partial sheet omits still operate.
+        if is_later_leg && period.complete_days.is_none() {
+            self.leg.designator.day_of_origin = filed.designator.day_of_origin;
+            if lacks_sequence {
+                self.leg.leg_sequence = filed.leg_sequence;
+            }
+            return;
+        }
 
         let is_as_filed = filed == first && self.is_repeated();
         if lacks_sequence && is_as_filed {

@@ -89,7 +89,8 @@ impl Binder<'_> {
             return refuse(
                 "COPY schedule does not accept a column list or these options",
                 "Valid options are FORMAT, DELIMITER, ENCODING, TIME_MODE, DATE_ORDER, CARRIER, DATE, PERIOD, LAYOUT, \
-                 COMPLETE, BASELINE, CANCEL_LIMIT, ON_CONFLICT, ON_ERROR, ON_AMBIGUITY, and those of COPY ssim and COPY schedule_messages.",
+                 COMPLETE, PARTIAL, BASELINE, CANCEL_LIMIT, ON_CONFLICT, ON_ERROR, ON_AMBIGUITY, \
+                 and those of COPY ssim and COPY schedule_messages.",
             );
         }
         for option in &node.ignored_by_schedule {

@@ -10,7 +10,7 @@ use super::token_cursor::TokenCursor;
 use super::{parse_expressions, parse_statement};
 use crate::copy_options::{
     CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, ScheduleExport, ScheduleLoad,
-    SheetPeriod, SsimLoad,
+    SheetVersion, SsimLoad,
 };
 use crate::statement::{CopyNode, CopySubject, ForceColumns, Node, Source, SubscribeNode};
 
@@ -223,7 +223,10 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
         }
         "layout" if raw.is_schedule => raw.schedule.layout.replace(text(cursor, name)?).is_some(),
         "complete" | "baseline" if raw.is_schedule => {
-            raw.schedule.complete.replace(sheet_period(cursor, name)?).is_some()
+            raw.schedule.version.replace(sheet_period(cursor, name)?).is_some()
+        }
+        "partial" if raw.is_schedule => {
+            boolean(cursor, name)? && raw.schedule.version.replace(SheetVersion::Partial).is_some()
         }
         "cancel_limit" if raw.is_schedule => {
             raw.schedule.cancel_limit.replace(cancel_limit(cursor)?).is_some()
@@ -286,10 +289,14 @@ fn format(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<bool> {
     Ok(raw.format.replace(format).is_some())
 }
 
-fn sheet_period(cursor: &mut TokenCursor<'_>, option: &str) -> Result<SheetPeriod> {
+fn sheet_period(cursor: &mut TokenCursor<'_>, option: &str) -> Result<SheetVersion> {
     let days = text(cursor, option)
         .map_err(|error| error.with_hint("Specify the period, as in '2027-03-28/2027-10-30'."))?;
-    Ok(SheetPeriod { days, is_baseline: option == "baseline" })
+    Ok(if option == "baseline" {
+        SheetVersion::Baseline(days)
+    } else {
+        SheetVersion::Complete(days)
+    })
 }
 
 fn cancel_limit(cursor: &mut TokenCursor<'_>) -> Result<u64> {

@@ -65,7 +65,7 @@ pub(crate) fn check_privileges(context: &StatementContext, copy: &CopyFrom) -> R
             Ok(())
         }
         // A baseline has no leg commands, but decides which legs the next file adds, changes and cancels.
-        CopyTarget::Schedule(load) if load.complete.as_ref().is_some_and(|it| it.is_baseline) => {
+        CopyTarget::Schedule(load) if load.is_baseline() => {
             [Privilege::Insert, Privilege::Update, Privilege::Delete]
                 .into_iter()
                 .try_for_each(|it| names.check_write(it, Target::Legs))

@@ -1,4 +1,4 @@
-//! The options `COMPLETE` and `BASELINE`: turns all sheets of flights in a file into the input of one merge.
+//! The options `COMPLETE`, `PARTIAL` and `BASELINE`: turns all sheets of flights in a file into the input of one merge.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{Leg, LegField, LegId};
 use rotabase_queries::error::{Remedy, Result, SqlError, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::merge::{CompleteSheet, SheetLeg};
-use rotabase_queries::sql::{CopyOptions, ScheduleLoad, SheetPeriod};
+use rotabase_queries::sql::{CopyOptions, ScheduleLoad, SheetVersion};
 use rotabase_queries::tables::{Target, command, legs};
 use rotabase_sheets::tables::ColumnId;
 use rotabase_sheets::{Counts, Format, Import, Options, Report, Rows, Value, given_days, in_sheet};
@@ -23,25 +23,30 @@ pub(crate) fn check_options(
     load: &ScheduleLoad,
     format: Format,
 ) -> Result<()> {
-    let Some(option) = load.complete.as_ref().map(SheetPeriod::option) else {
-        if load.cancel_limit.is_none() {
-            return Ok(());
-        }
+    let is_partial = load.version == Some(SheetVersion::Partial);
+    if load.cancel_limit.is_some() && (is_partial || load.version.is_none()) {
         return Err(error!(INVALID_PARAMETER_VALUE, "COPY CANCEL_LIMIT requires COMPLETE")
             .with_hint("Add the period, as in COMPLETE '2027-03-28/2027-10-30'."));
-    };
+    }
+    let Some(option) = load.version.as_ref().map(SheetVersion::option) else { return Ok(()) };
 
     if !matches!(format, Format::Csv | Format::Workbook) {
         let noun = format.noun();
+        let advice = if is_partial { "omit it" } else { "use REPLACE" };
         return Err(error!(INVALID_PARAMETER_VALUE, "COPY {option} cannot be used with {noun}")
-            .with_hint("It applies to CSV files and workbooks. For an SSIM file, use REPLACE."));
+            .with_hint(format!(
+                "It applies to CSV files and workbooks. For an SSIM file, {advice}."
+            )));
     }
     if options.messages.skips_errors == Some(true) {
         let error =
             error!(INVALID_PARAMETER_VALUE, "COPY {option} cannot be used with ON_ERROR ignore");
-        return Err(error
-            .with_detail("A skipped row would count as a cancelled flight.")
-            .with_hint("Correct the bad rows instead."));
+        let detail = if is_partial {
+            "A skipped row could split a through flight."
+        } else {
+            "A skipped row would count as a cancelled flight."
+        };
+        return Err(error.with_detail(detail).with_hint("Correct the bad rows instead."));
     }
     Ok(())
 }
@@ -58,11 +63,12 @@ pub(crate) fn without_skipping(error: SqlError) -> SqlError {
 /// Removes the sheets of flights from `import`, and returns their legs. For a baseline, it removes the other sheets too.
 pub(crate) fn take_flights(
     import: &mut Import,
-    period: &SheetPeriod,
+    version: &SheetVersion,
     options: &Options,
     report: &mut Report,
     cancel: &Cancel,
 ) -> Result<CompleteSheet> {
+    let is_baseline = matches!(version, SheetVersion::Baseline(_));
     let (mut legs, mut utc) = (Vec::new(), true);
     let mut has_export_headings = false;
     for sheet in &mut report.sheets {
@@ -73,28 +79,34 @@ pub(crate) fn take_flights(
             utc &= rows.has_utc_dates;
             has_export_headings |= rows.export.has_headings;
             sheet.counts = Counts::stored(u64::try_from(rows.count()).unwrap_or(u64::MAX), 0, 0);
-        } else if period.is_baseline {
+        } else if is_baseline {
             let notice = error!(SUCCESSFUL_COMPLETION, "a baseline does not store this table");
             import.messages.push(in_sheet(name, notice));
         }
     }
-    import.sheets.retain(|it| !it.table.has_legs() && !period.is_baseline);
+    import.sheets.retain(|it| !it.table.has_legs() && !is_baseline);
 
     let Some((first, last)) = &report.flight_dates else {
         return Err(error!(BAD_COPY_FILE_FORMAT, "the file has no flights")
             .with_hint("A complete schedule needs a sheet of legs or a timetable with rows."));
     };
-    let (from, to) = given_days(period.option(), &period.days, options).map_err(|error| {
-        error.with_detail(format!("The file has flights from {first} to {last}."))
-    })?;
     let day = |day: i64| {
         i32::try_from(day).map_err(|_| error!(DATETIME_FIELD_OVERFLOW, "date out of range"))
+    };
+    let period = match version {
+        SheetVersion::Complete(days) | SheetVersion::Baseline(days) => {
+            let (from, to) = given_days(version.option(), days, options).map_err(|error| {
+                error.with_detail(format!("The file has flights from {first} to {last}."))
+            })?;
+            Some((day(from)?, day(to)?))
+        }
+        SheetVersion::Partial => None,
     };
 
     sort_distinct(&mut legs)?;
     Ok(CompleteSheet {
         legs,
-        period: (day(from)?, day(to)?),
+        period,
         utc,
         has_export_headings,
         ordinary_id: |designator| LegId(leg_id(designator, 0)),

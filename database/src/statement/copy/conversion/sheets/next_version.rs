@@ -23,7 +23,8 @@ use crate::state::session::notices::TypedNotice;
 use crate::statement::copy::commands::leg_warnings::LegList;
 use crate::statement::copy::conversion::identity::leg_id;
 
-const EDITS_HINT: &str = "Check these legs. A sheet that is imported as a complete schedule (COMPLETE) keeps the planners' edits.";
+const EDITS_HINT: &str = "Check these legs. PARTIAL keeps the planners' edits, \
+    if the previous version was loaded with COMPLETE or BASELINE.";
 
 /// A leg of the file.
 struct StatedLeg<'r> {
@@ -136,7 +137,9 @@ fn row_of(leg: &Leg, stated: &[StatedLeg<'_>]) -> Option<usize> {
         ..stated.partition_point(|it| it.designator <= to);
 
     let distance = |at: &usize| (stated[*at].departure - leg.block.departure().0).abs();
-    near.filter(|at| stated[*at].designator == leg.designator || distance(at) <= RETIMING_MAX)
+    // The range also has the other legs of a through flight.
+    near.filter(|at| stated[*at].designator.departure_airport == leg.designator.departure_airport)
+        .filter(|at| stated[*at].designator == leg.designator || distance(at) <= RETIMING_MAX)
         .min_by_key(distance)
 }
 
@@ -164,6 +167,7 @@ impl Comparison<'_> {
     }
 
     fn add_flight(&mut self, flight: FlightId, stated: &[StatedLeg<'_>]) -> Result<()> {
+        let mut changed = Vec::new();
         let mut added: BTreeSet<usize> = (0..stated.len()).collect();
         for leg in self.snapshot.legs_of_flight(flight)?.iter().map(|row| &row.leg) {
             let Some(index) = row_of(leg, stated) else {
@@ -178,15 +182,22 @@ impl Comparison<'_> {
             let is_unchecked =
                 rows.table.id == TableId::Legs && rows.position(ColumnId::Revision).is_none();
             if is_unchecked && leg.revision > 1 && !has_values_of(rows, at, leg, true) {
-                self.reverted.add(|| format!("Line {line} changes leg {}.", leg.label()));
-                self.reverted_flights.add(leg);
+                changed.push((line, *leg));
             }
         }
-        if added.is_empty() {
+        if added.is_empty() && changed.is_empty() {
             return Ok(());
         }
 
         let filed = filed_legs(&self.snapshot.filing(flight)?)?;
+        for (line, leg) in changed {
+            // Assignments and merges raise the revision too.
+            if !filed.iter().any(|it| it.eq_ignoring_revision(&leg)) {
+                self.reverted.add(|| format!("Line {line} changes leg {}.", leg.label()));
+                self.reverted_flights.add(&leg);
+            }
+        }
+
         let filed: BTreeSet<FlightDesignator> = filed.iter().map(|it| it.designator).collect();
         for StatedLeg { line, designator, .. } in added.into_iter().map(|at| &stated[at]) {
             if filed.contains(designator)
