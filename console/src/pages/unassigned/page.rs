@@ -144,6 +144,9 @@ async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) 
         main.page {
             (layout::title(TITLE, &subtitle, &buttons))
             (saved::message(request, &asked.saved).await)
+            @if rows.iter().any(|it| it.reason != "not planned") {
+                p.quiet { "The reasons assume that all other legs keep their aircraft. After a change to maintenance, flights or the fleet, planning again can assign more legs." }
+            }
             @if view.maintenance.is_none() { p.note { "Aircraft in maintenance are not named, because that needs access to the fleet and its maintenance." } }
             @if !rows.is_empty() { (listing::frame("Unassigned legs by flight", &table)) }
             @else if asked.page > 0 { p.empty.box { "The list ends before this page." } }

@@ -182,6 +182,7 @@ fn unassigned_legs_name_the_maintenance_of_their_type_and_time() {
         .shows(&[
             "D-AAAA is in maintenance during 2 of these legs: C check, Wed 4 Nov 00:00",
             "during 1 of these legs: Thu 12 Nov 00:00 – Fri 13 Nov 00:00 UTC Move the maintenance",
+            "planning again can assign more legs",
         ])
         .lacks("Wash")
         .lacks("Stored");
