@@ -1,4 +1,4 @@
-// The import form's choice between an update of rows, a complete schedule and its previous version.
+// The import form's choice between an update of rows, a complete or partial schedule and its previous version.
 
 /** The modes that need a period. */
 const WITH_PERIOD = ['complete', 'baseline'];
@@ -11,11 +11,11 @@ const WITH_PERIOD = ['complete', 'baseline'];
  */
 function queryFor(options, kind, period) {
     const query = new URLSearchParams(options);
-    if (kind !== 'ssim' && kind !== 'complete') query.delete('revert');
-    if (!WITH_PERIOD.includes(kind)) return query;
+    if (!['ssim', 'complete', 'partial'].includes(kind)) query.delete('revert');
+    if (kind !== 'partial' && !WITH_PERIOD.includes(kind)) return query;
 
     for (const name of ['skip', 'overwrite']) query.delete(name);
-    query.set(kind, period);
+    query.set(kind, kind === 'partial' ? 'true' : period);
     return query;
 }
 

@@ -30,5 +30,5 @@ pub(crate) use effects::summary::Departed;
 pub(crate) use effects::{Detail, Effects};
 pub(crate) use fixes::{DayFix, FIXES, SeriesFix};
 pub(crate) use history::{CHANGES, ChangeRow, Extent, IMPORT_NOTE, LEGS_MAX};
-pub(crate) use overruled::{Authors, Overruled, overruled_by_transaction};
+pub(crate) use overruled::{Authors, EditBase, Overruled, overruled_by_transaction};
 pub(crate) use save::{Applied, Ending, Transaction, mark_by_hand, preview_or_save};

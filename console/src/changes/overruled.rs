@@ -12,6 +12,17 @@ use serde_json::Value;
 use super::difference::{Difference, flight, leg_verbs, text};
 use crate::sessions::{Sql, array, finds, inspected};
 
+const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('filed_legs', 'SELECT') AND has_table_privilege('leg_history', 'SELECT')";
+
+/// The values from which a leg must have changed to count as edited.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EditBase {
+    /// Its filed values. A leg without them has no edits.
+    Filing,
+    /// Its filed values, or else its first ones. A cancellation counts as an edit too.
+    FilingOrCreation,
+}
+
 /// An overruled edit of a leg.
 pub(crate) struct Edit {
     pub(crate) by: String,
@@ -27,8 +38,8 @@ pub(crate) type Authors = BTreeMap<String, Edit>;
 pub(crate) async fn authors(
     session: &mut Session,
     rows: &[Difference],
+    base: EditBase,
 ) -> Result<Authors, SqlError> {
-    const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('filed_legs', 'SELECT') AND has_table_privilege('leg_history', 'SELECT')";
     const HISTORY: &str = "SELECT leg_id, changed_by, change FROM leg_history
         WHERE leg_id = ANY ($1::uuid[]) AND change IS NOT NULL ORDER BY changed_at";
     let planned = || LegField::planned().map(LegField::name);
@@ -49,6 +60,13 @@ pub(crate) async fn authors(
         WHERE f.carrier = $1 AND l.id = ANY ($2::uuid[])"
     );
     let mut overruled: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    if base == EditBase::FilingOrCreation {
+        for (id, row) in &legs {
+            let fields = planned().filter(|it| row.differs(it)).map(str::to_owned);
+            overruled.insert((*id).to_owned(), fields.collect());
+        }
+    }
+
     for carrier in legs.values().map(|it| text(&it.before, "carrier")).collect::<BTreeSet<_>>() {
         let parameters = [Some(carrier.to_owned()), array(legs.keys().copied())];
         for [id, fields] in
@@ -57,7 +75,9 @@ pub(crate) async fn authors(
             let is_set = |field: &&str| legs.get(id.as_str()).is_some_and(|it| it.differs(field));
             let fields: Vec<String> =
                 fields.split_whitespace().filter(is_set).map(str::to_owned).collect();
-            if !fields.is_empty() {
+            if fields.is_empty() {
+                overruled.remove(&id);
+            } else {
                 overruled.insert(id, fields);
             }
         }
@@ -109,16 +129,28 @@ const EVENTS_MAX: usize = 100_000;
 pub(crate) struct Overruled(pub(crate) BTreeMap<[String; 3], BTreeSet<String>>);
 
 /// Returns the edits that the session's open transaction overrules. The notice of a larger import only counts them.
-pub(crate) async fn overruled_by_transaction(session: &mut Session) -> Result<Overruled, SqlError> {
+pub(crate) async fn overruled_by_transaction(
+    session: &mut Session,
+    base: EditBase,
+) -> Result<Overruled, SqlError> {
     let rows = session.changed_rows(EVENTS_MAX).await?.unwrap_or_default();
     let rows: Vec<Difference> = rows
         .iter()
-        .filter(|it| it.key.table() == "legs" && it.before.is_some())
+        .filter(|it| it.key.table() == "legs")
+        .filter(|it| it.before.is_some() || base == EditBase::FilingOrCreation)
         .map(Difference::of_entry)
         .collect::<Result<_, _>>()?;
-    let (authors, mut found) = (authors(session, &rows).await?, Overruled::default());
-    for (row, author) in rows.iter().filter_map(|row| Some((row, authors.get(&row.key)?))) {
-        let leg = &row.before;
+    let authors = authors(session, &rows, base).await?;
+    let cancellers = cancellers(session, &rows).await?;
+
+    let mut found = Overruled::default();
+    for row in &rows {
+        let (change, author) = match (authors.get(&row.key), cancellers.get(&row.key)) {
+            (Some(edit), _) => (leg_verbs(row).join(", "), &edit.by),
+            (None, Some(by)) => ("cancellation reverted".to_owned(), by),
+            (None, None) => continue,
+        };
+        let leg = row.earliest();
         let name = format!(
             "{} {}–{}",
             flight(leg),
@@ -127,9 +159,47 @@ pub(crate) async fn overruled_by_transaction(session: &mut Session) -> Result<Ov
         );
         found
             .0
-            .entry([name, leg_verbs(row).join(", "), author.by.clone()])
+            .entry([name, change, author.clone()])
             .or_default()
             .insert(text(leg, "day_of_origin").to_owned());
     }
     Ok(found)
+}
+
+/// Returns who has cancelled each leg that `rows` add again, by the new leg's id.
+async fn cancellers(
+    session: &mut Session,
+    rows: &[Difference],
+) -> Result<BTreeMap<String, String>, SqlError> {
+    const FILED: &str = "SELECT leg_id, concat(carrier, flight_number, suffix), day_of_origin::text, departure_airport
+        FROM filed_legs WHERE carrier = ANY ($1) AND day_of_origin = ANY ($2::date[])";
+    const HISTORY: &str = "SELECT leg_id, changed_by, after IS NULL FROM leg_history
+        WHERE leg_id = ANY ($1::uuid[]) ORDER BY changed_at";
+    let added: Vec<&Difference> = rows.iter().filter(|it| it.before.is_null()).collect();
+    if added.is_empty() || !finds(session, Side::Before, MAY_READ, &[]).await? {
+        return Ok(BTreeMap::new());
+    }
+
+    // A filed leg returns under another id.
+    let parameters = ["carrier", "day_of_origin"].map(|field| {
+        let values: BTreeSet<&str> = added.iter().map(|it| text(&it.after, field)).collect();
+        array(values.iter().copied())
+    });
+    let filed: Vec<[String; 4]> = inspected(session, Side::Before, FILED, &parameters).await?;
+    let filed: BTreeMap<[String; 3], String> =
+        filed.into_iter().map(|[id, designator @ ..]| (designator, id)).collect();
+    let mut new_ids = BTreeMap::new();
+    for Difference { key, after, .. } in added {
+        let [day, airport] =
+            ["day_of_origin", "departure_airport"].map(|it| text(after, it).to_owned());
+        new_ids.insert(filed.get(&[flight(after), day, airport]).unwrap_or(key).as_str(), key);
+    }
+
+    let ids = [array(new_ids.keys().copied())];
+    let history: Vec<(String, String, bool)> =
+        inspected(session, Side::Before, HISTORY, &ids).await?;
+    let deletions = history.into_iter().filter(|(_, _, is_deletion)| *is_deletion);
+    Ok(deletions
+        .filter_map(|(id, by, _)| Some(((*new_ids.get(id.as_str())?).clone(), by)))
+        .collect())
 }

@@ -123,6 +123,14 @@ impl ExportOptions {
         Ok(!self.omit_ferries && selects_whole_carriers(&self.filter_terms()?))
     }
 
+    /// Returns whether ferry flights are the only legs that an SSIM file omits from its period. A UTC date at the end
+    /// of a period also has legs of the adjacent day.
+    pub(crate) fn omits_only_ferries(&self) -> Result<bool> {
+        let has_period = !self.from.is_empty() || !self.to.is_empty();
+        let cuts_dates = has_period && self.time_mode()?.is_some_and(|it| it.name() == "utc");
+        Ok(self.omit_ferries && !cuts_dates && selects_whole_carriers(&self.filter_terms()?))
+    }
+
     /// Returns the session settings for an SSIM file or for messages.
     fn schedule_settings(&self) -> BTreeMap<String, String> {
         let mut settings = without_timeout(settings());

@@ -35,10 +35,12 @@ pub(crate) struct ImportOptions {
     update: bool,
     /// Whether to update rows that have changed since the file was exported.
     overwrite: bool,
-    /// Whether an SSIM file or a complete schedule reverts planners' edits and ASMs.
+    /// Whether an SSIM file or a complete or partial schedule reverts planners' edits and ASMs.
     revert: bool,
     /// The period for which the sheets are the complete schedule.
     complete: Option<String>,
+    /// Whether the sheets are a part of the next version of the schedule.
+    partial: bool,
     /// The period for which the sheets are the previous version of the schedule.
     baseline: Option<String>,
     /// The number of legs of each carrier that a complete schedule may cancel.
@@ -123,13 +125,14 @@ impl ImportOptions {
         self.complete.iter().chain(&self.baseline).any(String::is_empty)
     }
 
-    /// Returns the options of a complete schedule. COPY refuses them for a file without sheets.
-    fn period_options(&self) -> [Option<String>; 3] {
+    /// Returns the options of a version of the schedule. COPY refuses them for a file without sheets.
+    fn period_options(&self) -> [Option<String>; 4] {
         let is_reviewed = self.complete.is_some() && (self.preview || self.is_confirmed);
         let limit = self.cancel_limit.or(is_reviewed.then_some(u64::MAX));
         [
             self.complete.as_deref().map(|period| format!("COMPLETE {}", literal(period))),
             self.baseline.as_deref().map(|period| format!("BASELINE {}", literal(period))),
+            flag(self.partial, "PARTIAL"),
             limit.map(|legs| format!("CANCEL_LIMIT {legs}")),
         ]
     }
@@ -157,7 +160,10 @@ impl ImportOptions {
             text("DATE", self.date.trim()),
             text("LAYOUT", &self.layout(format)?.to_string()),
             flag(self.replace || self.update, "ON_CONFLICT update"),
-            flag(self.overwrite || (self.revert && self.complete.is_some()), "OVERWRITE"),
+            flag(
+                self.overwrite || (self.revert && (self.complete.is_some() || self.partial)),
+                "OVERWRITE",
+            ),
         ])
     }
 

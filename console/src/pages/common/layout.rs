@@ -187,7 +187,7 @@ pub(crate) async fn part(
 }
 
 /// Renders the reason why a page cannot be shown, with advice for the user.
-fn refused(refusal: &HttpError, role: &str) -> Markup {
+pub(crate) fn refused(refusal: &HttpError, role: &str) -> Markup {
     let (title, advice) = match refusal.status {
         _ if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => (
             format!("{role} does not have access to this page"),

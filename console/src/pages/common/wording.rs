@@ -10,8 +10,7 @@ use crate::error::HttpError;
 /// Returns an error as a planner should read it.
 pub(crate) fn for_planners(refusal: &HttpError) -> SqlError {
     let mut error = refusal.error.clone();
-    let fault = refusal.cause.as_deref().and_then(of_key);
-    if let Some(fault) = fault.or_else(|| of_null(&error)).or_else(|| of_period(&error)) {
+    if let Some(fault) = fault(refusal) {
         // The error of a file has a context, and its detail lists the bad rows. Any other detail repeats the input.
         error.detail = error.detail.filter(|_| error.context.is_some());
         error.message =
@@ -20,17 +19,22 @@ pub(crate) fn for_planners(refusal: &HttpError) -> SqlError {
     error
 }
 
+/// Returns the sentence that replaces the message of a common error.
+pub(crate) fn fault(refusal: &HttpError) -> Option<String> {
+    let fault = refusal.cause.as_deref().and_then(of_key);
+    fault.or_else(|| of_null(&refusal.error)).or_else(|| of_period(&refusal.error))
+}
+
 /// Describes a missing value, as in `The minimum ground time is missing.`
 fn of_null(error: &SqlError) -> Option<String> {
     let column = error.column.as_deref().filter(|_| error.state == SqlState::NOT_NULL_VIOLATION)?;
     FIELDS.iter().find(|it| it.0 == column).map(|(_, name)| format!("The {name} is missing."))
 }
 
-/// Describes a form's maintenance period whose times are in the wrong order.
+/// Describes a maintenance period whose times are in the wrong order.
 fn of_period(error: &SqlError) -> Option<String> {
     let is_reversed = error.constraint.as_deref() == Some("maintenance_periods_time_check");
-    (is_reversed && error.context.is_none())
-        .then(|| "The maintenance period must end after it starts.".to_owned())
+    is_reversed.then(|| "The maintenance period must end after it starts.".to_owned())
 }
 
 /// Describes a duplicate or missing key, as in `Airport ANR already exists.`

@@ -63,7 +63,18 @@ pub(super) async fn answer(
 
     let marks = Marks::read(&request, &headers);
     let response = respond(&request, options, &form, marks, &query.unwrap_or_default()).await;
-    layout::or_error(&request, "/data", TITLE, response.map_err(for_planners)).await
+    let refusal = match response {
+        Ok(response) => return response,
+        Err(refusal) => for_planners(refusal),
+    };
+
+    let body = html! {
+        main.page.message {
+            (layout::refused(&refusal, &request.login.role))
+            p.actions { a.button href=(request.link("/data")) { "Back" } }
+        }
+    };
+    layout::rejection(&request, "/data", TITLE, &refusal, Ok(body)).await
 }
 
 /// Names the form's field in place of an option of COPY.
@@ -163,6 +174,11 @@ async fn check(
     let mut response = if is_messages || needs_review {
         let skipped =
             marks.sent_until(&mark).filter(|it| is_messages && *it < options.since.as_str());
+        let notice = if options.omits_only_ferries()? {
+            notices::render_without_ferries
+        } else {
+            notices::render
+        };
         let warnings = html! {
             @if form.reviewed.is_some() { p.notice { "The schedule has changed since your review. Review the export again." } }
             @if let Some(time) = skipped {
@@ -171,7 +187,7 @@ async fn check(
             @if is_messages { (mark_warnings(request, marks, &mark)) }
             @if let Some(mark) = &file_mark { (file_mark_notice(request, marks, mark, kept_time)) }
             @if is_forgotten { p.notice { "The options apply to this download, but are too long for the browser to remember." } }
-            @for it in &tried.notices { (notices::render(it)) }
+            @for it in &tried.notices { (notice(it)) }
             @for it in &breaches { (it) }
         };
         let body = confirmation(request, (&options, &mark), &tried.value, &warnings, query);

@@ -1,6 +1,6 @@
 //! The export form of the Data page.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use axum::http::HeaderMap;
 use maud::{Markup, html};
@@ -86,10 +86,12 @@ fn publishing(options: &PublishingOptions) -> Markup {
 }
 
 fn partner(Marks(marks): &Marks) -> Markup {
-    let partners: BTreeSet<&str> = marks.iter().map(|it| it.partner.as_str()).collect();
+    // A partner's latest mark replaces the others.
+    let partners: BTreeMap<&str, bool> =
+        marks.iter().rev().map(|it| (it.partner.as_str(), it.omits_ferries)).collect();
     html! {
         label { span { "Partner (SSIM, messages)" } input name="partner" list="partners" maxlength="40" placeholder="optional" autocomplete="off"; }
-        datalist #partners { @for it in partners { option value=(it) {} } }
+        datalist #partners { @for (name, omits) in partners { option value=(name) data-omit-ferries=(omits) {} } }
     }
 }
 

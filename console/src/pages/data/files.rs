@@ -18,6 +18,7 @@ pub(super) async fn page(Reader(request): Reader, headers: HeaderMap) -> Respons
     let more = html! {
         @for module in request.console.files.import_modules() { link rel="modulepreload" href=(module); }
         (layout::script(&request, "pages/load.js"))
+        (layout::script(&request, "pages/partner.js"))
     };
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
     let host = host.rsplit_once(':').map_or(host, |(name, _)| name);
@@ -84,9 +85,10 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         option value="xlsx" { "Workbook" }
                         @for table in &TABLES { option value=(table.name) { (table.title) " (CSV)" } }
                     } }
-                    label data-for="table complete baseline" { span { "Import as" } select name="mode" {
+                    label data-for="table complete partial baseline" { span { "Import as" } select name="mode" {
                         option value="" { "Add or update rows" }
                         option value="complete" { "Complete schedule" }
+                        option value="partial" { "Partial schedule" }
                         option value="baseline" { "Previous version" }
                         option value="ask" hidden disabled { "Choose…" }
                     } }
@@ -108,7 +110,7 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         span { "Date or period, if missing" }
                         input name="date" size="26" placeholder="e.g. 2027-01-11/2027-01-17" autocomplete="off" spellcheck="false";
                     }
-                    label data-for="ssim messages table complete baseline ask" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
+                    label data-for="ssim messages table complete partial baseline ask" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
                     label data-for="messages" { span { "Sent on (for dates without a year)" } input type="date" name="sent_on"; }
                 }
                 (mode_question())
@@ -117,12 +119,13 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                     span data-for="complete" { "Flights of its carriers that it omits in the period are cancelled. Legs outside the period stay." }
                     span data-for="baseline" { "No leg changes. The next complete schedule is compared with this file." }
                 }
-                div.checks data-for="ssim messages table list exported-list complete" {
+                p.quiet data-for="partial" { "Only the file's changes since the previous version apply. The legs that it omits stay." }
+                div.checks data-for="ssim messages table list exported-list complete partial" {
                     label data-for="ssim" { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" }
-                    label data-for="ssim complete" { input type="checkbox" name="revert"; " Revert edits and ASMs: the file takes precedence" }
-                    label data-for="table list exported-list complete" {
+                    label data-for="ssim complete partial" { input type="checkbox" name="revert"; " Revert edits" span data-for="ssim complete" { " and ASMs" } ": the file takes precedence" }
+                    label data-for="table list exported-list complete partial" {
                         input type="checkbox" name="update" checked;
-                        " Update existing rows" span data-for="complete" { " of other tables" }
+                        " Update existing rows" span data-for="complete partial" { " of other tables" }
                     }
                     label data-for="table exported-list" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
                     label data-for="messages table list exported-list" {
@@ -164,8 +167,12 @@ fn mode_question() -> Markup {
                 span { b { "Complete schedule: " span #cancellations {} } " Planners' edits are kept unless the file changes the same values. Legs outside the period stay." }
             }
             label {
+                input type="radio" name="mode_answer" value="partial";
+                span { b { "Partial schedule: cancels no leg." } " Planners' edits are kept in the same way. Use it for a file with only some of the flights." }
+            }
+            label {
                 input type="radio" name="mode_answer" value="";
-                span { b { "Add or update rows: cancels no leg." } " The file's rows overwrite planners' edits." }
+                span { b { "Add or update rows: cancels no leg." } " The file's rows overwrite planners' edits, and restore cancelled legs." }
             }
         }
     }

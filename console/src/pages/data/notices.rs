@@ -18,8 +18,6 @@ const FLIGHTS_MAX: usize = 100;
 /// The maximum number of codes in a sentence.
 const CODES_MAX: usize = 20;
 
-const KEEP_EDITS: &str = "A file that is imported as \"Complete schedule\" keeps planners' edits.";
-
 /// The text of a notice. Its empty parts are not shown.
 #[derive(Default)]
 struct Text {
@@ -55,11 +53,10 @@ impl Text {
 pub(super) fn render(typed: &TypedNotice) -> Markup {
     let error = &typed.notice.error;
     let detail = error.detail.as_deref().unwrap_or_default();
+    let hint = error.hint.as_deref().unwrap_or_default();
     let Text { sentence, detail, advice } = match NoticeCause::of(typed) {
-        Some(cause) => of_cause(cause, detail),
-        None => Text::new(capitalised(&error.message))
-            .detail(detail)
-            .advice(error.hint.as_deref().unwrap_or_default()),
+        Some(cause) => of_cause(cause, detail, hint),
+        None => Text::new(capitalised(&error.message)).detail(detail).advice(hint),
     };
 
     html! {
@@ -67,6 +64,19 @@ pub(super) fn render(typed: &TypedNotice) -> Markup {
             p { @if typed.notice.severity == Severity::Warning { "Warning: " } (sentence) }
             @if !detail.is_empty() { p.detail { (detail) } }
             @if !advice.is_empty() { p.hint { (advice) } }
+        }
+    }
+}
+
+/// Like [`render`], for an export that omits only ferry flights from its period.
+pub(super) fn render_without_ferries(typed: &TypedNotice) -> Markup {
+    if !matches!(NoticeCause::of(typed), Some(NoticeCause::IncompletePeriod)) {
+        return render(typed);
+    }
+    html! {
+        div.notice {
+            p { "The file omits the ferry flights." }
+            p.hint { "A system other than Rotabase may cancel those that it has received before." }
         }
     }
 }
@@ -79,7 +89,7 @@ pub(super) fn reports_reverted_edits(notice: &TypedNotice) -> bool {
     )
 }
 
-fn of_cause(cause: &NoticeCause, detail: &str) -> Text {
+fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
     match cause {
         NoticeCause::CancelledLegs(list) => {
             Text::of_flights("The import cancels", list, "that the file omits")
@@ -90,15 +100,14 @@ fn of_cause(cause: &NoticeCause, detail: &str) -> Text {
                 .advice("They count as planners' own legs. Cancel them if they do not operate.")
         }
         NoticeCause::KeptOmittedLegs(list) => {
-            Text::of_flights("The import keeps", list, "that the file omits")
-                .advice("To cancel these legs, import the file as \"Complete schedule\" instead.")
+            Text::of_flights("The import keeps", list, "that the file omits").advice(hint)
         }
         NoticeCause::UncheckedEdits(list) => {
             Text::of_flights("The file overwrites", list, "that planners may have edited")
-                .advice(KEEP_EDITS)
+                .advice(hint)
         }
         NoticeCause::RestoredLegs => {
-            Text::new("The file restores cancelled legs.").detail(detail).advice(KEEP_EDITS)
+            Text::new("The file restores cancelled legs.").detail(detail).advice(hint)
         }
         NoticeCause::OutsidePeriod(list) => {
             Text::of_flights("The file has", list, "outside the period").advice(
@@ -136,7 +145,8 @@ fn of_cause(cause: &NoticeCause, detail: &str) -> Text {
         NoticeCause::IncompletePeriod => {
             Text::new("The file may omit other legs that operate in its period.").advice(
                 "A system other than Rotabase may cancel them if it has received them before. \
-                 To avoid that, export all flights of the period in local time.",
+                 To protect the flights of adjacent days, export in local time. \
+                 To protect the others, export without a filter.",
             )
         }
         NoticeCause::ExportReview { problems, types_without_seats } => {
@@ -152,7 +162,7 @@ pub(super) fn unregistered_airports(codes: &str) -> String {
 fn of_sheet(cause: &SheetCause) -> Text {
     match cause {
         SheetCause::IgnoredAssignments { columns } => {
-            Text::new(format!("A complete schedule ignores {}.", columns.join(" and ")))
+            Text::new(format!("A complete or partial schedule ignores {}.", columns.join(" and ")))
                 .detail("Existing legs keep their aircraft, and new legs are unassigned.")
                 .advice("To use the file's assignments, import it as \"Add or update rows\".")
         }

@@ -92,7 +92,7 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
                 version.ok_or_else(|| SqlError::internal("the scenario has no version"))?;
             let owners = [fetch(session, OWNERS, &[]).await?, owners];
             let owners = owners.map(|rows| rows.into_iter().map(label).collect());
-            let authors = overruled::authors(session, &rows).await?;
+            let authors = overruled::authors(session, &rows, overruled::EditBase::Filing).await?;
             let in_conflict: Vec<_> =
                 rows.iter().zip(&conflicts).filter(|it| it.1.is_some()).map(|it| it.0).collect();
             let planned = plan_rows(session, in_conflict).await?;

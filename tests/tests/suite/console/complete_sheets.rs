@@ -5,6 +5,7 @@ use rotabase_tests::http;
 
 use super::files::{assert_rejected, export, upload};
 use super::import_page::choose;
+use super::round_trips::on_page;
 use super::sheets::workbook;
 use super::{CLOSE, asked, empty, enter, keep_picture, open_page};
 
@@ -96,7 +97,7 @@ fn a_preview_lists_the_affected_edits_and_the_other_carriers() {
     assert!(visible.contains("other carriers in the period: LH"), "{page}");
     for expected in [
         "2 edited or deleted legs",
-        "RB2/02NOV27 FRA-MUC</b></td><td>deletion</td><td>Ended",
+        "RB2/02NOV27 FRA-MUC</b></td><td>deletion</td><td>Ended, because the file and",
         "RB3/03NOV27 FRA-MUC</b></td><td>edit of aircraft type</td><td>Kept",
     ] {
         assert!(page.contains(expected), "{expected}: {page}");
@@ -134,7 +135,7 @@ fn the_form_leads_from_an_ordinary_sheet_to_a_complete_schedule() {
     };
 
     choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
-    browser.wait_for_text("To cancel these legs, import the file as");
+    browser.wait_for_text("If you still have the earlier file");
     select("complete");
     browser.wait_for_text("First import the file from which these legs come");
 
@@ -179,7 +180,15 @@ fn the_next_version_keeps_edits_and_cancels_only_after_an_answer() {
     let text = browser.text();
     assert!(text.find("The file overrules") < text.find("Warning"), "{text}");
 
-    set(&browser, "mode", "complete");
+    choose(&browser, &directory, "part.csv", &sheet(&[1, 3]));
+    browser.click("#mode-question:not([hidden]) [value=partial]");
+    browser.wait("document.querySelector('#outcome:not([inert]) [data-cancelled]')");
+    browser.click("#decision:not([hidden]) #accept");
+    browser.wait_for_text("The file was imported");
+    assert_eq!(asked(&server, LEGS), "1|10\n2|00\n3|00\n4|00");
+
+    choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
+    browser.click("#mode-question:not([hidden]) [value=complete]");
     browser.wait_for_text("RB2: 1 leg, Tue 2 Nov 2027");
     browser.click("#decision:not([hidden]) #accept");
     browser.wait_for_text("The file was imported");
@@ -241,6 +250,7 @@ fn only_a_ferry_flight_that_a_planner_has_edited_counts_as_omitted() {
     asked(&server, "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320')");
     asked(&server, "CALL plan_season(ferry_cost => 40)");
     assert_eq!(asked(&server, "SELECT count(*) FROM legs WHERE service_type = 'P'"), "2");
+    client.open("/changes").shows(&["2 ferry flights added"]);
 
     let reports = |query| upload(&client, query, file.as_bytes()).body.contains("the file omits");
     assert_eq!([COMPLETE, ""].map(reports), [false; 2]);
@@ -250,4 +260,40 @@ fn only_a_ferry_flight_that_a_planner_has_edited_counts_as_omitted() {
 
     asked(&server, "UPDATE legs SET flight_number = 77 WHERE service_type = 'P'");
     assert_eq!([COMPLETE, ""].map(reports), [true; 2]);
+}
+
+#[test]
+fn an_update_of_rows_lists_the_reverted_edits_and_advises_a_choice_that_works() {
+    for (first, advice) in [(COMPLETE, "which cancels no leg"), ("", "remove their rows")] {
+        let (server, client) = empty();
+        assert_eq!(upload(&client, first, sheet(&[1, 2, 3]).as_bytes()).status, 200);
+        asked(
+            &server,
+            "UPDATE legs SET arrival_time = '2027-11-01 08:10Z' WHERE flight_number = 1",
+        );
+        asked(&server, "DELETE FROM legs WHERE flight_number = 2");
+
+        let next = sheet(&[1, 2, 4]) + "RB3,2027-11-03,FRA,MUC,08:30,09:30";
+        let page = on_page(&client, "preview=true", next.as_bytes());
+        for expected in ["edits of 2 legs", "cancellation reverted", "overwrites 1 leg", advice] {
+            assert!(page.contains(expected), "{expected}: {page}");
+        }
+        assert!(!page.contains("Complete schedule"), "{page}");
+    }
+}
+
+#[test]
+fn skipped_legs_and_questions_have_readable_dates() {
+    const SECOND: &str = "RB9,2027-11-03,MUC,FCO,00:30,02:00";
+    let (_server, client) = empty();
+    let both = format!("{HEADINGS}\nRB9,2027-11-02,FRA,MUC,22:00,23:00\n{SECOND}");
+    assert_eq!(upload(&client, COMPLETE, both.as_bytes()).status, 200);
+    let page =
+        on_page(&client, "complete=2027-11-03/2027-11-07", (sheet(&[4]) + SECOND).as_bytes());
+    assert!(page.contains("RB9: 1 leg, Wed 3 Nov 2027"), "{page}");
+
+    let check =
+        b"Registration,Start,End,Airport\nD-A,2027-11-02 20:00:00.000,2027-11-03 02:00:00.000,FRA";
+    let page = on_page(&client, "ask=true", check);
+    assert!(page.contains("2027-11-02 20:00&quot; in line 2"), "{page}");
 }

@@ -4,7 +4,7 @@ use rotabase_tests::http::{self, Answer};
 
 use super::files::{assert_rejected, contents, edited, export, import, replace, upload};
 use super::forms::shuttle;
-use super::{CLOSE, Client, asked, empty};
+use super::{CLOSE, Client, asked, empty, enter, open_page};
 
 const SERIES: &str = "SELECT flight_number, period_to, days_of_operation, std, aircraft_type, open_legs FROM flight_series ORDER BY 1, 2";
 const RETIME: &str = "UPDATE legs SET departure_time = departure_time - interval '5 minutes'";
@@ -22,7 +22,7 @@ fn load(client: &Client, query: &str, lines: &[&str]) -> Answer {
 }
 
 /// Sends a file as the Data page does, and returns the result's HTML.
-fn on_page(client: &Client, query: &str, file: &[u8]) -> String {
+pub(super) fn on_page(client: &Client, query: &str, file: &[u8]) -> String {
     let headers = [("Cookie", client.cookie.as_str()), ("Sec-Fetch-Site", "same-origin"), CLOSE];
     let path = format!("/data/load?format=auto&update=true&{query}");
     http::ask(client.port, "POST", &path, &headers, file).body
@@ -309,7 +309,8 @@ fn publish(client: &mut Client, format: &str, query: &str) -> (String, String) {
 fn messages_continue_from_the_partners_ssim_file() {
     let (server, mut client) = shuttle();
     publish(&mut client, "ssim", "partner=");
-    assert_eq!(client.get("/data/export/schedule.ssm?check=true").status, 400);
+    let refusal = client.get("/data/export/schedule.ssm?check=true");
+    assert!(refusal.status == 400 && refusal.body.contains(">Back</a>"));
 
     publish(&mut client, "ssim", "partner=Agent");
     asked(&server, &format!("{RETIME} {TUESDAY}"));
@@ -329,7 +330,8 @@ fn a_file_without_ferry_flights_sets_only_a_partners_first_mark() {
     let (server, mut client) = shuttle();
     asked(&server, "UPDATE legs SET service_type = 'P' WHERE flight_number = 101");
     publish(&mut client, "ssim", "partner=Airport");
-    let (_, file) = publish(&mut client, "ssim", AGENT);
+    let (review, file) = publish(&mut client, "ssim", AGENT);
+    assert!(review.contains("omits the ferry flights") && !review.contains("local time"));
     assert!(file.contains("INCOMPLETE") && !file.contains("\n3 RB  101"), "{file}");
     assert!(client.get("/data").body.contains("Agent: All flights, without ferry flights"));
 
@@ -359,6 +361,35 @@ fn maintenance_warnings_name_times_and_pages_instead_of_ids_and_columns() {
     let page = check("07:00");
     assert!(page.contains("D-RBAA is in maintenance from Mon 9 Nov 2026 06:00"), "{page}");
     assert!(!page.contains("maintenance_periods."), "{page}");
+
+    let unknown = b"Registration,Start,End\nD-NONE,2026-11-09 06:00Z,2026-11-09 11:00Z";
+    for (page, sentence) in [
+        (check("12:00"), "must end after it starts"),
+        (on_page(&client, "", unknown), "D-NONE does not exist"),
+    ] {
+        let visible = between(&page, sentence, "<details");
+        assert!(!visible.contains("2026-") && !visible.contains("Key ("), "{visible}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_export_form_repeats_a_partners_choice_of_ferry_flights() {
+    let (server, _client) = shuttle();
+    let browser = enter(&server);
+    browser.run("fetch('/data/export/schedule.ssim?partner=Agent&omit_ferries=true').then(() => window.isSent = true)");
+    browser.wait("window.isSent");
+
+    open_page(&server, &browser, "/data");
+    for (name, omits) in [("agent", "true"), ("Agent 2", "false")] {
+        let choice = browser.run(&format!(
+            "const form = document.querySelector('#export');
+            form.partner.value = '{name}';
+            form.partner.dispatchEvent(new Event('input'));
+            return form.omit_ferries.value;"
+        ));
+        assert_eq!(choice, omits);
+    }
 }
 
 #[test]

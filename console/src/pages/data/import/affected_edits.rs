@@ -22,7 +22,7 @@ pub(super) fn render(import: &ImportOutcome) -> Markup {
                     tr {
                         td { b { (edit.label) } }
                         td { (edit.description().replace('_', " ")) }
-                        td { @if edit.outcome == EditOutcome::Kept { "Kept, although the file changes the flight" } @else { "Ended, because the file now agrees" } }
+                        td { @if edit.outcome == EditOutcome::Kept { "Kept, although the file changes the flight" } @else { "Ended, because the file and the schedule now agree" } }
                     }
                 }
             }

@@ -29,9 +29,9 @@ use serde::Deserialize;
 use self::flights::Flights;
 use self::mode::DefaultMode;
 use crate::changes::{
-    Applied, BreachChanges, Departed, Detail, Effects, Ending, IMPORT_NOTE, Overruled, Transaction,
-    ViolationSeries, describe_save, overruled_by_transaction, preview_or_save, record_failure,
-    scenarios,
+    Applied, BreachChanges, Departed, Detail, EditBase, Effects, Ending, IMPORT_NOTE, Overruled,
+    Transaction, ViolationSeries, describe_save, overruled_by_transaction, preview_or_save,
+    record_failure, scenarios,
 };
 use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
@@ -253,6 +253,9 @@ async fn load(
         }
     }
 
+    let report = report.lock().clone();
+    mode::advise(request, &report, &mut imported.notices).await;
+
     let mut board = None;
     let mut advice = html! {};
     if matches!(ending, Ending::Saved(_)) {
@@ -265,7 +268,7 @@ async fn load(
         }
         advice = next_step(&after).await;
     }
-    Ok(render(request, &report.lock(), &imported, &ending, &advice, board))
+    Ok(render(request, &report, &imported, &ending, &advice, board))
 }
 
 /// Stores the file. Measures the outcome if `carriers` is given, which lists those whose series are compared.
@@ -291,9 +294,12 @@ async fn apply(
     if before.is_some() {
         after = flights::read(session, Side::After, &carriers).await?;
     }
-    let overruled = overruled_by_transaction(session).await?;
+    let notices = session.take_typed_notices();
+    let is_unchecked = notices.iter().any(notices::reports_reverted_edits);
+    let base = if is_unchecked { EditBase::FilingOrCreation } else { EditBase::Filing };
+    let overruled = overruled_by_transaction(session, base).await?;
     upload.check_connected()?;
-    let (flights, notices) = (before.zip(after), session.take_typed_notices());
+    let flights = before.zip(after);
     let series = flights.as_ref().map(|(before, after)| flights::changes(before, after));
     let affected = import_outcome(&notices).map(|it| &it.affected_edits);
     let checksum = checksum(&(rows, &effects.counts, series, &overruled, affected, &violations));

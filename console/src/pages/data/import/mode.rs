@@ -1,12 +1,15 @@
-//! Finds the default of "Import as" for a sheet, from the legs that its carriers have between its first and last date.
+//! Recommends a choice of "Import as" for a sheet, from the legs that its carriers have between its first and last date.
 //!
 //! No default may cancel a leg: a preview has no cancellation limit, and a sheet of one fleet looks like a next version.
 
+use rotabase_database::session::TypedNotice;
+use rotabase_database::unstable::NoticeCause;
 use rotabase_engine::schedule::Carrier;
 use rotabase_sheets::tables::{ColumnId, TableId};
 use rotabase_sheets::{FlightFacts, Report};
 
 use crate::error::Result;
+use crate::pages::data::notices::reports_reverted_edits;
 use crate::sessions::{AuthenticatedRequest, array};
 
 /// A default other than "Add or update rows".
@@ -14,7 +17,7 @@ use crate::sessions::{AuthenticatedRequest, array};
 pub(super) enum DefaultMode {
     /// The period has no legs. The script selects "Complete schedule" if the preview of that succeeds.
     Complete,
-    /// The period has filed legs, so either answer can lose work.
+    /// The period has filed legs, and only the user knows whether the file has all flights.
     Ask,
 }
 
@@ -31,30 +34,86 @@ impl DefaultMode {
         request: &AuthenticatedRequest,
         report: &Report,
     ) -> Result<Option<Self>> {
-        const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('legs', 'SELECT') AND has_table_privilege('filed_legs', 'SELECT')";
         let facts = FlightFacts::of(report);
-        let Some((first, last)) = &report.flight_dates else { return Ok(None) };
         // An answer can change the dates.
-        let has_questions = report.questions.iter().any(|it| !it.is_assumed);
-        if facts.is_export || has_questions || !request.finds(MAY_READ, &[]).await? {
+        if facts.is_export || report.questions.iter().any(|it| !it.is_assumed) {
             return Ok(None);
         }
 
-        let day = if facts.has_local_dates {
-            "day_of_origin"
-        } else {
-            "(departure_time AT TIME ZONE 'UTC')::date"
-        };
-        let condition = format!("carrier = ANY ($1) AND {day} BETWEEN $2::date AND $3::date");
-        let any_of = |table: &str| format!("SELECT 1 FROM {table} WHERE {condition} LIMIT 1");
-        let carriers = array(facts.carriers.iter().map(Carrier::as_str)).unwrap_or_default();
-        let parameters = [carriers.as_str(), first.as_str(), last.as_str()];
-
-        if request.finds(&any_of("filed_legs"), &parameters).await? {
+        let any_of =
+            |table, condition: &str| format!("SELECT 1 FROM {table} WHERE {condition} LIMIT 1");
+        if finds_in_period(request, report, |it| any_of("filed_legs", it)).await? == Some(true) {
             return Ok(Some(Self::Ask));
         }
-        let has_legs = request.finds(&any_of("legs"), &parameters).await?;
-        Ok((!has_legs && !facts.has_assignments).then_some(Self::Complete))
+        let has_legs = finds_in_period(request, report, |it| any_of("legs", it)).await?;
+        Ok((has_legs == Some(false) && !facts.has_assignments).then_some(Self::Complete))
+    }
+}
+
+/// Returns whether a query finds a row, given the condition for the file's carriers and dates. Returns `None` if the
+/// file has no flights, or the role may not read the legs.
+async fn finds_in_period(
+    request: &AuthenticatedRequest,
+    report: &Report,
+    query: impl FnOnce(&str) -> String,
+) -> Result<Option<bool>> {
+    const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('legs', 'SELECT') AND has_table_privilege('filed_legs', 'SELECT')";
+    let Some((first, last)) = &report.flight_dates else { return Ok(None) };
+    if !request.finds(MAY_READ, &[]).await? {
+        return Ok(None);
+    }
+
+    let facts = FlightFacts::of(report);
+    let day = if facts.has_local_dates {
+        "day_of_origin"
+    } else {
+        "(departure_time AT TIME ZONE 'UTC')::date"
+    };
+    let sql = query(&format!("carrier = ANY ($1) AND {day} BETWEEN $2::date AND $3::date"));
+    let carriers = array(facts.carriers.iter().map(Carrier::as_str)).unwrap_or_default();
+    Ok(Some(request.finds(&sql, &[carriers.as_str(), first.as_str(), last.as_str()]).await?))
+}
+
+/// Replaces the hints of an ordinary sheet's warnings with the choices of the form that avoid them.
+pub(super) async fn advise(
+    request: &AuthenticatedRequest,
+    report: &Report,
+    notices: &mut [TypedNotice],
+) {
+    let keeps_legs =
+        |it: &TypedNotice| matches!(NoticeCause::of(it), Some(NoticeCause::KeptOmittedLegs(_)));
+    let needs_advice = |it: &TypedNotice| keeps_legs(it) || reports_reverted_edits(it);
+    if !notices.iter().any(needs_advice) {
+        return;
+    }
+
+    let mostly_filed = |condition: &str| {
+        format!(
+            "SELECT 1 WHERE 2 * (SELECT count(*) FROM filed_legs WHERE {condition})
+                >= (SELECT count(*) FROM legs WHERE {condition})"
+        )
+    };
+    // The import may have committed, so a failed lookup only selects the more cautious advice.
+    let is_filed = matches!(finds_in_period(request, report, mostly_filed).await, Ok(Some(true)));
+
+    for typed in notices.iter_mut().filter(|it| needs_advice(it)) {
+        let hint = match (keeps_legs(typed), is_filed) {
+            (true, true) => {
+                "To cancel these legs, import the file as \"Complete schedule\" instead."
+            }
+            (true, false) => {
+                "Cancel these legs on the board if they do not operate. If you still have the earlier file, \
+                 you can instead import it as \"Previous version\", and then this one as \"Complete schedule\"."
+            }
+            (false, true) => {
+                "To keep planners' edits, import the file as \"Partial schedule\", which cancels no leg."
+            }
+            (false, false) => {
+                "To keep these edits, remove their rows from the file. If you still have the earlier file, \
+                 you can instead import it as \"Previous version\", and then this one as \"Partial schedule\"."
+            }
+        };
+        typed.notice.error.hint = Some(hint.into());
     }
 }
 

@@ -19,8 +19,12 @@ pub(super) fn render(refusal: &HttpError, format: Option<Format>) -> Markup {
         );
     }
 
-    // The message names both legs. The detail has their ids, but also the file's other bad rows.
-    let folded = if is_overlap(&error) { error.detail.take() } else { None };
+    // The detail repeats these messages with ids and columns, but also has the file's other bad rows.
+    let folded = if is_overlap(&error) || wording::fault(refusal).is_some() {
+        error.detail.take()
+    } else {
+        None
+    };
     html! {
         (layout::sql_error(&with_location(error)))
         @if let Some(detail) = folded { details { summary { "Details of all rejected rows" } pre.plan { (detail) } } }
@@ -47,7 +51,7 @@ pub(super) fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlErro
         }
         _ if lacks_previous_version(&error) => {
             "First import the file from which these legs come as \"Previous version\". \
-             Or select \"Revert edits and ASMs\", which keeps the omitted legs."
+             Or select \"Revert edits\", which keeps the omitted legs."
         }
         Some(Remedy::IgnoreRevisions) => {
             "Export the data again, or select \"Skip rows with errors\" to import only the other rows. \"Overwrite changes made since the export\" reverts the later changes."
