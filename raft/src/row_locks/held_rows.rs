@@ -4,7 +4,7 @@
 //! from all leaders. If it finds a cycle, the cycle's youngest transaction fails.
 //!
 //! Each row is locked at its *home* in the first shard, and then where it is stored. Transactions therefore wait in one
-//! queue, whatever the shards of their rows, and even if they saw a [moving row](Domain::lock_home) in different
+//! queue for the rows of all shards, even if they saw a [moving row](Domain::lock_home) in different
 //! aggregates. The second lock stops the writes that take no locks.
 //!
 //! A new leader starts without locks. Each holder therefore locks its rows again when it sees a new leader. That leader

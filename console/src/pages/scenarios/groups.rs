@@ -19,6 +19,7 @@ use crate::sessions::{AuthenticatedRequest, FromRow, Row, Sql, fetch, settings};
 
 /// The description that the entries of a group share. Groups are listed in this order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an independent sort key")]
 pub(super) struct Heading {
     pub(super) is_applied: bool,
     /// Whether the entries only add or delete generated rotations. Their legs have entries of their own.
