@@ -70,22 +70,24 @@ impl Sheet<'_> {
     /// Fails if the sheet cannot be part of a complete schedule, and warns about its assignments.
     pub(crate) fn check_whole_schedule(&self) -> Result<()> {
         if let Some(name) = self.export_column() {
-            return Err(bad_file("a complete schedule cannot have leg ids or export stamps")
-                .with_detail(format!(
-                    "The file has {name}, so it is an export, which includes the planners' edits."
-                ))
-                .with_hint("Import it as an update of existing rows."));
+            return Err(bad_file(
+                "a complete or partial schedule cannot have leg ids or export stamps",
+            )
+            .with_detail(format!(
+                "The file has {name}, so it is an export, which includes the planners' edits."
+            ))
+            .with_hint("Import it as an update of existing rows."));
         }
         if self.numbers_flights() {
-            return Err(bad_file("a complete schedule cannot use number_flights_from")
+            return Err(bad_file("a complete or partial schedule cannot use number_flights_from")
                 .with_detail("The numbers would denote other legs in each version of the file.")
                 .with_hint("Add a column of flight numbers."));
         }
         let hidden = self.grid.lines.iter().find(|line| self.grid.is_hidden(**line));
         if let Some(line) = hidden.filter(|_| self.layout.hidden_rows == Some(false)) {
-            return Err(bad_file("a complete schedule cannot skip hidden rows")
+            return Err(bad_file("a complete or partial schedule cannot skip hidden rows")
                 .with_detail(format!(
-                    "Line {line} is hidden, and a filter must not cancel flights."
+                    "Line {line} is hidden, and a filter must not cancel or split flights."
                 ))
                 .with_hint("Load the hidden rows, or delete those that do not operate."));
         }
@@ -97,8 +99,10 @@ impl Sheet<'_> {
                 names.join(" and ")
             );
             let hint = "Assign legs in a sheet with the headings Rotation, Flight, From and Date.";
-            let warning =
-                error!(WARNING, "rotations and registrations are ignored in a complete schedule");
+            let warning = error!(
+                WARNING,
+                "rotations and registrations are ignored in a complete or partial schedule"
+            );
             let cause = SheetCause::IgnoredAssignments { columns: names };
             self.warn_with_cause(warning.with_detail(detail).with_hint(hint), cause);
         }

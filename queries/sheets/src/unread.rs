@@ -144,7 +144,7 @@ impl Sheet<'_> {
         };
         let message = format!("line {} looks like a flight, but is not read", self.grid.lines[row]);
         let detail = format!(
-            "It has {}. A complete schedule cancels the flights that it lacks.",
+            "It has {}. An unread leg could cancel or split a flight.",
             quoted(&texts(self.grid, row).join(" "))
         );
         Err(bad_file(message).with_detail(detail).with_hint(hint))

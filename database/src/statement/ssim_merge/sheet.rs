@@ -7,10 +7,12 @@ use rotabase_engine::schedule::Leg;
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::memory_pool::PoolShare;
-use rotabase_queries::planning::merge::{CompleteSheet, FlightList, SheetMerge, SheetSurvey};
+use rotabase_queries::planning::merge::{
+    CompleteSheet, FlightList, OmittedNeighbour, SheetMerge, SheetSurvey,
+};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
-use rotabase_queries::types::wording::{counted, date, grouped};
+use rotabase_queries::types::wording::{counted, date, grouped, utc};
 use rotabase_sheets::Discarded;
 
 use super::output::{MergeOutput, outcome, report_other_carriers, warn};
@@ -71,6 +73,7 @@ impl CompleteFlights {
         if !overwrite {
             self.check_filed(&merge.survey, may_read)?;
         }
+        check_neighbours(&merge.survey, may_read)?;
 
         let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
         let mut sink = MergeOutput::new(output);
@@ -212,6 +215,29 @@ impl CompleteFlights {
         }
         Ok(())
     }
+}
+
+/// Fails if a partial sheet could break a through flight, or add a leg beside its former version.
+fn check_neighbours(survey: &SheetSurvey, may_read: bool) -> Result<()> {
+    let Some(OmittedNeighbour { stated, omitted }) = &survey.omitted_neighbour else {
+        return Ok(());
+    };
+
+    let name = |leg: &Leg| format!("leg {} ({})", leg.label(), utc(leg.block.departure().0));
+    let own = name(stated);
+    let other = if may_read { name(omitted) } else { "a leg".to_owned() };
+    Err(error!(
+        BAD_COPY_FILE_FORMAT,
+        "the partial schedule omits a leg of a flight that it changes"
+    )
+    .with_detail(format!(
+        "The file adds, reroutes or redates {own}, but omits {other}, \
+         which may be part of the same flight or its former version."
+    ))
+    .with_hint(
+        "Include all legs of that flight. \
+         If the omitted leg no longer operates, import the complete schedule.",
+    ))
 }
 
 fn report_baseline(count: u64, edited: &FlightList, output: &mut CommandSink) {

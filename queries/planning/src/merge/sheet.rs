@@ -30,6 +30,7 @@ use super::import::{Import, MergedFlight};
 use super::known::movement;
 use super::omissions::FlightList;
 use super::options::FileOptions;
+use super::partial_sheet::{OmittedNeighbour, omitted_neighbour};
 use super::report::MergeReport;
 use super::sheet_doubts::{
     other_carriers, warn_of_cut_legs, warn_of_earlier_legs, warn_of_inherited_values,
@@ -39,7 +40,7 @@ use super::sheet_flight::{SheetFlight, SheetLeg, without_attributes};
 use super::warnings::{Input, LegWarnings};
 
 /// The maximum number of days between a flight's day of origin and the departure of its last leg.
-const FLIGHT_DAYS_MAX: i32 = 2;
+pub(super) const FLIGHT_DAYS_MAX: i32 = 2;
 
 /// The whole schedule of some carriers for a period, or a part of it.
 pub struct CompleteSheet {
@@ -68,6 +69,8 @@ pub struct SheetSurvey {
     pub outside: FlightList,
     /// The legs that continue a flight from before the period.
     pub skipped: FlightList,
+    /// The first pair of legs that prevents the merge of a partial sheet.
+    pub omitted_neighbour: Option<OmittedNeighbour>,
 }
 
 /// A complete sheet whose legs have all their values.
@@ -182,6 +185,10 @@ impl<'a> SheetMerge<'a> {
         attributes: &mut FiledAttributes,
     ) -> Result<BTreeMap<u64, FileLeg>> {
         let (stored, matched) = self.import.trial(flight, filing, file)?;
+        if self.period.complete_days.is_none() && self.survey.omitted_neighbour.is_none() {
+            self.survey.omitted_neighbour = omitted_neighbour(filing, &matched);
+        }
+
         let filed: FxHashMap<LegId, &FileLeg> =
             stored.filed.iter().map(|it| (it.leg.id, it)).collect();
         let current: FxHashMap<LegId, &Leg> =

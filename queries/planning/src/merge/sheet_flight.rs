@@ -177,11 +177,11 @@ impl Row<'_> {
     }
 }
 
-fn distance(one: &Leg, other: &Leg) -> u64 {
+pub(super) fn distance(one: &Leg, other: &Leg) -> u64 {
     one.block.departure().0.abs_diff(other.block.departure().0)
 }
 
-fn is_scheduled(filed: &FileLeg) -> bool {
+pub(super) fn is_scheduled(filed: &FileLeg) -> bool {
     matches!(filed.layer(), FilingLayer::Basic | FilingLayer::Superseded)
 }
 

@@ -226,7 +226,7 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
             raw.schedule.version.replace(sheet_period(cursor, name)?).is_some()
         }
         "partial" if raw.is_schedule => {
-            boolean(cursor, name)? && raw.schedule.version.replace(SheetVersion::Partial).is_some()
+            is_partial(cursor)? && raw.schedule.version.replace(SheetVersion::Partial).is_some()
         }
         "cancel_limit" if raw.is_schedule => {
             raw.schedule.cancel_limit.replace(cancel_limit(cursor)?).is_some()
@@ -296,6 +296,14 @@ fn sheet_period(cursor: &mut TokenCursor<'_>, option: &str) -> Result<SheetVersi
         SheetVersion::Baseline(days)
     } else {
         SheetVersion::Complete(days)
+    })
+}
+
+fn is_partial(cursor: &mut TokenCursor<'_>) -> Result<bool> {
+    boolean(cursor, "partial").map_err(|error| {
+        error.with_hint(
+            "PARTIAL takes no period, because it cancels no leg. Specify it without a value.",
+        )
     })
 }
 

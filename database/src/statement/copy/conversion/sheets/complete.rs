@@ -57,7 +57,7 @@ pub(crate) fn without_skipping(error: SqlError) -> SqlError {
         return error;
     }
     SqlError { constraint: None, ..error }
-        .with_hint("Correct these rows. A complete schedule cannot skip them.")
+        .with_hint("Correct these rows. A complete or partial schedule cannot skip them.")
 }
 
 /// Removes the sheets of flights from `import`, and returns their legs. For a baseline, it removes the other sheets too.
@@ -88,7 +88,7 @@ pub(crate) fn take_flights(
 
     let Some((first, last)) = &report.flight_dates else {
         return Err(error!(BAD_COPY_FILE_FORMAT, "the file has no flights")
-            .with_hint("A complete schedule needs a sheet of legs or a timetable with rows."));
+            .with_hint("The file needs a sheet of legs or a timetable with rows."));
     };
     let day = |day: i64| {
         i32::try_from(day).map_err(|_| error!(DATETIME_FIELD_OVERFLOW, "date out of range"))
