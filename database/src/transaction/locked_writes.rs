@@ -33,7 +33,7 @@ use uuid::Uuid;
 
 use super::StatementContext;
 use super::concurrency::is_locking;
-use super::open::{OpenTransaction, PendingEvent};
+use super::open::{OpenTransaction, PendingEvent, of_stored_rows};
 use super::row_locks::lock_to_read;
 use super::side_effects::SideEffects;
 use crate::state::session::parts::RowsToLock;
@@ -249,13 +249,13 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
     }
 }
 
-/// Adds the children that a command for their owner has changed. The owner's lock can overtake the holder of a child, and
+/// Adds the stored children that a command for their owner has changed. The owner's lock can overtake the holder of a child, and
 /// the two transactions would then deadlock at COMMIT.
 fn add_cascaded_children(rows: &mut Vec<Row<Schedule>>, events: &[PendingEvent]) {
     let owners = rows.iter().filter(|(id, part)| *part == OWN_PART && Schedule::has_child_rows(id));
     let owners: BTreeSet<_> = owners.map(|(id, _)| *id).collect();
 
-    for (id, _, event) in events.iter().filter(|(id, ..)| owners.contains(id)) {
+    for (id, _, event) in of_stored_rows(events.iter().filter(|(id, ..)| owners.contains(id))) {
         rows.extend(part_of(event).map(|child| (*id, child.0.as_u128())));
     }
 }
