@@ -152,7 +152,7 @@ impl Snapshot {
     }
 
     /// Returns the changes to an aggregate after `version`. For a flight, the result includes only those of its legs
-    /// that are in `legs`. For other aggregates, `legs` is ignored.
+    /// that are in `legs`. So does that of a rotation, beyond [`CHANGES_MAX`] legs. Other aggregates ignore `legs`.
     pub fn since(
         &self,
         aggregate: &AggregateId,
@@ -164,12 +164,19 @@ impl Snapshot {
             return Ok(since);
         };
 
+        let legs: BTreeSet<LegId> = legs.collect();
         self.newest_events(&**feed, subject, &mut |record| {
             if record.version <= version {
                 return false;
             }
-            since.note(record);
-            since.all = since.legs.len() >= CHANGES_MAX.get();
+
+            // A locked leg must not count as changed because of its neighbours.
+            let is_full = since.legs.len() >= CHANGES_MAX.get();
+            match (record.event.leg_id(), part_of(&record.event)) {
+                (Some(leg), _) if is_full && !legs.contains(&leg) => {}
+                (None, Some(_)) if is_full => since.all = true,
+                _ => since.note(record),
+            }
             !since.all
         })?;
         if !matches!(aggregate, AggregateId::Flight(_)) {
