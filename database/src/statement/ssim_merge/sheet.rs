@@ -235,8 +235,8 @@ fn check_neighbours(survey: &SheetSurvey, may_read: bool) -> Result<()> {
          which may be part of the same flight or its former version."
     ))
     .with_hint(
-        "Include all legs of that flight. \
-         If the omitted leg no longer operates, import the complete schedule.",
+        "If the row replaces the omitted leg, import the complete schedule. \
+         If both operate, include all legs of that flight.",
     ))
 }
 
