@@ -244,8 +244,11 @@ impl<'a> SqlRun<'a> {
             }
             injected.send_replace(true);
         };
+        // A new leader serves the former holder before its waiters, so only a later write can pass a lost lock.
+        let passes_lost_lock =
+            round.workload == Workload::LostLocks && fault == Some(Fault::TransferAtCommit);
         let running = join_all(others.into_iter().map(|client| async move {
-            if fault.is_some_and(stalls_decision) {
+            if passes_lost_lock || fault.is_some_and(stalls_decision) {
                 wait_for(injected).await;
             } else if client.plan.kind != SessionKind::Transaction {
                 wait_for(committing).await;
