@@ -21,7 +21,7 @@ use rotabase_tests::tool;
 use tokio::task::JoinHandle;
 
 /// The commit of the last release.
-const RELEASED: &str = "de158ad5";
+const RELEASED: &str = "64858fa0";
 
 /// The extra time that a client may wait for an acknowledgement while a node is replaced. It covers reconnecting and
 /// electing new leaders for the node's shards.

@@ -26,7 +26,8 @@ const BEFORE_0_1_4: [&str; 6] =
     ["9dfd2b7", "91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4"];
 
 /// The releases with a stored backup and stored clusters.
-const RELEASES: [&str; 6] = ["91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4", "de158ad5"];
+const RELEASES: [&str; 7] =
+    ["91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4", "de158ad5", "64858fa0"];
 
 fn archives() -> PathBuf {
     in_repository("tests/data/released")
@@ -477,6 +478,22 @@ async fn single_nodes_of_de158ad5_open() {
 #[tokio::test]
 async fn backup_of_de158ad5_restores_to_its_end_and_to_a_timestamp() {
     check_backup("de158ad5").await;
+}
+
+#[tokio::test]
+async fn restored_directory_of_64858fa0_opens_with_both_timelines() {
+    Fixture::new("64858fa0", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_64858fa0_open() {
+    check_single_nodes("64858fa0").await;
+}
+
+#[tokio::test]
+async fn backup_of_64858fa0_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("64858fa0").await;
 }
 
 #[tokio::test]
