@@ -1,11 +1,12 @@
 //! Determines whether a cast is allowed in a context, and which function calls perform it.
 //!
-//! Source: `parse_coerce.c` (`find_coercion_pathway`, `can_coerce_type`, `find_typmod_coercion_function`).
+//! Matches the casts that PostgreSQL's manual describes under `CREATE CAST` and `pg_cast`, and the sizing casts of
+//! section 10.4.
 
 use smallvec::SmallVec;
 
 use super::polymorphic;
-use crate::functions::registry::{self, RegisteredCast};
+use crate::functions::registry;
 use crate::functions::tables::casts::{Context, Method};
 use crate::functions::{ScalarFunction, io};
 use crate::{Datum, PgType};
@@ -39,64 +40,71 @@ pub struct Coercion {
     pub steps: SmallVec<[CoercionStep; 2]>,
 }
 
-/// The method that converts one type to another.
-enum Pathway {
-    Relabel,
-    Function(&'static ScalarFunction),
-    Array,
-    ThroughText,
+/// The classes of types that determine which casts exist without a row in `pg_cast`.
+enum TypeClass {
+    /// A type of the string category, such as `text` or `name`.
+    String,
+    /// An array, with its element type.
+    Array(PgType),
+    /// `int2vector` or `oidvector`, with its element type.
+    Vector(PgType),
+    /// A pseudo-type other than `record` and `record[]`.
+    Pseudo,
+    /// Any other type.
+    Plain,
 }
 
-fn pathway(from: PgType, to: PgType, context: CoercionContext) -> Option<Pathway> {
-    if from == to {
-        return Some(Pathway::Relabel);
+impl TypeClass {
+    fn of(ty: PgType) -> Self {
+        let row = ty.row();
+        let element = if row.element == 0 { None } else { ty.element() };
+        match element {
+            Some(element) if ty.is_vector() => Self::Vector(element),
+            Some(element) => Self::Array(element),
+            None if row.category == b'S' => Self::String,
+            None if row.kind == b'p' && ty != PgType::Record => Self::Pseudo,
+            None => Self::Plain,
+        }
     }
-    if let Some(found) = registry::cast(from, to) {
-        return allowed(found, context).then(|| by_row(found));
-    }
-    // PostgreSQL refuses conversions to the vector types, because their lower bound has to be 0.
-    if !to.is_vector()
-        && let (Some(from_element), Some(to_element)) = (from.element(), to.element())
-        && pathway(from_element, to_element, context).is_some()
-    {
-        return Some(Pathway::Array);
-    }
-    let to_string = context >= CoercionContext::Assignment && to.category() == b'S';
-    let from_string = context >= CoercionContext::Explicit && from.category() == b'S';
-    let pseudo =
-        |ty: PgType| ty.row().kind == b'p' && !matches!(ty, PgType::Record | PgType::RecordArray);
-    ((to_string && !pseudo(from)) || (from_string && !pseudo(to))).then_some(Pathway::ThroughText)
 }
 
-fn allowed(found: &RegisteredCast, context: CoercionContext) -> bool {
-    let needed = match found.cast.context {
-        Context::Implicit => CoercionContext::Implicit,
-        Context::Assignment => CoercionContext::Assignment,
-        Context::Explicit => CoercionContext::Explicit,
-    };
-    context >= needed
-}
+impl CoercionContext {
+    /// Whether a cast between the types exists and applies in this context.
+    fn allows(self, from: PgType, to: PgType) -> bool {
+        Self::required(from, to).is_some_and(|required| self >= required)
+    }
 
-fn by_row(found: &RegisteredCast) -> Pathway {
-    match (found.cast.method, found.function) {
-        (Method::Function(_), Some(function)) => Pathway::Function(function),
-        (Method::InOut, _) => Pathway::ThroughText,
-        (Method::Binary | Method::Function(_), _) => Pathway::Relabel,
+    /// Returns the first context in which a cast applies, or `None` if the cast does not exist.
+    fn required(from: PgType, to: PgType) -> Option<Self> {
+        use TypeClass::{Array, Plain, String, Vector};
+
+        if from == to {
+            return Some(Self::Implicit);
+        }
+        if let Some(declared) = registry::cast(from, to) {
+            return Some(match declared.cast.context {
+                Context::Implicit => Self::Implicit,
+                Context::Assignment => Self::Assignment,
+                Context::Explicit => Self::Explicit,
+            });
+        }
+
+        match (TypeClass::of(from), TypeClass::of(to)) {
+            (String | Array(_) | Vector(_) | Plain, String) => Some(Self::Assignment),
+            (String, Array(_) | Vector(_) | Plain) => Some(Self::Explicit),
+            // The target cannot be a vector, because its lower bound has to be 0.
+            (Array(from) | Vector(from), Array(to)) => Self::required(from, to),
+            _ => None,
+        }
     }
 }
 
 /// Whether each type in `from` can be coerced to its counterpart in `to`. `unknown` can be coerced to any type.
 pub fn can_coerce(from: &[PgType], to: &[PgType], context: CoercionContext) -> bool {
-    let one = |(from, to): (&PgType, &PgType)| {
-        from == to
-            || *from == PgType::Unknown
-            || *to == PgType::Any
-            || to.is_polymorphic()
-            || (*to == PgType::RecordArray && from.element() == Some(PgType::Record))
-            || pathway(*from, *to, context).is_some()
-    };
-    let generic = to.iter().any(|ty| ty.is_polymorphic());
-    from.iter().zip(to).all(one) && (!generic || polymorphic::unify(from, to).is_ok())
+    let is_concrete = |ty: PgType| ty != PgType::Any && !ty.is_polymorphic();
+    let mut casts =
+        from.iter().zip(to).filter(|(from, to)| **from != PgType::Unknown && is_concrete(**to));
+    casts.all(|(from, to)| context.allows(*from, *to)) && polymorphic::unify(from, to).is_ok()
 }
 
 /// Returns the coercion from one type to another, if the context allows it. Apply the target's modifier afterwards with
@@ -104,27 +112,27 @@ pub fn can_coerce(from: &[PgType], to: &[PgType], context: CoercionContext) -> b
 pub fn resolve_cast(from: PgType, to: PgType, context: CoercionContext) -> Option<Coercion> {
     let from = if from == PgType::Unknown { PgType::Text } else { from };
     let mut coercion = Coercion::default();
-    match pathway(from, to, context)? {
-        Pathway::Relabel => coercion.reinterpret(from, to),
-        Pathway::Function(function) => {
+    if from == to {
+        return Some(coercion);
+    }
+    if !context.allows(from, to) {
+        return None;
+    }
+
+    if let Some(declared) = registry::cast(from, to)
+        && declared.cast.method != Method::InOut
+    {
+        if let Some(function) = declared.function {
             coercion.push(function, cast_extras(function, context), function.result);
-            coercion.reinterpret(function.result, to);
         }
-        Pathway::ThroughText => {
-            if from.category() != b'S' {
-                coercion.push(io::output_function(from), SmallVec::new(), PgType::Text);
-            }
-            if to.category() != b'S' || to == PgType::Name {
-                coercion.push(io::input_function(to), SmallVec::new(), to);
-            }
-        }
-        Pathway::Array => {
-            let types = [from.element()?, to.element()?];
-            let literal = |oid: u32| (Datum::Oid(oid), PgType::Oid);
-            let explicit = (Datum::Bool(context == CoercionContext::Explicit), PgType::Bool);
-            let extra = [literal(types[0].oid()), literal(types[1].oid()), explicit];
-            coercion.push(&io::ARRAY_CAST, extra.into_iter().collect(), to);
-        }
+        coercion.reinterpret(declared.function.map_or(from, |it| it.result), to);
+    } else if let (Some(from_element), Some(to_element)) = (from.element(), to.element()) {
+        let literal = |ty: PgType| (Datum::Oid(ty.oid()), PgType::Oid);
+        let explicit = (Datum::Bool(context == CoercionContext::Explicit), PgType::Bool);
+        let extra = [literal(from_element), literal(to_element), explicit];
+        coercion.push(&io::ARRAY_CAST, extra.into_iter().collect(), to);
+    } else {
+        coercion.convert_through_text(from, to);
     }
     Some(coercion)
 }
@@ -176,6 +184,16 @@ impl Coercion {
         result: PgType,
     ) {
         self.steps.push(CoercionStep { function, extra, result });
+    }
+
+    /// Adds the steps that format the value as text and parse it as the target type.
+    fn convert_through_text(&mut self, from: PgType, to: PgType) {
+        if from.category() != b'S' {
+            self.push(io::output_function(from), SmallVec::new(), PgType::Text);
+        }
+        if to.category() != b'S' || to == PgType::Name {
+            self.push(io::input_function(to), SmallVec::new(), to);
+        }
     }
 
     /// Adds a step between `integer` and the OID types. They are binary-coercible in PostgreSQL, but different `Datum`
