@@ -1,6 +1,6 @@
 //! Selects the common type of several expressions, as for `UNION`, `CASE`, `COALESCE`, `VALUES` and `ARRAY`.
 //!
-//! Source: `parse_coerce.c` (`select_common_type`).
+//! Matches section 10.5 of PostgreSQL's manual.
 
 use super::coerce::{CoercionContext, can_coerce};
 use crate::PgType;
@@ -8,23 +8,29 @@ use crate::error::{Result, bail, error};
 
 /// Returns the common type, or the two types that cannot be matched. If all types are `unknown`, returns `text`.
 pub fn select_common_type(types: &[PgType]) -> Result<PgType, (PgType, PgType)> {
-    let mut chosen = types.first().copied().unwrap_or(PgType::Text);
-    for &ty in types {
-        if ty == PgType::Unknown || ty == chosen {
-            continue;
-        }
-        if chosen == PgType::Unknown {
-            chosen = ty;
-        } else if ty.category() != chosen.category() {
-            return Err((chosen, ty));
-        } else if !chosen.is_preferred()
-            && can_coerce(&[chosen], &[ty], CoercionContext::Implicit)
-            && !can_coerce(&[ty], &[chosen], CoercionContext::Implicit)
-        {
-            chosen = ty;
-        }
+    let Some(first) = types.iter().copied().find(|ty| *ty != PgType::Unknown) else {
+        return Ok(PgType::Text);
+    };
+    let widest = |types: &[PgType]| types.iter().copied().fold(first, wider);
+
+    // A mismatch names the first type of another category, and the common type of the inputs before it.
+    let in_category =
+        |ty: PgType| ty == first || ty == PgType::Unknown || ty.category() == first.category();
+    match types.iter().position(|ty| !in_category(*ty)) {
+        None => Ok(widest(types)),
+        Some(index) => Err((widest(&types[..index]), types[index])),
     }
-    Ok(if chosen == PgType::Unknown { PgType::Text } else { chosen })
+}
+
+/// Returns the type that the other converts to implicitly, such as `bigint` for `integer` and `bigint`. `left` wins if
+/// it is a preferred type, or if the conversion works in both directions or in neither.
+fn wider(left: PgType, right: PgType) -> PgType {
+    if left == right || left.is_preferred() {
+        return left;
+    }
+
+    let converts = |from, to| can_coerce(&[from], &[to], CoercionContext::Implicit);
+    if converts(left, right) && !converts(right, left) { right } else { left }
 }
 
 /// Returns the common type of a construct's inputs, and checks that each is implicitly coercible to it. `construct`
