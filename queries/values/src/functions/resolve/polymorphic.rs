@@ -1,136 +1,163 @@
 //! Resolves polymorphic types, such as `anyelement` and `anycompatible`, to the concrete types of a call.
 //!
-//! Source: `parse_coerce.c` (`check_generic_type_consistency`, `enforce_generic_type_consistency`).
+//! Matches section 38.2.5 of PostgreSQL's manual. A signature has two type variables, one for each [`Family`]. Each
+//! polymorphic argument proposes a value for its family's variable: an `integer[]` that is passed as `anyarray`
+//! proposes `integer`. The family then combines its proposals.
 
 use super::coerce::{CoercionContext, can_coerce};
 use super::common::select_common_type;
 use crate::PgType;
-use crate::error::{Result, SqlError, SqlState, error};
+use crate::error::{Result, SqlError, error};
 
 /// The concrete types that a call's arguments assign to the polymorphic types.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Unified {
-    element: Option<PgType>,
-    array: Option<PgType>,
-    compatible: Option<PgType>,
+    simple: Option<Binding>,
+    common: Option<Binding>,
 }
 
-fn mismatch(message: String) -> SqlError {
-    SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+/// A group of polymorphic types that share one type variable.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Family {
+    /// The proposals must be identical.
+    Simple,
+    /// The proposals must have a common type, as in a `UNION`.
+    Common,
+}
+
+/// The relation of a polymorphic type to its family's variable.
+#[derive(Clone, Copy)]
+enum Shape {
+    /// The variable itself.
+    Element,
+    /// The variable itself, which must not be an array.
+    NonArray,
+    /// An array of the variable.
+    Array,
+}
+
+/// A proposed or final value of a type variable.
+#[derive(Clone, Copy, Debug)]
+struct Binding {
+    element: PgType,
+    /// The array type, if an argument fixes it. `element` does not imply it: `int2vector` also holds `smallint`.
+    array: Option<PgType>,
 }
 
 /// Infers the polymorphic types from the argument types, and fails if they are inconsistent.
 pub(super) fn unify(actual: &[PgType], declared: &[PgType]) -> Result<Unified> {
-    let mut unified = Unified::default();
-    let mut compatible = Vec::new();
-    let mut any_compatible = false;
-    for (&actual, &declared) in actual.iter().zip(declared) {
-        any_compatible |= matches!(
-            declared,
-            PgType::AnyCompatible | PgType::AnyCompatibleNonArray | PgType::AnyCompatibleArray
-        );
-        if actual == PgType::Unknown {
-            continue;
-        }
-        match declared {
-            PgType::AnyElement | PgType::AnyNonArray => {
-                unified.element = Some(same(unified.element, actual, "anyelement")?);
-                if declared == PgType::AnyNonArray && actual.is_array() {
-                    return Err(mismatch(format!(
-                        "type matched to anynonarray is an array type: {actual}"
-                    )));
-                }
-            }
-            PgType::AnyArray => unified.array = Some(same(unified.array, actual, "anyarray")?),
-            PgType::AnyCompatibleNonArray if actual.is_array() => {
-                return Err(mismatch(format!(
-                    "type matched to anycompatiblenonarray is an array type: {actual}"
-                )));
-            }
-            PgType::AnyCompatible | PgType::AnyCompatibleNonArray => compatible.push(actual),
-            PgType::AnyCompatibleArray => {
-                compatible.push(element_of(actual, "anycompatiblearray")?);
-            }
-            _ => {}
-        }
+    if !declared.iter().any(|ty| ty.is_polymorphic()) {
+        return Ok(Unified::default());
     }
-    unified.match_array()?;
-    if any_compatible {
-        unified.compatible = Some(common(&compatible)?);
-    }
-    Ok(unified)
-}
 
-fn same(known: Option<PgType>, actual: PgType, declared: &str) -> Result<PgType> {
-    match known {
-        Some(known) if known != actual => {
-            let message = format!("arguments declared \"{declared}\" are not all alike");
-            Err(mismatch(message).with_detail(format!("{known} versus {actual}")))
-        }
-        _ => Ok(actual),
-    }
-}
-
-fn element_of(array: PgType, declared: &str) -> Result<PgType> {
-    array.element().ok_or_else(|| {
-        mismatch(format!("argument declared {declared} is not an array but type {array}"))
-    })
-}
-
-fn common(types: &[PgType]) -> Result<PgType> {
-    let chosen = select_common_type(types).map_err(|_| {
-        mismatch("arguments of anycompatible family cannot be cast to a common type".to_owned())
-    })?;
-    let fits = types.iter().all(|ty| can_coerce(&[*ty], &[chosen], CoercionContext::Implicit));
-    if fits {
-        Ok(chosen)
-    } else {
-        Err(mismatch(
-            "arguments of anycompatible family cannot be cast to a common type".to_owned(),
-        ))
-    }
+    let proposals = |wanted: Family| {
+        actual.iter().zip(declared).filter_map(move |(&actual, &declared)| {
+            let (family, shape) = classify(declared)?;
+            (family == wanted).then(|| Binding::propose(actual, declared, shape))
+        })
+    };
+    let simple = proposals(Family::Simple).reduce(|left, right| left?.merge(right?)).transpose()?;
+    let elements: Vec<PgType> =
+        proposals(Family::Common).map(|it| Ok(it?.element)).collect::<Result<_>>()?;
+    let common = if elements.is_empty() { None } else { Some(Binding::common(&elements)?) };
+    Ok(Unified { simple, common })
 }
 
 impl Unified {
-    fn match_array(&mut self) -> Result<()> {
-        let Some(array) = self.array else { return Ok(()) };
-        let element = element_of(array, "anyarray")?;
-        match self.element {
-            Some(known) if known != element => Err(mismatch(
-                "argument declared anyarray is not consistent with argument declared anyelement"
-                    .to_owned(),
-            )
-            .with_detail(format!("{array} versus {known}"))),
-            _ => {
-                self.element = Some(element);
-                Ok(())
+    /// Returns the concrete type for a declared type, which may be polymorphic.
+    pub(super) fn resolve(self, declared: PgType) -> Result<PgType> {
+        let Some((family, shape)) = classify(declared) else { return Ok(declared) };
+        let binding = match family {
+            Family::Simple => self.simple,
+            Family::Common => self.common,
+        };
+        let Some(Binding { element, array }) = binding.filter(|it| it.element != PgType::Unknown)
+        else {
+            return Err(error!(
+                DATATYPE_MISMATCH,
+                "could not determine polymorphic type because input has type unknown"
+            ));
+        };
+
+        match shape {
+            Shape::Element | Shape::NonArray => Ok(element),
+            Shape::Array => array.or_else(|| element.array()).ok_or_else(|| {
+                error!(UNDEFINED_OBJECT, "could not find array type for data type {element}")
+            }),
+        }
+    }
+}
+
+/// Returns the family and shape of a polymorphic type, or `None` for any other type.
+fn classify(declared: PgType) -> Option<(Family, Shape)> {
+    Some(match declared {
+        PgType::AnyElement => (Family::Simple, Shape::Element),
+        PgType::AnyNonArray => (Family::Simple, Shape::NonArray),
+        PgType::AnyArray => (Family::Simple, Shape::Array),
+        PgType::AnyCompatible => (Family::Common, Shape::Element),
+        PgType::AnyCompatibleNonArray => (Family::Common, Shape::NonArray),
+        PgType::AnyCompatibleArray => (Family::Common, Shape::Array),
+        _ => return None,
+    })
+}
+
+impl Binding {
+    /// Returns the proposal of one argument. An `unknown` argument fits every shape, and proposes `unknown`.
+    fn propose(actual: PgType, declared: PgType, shape: Shape) -> Result<Self> {
+        match shape {
+            Shape::Array if actual != PgType::Unknown => match actual.element() {
+                Some(element) => Ok(Self { element, array: Some(actual) }),
+                None => Err(error!(
+                    DATATYPE_MISMATCH,
+                    "argument declared {declared} is not an array but type {actual}"
+                )),
+            },
+            Shape::NonArray if actual.is_array() => Err(error!(
+                DATATYPE_MISMATCH,
+                "type matched to {declared} is an array type: {actual}"
+            )),
+            Shape::Element | Shape::NonArray | Shape::Array => {
+                Ok(Self { element: actual, array: None })
             }
         }
     }
 
-    /// Returns the concrete type for a declared type, which may be polymorphic.
-    pub(super) fn resolve(self, declared: PgType) -> Result<PgType> {
-        let undetermined = || {
-            mismatch(
-                "could not determine polymorphic type because input has type unknown".to_owned(),
-            )
-        };
-        let array_of = |element: PgType| {
-            element.array().ok_or_else(|| {
-                error!(UNDEFINED_OBJECT, "could not find array type for data type {element}")
-            })
-        };
-        match declared {
-            PgType::AnyElement | PgType::AnyNonArray => self.element.ok_or_else(undetermined),
-            PgType::AnyArray => match self.array {
-                Some(array) => Ok(array),
-                None => array_of(self.element.ok_or_else(undetermined)?),
-            },
-            PgType::AnyCompatible | PgType::AnyCompatibleNonArray => {
-                self.compatible.ok_or_else(undetermined)
-            }
-            PgType::AnyCompatibleArray => array_of(self.compatible.ok_or_else(undetermined)?),
-            other => Ok(other),
+    /// Combines two proposals of the simple family.
+    fn merge(self, other: Self) -> Result<Self> {
+        const ARRAYS: &str = "arguments declared \"anyarray\" are not all alike";
+        const ELEMENTS: &str = "arguments declared \"anyelement\" are not all alike";
+        const MIXED: &str =
+            "argument declared anyarray is not consistent with argument declared anyelement";
+
+        if self.element == PgType::Unknown {
+            return Ok(other);
+        }
+
+        let agree = other.element == self.element || other.element == PgType::Unknown;
+        match (self.array, other.array) {
+            (Some(left), Some(right)) if left != right => Err(conflict(ARRAYS, left, right)),
+            (left, right) if agree => Ok(Self { element: self.element, array: left.or(right) }),
+            (Some(array), _) => Err(conflict(MIXED, array, other.element)),
+            (None, Some(array)) => Err(conflict(MIXED, array, self.element)),
+            (None, None) => Err(conflict(ELEMENTS, self.element, other.element)),
         }
     }
+
+    /// Combines the proposals of the common family. If all are `unknown`, the result is `text`.
+    fn common(elements: &[PgType]) -> Result<Self> {
+        let converts = |from, to| can_coerce(&[from], &[to], CoercionContext::Implicit);
+        match select_common_type(elements) {
+            Ok(element) if elements.iter().all(|ty| converts(*ty, element)) => {
+                Ok(Self { element, array: None })
+            }
+            _ => Err(error!(
+                DATATYPE_MISMATCH,
+                "arguments of anycompatible family cannot be cast to a common type"
+            )),
+        }
+    }
+}
+
+fn conflict(message: &str, left: PgType, right: PgType) -> SqlError {
+    error!(DATATYPE_MISMATCH, "{message}").with_detail(format!("{left} versus {right}"))
 }
