@@ -1,7 +1,6 @@
 //! Selects the best overload among the functions or operators that accept the arguments.
 //!
-//! Source: `parse_func.c` (`func_match_argtypes`, `func_select_candidate`). The steps are lettered as in section 10.3
-//! of PostgreSQL's manual.
+//! Matches "Look for the best match" in sections 10.2 and 10.3 of PostgreSQL's manual, whose letters the steps carry.
 
 use super::coerce::{CoercionContext, can_coerce};
 use crate::PgType;
@@ -58,13 +57,14 @@ fn most_exact<T: Clone>(actual: &[PgType], candidates: Vec<Candidate<T>>) -> Vec
     })
 }
 
-/// Step d: keeps the candidates with the most exact matches or preferred types in the argument's category.
+/// Step d: keeps the candidates that convert the most arguments to a preferred type of the argument's category.
 fn most_preferred<T: Clone>(actual: &[PgType], candidates: Vec<Candidate<T>>) -> Vec<Candidate<T>> {
     keep_best(candidates, |it| {
         let fits = |(actual, declared): &(&PgType, &PgType)| {
             **actual != PgType::Unknown
-                && (actual == declared
-                    || (declared.is_preferred() && declared.category() == actual.category()))
+                && actual != declared
+                && declared.is_preferred()
+                && declared.category() == actual.category()
         };
         actual.iter().zip(&it.arguments).filter(fits).count()
     })

@@ -1,4 +1,4 @@
-//! Function resolution, as in section 10.3 of PostgreSQL's manual and `parse_func.c`.
+//! Function resolution, as in section 10.3 of PostgreSQL's manual.
 
 use super::candidates::{Candidate, Choice, choose};
 use super::coerce::{CoercionContext, resolve_cast};

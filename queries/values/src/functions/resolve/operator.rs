@@ -1,4 +1,4 @@
-//! Operator resolution, as in section 10.2 of PostgreSQL's manual and `parse_oper.c`.
+//! Operator resolution, as in section 10.2 of PostgreSQL's manual.
 
 use super::candidates::{Candidate, Choice, choose};
 use super::{polymorphic, types_literal};
