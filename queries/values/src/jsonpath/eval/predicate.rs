@@ -1,139 +1,141 @@
-//! Evaluates path predicates in three-valued logic. A predicate is true if any item satisfies it, and an error in an
-//! operand makes it unknown.
+//! Decides path predicates in three-valued logic, as in "jsonpath Filter Expression Elements" in PostgreSQL's manual.
 
-use super::{Failure, Item, Items, Outcome, Scope};
+use std::cmp::Ordering;
+
+use super::{Failure, Item, Mode, Outcome, Scope, hard};
 use crate::json::to_numeric;
 use crate::jsonpath::{Binary, Node};
 use crate::{Jsonb, numeric, regex};
 
-impl<'a> Scope<'a> {
-    /// Evaluates a predicate. `None` means unknown.
-    pub(super) fn test(&self, node: &Node, item: &'a Jsonb) -> Outcome<Option<bool>> {
-        Ok(match node {
-            Node::Binary(Binary::And, left, right) => match self.test(left, item)? {
-                Some(false) => Some(false),
-                left => match self.test(right, item)? {
-                    Some(true) => left,
-                    other => other,
-                },
-            },
-            Node::Binary(Binary::Or, left, right) => match self.test(left, item)? {
-                Some(true) => Some(true),
-                left => match self.test(right, item)? {
-                    Some(false) => left,
-                    other => other,
-                },
-            },
-            Node::Not(inner) => self.test(inner, item)?.map(|it| !it),
-            Node::IsUnknown(inner) => Some(self.test(inner, item)?.is_none()),
-            Node::Exists(inner) => {
-                let mut found = Items { items: Vec::new(), first_only: !self.strict };
-                match self.node(inner, item, &mut found) {
-                    Ok(()) => Some(!found.items.is_empty()),
-                    Err(Failure::Soft(_)) => None,
-                    Err(hard) => return Err(hard),
-                }
-            }
-            Node::Binary(op, left, right) => {
-                self.pairs(left, Some((right, true)), item, |left, right| {
-                    Ok(right.and_then(|right| compare(*op, left, right)))
-                })?
-            }
-            Node::StartsWith(value, initial) => {
-                self.pairs(value, Some((initial, false)), item, |value, initial| {
-                    Ok(match (value, initial) {
-                        (Jsonb::String(value), Some(Jsonb::String(initial))) => {
-                            Some(value.starts_with(initial.as_str()))
-                        }
-                        _ => None,
-                    })
-                })?
-            }
-            Node::LikeRegex { value, pattern, options, .. } => {
-                let pattern = regex::compile(pattern, *options).map_err(Failure::Hard)?;
-                self.pairs(value, None, item, |value, _| {
-                    let Jsonb::String(text) = value else { return Ok(None) };
-                    pattern.is_match(self.context, text).map(Some).map_err(Failure::Hard)
-                })?
-            }
-            _ => None,
-        })
+/// A truth value. In this order, `&&` is the minimum of its operands and `||` is the maximum.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Truth {
+    False,
+    Unknown,
+    True,
+}
+
+impl Truth {
+    fn of(holds: bool) -> Self {
+        if holds { Self::True } else { Self::False }
     }
 
-    /// Whether `test` holds for any pair of items from the two operands. In strict mode, one unknown pair makes the
-    /// result unknown.
-    fn pairs(
-        &self,
-        left: &Node,
-        right: Option<(&Node, bool)>,
-        item: &'a Jsonb,
-        test: impl Fn(&Jsonb, Option<&Jsonb>) -> Outcome<Option<bool>>,
-    ) -> Outcome<Option<bool>> {
-        let quiet = |items: Outcome<Vec<Item<'a>>>| match items {
-            Ok(items) => Ok(Some(items)),
-            Err(Failure::Soft(_)) => Ok(None),
-            Err(hard) => Err(hard),
-        };
-        let Some(lefts) = quiet(self.operand(left, item))? else { return Ok(None) };
-        let rights = match right {
-            None => None,
-            Some((right, unwrapped)) => {
-                let items = if unwrapped {
-                    self.operand(right, item)
-                } else {
-                    let mut found = Items::all();
-                    self.node(right, item, &mut found).map(|()| found.items)
-                };
-                let Some(items) = quiet(items)? else { return Ok(None) };
-                Some(items)
-            }
-        };
-        let (mut held, mut unknown) = (false, false);
-        for left in &lefts {
-            let no_operand = [None];
-            let seconds: Vec<Option<&Jsonb>> = match &rights {
-                None => no_operand.to_vec(),
-                Some(rights) => rights.iter().map(|it| Some(&**it)).collect(),
-            };
-            for right in seconds {
-                match test(left, right)? {
-                    None if self.strict => return Ok(None),
-                    None => unknown = true,
-                    Some(true) if !self.strict => return Ok(Some(true)),
-                    Some(true) => held = true,
-                    Some(false) => {}
-                }
-            }
+    fn negated(self) -> Self {
+        match self {
+            Self::False => Self::True,
+            Self::Unknown => Self::Unknown,
+            Self::True => Self::False,
         }
-        Ok(if held {
-            Some(true)
-        } else if unknown {
-            None
-        } else {
-            Some(false)
-        })
+    }
+
+    /// Returns the item that a predicate yields as an expression.
+    pub(super) fn to_json(self) -> Jsonb {
+        match self {
+            Self::Unknown => Jsonb::Null,
+            known => Jsonb::Bool(known == Self::True),
+        }
     }
 }
 
-/// Compares two items. Returns `None` (unknown) if they are not comparable.
-fn compare(op: Binary, left: &Jsonb, right: &Jsonb) -> Option<bool> {
-    let order = match (left, right) {
-        (Jsonb::Null, Jsonb::Null) => std::cmp::Ordering::Equal,
-        // Null differs from everything else, and is neither before nor after it.
-        (Jsonb::Null, _) | (_, Jsonb::Null) => return Some(op == Binary::NotEqual),
-        (Jsonb::Bool(a), Jsonb::Bool(b)) => a.cmp(b),
-        (Jsonb::Number(a), Jsonb::Number(b)) => {
-            numeric::compare(&to_numeric(a).ok()?, &to_numeric(b).ok()?)
+impl<'a> Scope<'a> {
+    /// Decides a predicate. A soft error makes the innermost predicate around it unknown.
+    pub(super) fn truth(&self, predicate: &'a Node) -> Outcome<Truth> {
+        Ok(match predicate {
+            Node::Binary(Binary::And, left, right) => match self.truth(left)? {
+                Truth::False => Truth::False,
+                left => left.min(self.truth(right)?),
+            },
+            Node::Binary(Binary::Or, left, right) => match self.truth(left)? {
+                Truth::True => Truth::True,
+                left => left.max(self.truth(right)?),
+            },
+            Node::Not(inner) => self.truth(inner)?.negated(),
+            Node::IsUnknown(inner) => Truth::of(self.truth(inner)? == Truth::Unknown),
+            test => match self.test(test) {
+                Err(failure) if matches!(*failure, Failure::Soft(_)) => Truth::Unknown,
+                decided => decided?,
+            },
+        })
+    }
+
+    /// Decides a predicate whose operands are sequences.
+    fn test(&self, predicate: &'a Node) -> Outcome<Truth> {
+        match predicate {
+            Node::Exists(inner) => {
+                self.evidence(inner).try_fold(Truth::False, |_, item| item.map(|_| Truth::True))
+            }
+            Node::Binary(op, left, right) => {
+                let left = self.operand(left)?;
+                let right = self.operand(right)?;
+                self.any(&left, |left| self.any(&right, |right| Ok(compare(*op, left, right))))
+            }
+            Node::StartsWith(value, prefix) => {
+                let values = self.operand(value)?;
+                let prefix = self.evaluate(prefix).next().transpose()?;
+                self.any(&values, |value| match (value, prefix.as_deref()) {
+                    (Jsonb::String(text), Some(Jsonb::String(prefix))) => {
+                        Ok(Truth::of(text.starts_with(prefix.as_str())))
+                    }
+                    _ => Ok(Truth::Unknown),
+                })
+            }
+            Node::LikeRegex { value, pattern, options, .. } => {
+                let pattern = regex::compile(pattern, *options).map_err(hard)?;
+                self.any(&self.operand(value)?, |value| match value {
+                    Jsonb::String(text) => {
+                        pattern.is_match(self.context, text).map(Truth::of).map_err(hard)
+                    }
+                    _ => Ok(Truth::Unknown),
+                })
+            }
+            _ => Ok(Truth::Unknown),
         }
-        (Jsonb::String(a), Jsonb::String(b)) => a.as_bytes().cmp(b.as_bytes()),
-        _ => return None,
+    }
+
+    /// Whether any item passes a test. This is `||` over the items, except that unknown outranks true in strict mode.
+    fn any(&self, items: &[Item<'a>], test: impl Fn(&Jsonb) -> Outcome<Truth>) -> Outcome<Truth> {
+        let highest = if self.mode == Mode::Lax { Truth::True } else { Truth::Unknown };
+
+        let mut result = Truth::False;
+        for item in items {
+            let truth = test(item)?;
+            if truth == highest {
+                return Ok(truth);
+            }
+            result = result.max(truth);
+        }
+        Ok(result)
+    }
+}
+
+/// Applies a comparison operator to two items.
+fn compare(op: Binary, left: &Jsonb, right: &Jsonb) -> Truth {
+    let accepts = match op {
+        Binary::Equal => Ordering::is_eq,
+        Binary::NotEqual => Ordering::is_ne,
+        Binary::Less => Ordering::is_lt,
+        Binary::LessEqual => Ordering::is_le,
+        Binary::Greater => Ordering::is_gt,
+        _ => Ordering::is_ge,
     };
-    Some(match op {
-        Binary::Equal => order.is_eq(),
-        Binary::NotEqual => order.is_ne(),
-        Binary::Less => order.is_lt(),
-        Binary::LessEqual => order.is_le(),
-        Binary::Greater => order.is_gt(),
-        _ => order.is_ge(),
-    })
+
+    match order(left, right) {
+        Some(order) => Truth::of(accepts(order)),
+        // Null differs from everything else, and is neither before nor after it.
+        None if left.is_null() || right.is_null() => Truth::of(op == Binary::NotEqual),
+        None => Truth::Unknown,
+    }
+}
+
+/// Returns the order of two scalars of the same type. Other items have no order.
+fn order(left: &Jsonb, right: &Jsonb) -> Option<Ordering> {
+    match (left, right) {
+        (Jsonb::Null, Jsonb::Null) => Some(Ordering::Equal),
+        (Jsonb::Bool(a), Jsonb::Bool(b)) => Some(a.cmp(b)),
+        (Jsonb::Number(a), Jsonb::Number(b)) => {
+            Some(numeric::compare(&to_numeric(a).ok()?, &to_numeric(b).ok()?))
+        }
+        (Jsonb::String(a), Jsonb::String(b)) => Some(a.as_bytes().cmp(b.as_bytes())),
+        _ => None,
+    }
 }
