@@ -1,4 +1,5 @@
-//! The `jsonpath` parser, which follows the grammar in `jsonpath_gram.y`.
+//! Parses a `jsonpath` by precedence climbing. The syntax is that of "jsonpath Type" and "The SQL/JSON Path Language"
+//! in PostgreSQL's manual.
 
 use super::lex::{Token, tokens};
 use super::{Accessor, Binary, Method, Node, Path};

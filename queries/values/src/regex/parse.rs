@@ -1,4 +1,5 @@
-//! The parser for PostgreSQL's advanced regular expressions (`regc_lex.c`, `regcomp.c`).
+//! Parses an advanced regular expression into a syntax tree. The syntax is that of "Regular Expression Details" through
+//! "Regular Expression Metasyntax" in PostgreSQL's manual.
 
 use std::iter::Peekable;
 use std::str::Chars;
