@@ -1,4 +1,8 @@
-//! Assigns the capture groups of a match by dividing its text among the pattern's subexpressions.
+//! Assigns the capture groups of a match by dividing its text among the pattern's subexpressions, as in "Regular
+//! Expression Matching Rules" in PostgreSQL's manual.
+//!
+//! Source: `regexec.c` (`cdissect`, `caltdissect`, `citerdissect`, `cbrdissect`), for `divide`, `iterate`, `verify` and
+//! `back`.
 
 use rustc_hash::FxHashSet;
 
