@@ -236,59 +236,74 @@ fn check_wildcard(options: &WildcardAdditionalOptions) -> Result<()> {
     if plain { Ok(()) } else { Err(unsupported("an option of *")) }
 }
 
-/// Returns the default column name of an expression, following `FigureColname` in PostgreSQL's `parse_target.c`.
+/// Returns the default column name of an expression, as under "SELECT List" in PostgreSQL's manual.
+///
+/// A name shows through the expressions that wrap it, so `origin::text` is named `origin`. Without such a name, the
+/// outermost type or `CASE` names the column, so `1::int::text` is named `text`.
 pub(crate) fn column_name(expr: &Ast) -> String {
-    name_and_strength(expr).map_or_else(|| "?column?".to_owned(), |(name, _)| name)
+    let layers = || std::iter::successors(Some(expr), |&layer| wrapped_expr(layer));
+    layers()
+        .find_map(own_name)
+        .or_else(|| layers().find_map(fallback_name))
+        .unwrap_or_else(|| "?column?".to_owned())
 }
 
-/// Returns a column name and whether it is strong. A weak name, such as a cast's type name, yields to a strong name of
-/// the operand.
-fn name_and_strength(expr: &Ast) -> Option<(String, bool)> {
-    let good = |name: &str| Some((name.to_owned(), true));
+/// Returns the operand whose name shows through an expression.
+fn wrapped_expr(expr: &Ast) -> Option<&Ast> {
     match expr {
-        Ast::Nested(inner) | Ast::Collate { expr: inner, .. } => name_and_strength(inner),
-        Ast::Identifier(ident)
-            if ident.quote_style.is_none() && ident.value == "current_catalog" =>
-        {
-            good("current_catalog")
-        }
-        Ast::Identifier(ident) => good(&ident.value),
-        Ast::CompoundIdentifier(parts) => good(&parts.iter().rfind(|it| !is_star(it))?.value),
-        Ast::CompoundFieldAccess { root, access_chain } => {
-            let field = access_chain.iter().rev().find_map(|access| match access {
-                ast::AccessExpr::Dot(Ast::Identifier(field)) => Some(field.value.clone()),
+        Ast::Nested(inner)
+        | Ast::Collate { expr: inner, .. }
+        | Ast::Cast { expr: inner, .. }
+        | Ast::CompoundFieldAccess { root: inner, .. } => Some(inner),
+        Ast::Case { else_result, .. } => else_result.as_deref(),
+        _ => None,
+    }
+}
+
+/// Returns the name of the column, field or function that an expression refers to, ignoring its operands.
+fn own_name(expr: &Ast) -> Option<String> {
+    let name: &str = match expr {
+        Ast::Identifier(ident) => &ident.value,
+        Ast::CompoundIdentifier(parts) => &parts.iter().rfind(|it| !is_star(it))?.value,
+        Ast::CompoundFieldAccess { access_chain, .. } => {
+            access_chain.iter().rev().find_map(|access| match access {
+                ast::AccessExpr::Dot(Ast::Identifier(field)) => Some(field.value.as_str()),
                 _ => None,
-            });
-            field.map(|name| (name, true)).or_else(|| name_and_strength(root))
+            })?
         }
-        Ast::Function(function) => good(&function.name.0.last()?.as_ident()?.value),
-        Ast::Cast { expr: inner, data_type, .. } => match name_and_strength(inner) {
-            Some((name, true)) => Some((name, true)),
-            _ => Some((type_name(data_type), false)),
-        },
-        Ast::TypedString(typed) => Some((type_name(&typed.data_type), false)),
-        Ast::Interval(_) => Some(("interval".to_owned(), false)),
-        Ast::Case { else_result, .. } => match else_result.as_deref().and_then(name_and_strength) {
-            Some((name, true)) => Some((name, true)),
-            _ => Some(("case".to_owned(), false)),
-        },
-        Ast::Array(_) => good("array"),
-        Ast::Tuple(_) => good("row"),
-        Ast::Exists { negated: false, .. } => good("exists"),
-        Ast::Subquery(query) => query_column_name(query).map(|name| (name, true)),
-        Ast::Extract { .. } => good("extract"),
-        Ast::AtTimeZone { .. } => good("timezone"),
-        Ast::Ceil { .. } => good("ceil"),
-        Ast::Floor { .. } => good("floor"),
-        Ast::Position { .. } => good("position"),
-        Ast::Overlay { .. } => good("overlay"),
-        Ast::Substring { shorthand, .. } => good(if *shorthand { "substr" } else { "substring" }),
-        Ast::Trim { trim_where, .. } => good(match trim_where {
+        Ast::Subquery(query) => return query_column_name(query),
+        Ast::Function(function) => &function.name.0.last()?.as_ident()?.value,
+
+        // Constructs with a syntax of their own are named like function calls.
+        Ast::Array(_) => "array",
+        Ast::Tuple(_) => "row",
+        Ast::Exists { negated: false, .. } => "exists",
+        Ast::Extract { .. } => "extract",
+        Ast::AtTimeZone { .. } => "timezone",
+        Ast::Ceil { .. } => "ceil",
+        Ast::Floor { .. } => "floor",
+        Ast::Position { .. } => "position",
+        Ast::Overlay { .. } => "overlay",
+        Ast::Substring { shorthand: true, .. } => "substr",
+        Ast::Substring { shorthand: false, .. } => "substring",
+        Ast::Trim { trim_where, .. } => match trim_where {
             None | Some(ast::TrimWhereField::Both) => "btrim",
             Some(ast::TrimWhereField::Leading) => "ltrim",
             Some(ast::TrimWhereField::Trailing) => "rtrim",
-        }),
-        Ast::BinaryOp { op: ast::BinaryOperator::Overlaps, .. } => good("overlaps"),
+        },
+        Ast::BinaryOp { op: ast::BinaryOperator::Overlaps, .. } => "overlaps",
+        _ => return None,
+    };
+    Some(name.to_owned())
+}
+
+/// Returns the name of a cast, a typed literal or a `CASE` that wraps no named expression.
+fn fallback_name(expr: &Ast) -> Option<String> {
+    match expr {
+        Ast::Cast { data_type, .. } => Some(type_name(data_type)),
+        Ast::TypedString(typed) => Some(type_name(&typed.data_type)),
+        Ast::Interval(_) => Some("interval".to_owned()),
+        Ast::Case { .. } => Some("case".to_owned()),
         _ => None,
     }
 }
