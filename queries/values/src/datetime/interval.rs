@@ -1,10 +1,14 @@
 //! Parses intervals in the PostgreSQL, SQL standard and ISO 8601 formats.
 //!
-//! Source: `datetime.c` (`DecodeInterval`, `DecodeISO8601Interval`).
+//! Every format denotes a sum of amounts, each with a unit. The formats differ in how an amount gets its unit: from a
+//! word, from a designator letter or from its position.
+//!
+//! Matches "Interval Input" in PostgreSQL's manual (section 8.5.4).
 
-use super::decode::field;
+use smallvec::SmallVec;
+
 use super::error::ParseError;
-use super::number::{fraction_value, integer};
+use super::number::{fraction, fraction_value, integer};
 use super::parts::{DateField, Kind, split};
 use super::style::IntervalStyle;
 use super::token::{Unit, unit};
@@ -16,28 +20,20 @@ use crate::typmod::IntervalFields;
 
 type ParseResult<T = ()> = std::result::Result<T, ParseError>;
 
-/// An overflow-checked accumulator for the parts of an interval.
-#[derive(Clone, Copy, Debug, Default)]
-struct IntervalBuilder {
-    months: i32,
-    days: i32,
-    microseconds: i64,
-}
+const ZERO: Interval = Interval { months: 0, days: 0, microseconds: 0 };
 
 /// Parses an interval. `fields` determines the unit of a number that has none. In the `sql_standard` style, a leading
 /// minus applies to all fields if no other field has a sign.
 pub fn read(text: &str, fields: IntervalFields, style: IntervalStyle) -> Result<Interval> {
-    let decoded = match split(text).and_then(|parts| {
-        decode(&parts, fields, style == IntervalStyle::SqlStandard && is_signed_once(&parts))
-    }) {
-        Err(ParseError::Format) => decode_iso(text),
+    let parsed = match split(text).and_then(|parts| total(&items(&parts, fields, style), fields)) {
+        Err(ParseError::Format) => read_iso(text),
         other => other,
     };
-    let sum = decoded.map_err(|error| match error {
+
+    parsed.map_err(|error| match error {
         ParseError::Field => ParseError::Interval.report("interval", text),
         other => other.report("interval", text),
-    })?;
-    Ok(Interval { months: sum.months, days: sum.days, microseconds: sum.microseconds })
+    })
 }
 
 /// Returns the "interval out of range" error.
@@ -45,335 +41,379 @@ pub(crate) fn out_of_range() -> SqlError {
     error!(DATETIME_FIELD_OVERFLOW, "interval out of range")
 }
 
-fn is_signed_once(parts: &[DateField]) -> bool {
-    let [first, rest @ ..] = parts else { return false };
-    first.text.starts_with('-') && !rest.iter().any(|part| part.text.starts_with(['-', '+']))
+/// A decimal number. Its two parts never have opposite signs.
+#[derive(Clone, Copy)]
+struct Amount {
+    whole: i64,
+    fraction: f64,
 }
 
-impl IntervalBuilder {
-    fn microseconds(&mut self, value: i64, fraction: f64, scale: i64) -> ParseResult {
-        let whole = value.checked_mul(scale).ok_or(ParseError::Field)?;
-        self.microseconds = self.microseconds.checked_add(whole).ok_or(ParseError::Field)?;
-        self.fraction(fraction, scale)
+impl Amount {
+    fn whole(whole: i64) -> Self {
+        Self { whole, fraction: 0.0 }
+    }
+}
+
+/// The length of a unit.
+#[derive(Clone, Copy)]
+enum Length {
+    Years(i64),
+    Month,
+    Days(i64),
+    Microseconds(i64),
+}
+
+/// The number of units that an interval can have.
+const UNIT_COUNT: usize = 12;
+
+/// Returns a unit's rank, counted from the shortest, and its length. Other units, such as `quarter`, are a syntax error.
+fn measure(unit: Unit) -> ParseResult<(usize, Length)> {
+    Ok(match unit {
+        Unit::Microsecond => (0, Length::Microseconds(1)),
+        Unit::Millisecond => (1, Length::Microseconds(1000)),
+        Unit::Second => (2, Length::Microseconds(SECOND)),
+        Unit::Minute => (3, Length::Microseconds(MINUTE)),
+        Unit::Hour => (4, Length::Microseconds(HOUR)),
+        Unit::Day => (5, Length::Days(1)),
+        Unit::Week => (6, Length::Days(7)),
+        Unit::Month => (7, Length::Month),
+        Unit::Year => (8, Length::Years(1)),
+        Unit::Decade => (9, Length::Years(10)),
+        Unit::Century => (10, Length::Years(100)),
+        Unit::Millennium => (11, Length::Years(1000)),
+        _ => return Err(ParseError::Format),
+    })
+}
+
+impl Length {
+    /// Multiplies the length by an integer. Returns `None` on overflow.
+    fn times(self, count: i64) -> Option<Interval> {
+        let narrow = |size: i64| i32::try_from(count.checked_mul(size)?).ok();
+        Some(match self {
+            Self::Years(years) => Interval { months: narrow(years * 12)?, ..ZERO },
+            Self::Month => Interval { months: narrow(1)?, ..ZERO },
+            Self::Days(days) => Interval { days: narrow(days)?, ..ZERO },
+            Self::Microseconds(size) => Interval { microseconds: count.checked_mul(size)?, ..ZERO },
+        })
     }
 
-    /// Adds a fraction of a unit that is `scale` microseconds long.
-    fn fraction(&mut self, fraction: f64, scale: i64) -> ParseResult {
-        if fraction == 0.0 {
-            return Ok(());
-        }
-        let scaled = fraction * to_f64(scale);
-        let mut whole = truncated(scaled.trunc());
-        let rest = scaled - to_f64(whole);
-        if rest > 0.5 {
-            whole += 1;
-        } else if rest < -0.5 {
-            whole -= 1;
-        }
-        self.microseconds = self.microseconds.checked_add(whole).ok_or(ParseError::Field)?;
-        Ok(())
-    }
-
-    fn days(&mut self, value: i64, scale: i64) -> ParseResult {
-        let days = value.checked_mul(scale).and_then(|it| i32::try_from(it).ok());
-        self.days = days.and_then(|it| self.days.checked_add(it)).ok_or(ParseError::Field)?;
-        Ok(())
-    }
-
-    /// Adds a fraction of a unit that is `scale` days long.
-    fn day_fraction(&mut self, fraction: f64, scale: i64) -> ParseResult {
-        if fraction == 0.0 {
-            return Ok(());
-        }
-        let scaled = fraction * to_f64(scale);
-        let whole = truncated(scaled.trunc());
-        self.days(whole, 1)?;
-        self.fraction(scaled - to_f64(whole), DAY)
-    }
-
-    fn months(&mut self, value: i64) -> ParseResult {
-        let months = i32::try_from(value).ok().and_then(|it| self.months.checked_add(it));
-        self.months = months.ok_or(ParseError::Field)?;
-        Ok(())
-    }
-
-    fn years(&mut self, value: i64, fraction: f64, scale: i64) -> ParseResult {
-        let years = value
-            .checked_mul(scale)
-            .and_then(|it| i32::try_from(it).ok())
-            .ok_or(ParseError::Field)?;
-        self.months(i64::from(years) * 12)?;
-        self.months(truncated((fraction * to_f64(scale) * 12.0).round_ties_even()))
-    }
-
-    fn add(&mut self, unit: Unit, value: i64, fraction: f64) -> ParseResult {
-        match unit {
-            Unit::Microsecond => self.microseconds(value, fraction, 1),
-            Unit::Millisecond => self.microseconds(value, fraction, 1000),
-            Unit::Second => self.microseconds(value, fraction, SECOND),
-            Unit::Minute => self.microseconds(value, fraction, MINUTE),
-            Unit::Hour => self.microseconds(value, fraction, HOUR),
-            Unit::Day => {
-                self.days(value, 1)?;
-                self.fraction(fraction, DAY)
+    /// Multiplies the length by a number from -1 to 1. A part of a year rounds to whole months. A part of a month or a
+    /// week becomes days and time, at 30 days a month and 24 hours a day.
+    fn part(self, fraction: f64) -> Option<Interval> {
+        match self {
+            Self::Years(years) => {
+                Self::Month.times(truncated((fraction * to_f64(years) * 12.0).round_ties_even()))
             }
-            Unit::Week => {
-                self.days(value, 7)?;
-                self.day_fraction(fraction, 7)
+            Self::Month => Self::Days(30).part(fraction),
+            Self::Days(1) => Self::Microseconds(DAY).part(fraction),
+            Self::Days(days) => {
+                let days = fraction * to_f64(days);
+                plus(Self::Days(1).times(truncated(days))?, Self::Days(1).part(days.fract())?)
             }
-            Unit::Month => {
-                self.months(value)?;
-                self.day_fraction(fraction, 30)
+            Self::Microseconds(size) => {
+                // Ties round toward zero.
+                let exact = fraction * to_f64(size);
+                Self::Microseconds(1).times(truncated((exact.abs() - 0.5).ceil().copysign(exact)))
             }
-            Unit::Year => self.years(value, fraction, 1),
-            Unit::Decade => self.years(value, fraction, 10),
-            Unit::Century => self.years(value, fraction, 100),
-            Unit::Millennium => self.years(value, fraction, 1000),
-            _ => Err(ParseError::Format),
         }
     }
 }
 
-/// Returns the mask of the fields that a unit sets, for detecting duplicates.
-fn bits(unit: Unit, fraction: f64) -> u32 {
-    const WEEK: u32 = 1 << 20;
-    match unit {
-        Unit::Microsecond => field::FRACTION,
-        Unit::Millisecond => field::MILLISECOND,
-        Unit::Second if fraction == 0.0 => field::SECOND,
-        Unit::Second => field::SECONDS,
-        Unit::Minute => field::MINUTE,
-        Unit::Hour => field::HOUR,
-        Unit::Day => field::DAY,
-        Unit::Week => WEEK,
-        Unit::Month => field::MONTH,
-        Unit::Year => field::YEAR,
-        Unit::Decade => WEEK << 1,
-        Unit::Century => WEEK << 2,
-        _ => WEEK << 3,
-    }
+fn plus(left: Interval, right: Interval) -> Option<Interval> {
+    Some(Interval {
+        months: left.months.checked_add(right.months)?,
+        days: left.days.checked_add(right.days)?,
+        microseconds: left.microseconds.checked_add(right.microseconds)?,
+    })
 }
 
-/// Decodes the fields from right to left, so that a unit is known before its number. With `all_negative`, the
-/// sign of the first field applies to every field.
-fn decode(
-    parts: &[DateField],
-    fields: IntervalFields,
-    all_negative: bool,
-) -> ParseResult<IntervalBuilder> {
-    let mut sum = IntervalBuilder::default();
-    let mut given = 0;
-    let mut ago = false;
-    let mut pending: Option<Unit> = None;
-    for part in parts.iter().rev() {
+/// Adds an amount of a unit to `sum`.
+fn add(sum: &mut Interval, amount: Amount, unit: Unit) -> ParseResult {
+    let (_, length) = measure(unit)?;
+    let mut result = length.times(amount.whole).and_then(|whole| plus(*sum, whole));
+    if amount.fraction != 0.0 {
+        result = result.and_then(|result| plus(result, length.part(amount.fraction)?));
+    }
+
+    *sum = result.ok_or(ParseError::Field)?;
+    Ok(())
+}
+
+/// The meaning of one field of the PostgreSQL and SQL standard formats, regardless of its neighbours.
+enum Item {
+    /// `1.5`, whose unit depends on the items after it.
+    Number(Amount),
+    /// `1-6`, in months.
+    YearsAndMonths(i64),
+    /// `4:05:06`, in microseconds.
+    Clock(i64),
+    /// `days`.
+    Unit(Unit),
+    /// `ago`.
+    Ago,
+    /// A field without a meaning.
+    Invalid(ParseError),
+}
+
+/// Classifies the fields, and distributes the leading minus of the `sql_standard` style over them.
+fn items(parts: &[DateField], fields: IntervalFields, style: IntervalStyle) -> SmallVec<[Item; 8]> {
+    let mut items: SmallVec<_> =
+        parts.iter().map(|part| Item::parse(part, fields).unwrap_or_else(Item::Invalid)).collect();
+
+    if style == IntervalStyle::SqlStandard
+        && let [first, rest @ ..] = parts
+        && first.text.starts_with('-')
+        && !rest.iter().any(|part| part.text.starts_with(['-', '+']))
+    {
+        items[1..].iter_mut().for_each(Item::negate);
+    }
+    items
+}
+
+impl Item {
+    fn parse(part: &DateField, fields: IntervalFields) -> ParseResult<Self> {
         let text = part.text.as_str();
-        let found = match part.kind {
-            Kind::Time => {
-                let time = clock(text, fields)?;
-                sum.microseconds = if all_negative { -time } else { time };
-                pending = Some(Unit::Day);
-                field::TIME
-            }
-            Kind::Zone if text[1..].contains(':') && clock(&text[1..], fields).is_ok() => {
-                let time = clock(&text[1..], fields)?;
-                sum.microseconds = if text.starts_with('-') { -time } else { time };
-                pending = Some(Unit::Day);
-                field::TIME
-            }
-            Kind::Zone | Kind::Date | Kind::Number => {
-                let unit = pending.unwrap_or(fields.rightmost());
-                let (unit, value, fraction) = number(text, unit)?;
-                if all_negative && !text.starts_with('-') {
-                    sum.add(unit, -value, -fraction)?;
-                } else {
-                    sum.add(unit, value, fraction)?;
-                }
-                pending = Some(if unit == Unit::Hour { Unit::Day } else { unit });
-                bits(unit, fraction)
-            }
-            Kind::Word | Kind::Special => {
-                if text == "ago" {
-                    ago = true;
-                    pending = Some(Unit::Second);
-                } else {
-                    pending = Some(unit(text).ok_or(ParseError::Format)?);
-                }
-                0
-            }
-        };
-        if found & given != 0 {
-            return Err(ParseError::Format);
+        let sign = if text.starts_with('-') { -1 } else { 1 };
+        match part.kind {
+            Kind::Word if text == "ago" => Ok(Self::Ago),
+            Kind::Word | Kind::Special => unit(text).map(Self::Unit).ok_or(ParseError::Format),
+            Kind::Number | Kind::Date => Self::numeric(text, sign),
+            Kind::Time => clock(text, fields).map(Self::Clock),
+            Kind::Zone => clock(&text[1..], fields)
+                .map(|time| Self::Clock(sign * time))
+                .or_else(|_| Self::numeric(text, sign)),
         }
-        given |= found;
     }
-    if given == 0 {
-        return Err(ParseError::Format);
+
+    /// Parses `1`, `1.5`, `.5` or `1-6`. `sign` is that of `text`, and also applies to its second part.
+    fn numeric(text: &str, sign: i64) -> ParseResult<Self> {
+        let suffix = skip_digits(text.strip_prefix(['+', '-']).unwrap_or(text));
+        let whole: i64 = match &text[..text.len() - suffix.len()] {
+            "" => 0,
+            digits => digits.parse().map_err(|_| ParseError::Field)?,
+        };
+
+        match suffix.split_at_checked(1) {
+            None => Ok(Self::Number(Amount::whole(whole))),
+            Some((".", digits)) if skip_digits(digits).is_empty() => {
+                Ok(Self::Number(Amount { whole, fraction: to_f64(sign) * fraction_value(suffix) }))
+            }
+            Some(("-", months)) => {
+                let months = integer(months)?;
+                let total = match (months.value, months.rest) {
+                    (0..12, "") => i128::from(whole) * 12 + i128::from(sign * months.value),
+                    (0..12, _) => return Err(ParseError::Format),
+                    _ => return Err(ParseError::Field),
+                };
+                i64::try_from(total).map(Self::YearsAndMonths).map_err(|_| ParseError::Field)
+            }
+            Some(_) => Err(ParseError::Format),
+        }
     }
-    if ago {
-        sum.months = sum.months.checked_neg().ok_or(ParseError::Field)?;
-        sum.days = sum.days.checked_neg().ok_or(ParseError::Field)?;
-        sum.microseconds = sum.microseconds.checked_neg().ok_or(ParseError::Field)?;
+
+    /// Negates an item that was written without a sign.
+    fn negate(&mut self) {
+        match self {
+            Self::Number(it) => *it = Amount { whole: -it.whole, fraction: -it.fraction },
+            Self::YearsAndMonths(value) | Self::Clock(value) => *value = -*value,
+            Self::Unit(_) | Self::Ago | Self::Invalid(_) => {}
+        }
     }
-    Ok(sum)
 }
 
-/// Parses a number into its unit, integer part and fraction. The `years-months` form changes the unit to months.
-fn number(text: &str, unit: Unit) -> ParseResult<(Unit, i64, f64)> {
-    let sign = usize::from(text.starts_with(['+', '-']));
-    let negative = text.starts_with('-');
-    let digits = text[sign..].bytes().take_while(u8::is_ascii_digit).count();
-    let (whole, rest) = text.split_at(sign + digits);
-    let value: i64 = if digits == 0 { 0 } else { whole.parse().map_err(|_| ParseError::Field)? };
-    if let Some(months) = rest.strip_prefix('-') {
-        let scanned = integer(months)?;
-        if !(0..12).contains(&scanned.value) {
-            return Err(ParseError::Field);
-        }
-        if !scanned.rest.is_empty() {
-            return Err(ParseError::Format);
-        }
-        let months = if negative { -scanned.value } else { scanned.value };
-        let total =
-            value.checked_mul(12).and_then(|it| it.checked_add(months)).ok_or(ParseError::Field)?;
-        return Ok((Unit::Month, total, 0.0));
-    }
-    if rest.is_empty() {
-        return Ok((unit, value, 0.0));
-    }
-    if !rest.starts_with('.') || !rest[1..].bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err(ParseError::Format);
-    }
-    let fraction = fraction_value(rest);
-    Ok((unit, value, if negative { -fraction } else { fraction }))
+fn skip_digits(text: &str) -> &str {
+    &text[text.bytes().take_while(u8::is_ascii_digit).count()..]
 }
 
 /// Parses `hh:mm`, `hh:mm:ss.fff` or `mm:ss.fff` into microseconds. The hours may exceed 24.
 fn clock(text: &str, fields: IntervalFields) -> ParseResult<i64> {
-    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-    let (hours, rest) = text.split_at(digits);
-    let mut hours: i64 = hours.parse().map_err(|_| ParseError::Field)?;
-    let after = rest.strip_prefix(':').ok_or(ParseError::Format)?;
-    let scanned = integer(after)?;
-    let (mut minutes, mut seconds, mut micros) = (scanned.value, 0, 0);
-    match scanned.rest.as_bytes() {
-        [] if fields.is_minute_to_second() => (hours, minutes, seconds) = (0, hours, minutes),
-        [] => {}
-        [b'.', ..] => {
-            micros = super::number::fraction(scanned.rest)?;
-            (hours, minutes, seconds) = (0, hours, minutes);
-        }
-        [b':', ..] => {
-            let scanned = integer(&scanned.rest[1..])?;
-            seconds = scanned.value;
-            if !scanned.rest.is_empty() {
-                micros = super::number::fraction(scanned.rest)?;
-            }
-        }
-        _ => return Err(ParseError::Format),
-    }
-    if !(0..60).contains(&minutes) || !(0..=60).contains(&seconds) {
-        return Err(ParseError::Field);
-    }
-    let whole = hours.checked_mul(HOUR).ok_or(ParseError::Field)?;
-    whole.checked_add(minutes * MINUTE + seconds * SECOND + micros).ok_or(ParseError::Field)
+    let (first, rest) = text.split_once(':').ok_or(ParseError::Format)?;
+    let first: i64 = first.parse().map_err(|_| ParseError::Field)?;
+    let second = integer(rest)?;
+    let third = second.rest.strip_prefix(':').map(integer).transpose()?;
+    let decimals = third.as_ref().unwrap_or(&second).rest;
+    let microseconds = if decimals.is_empty() { 0 } else { fraction(decimals)? };
+
+    let groups = match third {
+        Some(third) => [first, second.value, third.value],
+        None if decimals.is_empty() && !fields.is_minute_to_second() => [first, second.value, 0],
+        None => [0, first, second.value],
+    };
+    let [hours, minutes @ 0..60, seconds @ 0..=60] = groups else { return Err(ParseError::Field) };
+
+    let within_hour = minutes * MINUTE + seconds * SECOND + microseconds;
+    hours.checked_mul(HOUR).and_then(|it| it.checked_add(within_hour)).ok_or(ParseError::Field)
 }
 
-/// Parses a number in an ISO 8601 interval. Returns its integer part, its fraction and the remaining input.
-fn iso_number(text: &str) -> ParseResult<(i64, f64, &str)> {
-    let sign = usize::from(text.starts_with(['-', '+']));
-    let length = sign
-        + text[sign..].bytes().take_while(|byte| byte.is_ascii_digit() || *byte == b'.').count();
-    let (number, rest) = text.split_at(length);
-    if !number.starts_with(|it: char| it.is_ascii_digit() || it == '-' || it == '.') {
+/// Returns the unit of a number, given the items after it.
+fn unit_before(following: &[Item], fields: IntervalFields) -> Unit {
+    match following {
+        [] | [Item::Invalid(_), ..] => fields.rightmost(),
+        [Item::Unit(unit), ..] => *unit,
+        [Item::Ago, ..] => Unit::Second,
+        [Item::Clock(_), ..] => Unit::Day,
+        [Item::YearsAndMonths(_), ..] => Unit::Month,
+        // `1 2 hours` is a day and two hours. Any other pair of numbers repeats a unit.
+        [Item::Number(_), rest @ ..] => match unit_before(rest, fields) {
+            Unit::Hour => Unit::Day,
+            unit => unit,
+        },
+    }
+}
+
+/// Sums the items. There must be at least one amount, and at most one for each unit.
+///
+/// The order of the sum is visible to clients: of several errors the rightmost is reported, and a clock time replaces
+/// the hours that a fraction on its right contributes, so `1:00 1.5 days` is a day and one hour.
+fn total(items: &[Item], fields: IntervalFields) -> ParseResult<Interval> {
+    let mut sum = ZERO;
+    let mut is_taken = [false; UNIT_COUNT];
+    for (index, item) in items.iter().enumerate().rev() {
+        let (shortest, longest) = match item {
+            Item::Unit(_) | Item::Ago => continue,
+            Item::Invalid(error) => return Err(error.clone()),
+            Item::Clock(time) => {
+                sum.microseconds = *time;
+                (Unit::Microsecond, Unit::Hour)
+            }
+            Item::YearsAndMonths(months) => {
+                add(&mut sum, Amount::whole(*months), Unit::Month)?;
+                (Unit::Month, Unit::Month)
+            }
+            Item::Number(amount) => {
+                let unit = unit_before(&items[index + 1..], fields);
+                add(&mut sum, *amount, unit)?;
+                let has_subseconds = unit == Unit::Second && amount.fraction != 0.0;
+                (if has_subseconds { Unit::Microsecond } else { unit }, unit)
+            }
+        };
+
+        let covered = &mut is_taken[measure(shortest)?.0..=measure(longest)?.0];
+        if covered.contains(&true) {
+            return Err(ParseError::Format);
+        }
+        covered.fill(true);
+    }
+
+    if !is_taken.contains(&true) {
         return Err(ParseError::Format);
     }
-    let value: f64 = number.parse().map_err(|_| ParseError::Format)?;
-    if value.abs() > 1e15 {
-        return Err(ParseError::Field);
-    }
-    Ok((truncated(value.trunc()), value - value.trunc(), rest))
-}
-
-/// Parses an ISO 8601 interval: `P1Y2M3DT4H5M6S`, `P0001-02-03T04:05:06` or `P00010203T040506`.
-fn decode_iso(text: &str) -> ParseResult<IntervalBuilder> {
-    let mut sum = IntervalBuilder::default();
-    let mut rest =
-        text.strip_prefix('P').filter(|rest| !rest.is_empty()).ok_or(ParseError::Format)?;
-    let mut in_date = true;
-    let mut have_field = false;
-    while !rest.is_empty() {
-        if let Some(after) = rest.strip_prefix('T') {
-            (in_date, have_field, rest) = (false, false, after);
-            continue;
-        }
-        let width = rest.trim_start_matches('-').bytes().take_while(u8::is_ascii_digit).count();
-        let (value, fraction, after) = iso_number(rest)?;
-        let designator = after.bytes().next();
-        let unit = match (in_date, designator) {
-            (true, Some(b'Y')) => Unit::Year,
-            (true, Some(b'M')) => Unit::Month,
-            (true, Some(b'W')) => Unit::Week,
-            (true, Some(b'D')) => Unit::Day,
-            (false, Some(b'H')) => Unit::Hour,
-            (false, Some(b'M')) => Unit::Minute,
-            (false, Some(b'S')) => Unit::Second,
-            (true, None | Some(b'T' | b'-')) if !have_field => {
-                rest = alternative_date(&mut sum, width, rest)?;
-                continue;
-            }
-            (false, None | Some(b':')) if !have_field => {
-                alternative_time(&mut sum, width, rest)?;
-                return Ok(sum);
-            }
-            _ => return Err(ParseError::Format),
-        };
-        sum.add(unit, value, fraction)?;
-        rest = &after[1..];
-        have_field = true;
+    if items.iter().any(|item| matches!(item, Item::Ago)) {
+        return super::negate(sum).map_err(|_| ParseError::Field);
     }
     Ok(sum)
 }
 
-/// Parses the date part of ISO 8601's alternative format. Returns the remainder, which is empty or starts with `T`.
-fn alternative_date<'a>(
-    sum: &mut IntervalBuilder,
-    width: usize,
-    text: &'a str,
-) -> ParseResult<&'a str> {
-    let (value, fraction, rest) = iso_number(text)?;
-    if width == 8 && !rest.starts_with('-') {
-        sum.years(value / 10_000, 0.0, 1)?;
-        sum.months(value / 100 % 100)?;
-        sum.days(value % 100, 1)?;
-        sum.fraction(fraction, DAY)?;
-        return Ok(rest);
-    }
-    sum.add(Unit::Year, value, fraction)?;
-    let mut rest = rest;
-    for unit in [Unit::Month, Unit::Day] {
-        let Some(after) = rest.strip_prefix('-') else { return Ok(rest) };
-        let (value, fraction, after) = iso_number(after)?;
-        sum.add(unit, value, fraction)?;
-        rest = after;
-    }
-    if rest.is_empty() || rest.starts_with('T') { Ok(rest) } else { Err(ParseError::Format) }
+/// The notation of the date section or the time section of an ISO 8601 interval. A section has one of three forms:
+/// designated (`1Y2M3D`), separated (`0001-02-03`) or packed (`00010203`).
+struct IsoSection {
+    designators: &'static [(char, Unit)],
+    /// The units of the separated and packed forms.
+    positions: [Unit; 3],
+    separator: char,
+    packed_digits: usize,
+    /// The characters that may follow the separated and packed forms.
+    followers: &'static [char],
 }
 
-/// Parses the time part of ISO 8601's alternative format, which must end the input.
-fn alternative_time(sum: &mut IntervalBuilder, width: usize, text: &str) -> ParseResult {
-    let (value, fraction, rest) = iso_number(text)?;
-    if width == 6 && rest.is_empty() {
-        sum.add(Unit::Hour, value / 10_000, 0.0)?;
-        sum.add(Unit::Minute, value / 100 % 100, 0.0)?;
-        return sum.add(Unit::Second, value % 100, fraction);
+const ISO_DATE: IsoSection = IsoSection {
+    designators: &[('Y', Unit::Year), ('M', Unit::Month), ('W', Unit::Week), ('D', Unit::Day)],
+    positions: [Unit::Year, Unit::Month, Unit::Day],
+    separator: '-',
+    packed_digits: 8,
+    followers: &['T'],
+};
+
+const ISO_TIME: IsoSection = IsoSection {
+    designators: &[('H', Unit::Hour), ('M', Unit::Minute), ('S', Unit::Second)],
+    positions: [Unit::Hour, Unit::Minute, Unit::Second],
+    separator: ':',
+    packed_digits: 6,
+    followers: &[],
+};
+
+/// Parses `P`, a date section, and any number of time sections that each start with `T`.
+fn read_iso(text: &str) -> ParseResult<Interval> {
+    let body = text.strip_prefix('P').filter(|body| !body.is_empty()).ok_or(ParseError::Format)?;
+
+    let mut sum = ZERO;
+    let notations = std::iter::once(&ISO_DATE).chain(std::iter::repeat(&ISO_TIME));
+    for (section, notation) in body.split_inclusive('T').zip(notations) {
+        notation.add_to(&mut sum, section)?;
     }
-    sum.add(Unit::Hour, value, fraction)?;
-    let mut rest = rest;
-    for unit in [Unit::Minute, Unit::Second] {
-        let Some(after) = rest.strip_prefix(':') else { break };
-        let (value, fraction, after) = iso_number(after)?;
-        sum.add(unit, value, fraction)?;
-        rest = after;
+    Ok(sum)
+}
+
+impl IsoSection {
+    /// Adds the amounts of a section to `sum`. `text` includes the `T` of the next section, if there is one.
+    fn add_to(&self, sum: &mut Interval, text: &str) -> ParseResult {
+        let unsigned = text.strip_prefix('-').unwrap_or(text);
+        let digits = unsigned.len() - skip_digits(unsigned).len();
+        let after_number = unsigned.trim_start_matches(is_decimal);
+        let is_one_number = self.ends_at(after_number) && text != "T";
+
+        if is_one_number && digits == self.packed_digits {
+            self.add_packed(sum, text)
+        } else if is_one_number || after_number.starts_with(self.separator) {
+            self.add_separated(sum, text)
+        } else {
+            self.add_designated(sum, text)
+        }
     }
-    if rest.is_empty() { Ok(()) } else { Err(ParseError::Format) }
+
+    fn ends_at(&self, rest: &str) -> bool {
+        rest.is_empty() || rest.starts_with(self.followers)
+    }
+
+    fn add_designated(&self, sum: &mut Interval, mut text: &str) -> ParseResult {
+        while !matches!(text, "" | "T") {
+            let (amount, rest) = iso_number(text)?;
+            let designator = self.designators.iter().find(|(letter, _)| rest.starts_with(*letter));
+            let (_, unit) = designator.ok_or(ParseError::Format)?;
+
+            add(sum, amount, *unit)?;
+            text = &rest[1..];
+        }
+        Ok(())
+    }
+
+    fn add_separated(&self, sum: &mut Interval, mut text: &str) -> ParseResult {
+        for unit in self.positions {
+            let (amount, rest) = iso_number(text)?;
+            add(sum, amount, unit)?;
+
+            if self.ends_at(rest) {
+                return Ok(());
+            }
+            text = rest.strip_prefix(self.separator).ok_or(ParseError::Format)?;
+        }
+        Err(ParseError::Format)
+    }
+
+    fn add_packed(&self, sum: &mut Interval, text: &str) -> ParseResult {
+        let (Amount { whole, fraction }, _) = iso_number(text)?;
+        let amounts = [
+            Amount::whole(whole / 10_000),
+            Amount::whole(whole / 100 % 100),
+            Amount { whole: whole % 100, fraction },
+        ];
+        std::iter::zip(amounts, self.positions).try_for_each(|(it, unit)| add(sum, it, unit))
+    }
+}
+
+fn is_decimal(character: char) -> bool {
+    character.is_ascii_digit() || character == '.'
+}
+
+/// Parses a leading decimal number with an optional minus. Returns it and the remaining input.
+fn iso_number(text: &str) -> ParseResult<(Amount, &str)> {
+    /// A float holds every integer up to this magnitude exactly.
+    const MAGNITUDE_MAX: f64 = 1e15;
+
+    let rest = text.strip_prefix('-').unwrap_or(text).trim_start_matches(is_decimal);
+    let value: f64 = text[..text.len() - rest.len()].parse().map_err(|_| ParseError::Format)?;
+    if value.abs() > MAGNITUDE_MAX {
+        return Err(ParseError::Field);
+    }
+    Ok((Amount { whole: truncated(value), fraction: value.fract() }, rest))
 }
