@@ -1,13 +1,13 @@
 //! The `DateStyle` and `IntervalStyle` settings, and the non-default output formats that they select.
 //!
-//! Source: `datetime.c` (`EncodeDateOnly`, `EncodeDateTime`, `EncodeInterval`).
+//! Matches "Date/Time Output" and "Interval Output" in PostgreSQL's manual (sections 8.5.2 and 8.5.5).
+
+use std::iter::zip;
 
 use jiff::tz::TimeZone;
 
-use super::calendar::{Civil, civil};
-use super::write::{
-    padded, write_fraction, write_infinity, write_interval, write_offset, write_time,
-};
+use super::calendar::civil;
+use super::write::{padded, write_fraction, write_offset, write_time};
 use super::{
     DATE_INFINITY, DATE_MINUS_INFINITY, DAY, HOUR, MINUTE, SECOND, TIMESTAMP_INFINITY,
     TIMESTAMP_MINUS_INFINITY, zone,
@@ -59,40 +59,24 @@ impl DateStyle {
     /// Parses a `DateStyle` value, taking unspecified parts from `present`. Returns an error detail for unknown or
     /// conflicting keywords.
     pub fn parse(words: &str, present: Self) -> Result<Self, String> {
-        let (mut form, mut order, mut implied) = (None, None, None);
+        let mut form = None;
+        let mut order = None;
         for word in words.split(',').map(|word| word.trim().to_ascii_lowercase()) {
-            let (new_form, new_order) = match word.as_str() {
-                "iso" => (Some(DateForm::Iso), None),
-                "sql" => (Some(DateForm::Sql), None),
-                "german" => {
-                    implied = Some(DateOrder::Dmy);
-                    (Some(DateForm::German), None)
+            match Keyword::find(&word)
+                .ok_or_else(|| format!("Unrecognized key word: \"{word}\"."))?
+            {
+                Keyword::Form(named) => choose(&mut form, named)?,
+                Keyword::Order(named) => choose(&mut order, named)?,
+                Keyword::Default => {
+                    form.get_or_insert_default();
+                    order.get_or_insert_default();
                 }
-                "ymd" => (None, Some(DateOrder::Ymd)),
-                "dmy" => (None, Some(DateOrder::Dmy)),
-                "mdy" | "us" => (None, Some(DateOrder::Mdy)),
-                "default" => {
-                    form.get_or_insert(DateForm::Iso);
-                    order.get_or_insert(DateOrder::Mdy);
-                    continue;
-                }
-                word if word.starts_with("postgres") => (Some(DateForm::Postgres), None),
-                word if word.starts_with("euro") => (None, Some(DateOrder::Dmy)),
-                word if word.starts_with("noneuro") => (None, Some(DateOrder::Mdy)),
-                word => return Err(format!("Unrecognized key word: \"{word}\".")),
-            };
-            let conflict = new_form.is_some_and(|new| form.is_some_and(|old| old != new))
-                || new_order.is_some_and(|new| order.is_some_and(|old| old != new));
-            if conflict {
-                return Err("Conflicting \"datestyle\" specifications.".to_owned());
             }
-            form = form.or(new_form);
-            order = order.or(new_order);
         }
-        Ok(Self {
-            form: form.unwrap_or(present.form),
-            order: order.or(implied).unwrap_or(present.order),
-        })
+
+        let unnamed_order =
+            if form == Some(DateForm::German) { DateOrder::Dmy } else { present.order };
+        Ok(Self { form: form.unwrap_or(present.form), order: order.unwrap_or(unnamed_order) })
     }
 
     /// Formats the setting as `SHOW` displays it.
@@ -110,6 +94,60 @@ impl DateStyle {
         };
         format!("{form}, {order}")
     }
+
+    /// Returns the layouts of the style, or `None` for ISO.
+    fn layouts(self) -> Option<Layouts> {
+        let (date, timestamp) = match (self.form, self.order == DateOrder::Dmy) {
+            (DateForm::Iso, _) => return None,
+            (DateForm::Sql, false) => ("M/D/Y", "M/D/Y T"),
+            (DateForm::Sql, true) => ("D/M/Y", "D/M/Y T"),
+            (DateForm::Postgres, false) => ("M-D-Y", "W N D T Y"),
+            (DateForm::Postgres, true) => ("D-M-Y", "W D N T Y"),
+            (DateForm::German, _) => ("D.M.Y", "D.M.Y T"),
+        };
+        Some(Layouts { date, timestamp })
+    }
+}
+
+/// A word of a `DateStyle` value.
+#[derive(Clone, Copy)]
+enum Keyword {
+    Form(DateForm),
+    Order(DateOrder),
+    /// Selects the default for each part that no earlier word has chosen.
+    Default,
+}
+
+impl Keyword {
+    /// The spellings. A final `*` matches any ending.
+    const ALL: [(&str, Self); 11] = [
+        ("iso", Self::Form(DateForm::Iso)),
+        ("sql", Self::Form(DateForm::Sql)),
+        ("postgres*", Self::Form(DateForm::Postgres)),
+        ("german", Self::Form(DateForm::German)),
+        ("mdy", Self::Order(DateOrder::Mdy)),
+        ("us", Self::Order(DateOrder::Mdy)),
+        ("noneuro*", Self::Order(DateOrder::Mdy)),
+        ("dmy", Self::Order(DateOrder::Dmy)),
+        ("euro*", Self::Order(DateOrder::Dmy)),
+        ("ymd", Self::Order(DateOrder::Ymd)),
+        ("default", Self::Default),
+    ];
+
+    fn find(word: &str) -> Option<Self> {
+        let matches = |spelling: &str| {
+            spelling.strip_suffix('*').map_or(word == spelling, |stem| word.starts_with(stem))
+        };
+        Self::ALL.into_iter().find(|(spelling, _)| matches(spelling)).map(|(_, keyword)| keyword)
+    }
+}
+
+/// Records the choice for one part of a `DateStyle`. A choice may be repeated, but not changed.
+fn choose<T: Copy + PartialEq>(chosen: &mut Option<T>, value: T) -> Result<(), String> {
+    if *chosen.get_or_insert(value) != value {
+        return Err("Conflicting \"datestyle\" specifications.".to_owned());
+    }
+    Ok(())
 }
 
 impl IntervalStyle {
@@ -134,264 +172,219 @@ pub(super) fn write_styled(
     intervals: IntervalStyle,
     out: &mut Vec<u8>,
 ) -> bool {
-    match value {
-        Datum::Interval(it) if intervals != IntervalStyle::Postgres => {
-            interval(*it, intervals, out);
+    match (value, style.layouts()) {
+        (Datum::Interval(it), _) => match intervals {
+            IntervalStyle::Postgres => return false,
+            IntervalStyle::PostgresVerbose => write_verbose(*it, out),
+            IntervalStyle::SqlStandard => write_standard(*it, out),
+            IntervalStyle::Iso8601 => write_designated(*it, out),
+        },
+        // Infinities are the same in every style.
+        (
+            Datum::Date(DATE_INFINITY | DATE_MINUS_INFINITY)
+            | Datum::Timestamp(TIMESTAMP_INFINITY | TIMESTAMP_MINUS_INFINITY)
+            | Datum::TimestampTz(TIMESTAMP_INFINITY | TIMESTAMP_MINUS_INFINITY),
+            _,
+        ) => return false,
+        (Datum::Date(it), Some(layouts)) => {
+            LocalTime { days: i64::from(*it), time: 0, zone: None }.write(layouts.date, out);
         }
-        Datum::Date(it) if style.form != DateForm::Iso => date(*it, style, out),
-        Datum::Timestamp(it) if style.form != DateForm::Iso => timestamp(*it, None, style, out),
-        Datum::TimestampTz(it) if style.form != DateForm::Iso => {
-            timestamp(*it, Some(zone), style, out);
+        (Datum::Timestamp(it), Some(layouts)) => {
+            LocalTime::at(*it, None).write(layouts.timestamp, out);
+        }
+        (Datum::TimestampTz(it), Some(layouts)) => {
+            LocalTime::at(*it, Some(zone)).write(layouts.timestamp, out);
         }
         _ => return false,
     }
     true
 }
 
-fn date(days: i32, style: DateStyle, out: &mut Vec<u8>) {
-    if days == DATE_INFINITY || days == DATE_MINUS_INFINITY {
-        return write_infinity(i64::from(days), out);
+/// The patterns of a date style. `Y`, `M` and `D` stand for the year, month and day as numbers, `N` and `W` for the
+/// names of the month and weekday, and `T` for the time. The time zone and the era follow every pattern.
+struct Layouts {
+    date: &'static str,
+    timestamp: &'static str,
+}
+
+/// A finite date or timestamp as it is shown.
+struct LocalTime<'a> {
+    days: i64,
+    time: i64,
+    /// The time zone and the UTC timestamp, for a `timestamptz`.
+    zone: Option<(&'a TimeZone, i64)>,
+}
+
+impl<'a> LocalTime<'a> {
+    fn at(timestamp: i64, zone: Option<&'a TimeZone>) -> Self {
+        let offset = zone.map_or(0, |zone| zone::offset_at(zone, timestamp));
+        let local = timestamp.saturating_add(offset * SECOND);
+        let zone = zone.map(|zone| (zone, timestamp));
+        Self { days: local.div_euclid(DAY), time: local.rem_euclid(DAY), zone }
     }
-    let day = civil(i64::from(days));
-    let separator = match style.form {
-        DateForm::Sql => b'/',
-        DateForm::German => b'.',
-        DateForm::Postgres | DateForm::Iso => b'-',
-    };
-    numbers(&day, separator, style, out);
-    era(&day, out);
-}
 
-/// Writes a numeric date in the style's field order.
-fn numbers(day: &Civil, separator: u8, style: DateStyle, out: &mut Vec<u8>) {
-    let day_first = style.form == DateForm::German || style.order == DateOrder::Dmy;
-    let (first, second) = if day_first { (day.day, day.month) } else { (day.month, day.day) };
-    padded(first, 2, out);
-    out.push(separator);
-    padded(second, 2, out);
-    out.push(separator);
-    padded(shown_year(day), 4, out);
-}
-
-fn shown_year(day: &Civil) -> i64 {
-    if day.year <= 0 { 1 - day.year } else { day.year }
-}
-
-fn era(day: &Civil, out: &mut Vec<u8>) {
-    if day.year <= 0 {
-        out.extend_from_slice(b" BC");
-    }
-}
-
-fn timestamp(microseconds: i64, zone: Option<&TimeZone>, style: DateStyle, out: &mut Vec<u8>) {
-    const WEEKDAYS: [&str; 7] = ["Sat", "Sun", "Mon", "Tue", "Wed", "Thu", "Fri"];
-    const MONTHS: [&str; 12] =
-        ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
-    if microseconds == TIMESTAMP_INFINITY || microseconds == TIMESTAMP_MINUS_INFINITY {
-        return write_infinity(microseconds, out);
-    }
-    let offset = zone.map_or(0, |zone| zone::offset_at(zone, microseconds));
-    let local = microseconds.saturating_add(offset * SECOND);
-    let days = local.div_euclid(DAY);
-    let day = civil(days);
-    if style.form == DateForm::Postgres {
+    fn write(&self, layout: &str, out: &mut Vec<u8>) {
+        // Day 0, 2000-01-01, was a Saturday.
+        const WEEKDAYS: [&str; 7] = ["Sat", "Sun", "Mon", "Tue", "Wed", "Thu", "Fri"];
+        const MONTHS: [&str; 12] =
+            ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
         let name = |names: &[&'static str], at: i64| {
             usize::try_from(at).ok().and_then(|at| names.get(at).copied()).unwrap_or_default()
         };
-        // 2000-01-01 was a Saturday.
-        out.extend_from_slice(name(&WEEKDAYS, days.rem_euclid(7)).as_bytes());
-        out.push(b' ');
-        let month = name(&MONTHS, day.month - 1).as_bytes();
-        if style.order == DateOrder::Dmy {
-            padded(day.day, 2, out);
-            out.push(b' ');
-            out.extend_from_slice(month);
-        } else {
-            out.extend_from_slice(month);
-            out.push(b' ');
-            padded(day.day, 2, out);
-        }
-        out.push(b' ');
-        write_time(local.rem_euclid(DAY), out);
-        out.push(b' ');
-        padded(shown_year(&day), 4, out);
-    } else {
-        numbers(&day, if style.form == DateForm::Sql { b'/' } else { b'.' }, style, out);
-        out.push(b' ');
-        write_time(local.rem_euclid(DAY), out);
-    }
-    if let Some(zone) = zone {
-        let (abbreviation, _) = zone::abbreviation_at(zone, microseconds);
-        out.push(b' ');
-        if abbreviation.is_empty() {
-            write_offset(offset, out);
-        } else {
-            out.extend_from_slice(abbreviation.as_bytes());
-        }
-    }
-    era(&day, out);
-}
 
-/// The parts of an interval, each with its sign.
-struct IntervalParts {
-    years: i64,
-    months: i64,
-    days: i64,
-    hours: i64,
-    minutes: i64,
-    seconds: i64,
-    microseconds: i64,
-}
-
-impl IntervalParts {
-    fn of(interval: Interval) -> Self {
-        let (months, time) = (i64::from(interval.months), interval.microseconds);
-        Self {
-            years: months / 12,
-            months: months % 12,
-            days: i64::from(interval.days),
-            hours: time / HOUR,
-            minutes: time / MINUTE % 60,
-            seconds: time / SECOND % 60,
-            microseconds: time % SECOND,
-        }
-    }
-
-    fn all(&self) -> [i64; 7] {
-        let Self { years, months, days, hours, minutes, seconds, microseconds } = *self;
-        [years, months, days, hours, minutes, seconds, microseconds]
-    }
-
-    fn negated(&self) -> Self {
-        let [years, months, days, hours, minutes, seconds, microseconds] =
-            self.all().map(|part| -part);
-        Self { years, months, days, hours, minutes, seconds, microseconds }
-    }
-
-    /// Writes the unsigned seconds, zero-padded to `digits`, and their fraction.
-    fn write_seconds(&self, digits: usize, out: &mut Vec<u8>) {
-        padded(self.seconds.abs(), digits, out);
-        write_fraction(self.microseconds.abs(), out);
-    }
-}
-
-fn interval(interval: Interval, style: IntervalStyle, out: &mut Vec<u8>) {
-    let parts = IntervalParts::of(interval);
-    match style {
-        IntervalStyle::Postgres => write_interval(interval, out),
-        IntervalStyle::PostgresVerbose => verbose(&parts, out),
-        IntervalStyle::SqlStandard => standard(&parts, out),
-        IntervalStyle::Iso8601 => iso(&parts, out),
-    }
-}
-
-fn verbose(parts: &IntervalParts, out: &mut Vec<u8>) {
-    out.push(b'@');
-    let (mut zero, mut before) = (true, false);
-    let units = [
-        (parts.years, "year"),
-        (parts.months, "mon"),
-        (parts.days, "day"),
-        (parts.hours, "hour"),
-        (parts.minutes, "min"),
-    ];
-    for (value, unit) in units.into_iter().filter(|(value, _)| *value != 0) {
-        if zero {
-            before = value < 0;
-        }
-        let value = if before { -value } else { value };
-        let plural = if value == 1 { "" } else { "s" };
-        out.extend_from_slice(format!(" {value} {unit}{plural}").as_bytes());
-        zero = false;
-    }
-    if parts.seconds != 0 || parts.microseconds != 0 {
-        out.push(b' ');
-        if parts.seconds < 0 || parts.microseconds < 0 {
-            if zero {
-                before = true;
-            } else if !before {
-                out.push(b'-');
+        let date = civil(self.days);
+        let (year, era) = if date.year > 0 { (date.year, "") } else { (1 - date.year, " BC") };
+        for symbol in layout.bytes() {
+            match symbol {
+                b'Y' => padded(year, 4, out),
+                b'M' => padded(date.month, 2, out),
+                b'D' => padded(date.day, 2, out),
+                b'N' => out.extend_from_slice(name(&MONTHS, date.month - 1).as_bytes()),
+                b'W' => out.extend_from_slice(name(&WEEKDAYS, self.days.rem_euclid(7)).as_bytes()),
+                b'T' => write_time(self.time, out),
+                literal => out.push(literal),
             }
-        } else if before {
+        }
+
+        if let Some((zone, timestamp)) = self.zone {
+            let (abbreviation, _) = zone::abbreviation_at(zone, timestamp);
+            out.push(b' ');
+            if abbreviation.is_empty() {
+                write_offset(zone::offset_at(zone, timestamp), out);
+            } else {
+                out.extend_from_slice(abbreviation.as_bytes());
+            }
+        }
+        out.extend_from_slice(era.as_bytes());
+    }
+}
+
+/// A signed number of years, months, days, hours, minutes or seconds. Only seconds have a fraction.
+#[derive(Clone, Copy)]
+struct Component {
+    whole: i64,
+    millionths: i64,
+}
+
+impl Component {
+    /// Splits an interval into its components, from years to seconds.
+    fn all(interval: Interval) -> [Self; 6] {
+        let whole = |whole| Self { whole, millionths: 0 };
+        let months = i64::from(interval.months);
+        let time = interval.microseconds;
+        [
+            whole(months / 12),
+            whole(months % 12),
+            whole(i64::from(interval.days)),
+            whole(time / HOUR),
+            whole(time % HOUR / MINUTE),
+            Self { whole: time % MINUTE / SECOND, millionths: time % SECOND },
+        ]
+    }
+
+    fn sign(self) -> i64 {
+        (self.whole + self.millionths).signum()
+    }
+
+    fn times(self, sign: i64) -> Self {
+        Self { whole: self.whole * sign, millionths: self.millionths * sign }
+    }
+
+    fn write(self, out: &mut Vec<u8>) {
+        if self.sign() < 0 {
             out.push(b'-');
         }
-        parts.write_seconds(1, out);
-        let one = parts.seconds.abs() == 1 && parts.microseconds == 0;
-        out.extend_from_slice(if one { b" sec" } else { b" secs" });
-        zero = false;
+        self.write_magnitude(1, out);
     }
-    if zero {
-        out.extend_from_slice(b" 0");
+
+    fn write_magnitude(self, width: usize, out: &mut Vec<u8>) {
+        padded(self.whole.abs(), width, out);
+        write_fraction(self.millionths.abs(), out);
     }
-    if before {
+}
+
+/// Writes `@ 1 year 2 mons -3 days ago`. The first number is always positive: if the first component is negative, all
+/// are negated and `ago` follows.
+fn write_verbose(interval: Interval, out: &mut Vec<u8>) {
+    const NAMES: [&str; 6] = ["year", "mon", "day", "hour", "min", "sec"];
+
+    let components = Component::all(interval);
+    let Some(direction) = components.iter().map(|it| it.sign()).find(|sign| *sign != 0) else {
+        return out.extend_from_slice(b"@ 0");
+    };
+
+    out.push(b'@');
+    for (component, name) in zip(components, NAMES).filter(|(it, _)| it.sign() != 0) {
+        let shown = component.times(direction);
+        let is_singular =
+            matches!((shown.whole, shown.millionths, name), (1, 0, _) | (-1, 0, "sec"));
+
+        out.push(b' ');
+        shown.write(out);
+        out.push(b' ');
+        out.extend_from_slice(name.as_bytes());
+        if !is_singular {
+            out.push(b's');
+        }
+    }
+    if direction < 0 {
         out.extend_from_slice(b" ago");
     }
 }
 
-fn standard(parts: &IntervalParts, out: &mut Vec<u8>) {
-    let negative = parts.all().iter().any(|part| *part < 0);
-    let positive = parts.all().iter().any(|part| *part > 0);
-    let has_months = parts.years != 0 || parts.months != 0;
-    let has_time = parts.all()[3..].iter().any(|part| *part != 0);
-    if !negative && !positive {
-        return out.push(b'0');
-    }
-    let sign = |negative: bool| if negative { '-' } else { '+' };
-    if (negative && positive) || (has_months && (parts.days != 0 || has_time)) {
-        let text = format!(
-            "{}{}-{} {}{} {}{}:{:02}:",
-            sign(parts.years < 0 || parts.months < 0),
-            parts.years.abs(),
-            parts.months.abs(),
-            sign(parts.days < 0),
-            parts.days.abs(),
-            sign(parts.all()[3..].iter().any(|part| *part < 0)),
-            parts.hours.abs(),
-            parts.minutes.abs()
-        );
-        out.extend_from_slice(text.as_bytes());
-        return parts.write_seconds(2, out);
-    }
-    let parts = if negative {
-        out.push(b'-');
-        &parts.negated()
-    } else {
-        parts
+/// Writes the groups `years-months`, `days` and `h:mm:ss`. The SQL standard has literals with either the first group or
+/// the other two, under one sign. Any other interval shows all three groups, each with its own sign.
+fn write_standard(interval: Interval, out: &mut Vec<u8>) {
+    let [years, months, days, hours, minutes, seconds] = Component::all(interval);
+    let signs = [i64::from(interval.months), days.whole, interval.microseconds].map(i64::signum);
+
+    // The text before each group, or `None` to omit the group.
+    let prefixes = match signs {
+        [0, 0, 0] => return out.push(b'0'),
+        [1, 0, 0] => [Some(""), None, None],
+        [-1, 0, 0] => [Some("-"), None, None],
+        [0, 0, 1] => [None, None, Some("")],
+        [0, 0, -1] => [None, None, Some("-")],
+        [0, 1, 0 | 1] => [None, Some(""), Some(" ")],
+        [0, -1, 0 | -1] => [None, Some("-"), Some(" ")],
+        [first, second, third] => {
+            let later = |sign| Some(if sign < 0 { " -" } else { " +" });
+            [Some(if first < 0 { "-" } else { "+" }), later(second), later(third)]
+        }
     };
-    if has_months {
-        out.extend_from_slice(format!("{}-{}", parts.years, parts.months).as_bytes());
-        return;
+
+    // Each group has a leading component, and others with their separators and widths.
+    let groups = [
+        (years, &[(b'-', months, 1)][..]),
+        (days, &[]),
+        (hours, &[(b':', minutes, 2), (b':', seconds, 2)]),
+    ];
+    for (prefix, (leading, others)) in zip(prefixes, groups) {
+        let Some(prefix) = prefix else { continue };
+        out.extend_from_slice(prefix.as_bytes());
+        leading.write_magnitude(1, out);
+        for &(separator, component, width) in others {
+            out.push(separator);
+            component.write_magnitude(width, out);
+        }
     }
-    if parts.days != 0 {
-        out.extend_from_slice(format!("{} ", parts.days).as_bytes());
-    }
-    out.extend_from_slice(format!("{}:{:02}:", parts.hours, parts.minutes).as_bytes());
-    parts.write_seconds(2, out);
 }
 
-fn iso(parts: &IntervalParts, out: &mut Vec<u8>) {
-    if parts.all().iter().all(|part| *part == 0) {
+/// Writes ISO 8601's format with designators, such as `P1Y2M3DT4H5M6S`, without the components that are zero.
+fn write_designated(interval: Interval, out: &mut Vec<u8>) {
+    let components = Component::all(interval);
+    if components.iter().all(|it| it.sign() == 0) {
         return out.extend_from_slice(b"PT0S");
     }
-    let unit = |value: i64, unit: char, out: &mut Vec<u8>| {
-        if value != 0 {
-            out.extend_from_slice(format!("{value}{unit}").as_bytes());
-        }
-    };
+
     out.push(b'P');
-    unit(parts.years, 'Y', out);
-    unit(parts.months, 'M', out);
-    unit(parts.days, 'D', out);
-    if parts.all()[3..].iter().any(|part| *part != 0) {
-        out.push(b'T');
-    }
-    unit(parts.hours, 'H', out);
-    unit(parts.minutes, 'M', out);
-    if parts.seconds != 0 || parts.microseconds != 0 {
-        if parts.seconds < 0 || parts.microseconds < 0 {
-            out.push(b'-');
+    for (component, designator) in zip(components, *b"YMDHMS") {
+        if designator == b'H' && interval.microseconds != 0 {
+            out.push(b'T');
         }
-        parts.write_seconds(1, out);
-        out.push(b'S');
+        if component.sign() != 0 {
+            component.write(out);
+            out.push(designator);
+        }
     }
 }

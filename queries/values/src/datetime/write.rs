@@ -1,4 +1,6 @@
 //! The default output formats: ISO for dates and times, and the `postgres` style for intervals.
+//!
+//! Source: `datetime.c` (`EncodeInterval`, `AddPostgresIntPart`), for `write_interval` only.
 
 use jiff::tz::TimeZone;
 
@@ -58,7 +60,7 @@ fn two_digits(value: i64) -> [u8; 2] {
     [b'0' + value / 10, b'0' + value % 10]
 }
 
-pub(super) fn write_infinity(value: i64, out: &mut Vec<u8>) {
+fn write_infinity(value: i64, out: &mut Vec<u8>) {
     out.extend_from_slice(if value < 0 { b"-infinity" } else { b"infinity" });
 }
 
