@@ -1,4 +1,9 @@
-//! The JSON lexer, with the error messages of PostgreSQL's `jsonapi.c`.
+//! The JSON lexer.
+//!
+//! Accepts the tokens of RFC 8259, with the restrictions on Unicode escapes from "JSON Types" in PostgreSQL's manual
+//! (section 8.14). Errors have PostgreSQL's messages, details and context.
+
+use std::ops::Range;
 
 use crate::error::{Result, SqlError, SqlState, error};
 
@@ -38,212 +43,164 @@ impl<'a> Lexer<'a> {
         Self { text, token: Token::End, start: 0, end: 0, string, resolve, allows_nul: false }
     }
 
-    fn byte(&self, place: usize) -> Option<u8> {
-        self.text.as_bytes().get(place).copied()
-    }
-
     /// Advances to the next token.
     pub(super) fn advance(&mut self) -> Result<()> {
-        let mut at = self.end;
-        while matches!(self.byte(at), Some(b' ' | b'\t' | b'\n' | b'\r')) {
-            at += 1;
-        }
-        self.start = at;
-        self.end = at + 1;
-        self.token = match self.byte(at) {
-            None => {
-                self.end = at;
-                Token::End
-            }
-            Some(b'{') => Token::ObjectStart,
-            Some(b'}') => Token::ObjectEnd,
-            Some(b'[') => Token::ArrayStart,
-            Some(b']') => Token::ArrayEnd,
-            Some(b',') => Token::Comma,
-            Some(b':') => Token::Colon,
-            Some(b'"') => {
-                self.lex_string()?;
-                Token::String
-            }
-            Some(b'-' | b'0'..=b'9') => {
-                self.lex_number()?;
-                Token::Number
-            }
-            Some(_) => self.lex_word()?,
+        self.consume_while(|byte| matches!(byte, b' ' | b'\t' | b'\n' | b'\r'));
+        self.start = self.end;
+
+        self.token = match self.unread().first() {
+            None => Token::End,
+            Some(b'{') => self.punctuation(Token::ObjectStart),
+            Some(b'}') => self.punctuation(Token::ObjectEnd),
+            Some(b'[') => self.punctuation(Token::ArrayStart),
+            Some(b']') => self.punctuation(Token::ArrayEnd),
+            Some(b',') => self.punctuation(Token::Comma),
+            Some(b':') => self.punctuation(Token::Colon),
+            Some(b'"') => self.quoted()?,
+            Some(_) => self.unquoted()?,
         };
         Ok(())
     }
 
-    fn lex_word(&mut self) -> Result<Token> {
-        self.end = self.word_end(self.start);
-        match &self.text[self.start..self.end] {
+    /// Returns the input after the current token. Scanning extends the token, so an error shows all that was consumed.
+    fn unread(&self) -> &'a [u8] {
+        &self.text.as_bytes()[self.end..]
+    }
+
+    fn consume_while(&mut self, mut test: impl FnMut(u8) -> bool) -> usize {
+        let length = self.unread().iter().take_while(|byte| test(**byte)).count();
+        self.end += length;
+        length
+    }
+
+    /// Consumes one character. The end of the input makes the token invalid.
+    fn consume_char(&mut self) -> Result<char> {
+        let character = self.text[self.end..].chars().next().ok_or_else(|| self.invalid_token())?;
+        self.end += character.len_utf8();
+        Ok(character)
+    }
+
+    fn punctuation(&mut self, token: Token) -> Token {
+        self.end += 1;
+        token
+    }
+
+    /// Scans a number or a keyword. The token is the longest text that can start a number, followed by any word
+    /// characters, so `12ab` and `nulls` are each one invalid token.
+    fn unquoted(&mut self) -> Result<Token> {
+        let mut number = NumberPrefix::Empty;
+        self.consume_while(|byte| number.followed_by(byte).map(|next| number = next).is_some());
+        let word_length = self
+            .consume_while(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || !byte.is_ascii());
+        if word_length == 0 && number.is_complete() {
+            return Ok(Token::Number);
+        }
+
+        match self.token_text() {
             "true" => Ok(Token::True),
             "false" => Ok(Token::False),
             "null" => Ok(Token::Null),
-            "" => {
-                self.end =
-                    self.start + self.text[self.start..].chars().next().map_or(0, char::len_utf8);
-                Err(self.invalid_token())
-            }
+            "" => self.consume_char().and_then(|_| Err(self.invalid_token())),
             _ => Err(self.invalid_token()),
         }
     }
 
-    fn word_end(&self, from: usize) -> usize {
-        let part = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_' || *byte >= 0x80;
-        from + self.text.as_bytes()[from..].iter().take_while(|byte| part(byte)).count()
-    }
-
-    fn lex_number(&mut self) -> Result<()> {
-        let bytes = &self.text.as_bytes()[self.start..];
-        let mut at = usize::from(bytes.first() == Some(&b'-'));
-        let digits =
-            |at: usize| bytes[at..].iter().take_while(|byte| byte.is_ascii_digit()).count();
-        let mut valid = true;
-        match bytes.get(at) {
-            Some(b'0') => at += 1,
-            Some(b'1'..=b'9') => at += digits(at),
-            _ => valid = false,
-        }
-        if valid && bytes.get(at) == Some(&b'.') {
-            at += 1;
-            valid = digits(at) > 0;
-            at += digits(at);
-        }
-        if valid && matches!(bytes.get(at), Some(b'e' | b'E')) {
-            at += 1;
-            at += usize::from(matches!(bytes.get(at), Some(b'+' | b'-')));
-            valid = digits(at) > 0;
-            at += digits(at);
-        }
-        self.end = self.start + at;
-        let word_end = self.word_end(self.end);
-        if !valid || word_end > self.end {
-            self.end = word_end;
-            return Err(self.invalid_token());
-        }
-        Ok(())
-    }
-
-    fn lex_string(&mut self) -> Result<()> {
+    fn quoted(&mut self) -> Result<Token> {
         self.string.clear();
-        let mut at = self.start + 1;
-        let mut high: Option<u32> = None;
+        self.end += 1;
+
         loop {
-            let rest = &self.text[at..];
-            let plain =
-                rest.bytes().take_while(|byte| !matches!(byte, b'"' | b'\\' | 0..0x20)).count();
-            if plain > 0 {
-                self.no_half(high, at)?;
-                if self.resolve {
-                    self.string.push_str(&rest[..plain]);
-                }
-                at += plain;
+            let plain_start = self.end;
+            self.consume_while(|byte| !matches!(byte, b'"' | b'\\' | ..b' '));
+            if self.resolve {
+                self.string.push_str(&self.text[plain_start..self.end]);
             }
-            match self.byte(at) {
-                None => {
-                    self.end = at;
-                    return Err(self.invalid_token());
-                }
-                Some(b'"') => {
-                    self.no_half(high, at)?;
-                    self.end = at + 1;
-                    return Ok(());
-                }
-                Some(b'\\') => at = self.escape(at, &mut high)?,
-                Some(byte) => {
-                    self.end = at;
-                    return Err(
-                        self.error(format!("Character with value 0x{byte:02x} must be escaped."))
-                    );
-                }
-            }
-        }
-    }
 
-    /// Fails if a high surrogate still awaits its low surrogate.
-    fn no_half(&mut self, high: Option<u32>, at: usize) -> Result<()> {
-        if high.is_some() {
-            self.end = at + 1;
-            return Err(self.error("Unicode low surrogate must follow a high surrogate."));
-        }
-        Ok(())
-    }
-
-    fn escape(&mut self, at: usize, high: &mut Option<u32>) -> Result<usize> {
-        let Some(kind) = self.text[at + 1..].chars().next() else {
-            self.end = self.text.len();
-            return Err(self.invalid_token());
-        };
-        if kind == 'u' {
-            return self.unicode_escape(at, high);
-        }
-        self.no_half(*high, at)?;
-        let character = match kind {
-            '"' | '\\' | '/' => kind,
-            'b' => '\u{8}',
-            'f' => '\u{c}',
-            'n' => '\n',
-            'r' => '\r',
-            't' => '\t',
-            _ => {
-                self.end = at + 1 + kind.len_utf8();
-                return Err(self.error(format!("Escape sequence \"\\{kind}\" is invalid.")));
-            }
-        };
-        if self.resolve {
-            self.string.push(character);
-        }
-        Ok(at + 2)
-    }
-
-    fn unicode_escape(&mut self, at: usize, high: &mut Option<u32>) -> Result<usize> {
-        let mut code = 0;
-        for place in at + 2..at + 6 {
-            let digit = self.byte(place).and_then(|byte| char::from(byte).to_digit(16));
-            let Some(digit) = digit else {
-                self.end = (place + 1).min(self.text.len());
-                while !self.text.is_char_boundary(self.end) {
-                    self.end += 1;
-                }
-                if place >= self.text.len() {
-                    return Err(self.invalid_token());
-                }
-                return Err(self.error("\"\\u\" must be followed by four hexadecimal digits."));
+            let character = match self.element()? {
+                Element::Quote => return Ok(Token::String),
+                Element::Plain(character) => character,
+                Element::Escape(letter) => self.unescape(letter)?,
+                Element::CodeUnit(unit) if self.resolve => self.decode(unit)?,
+                Element::CodeUnit(_) => continue,
             };
-            code = code * 16 + digit;
-        }
-        let next = at + 6;
-        if !self.resolve {
-            return Ok(next);
-        }
-        self.end = next;
-        match (*high, code) {
-            (Some(_), 0xd800..=0xdbff) => {
-                return Err(self.error("Unicode high surrogate must not follow a high surrogate."));
-            }
-            (None, 0xd800..=0xdbff) => *high = Some(code),
-            (Some(first), 0xdc00..=0xdfff) => {
-                *high = None;
-                let whole = 0x10000 + ((first & 0x3ff) << 10) + (code & 0x3ff);
-                self.string.push(char::from_u32(whole).unwrap_or(char::REPLACEMENT_CHARACTER));
-            }
-            (Some(_), _) | (None, 0xdc00..=0xdfff) => {
-                return Err(self.error("Unicode low surrogate must follow a high surrogate."));
-            }
-            (None, 0) if !self.allows_nul => {
-                let error = self.error("\\u0000 cannot be converted to text.");
-                return Err(SqlError {
-                    state: SqlState::UNTRANSLATABLE_CHARACTER,
-                    message: "unsupported Unicode escape sequence".to_owned(),
-                    ..error
-                });
-            }
-            (None, code) => {
-                self.string.push(char::from_u32(code).unwrap_or(char::REPLACEMENT_CHARACTER));
+            if self.resolve {
+                self.string.push(character);
             }
         }
-        Ok(next)
+    }
+
+    /// Consumes the next element of a string.
+    #[inline]
+    fn element(&mut self) -> Result<Element> {
+        match self.unread() {
+            [b'"', ..] => {
+                self.end += 1;
+                Ok(Element::Quote)
+            }
+            [b'\\', b'u', ..] => {
+                self.end += 2;
+                self.code_unit().map(Element::CodeUnit)
+            }
+            [b'\\', ..] => {
+                self.end += 1;
+                self.consume_char().map(Element::Escape)
+            }
+            [control @ ..b' ', ..] => {
+                Err(self.error(format!("Character with value 0x{control:02x} must be escaped.")))
+            }
+            _ => self.consume_char().map(Element::Plain),
+        }
+    }
+
+    fn code_unit(&mut self) -> Result<u32> {
+        (0..4).try_fold(0, |unit, _| match self.consume_char()?.to_digit(16) {
+            Some(digit) => Ok(unit * 16 + digit),
+            None => Err(self.error("\"\\u\" must be followed by four hexadecimal digits.")),
+        })
+    }
+
+    fn unescape(&self, letter: char) -> Result<char> {
+        match ESCAPES.iter().find(|(known, _)| *known == letter) {
+            Some((_, character)) => Ok(*character),
+            None => Err(self.error(format!("Escape sequence \"\\{letter}\" is invalid."))),
+        }
+    }
+
+    /// Returns the character that starts with a UTF-16 code unit. After a high surrogate, consumes the low surrogate.
+    fn decode(&mut self, unit: u32) -> Result<char> {
+        if unit == 0 && !self.allows_nul {
+            return Err(SqlError {
+                state: SqlState::UNTRANSLATABLE_CHARACTER,
+                message: "unsupported Unicode escape sequence".to_owned(),
+                ..self.error("\\u0000 cannot be converted to text.")
+            });
+        }
+        if !HIGH_SURROGATES.contains(&unit) {
+            return char::from_u32(unit).ok_or_else(|| self.unpaired_surrogate());
+        }
+
+        let high_end = self.end;
+        match self.element()? {
+            Element::CodeUnit(low) if LOW_SURROGATES.contains(&low) => {
+                let offset = (unit - HIGH_SURROGATES.start) * 0x400 + (low - LOW_SURROGATES.start);
+                Ok(char::from_u32(0x10000 + offset).unwrap_or(char::REPLACEMENT_CHARACTER))
+            }
+            Element::CodeUnit(other) if HIGH_SURROGATES.contains(&other) => {
+                Err(self.error("Unicode high surrogate must not follow a high surrogate."))
+            }
+            Element::Escape(_) => {
+                // The context ends at the backslash.
+                self.end = high_end + 1;
+                Err(self.unpaired_surrogate())
+            }
+            Element::CodeUnit(_) | Element::Plain(_) | Element::Quote => {
+                Err(self.unpaired_surrogate())
+            }
+        }
+    }
+
+    fn unpaired_surrogate(&self) -> SqlError {
+        self.error("Unicode low surrogate must follow a high surrogate.")
     }
 
     /// Returns the source text of the current token.
@@ -261,23 +218,87 @@ impl<'a> Lexer<'a> {
         SqlError { context: Some(self.context()), ..error.with_detail(detail) }
     }
 
-    /// Returns the error context: the last 50 or so bytes of the line, up to the end of the current token.
+    /// Returns the error context: the line up to the end of the current token, with an ellipsis for each omitted end.
     fn context(&self) -> String {
-        const CONTEXT_BYTES: usize = 50;
-        let before = &self.text[..self.end];
-        let line = before[..self.start].matches('\n').count() + 1;
-        let line_start = before[..self.start].rfind('\n').map_or(0, |place| place + 1);
-        let mut start = line_start;
-        while self.end - start >= CONTEXT_BYTES {
-            start += self.text[start..].chars().next().map_or(1, char::len_utf8);
-        }
-        if start - line_start <= 3 {
-            start = line_start;
-        }
-        let prefix = if start > line_start { "..." } else { "" };
-        let more = self.token != Token::End
-            && self.text[self.end..].bytes().next().is_some_and(|it| it != b'\n' && it != b'\r');
-        let suffix = if more { "..." } else { "" };
-        format!("JSON data, line {line}: {prefix}{}{suffix}", &self.text[start..self.end])
+        const EXCERPT_BYTES_MAX: usize = 49;
+        const ELLIPSIS: &str = "...";
+
+        let before = &self.text[..self.start];
+        let number = before.matches('\n').count() + 1;
+        let line = &self.text[before.rfind('\n').map_or(0, |newline| newline + 1)..self.end];
+
+        // Omit the start of a long line only if that saves more than the ellipsis takes.
+        let cut = (line.len().saturating_sub(EXCERPT_BYTES_MAX)..line.len())
+            .find(|at| line.is_char_boundary(*at));
+        let (opening, excerpt) = match cut {
+            Some(cut) if cut > ELLIPSIS.len() => (ELLIPSIS, &line[cut..]),
+            _ => ("", line),
+        };
+        let closing = match (self.token, self.unread()) {
+            (Token::End, _) | (_, [] | [b'\n' | b'\r', ..]) => "",
+            _ => ELLIPSIS,
+        };
+        format!("JSON data, line {number}: {opening}{excerpt}{closing}")
+    }
+}
+
+/// The smallest syntactic unit of a string.
+enum Element {
+    /// The closing quote.
+    Quote,
+    /// A character that stands for itself.
+    Plain(char),
+    /// A backslash and a character other than `u`, which may or may not be in [`ESCAPES`].
+    Escape(char),
+    /// `\u` and four hexadecimal digits.
+    CodeUnit(u32),
+}
+
+/// The letters that may follow a backslash, with the characters that they stand for.
+const ESCAPES: [(char, char); 8] = [
+    ('"', '"'),
+    ('\\', '\\'),
+    ('n', '\n'),
+    ('r', '\r'),
+    ('t', '\t'),
+    ('/', '/'),
+    ('b', '\u{8}'),
+    ('f', '\u{c}'),
+];
+
+const HIGH_SURROGATES: Range<u32> = 0xd800..0xdc00;
+const LOW_SURROGATES: Range<u32> = 0xdc00..0xe000;
+
+/// A state of the automaton for `-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?`, named after the last part read.
+#[derive(Clone, Copy)]
+enum NumberPrefix {
+    Empty,
+    Minus,
+    Zero,
+    Integer,
+    Point,
+    Fraction,
+    E,
+    ExponentSign,
+    Exponent,
+}
+
+impl NumberPrefix {
+    fn followed_by(self, byte: u8) -> Option<Self> {
+        Some(match (self, byte) {
+            (Self::Empty, b'-') => Self::Minus,
+            (Self::Empty | Self::Minus, b'0') => Self::Zero,
+            (Self::Empty | Self::Minus | Self::Integer, b'0'..=b'9') => Self::Integer,
+            (Self::Zero | Self::Integer, b'.') => Self::Point,
+            (Self::Point | Self::Fraction, b'0'..=b'9') => Self::Fraction,
+            (Self::Zero | Self::Integer | Self::Fraction, b'e' | b'E') => Self::E,
+            (Self::E, b'+' | b'-') => Self::ExponentSign,
+            (Self::E | Self::ExponentSign | Self::Exponent, b'0'..=b'9') => Self::Exponent,
+            _ => return None,
+        })
+    }
+
+    fn is_complete(self) -> bool {
+        matches!(self, Self::Zero | Self::Integer | Self::Fraction | Self::Exponent)
     }
 }
