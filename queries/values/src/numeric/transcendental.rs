@@ -1,6 +1,12 @@
 //! Roots, logarithms and powers of `numeric`, computed in fixed point with guard digits.
 //!
-//! The result scale follows `numeric.c`: at least 16 significant digits, and at least the scale of each operand.
+//! Matches "Mathematical Functions and Operators" in PostgreSQL's manual (section 9.3). A result has about 16
+//! significant digits or more, and at least the scale of each operand.
+//!
+//! Source: `numeric.c`, for the estimates that select a result's scale (`estimate_ln_dweight`, `numeric_sqrt`,
+//! `numeric_exp`, `log_var`), and for the shortcuts and limits of finite powers (`power_var`, `power_var_int`).
+
+use std::cmp::Ordering;
 
 use num_bigint::{BigInt, BigUint};
 use num_traits::{One, Signed, ToPrimitive, Zero};
@@ -239,75 +245,46 @@ impl Numeric {
 
     /// `self ^ other`.
     pub fn power(&self, other: &Self) -> Result<Self> {
-        let one = Self::from(1_i64);
-        let (Finite { .. }, Finite { coefficient, scale }) = (self, other) else {
-            return self.power_not_finite(other);
-        };
-        if self.is_zero() && other.signum() < 0 {
-            let message = "zero raised to a negative power is undefined";
-            return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
+        let exponent = Exponent::of(other);
+        let undefined =
+            |why| Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, why));
+        let is_negative = self.signum() < 0;
+        let signed = |size: Self| if is_negative && exponent.is_odd() { size.neg() } else { size };
+
+        match (self, &exponent) {
+            (NaN, _) if other.is_zero() => Ok(Self::from(1_i64)),
+            (_, Exponent::NaN) if self.cmp_one().is_eq() => Ok(Self::from(1_i64)),
+            (NaN, _) | (_, Exponent::NaN) => Ok(NaN),
+            _ if self.is_zero() && other.signum() < 0 => {
+                undefined("zero raised to a negative power is undefined")
+            }
+            (_, Exponent::Fractional) if is_negative => {
+                undefined("a negative number raised to a non-integer power yields a complex result")
+            }
+            (Infinity | NegativeInfinity, _) | (_, Exponent::Infinite) => {
+                Ok(signed(self.abs().power_limit(other)))
+            }
+            (_, Exponent::Small(small)) => self.power_integer(*small),
+            _ if self.is_zero() => Ok(Self::new(0, 16)),
+            (_, Exponent::Large { .. }) if self.abs().cmp_one().is_eq() => {
+                Ok(signed(Self::new(power_of_ten(16), 16)))
+            }
+            _ => self.abs().power_real(other).map(signed),
         }
-        let whole = other.trunc(0);
-        let is_whole = super::compare(&whole, other).is_eq();
-        if self.signum() < 0 && !is_whole {
-            let message = "a negative number raised to a non-integer power yields a complex result";
-            return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
-        }
-        if let (true, Finite { coefficient, .. }) = (is_whole, &whole)
-            && let Some(exponent) = coefficient.to_i32()
-        {
-            return self.power_integer(exponent);
-        }
-        if self.is_zero() {
-            return Ok(Self::new(0, 16));
-        }
-        let odd = is_whole && matches!(&whole, Finite { coefficient, .. } if coefficient.bit(0));
-        let negative = self.signum() < 0 && odd;
-        let result = self.abs().power_real(coefficient, *scale, other)?;
-        if super::compare(&self.abs(), &one).is_eq() && is_whole {
-            return Ok(if negative {
-                Self::new(-power_of_ten(16), 16)
-            } else {
-                Self::new(power_of_ten(16), 16)
-            });
-        }
-        Ok(if negative { result.neg() } else { result })
     }
 
-    fn power_not_finite(&self, other: &Self) -> Result<Self> {
-        let one = Self::from(1_i64);
-        let is_one = super::compare(self, &one).is_eq();
-        if self.is_nan() || other.is_nan() {
-            return Ok(if other.is_zero() || is_one { one } else { NaN });
+    fn cmp_one(&self) -> Ordering {
+        super::compare(self, &Self::from(1_i64))
+    }
+
+    /// Raises a non-negative number to a power, where either is infinite. The result is `e^(other * ln(self))`, so only
+    /// the signs of the two factors matter.
+    fn power_limit(&self, other: &Self) -> Self {
+        match (self.cmp_one(), other.signum().cmp(&0)) {
+            (Ordering::Equal, _) | (_, Ordering::Equal) => Self::from(1_i64),
+            (logarithm, exponent) if logarithm == exponent => Infinity,
+            _ => Self::zero(),
         }
-        if is_one || other.is_zero() {
-            return Ok(one);
-        }
-        if self.is_zero() && other.signum() < 0 {
-            let message = "zero raised to a negative power is undefined";
-            return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
-        }
-        if let Infinity | NegativeInfinity = other {
-            let magnitude = super::compare(&self.abs(), &one);
-            return Ok(if magnitude.is_eq() {
-                one
-            } else if magnitude.is_gt() == (other.signum() > 0) {
-                Infinity
-            } else {
-                Self::zero()
-            });
-        }
-        let whole = other.trunc(0);
-        let is_whole = super::compare(&whole, other).is_eq();
-        if self.signum() < 0 && !is_whole {
-            let message = "a negative number raised to a non-integer power yields a complex result";
-            return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, message));
-        }
-        if other.signum() < 0 {
-            return Ok(Self::zero());
-        }
-        let odd = matches!(&whole, Finite { coefficient, .. } if coefficient.bit(0));
-        Ok(if self.signum() < 0 && odd { NegativeInfinity } else { Infinity })
     }
 
     /// Raises to an integer power by repeated squaring, keeping only the digits that affect the result.
@@ -359,9 +336,10 @@ impl Numeric {
         assemble(&divide_rounded(&numerator, &value), -extra - power, shown)
     }
 
-    /// Raises a positive number to any power, as `e^(exponent * ln(self))`.
-    fn power_real(&self, exponent: &BigInt, exponent_scale: u32, other: &Self) -> Result<Self> {
+    /// Raises a positive number to any power, as `e^(other * ln(self))`.
+    fn power_real(&self, other: &Self) -> Result<Self> {
         let Finite { coefficient, scale } = self else { return Ok(NaN) };
+        let Finite { coefficient: exponent, scale: exponent_scale } = other else { return Ok(NaN) };
         let weight = ln_weight(self);
         let rough = u32::try_from((8 - weight).max(0)).unwrap_or(0) + 8;
         let product = fixed_ln(coefficient, *scale, rough) * exponent;
@@ -376,6 +354,41 @@ impl Numeric {
         let working = u32::try_from((digits + exponent_digits).max(20)).unwrap_or(20);
         let logarithm = fixed_ln(coefficient, *scale, working) * exponent;
         exp_to(&logarithm, working + exponent_scale, value, shown)
+    }
+}
+
+/// The class of an exponent, which decides whether a power is defined, its sign and how it is computed.
+enum Exponent {
+    /// An integer that fits in 32 bits.
+    Small(i32),
+    /// Any other integer.
+    Large {
+        is_odd: bool,
+    },
+    Fractional,
+    Infinite,
+    NaN,
+}
+
+impl Exponent {
+    fn of(value: &Numeric) -> Self {
+        let whole = value.trunc(0);
+        match &whole {
+            NaN => Self::NaN,
+            Infinity | NegativeInfinity => Self::Infinite,
+            Finite { .. } if super::compare(&whole, value).is_ne() => Self::Fractional,
+            Finite { coefficient, .. } => {
+                coefficient.to_i32().map_or(Self::Large { is_odd: coefficient.bit(0) }, Self::Small)
+            }
+        }
+    }
+
+    fn is_odd(&self) -> bool {
+        match self {
+            Self::Small(value) => value % 2 != 0,
+            Self::Large { is_odd } => *is_odd,
+            Self::Fractional | Self::Infinite | Self::NaN => false,
+        }
     }
 }
 
