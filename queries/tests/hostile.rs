@@ -159,6 +159,28 @@ fn functions_do_not_panic_on_boundary_values() {
     assert!(answers > sized(2000, 20_000), "only {answers} calls returned a result");
 }
 
+/// Resolving such a call must not recurse without end, which would abort the process.
+#[test]
+fn polymorphic_functions_accept_or_reject_arguments_of_polymorphic_types() {
+    let catalog = common::catalog();
+    let mut calls = BTreeSet::new();
+    for callee in all_functions().all().iter().map(|it| &it.callee) {
+        if callee.arguments().iter().any(|ty| ty.is_polymorphic()) {
+            calls.insert((callee.name(), callee.arguments().len()));
+        }
+    }
+    assert!(calls.contains(&("array_append", 2)));
+
+    for (name, count) in calls {
+        for ty in ["anyelement", "anyarray", "anycompatible", "anycompatiblenonarray"] {
+            let arguments = format!("{}NULL::{ty}", "NULL, ".repeat(count - 1));
+            let query = format!("SELECT \"{name}\"({arguments})");
+            let state = common::query(&catalog, &query).err().map(|error| error.state);
+            assert_ne!(state, Some(SqlState::INTERNAL_ERROR), "{query}");
+        }
+    }
+}
+
 /// A small argument that would produce a huge value is rejected before the value is allocated.
 #[test]
 #[ignore = "slow"]

@@ -145,7 +145,9 @@ impl Binding {
 
     /// Combines the proposals of the common family. If all are `unknown`, the result is `text`.
     fn common(elements: &[PgType]) -> Result<Self> {
-        let converts = |from, to| can_coerce(&[from], &[to], CoercionContext::Implicit);
+        // An argument can itself have a polymorphic type, which `can_coerce` would pass back to this function.
+        let converts =
+            |from, to| from == to || can_coerce(&[from], &[to], CoercionContext::Implicit);
         match select_common_type(elements) {
             Ok(element) if elements.iter().all(|ty| converts(*ty, element)) => {
                 Ok(Self { element, array: None })
