@@ -327,13 +327,14 @@ impl Numeric {
         if exponent > 0 {
             return assemble(&value, power, shown);
         }
-        // Compute the reciprocal as `10^n / value`, with `n` large enough for the result scale.
+        // Compute the reciprocal as `10^n / value`, with `n` large enough for the result scale. The quotient is
+        // truncated, so that it is rounded only once.
         let extra = i64::from(shown) - power + 2;
         if extra < 0 {
             return Ok(Self::new(0, shown));
         }
         let numerator = power_of_ten(u32::try_from(extra).map_err(|_| overflow())?);
-        assemble(&divide_rounded(&numerator, &value), -extra - power, shown)
+        assemble(&(numerator / value), -extra - power, shown)
     }
 
     /// Raises a positive number to any power, as `e^(other * ln(self))`.
