@@ -4,6 +4,8 @@
 //! first quantifier is greedy. Within the match, each subexpression follows its own greediness, and earlier ones have
 //! priority. Adjacent subexpressions of equal greediness without groups or back references form one node, because their
 //! division is not observable.
+//!
+//! Source: `regcomp.c` (`parseqatom`), for the points at which `plan_repeat` and `plan_concat` split an expression.
 
 use super::parse::{Ast, Quantifier};
 use super::program::{Program, StateBudget};
