@@ -1,8 +1,9 @@
 //! The keywords of date and interval input.
 //!
-//! Source: `datetime.c` (`datetktbl`, `deltatktbl`). Only the first ten letters of a word are significant.
+//! Matches "Date/Time Key Words", "Special Values" and "Interval Input" in PostgreSQL's manual, and the field names of
+//! `extract`. Only the first ten letters of a word are significant.
 
-/// The number of significant letters in a keyword (`TOKMAXLEN`).
+/// The number of significant letters in a keyword.
 const LETTERS: usize = 10;
 
 /// A unit of an interval or a field of a timestamp.
