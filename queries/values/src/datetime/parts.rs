@@ -1,9 +1,11 @@
 //! Splits a text into the fields that dates, times and intervals are decoded from.
 //!
-//! Source: `datetime.c` (`ParseDateTime`).
+//! A field is the longest text that the automaton in [`State`] can consume. Matches the first step of "Date/Time Input
+//! Interpretation" in PostgreSQL's manual.
 
 use super::error::ParseError;
 use super::token;
+use crate::text::is_space;
 
 /// The lexical class of a field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,144 +31,127 @@ pub(super) struct DateField {
     pub(super) kind: Kind,
 }
 
-/// The maximum number of fields (`MAXDATEFIELDS`).
+/// The maximum number of fields.
 const PARTS_MAX: usize = 25;
 
-/// The maximum total length of the fields in bytes (`MAXDATELEN` plus a terminator for each field).
+/// The maximum total length of the fields in bytes, counting one extra byte for each field.
 const BYTES_MAX: usize = 153;
 
-struct Splitter<'a> {
-    bytes: &'a [u8],
-    at: usize,
-    field: String,
-}
-
-/// Splits date, time or interval input into fields.
+/// Splits date, time or interval input into fields. Whitespace and punctuation between them are ignored.
 pub(super) fn split(text: &str) -> Result<Vec<DateField>, ParseError> {
-    let mut splitter = Splitter { bytes: text.as_bytes(), at: 0, field: String::new() };
+    let lower = text.to_ascii_lowercase();
+    let mut rest = lower.as_str();
     let mut parts = Vec::new();
     let mut bytes = 0;
-    while let Some(byte) = splitter.peek() {
-        if is_space(byte) {
-            splitter.at += 1;
-            continue;
+
+    while let Some(start) = rest.bytes().position(|byte| !is_gap(byte)) {
+        rest = &rest[start..];
+        let (length, state) = State::run(rest);
+        let kind = state.kind().ok_or(ParseError::Format)?;
+        let mut text = rest[..length].to_owned();
+        if matches!(kind, Kind::Zone | Kind::Special) {
+            text.retain(|it| it.is_ascii_graphic());
         }
-        splitter.field.clear();
-        let Some(kind) = splitter.part(byte)? else { continue };
-        bytes += splitter.field.len() + 1;
+
+        bytes += text.len() + 1;
         if parts.len() == PARTS_MAX || bytes > BYTES_MAX {
             return Err(ParseError::Format);
         }
-        parts.push(DateField { text: splitter.field.clone(), kind });
+        parts.push(DateField { text, kind });
+        rest = &rest[length..];
     }
     Ok(parts)
 }
 
-fn is_space(byte: u8) -> bool {
-    crate::text::is_space(byte)
+fn is_gap(byte: u8) -> bool {
+    is_space(byte) || (byte.is_ascii_punctuation() && !matches!(byte, b'+' | b'-' | b'.'))
 }
 
-impl Splitter<'_> {
-    fn peek(&self) -> Option<u8> {
-        self.bytes.get(self.at).copied()
-    }
+/// The shape of a field so far. A date keeps its first separator, because a different one ends the field.
+#[derive(Clone, Copy, Debug)]
+enum State {
+    Start,
+    /// `1999`.
+    Digits,
+    /// `.5`.
+    Fraction,
+    /// `04:05`.
+    Clock,
+    /// `1999-`.
+    OpenDate(u8),
+    /// `1999-01` or `1.5`.
+    TwoNumbers(u8),
+    /// `1999-01-08`.
+    NumericDate(u8),
+    /// `1999-jan-08`.
+    MixedDate(u8),
+    /// `january`.
+    Letters,
+    /// `jan-08-1999`, `america/new_york` or `est5edt`.
+    Name,
+    /// `-`, and any whitespace after it.
+    Sign,
+    /// `-08:00`.
+    SignedNumber,
+    /// `-infinity`.
+    SignedWord,
+}
 
-    fn is(&self, test: impl Fn(u8) -> bool) -> bool {
-        self.peek().is_some_and(test)
-    }
-
-    fn take(&mut self) {
-        if let Some(byte) = self.peek() {
-            self.field.push(char::from(byte.to_ascii_lowercase()));
-            self.at += 1;
-        }
-    }
-
-    fn take_while(&mut self, test: impl Fn(u8) -> bool) {
-        while self.is(&test) {
-            self.take();
-        }
-    }
-
-    fn digits(&mut self) {
-        self.take_while(|byte| byte.is_ascii_digit());
-    }
-
-    /// Scans the next field. Returns `None` after skipping a separator.
-    fn part(&mut self, byte: u8) -> Result<Option<Kind>, ParseError> {
-        match byte {
-            b'0'..=b'9' => Ok(Some(self.number())),
-            b'.' => {
-                self.take();
-                self.digits();
-                Ok(Some(Kind::Number))
+impl State {
+    /// Consumes a prefix of a lower-case text. Returns its length and the final state.
+    fn run(text: &str) -> (usize, Self) {
+        let mut state = Self::Start;
+        for (length, byte) in text.bytes().enumerate() {
+            match state.next(byte, || token::find(&text[..length]).is_some()) {
+                Some(next) => state = next,
+                None => return (length, state),
             }
-            b'a'..=b'z' | b'A'..=b'Z' => Ok(Some(self.word())),
-            b'+' | b'-' => self.signed().map(Some),
-            _ if byte.is_ascii_punctuation() => {
-                self.at += 1;
-                Ok(None)
-            }
-            _ => Err(ParseError::Format),
         }
+        (text.len(), state)
     }
 
-    fn number(&mut self) -> Kind {
-        self.digits();
-        match self.peek() {
-            Some(b':') => {
-                self.take_while(|byte| byte.is_ascii_digit() || byte == b':' || byte == b'.');
-                Kind::Time
-            }
-            Some(separator @ (b'-' | b'/' | b'.')) => {
-                self.take();
-                if !self.is(|byte| byte.is_ascii_digit()) {
-                    self.take_while(|byte| byte.is_ascii_alphanumeric() || byte == separator);
-                    return Kind::Date;
-                }
-                self.digits();
-                if self.peek() == Some(separator) {
-                    self.take_while(|byte| byte.is_ascii_digit() || byte == separator);
-                    return Kind::Date;
-                }
-                if separator == b'.' { Kind::Number } else { Kind::Date }
-            }
-            _ => Kind::Number,
-        }
+    /// The transition table. `is_keyword` tests the consumed text, so that `j2451187` is two fields and `est5edt` one.
+    fn next(self, byte: u8, is_keyword: impl Fn() -> bool) -> Option<Self> {
+        use State::*;
+
+        Some(match (self, byte) {
+            (Start | Digits, b'0'..=b'9') => Digits,
+            (Start, b'.') | (Fraction, b'0'..=b'9') => Fraction,
+            (Digits, b':') | (Clock, b'0'..=b'9' | b':' | b'.') => Clock,
+
+            (Digits, b'-' | b'/' | b'.') => OpenDate(byte),
+            (OpenDate(mark) | TwoNumbers(mark), b'0'..=b'9') => TwoNumbers(mark),
+            (TwoNumbers(mark) | NumericDate(mark), _) if byte == mark => NumericDate(mark),
+            (OpenDate(mark) | MixedDate(mark), _) if byte == mark => MixedDate(mark),
+            (OpenDate(mark), b'a'..=b'z') => MixedDate(mark),
+            (NumericDate(_), b'0'..=b'9') | (MixedDate(_), b'0'..=b'9' | b'a'..=b'z') => self,
+
+            (Start | Letters, b'a'..=b'z') => Letters,
+            (Letters, b'-' | b'/' | b'.') => Name,
+            (Letters, b'+' | b'0'..=b'9') if !is_keyword() => Name,
+            (Name, b'0'..=b'9' | b'a'..=b'z' | b'+' | b'-' | b'/' | b'_' | b'.' | b':') => Name,
+
+            (Start, b'+' | b'-') => Sign,
+            (Sign, _) if is_space(byte) => Sign,
+            (Sign, b'0'..=b'9') | (SignedNumber, b'0'..=b'9' | b':' | b'.' | b'-') => SignedNumber,
+            (Sign | SignedWord, b'a'..=b'z') => SignedWord,
+
+            _ => return None,
+        })
     }
 
-    fn word(&mut self) -> Kind {
-        self.take_while(|byte| byte.is_ascii_alphabetic());
-        let is_date = match self.peek() {
-            Some(b'-' | b'/' | b'.') => true,
-            Some(b'+' | b'0'..=b'9') => token::find(&self.field).is_none(),
-            _ => false,
-        };
-        if !is_date {
-            return Kind::Word;
-        }
-        self.take();
-        self.take_while(|byte| {
-            byte.is_ascii_alphanumeric() || matches!(byte, b'+' | b'-' | b'/' | b'_' | b'.' | b':')
-        });
-        Kind::Date
-    }
+    /// Returns the class of a field that ends in this state, or `None` if no field can end here.
+    fn kind(self) -> Option<Kind> {
+        use State::*;
 
-    fn signed(&mut self) -> Result<Kind, ParseError> {
-        self.take();
-        while self.is(is_space) {
-            self.at += 1;
-        }
-        match self.peek() {
-            Some(b'0'..=b'9') => {
-                self.take_while(|byte| byte.is_ascii_digit() || matches!(byte, b':' | b'.' | b'-'));
-                Ok(Kind::Zone)
-            }
-            Some(byte) if byte.is_ascii_alphabetic() => {
-                self.take_while(|byte| byte.is_ascii_alphabetic());
-                Ok(Kind::Special)
-            }
-            _ => Err(ParseError::Format),
+        match self {
+            Start | Sign => None,
+            Digits | Fraction | TwoNumbers(b'.') => Some(Kind::Number),
+            OpenDate(_) | TwoNumbers(_) | NumericDate(_) | MixedDate(_) | Name => Some(Kind::Date),
+            Clock => Some(Kind::Time),
+            Letters => Some(Kind::Word),
+            SignedNumber => Some(Kind::Zone),
+            SignedWord => Some(Kind::Special),
         }
     }
 }
