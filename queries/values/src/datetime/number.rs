@@ -1,4 +1,6 @@
 //! Parses the numbers and numeric offsets in date and time input.
+//!
+//! Offsets match the table "Time Zone Input" in PostgreSQL's manual.
 
 use super::DAY;
 use super::error::ParseError;
@@ -10,9 +12,9 @@ pub(super) struct Scanned<'a> {
     pub(super) rest: &'a str,
 }
 
-/// Parses a leading 32-bit integer, like C's `strtol`.
+/// Parses a leading 32-bit integer with an optional sign.
 pub(super) fn integer(text: &str) -> Result<Scanned<'_>, ParseError> {
-    let sign = usize::from(text.starts_with(['+', '-']));
+    let sign = usize::from(matches!(text.as_bytes(), [b'+' | b'-', ..]));
     let digits = text[sign..].bytes().take_while(u8::is_ascii_digit).count();
     if digits == 0 {
         return Err(ParseError::Format);
@@ -50,41 +52,44 @@ pub(super) fn part_of_day(text: &str) -> Result<i64, ParseError> {
     Ok(truncated(microseconds.trunc()))
 }
 
-/// Like [`integer`], but a missing number is 0.
-fn integer_or_zero(text: &str) -> Result<Scanned<'_>, ParseError> {
-    match integer(text) {
-        Err(ParseError::Format) => Ok(Scanned { value: 0, rest: text }),
-        other => other,
+/// A component of a UTC offset.
+struct OffsetUnit {
+    seconds: i64,
+    max: i64,
+}
+
+const HOURS: OffsetUnit = OffsetUnit { seconds: 3600, max: 15 };
+const MINUTES: OffsetUnit = OffsetUnit { seconds: 60, max: 59 };
+const SECONDS: OffsetUnit = OffsetUnit { seconds: 1, max: 59 };
+
+impl OffsetUnit {
+    fn times(&self, count: i64) -> Result<i64, ParseError> {
+        let fits = (0..=self.max).contains(&count);
+        if fits { Ok(count * self.seconds) } else { Err(ParseError::Displacement) }
+    }
+
+    /// Parses a count of this unit into seconds. An empty text is 0. The range is checked before trailing characters.
+    fn parse(&self, text: &str) -> Result<i64, ParseError> {
+        match integer(text) {
+            Ok(Scanned { value, rest: "" }) => self.times(value),
+            Ok(Scanned { value, .. }) => self.times(value).and(Err(ParseError::Format)),
+            Err(ParseError::Field) => Err(ParseError::Displacement),
+            Err(_) if text.is_empty() => Ok(0),
+            Err(error) => Err(error),
+        }
     }
 }
 
 /// Parses `+hh`, `+hhmm`, `+hh:mm` or `+hh:mm:ss` into seconds east of UTC.
 pub(super) fn decode_zone(text: &str) -> Result<i64, ParseError> {
-    let negative = match text.as_bytes().first() {
-        Some(b'-') => true,
-        Some(b'+') => false,
-        _ => return Err(ParseError::Format),
-    };
-    let overflow = |error| match error {
-        ParseError::Field => ParseError::Displacement,
-        other => other,
-    };
-    let Scanned { value: mut hours, mut rest } = integer(&text[1..]).map_err(overflow)?;
-    let (mut minutes, mut seconds) = (0, 0);
-    if let Some(after) = rest.strip_prefix(':') {
-        Scanned { value: minutes, rest } = integer_or_zero(after).map_err(overflow)?;
-        if let Some(after) = rest.strip_prefix(':') {
-            Scanned { value: seconds, rest } = integer_or_zero(after).map_err(overflow)?;
+    let magnitude = text.strip_prefix(['+', '-']).ok_or(ParseError::Format)?;
+    let seconds = match (magnitude.as_bytes(), magnitude.parse::<i64>()) {
+        ([] | [b':', ..], _) => return Err(ParseError::Format),
+        ([_, _, _, ..], Ok(packed)) => HOURS.times(packed / 100)? + MINUTES.times(packed % 100)?,
+        _ => {
+            let pieces = magnitude.splitn(3, ':').zip([HOURS, MINUTES, SECONDS]);
+            pieces.map(|(piece, unit)| unit.parse(piece)).sum::<Result<i64, _>>()?
         }
-    } else if rest.is_empty() && text.len() > 3 {
-        (hours, minutes) = (hours / 100, hours % 100);
-    }
-    if !(0..=15).contains(&hours) || !(0..60).contains(&minutes) || !(0..60).contains(&seconds) {
-        return Err(ParseError::Displacement);
-    }
-    if !rest.is_empty() {
-        return Err(ParseError::Format);
-    }
-    let east = (hours * 60 + minutes) * 60 + seconds;
-    Ok(if negative { -east } else { east })
+    };
+    Ok(if text.starts_with('-') { -seconds } else { seconds })
 }
