@@ -1,7 +1,7 @@
 //! Parses dates, times, timestamps and intervals from text.
 
 use super::calendar::{self, EPOCH_JULIAN};
-use super::decode::{Decoded, Decoder};
+use super::decode::{Decoded, Target, decode};
 use super::parts::split;
 use super::{
     DATE_INFINITY, DATE_MINUS_INFINITY, DAY, SECOND, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY,
@@ -51,16 +51,19 @@ fn read_any_format(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<
         return interval::read(text, IntervalFields::FULL, context.settings.interval_style)
             .map(Datum::Interval);
     }
-    let time_only = matches!(ty, PgType::Time | PgType::TimeTz);
+    let target = match ty {
+        PgType::Time | PgType::TimeTz => Target::Time,
+        _ => Target::Timestamp,
+    };
     let decoded = split(text)
-        .and_then(|parts| Decoder::new(context, time_only).run(&parts))
+        .and_then(|parts| decode(context, target, &parts))
         .map_err(|error| error.report(name, text))?;
     match ty {
         PgType::Date => date(&decoded, text),
         PgType::Time | PgType::TimeTz => match decoded {
-            Decoded::Moment(clock, _) if ty == PgType::Time => Ok(Datum::Time(clock.time())),
+            Decoded::Moment(clock, _) if ty == PgType::Time => Ok(Datum::Time(clock.time)),
             Decoded::Moment(clock, offset) => {
-                Ok(Datum::TimeTz(clock.time(), i32::try_from(-offset).unwrap_or(0)))
+                Ok(Datum::TimeTz(clock.time, i32::try_from(-offset).unwrap_or(0)))
             }
             _ => Err(super::error::ParseError::Format.report(name, text)),
         },
@@ -71,7 +74,7 @@ fn read_any_format(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<
 
 fn date(decoded: &Decoded, text: &str) -> Result<Datum> {
     let days = match decoded {
-        Decoded::Moment(clock, _) => clock.days(),
+        Decoded::Moment(clock, _) => clock.days,
         Decoded::Epoch => -calendar::UNIX_DAYS,
         Decoded::Infinity => return Ok(Datum::Date(DATE_INFINITY)),
         Decoded::MinusInfinity => return Ok(Datum::Date(DATE_MINUS_INFINITY)),
@@ -90,7 +93,7 @@ fn timestamp(decoded: &Decoded, with_zone: bool, text: &str) -> Result<i64> {
         Decoded::Infinity => return Ok(TIMESTAMP_INFINITY),
         Decoded::MinusInfinity => return Ok(TIMESTAMP_MINUS_INFINITY),
     };
-    let local = clock.days().checked_mul(DAY).and_then(|it| it.checked_add(clock.time()));
+    let local = clock.days.checked_mul(DAY).and_then(|it| it.checked_add(clock.time));
     let moment = local
         .and_then(|it| it.checked_sub(offset * SECOND))
         .filter(|it| TIMESTAMP_RANGE.contains(it));

@@ -1,47 +1,53 @@
-//! Interprets the fields of date and time input, in all formats that PostgreSQL accepts.
+//! Interprets the fields of date and time input.
 //!
-//! Fields are processed from left to right. Each sets some components (year, month, day, hour and so on), and setting
-//! one twice is an error. The meaning of a bare number depends on the components already set and on `DateStyle`.
+//! Each field has a [`Form`] and contributes to a [`Draft`]. The draft accepts each component once, so a second year
+//! or a second zone is a syntax error. The first field that is invalid determines the error.
 //!
-//! Source: `datetime.c` (`DecodeDateTime`, `DecodeTimeOnly` and their helpers).
+//! Matches "Date/Time Input" and "Date/Time Input Interpretation" in PostgreSQL's manual.
 
-mod finish;
+mod date;
+mod form;
+mod time;
 
 use jiff::tz::TimeZone;
 
+use self::date::{Era, MonthStyle, PartialDate, Progress, Year};
+use self::form::Form;
+use self::time::PartialTime;
 use super::abbreviation::{self, Abbreviation};
-use super::calendar::{self, EPOCH_JULIAN};
+use super::calendar::EPOCH_JULIAN;
 use super::error::ParseError;
-use super::number::{Scanned, decode_zone, fraction, integer};
+use super::number::{Scanned, decode_zone, fraction, integer, part_of_day};
 use super::parts::{DateField, Kind};
-use super::style::DateOrder;
 use super::token::{self, SpecialValue, Token, Unit};
-use super::{DAY, HOUR, MINUTE, SECOND, zone};
+use super::{DAY, SECOND, zone};
 use crate::text::ReadContext;
 
-/// Bit flags for the components that the input has specified.
+/// Bit flags for the components that an interval has specified.
 pub(super) mod field {
     pub(crate) const MONTH: u32 = 1;
     pub(crate) const YEAR: u32 = 1 << 1;
     pub(crate) const DAY: u32 = 1 << 2;
-    pub(crate) const ZONE: u32 = 1 << 3;
-    pub(crate) const HOUR: u32 = 1 << 4;
-    pub(crate) const MINUTE: u32 = 1 << 5;
-    pub(crate) const SECOND: u32 = 1 << 6;
-    pub(crate) const FRACTION: u32 = 1 << 7;
-    pub(crate) const DAY_OF_YEAR: u32 = 1 << 8;
-    pub(crate) const WEEKDAY: u32 = 1 << 9;
-    pub(crate) const AFTERNOON: u32 = 1 << 10;
-    pub(crate) const ERA: u32 = 1 << 11;
-    pub(crate) const DAYLIGHT: u32 = 1 << 12;
-    pub(crate) const MILLISECOND: u32 = 1 << 13;
-    pub(crate) const DATE: u32 = YEAR | MONTH | DAY;
+    pub(crate) const HOUR: u32 = 1 << 3;
+    pub(crate) const MINUTE: u32 = 1 << 4;
+    pub(crate) const SECOND: u32 = 1 << 5;
+    pub(crate) const FRACTION: u32 = 1 << 6;
+    pub(crate) const MILLISECOND: u32 = 1 << 7;
     pub(crate) const SECONDS: u32 = SECOND | FRACTION | MILLISECOND;
     pub(crate) const TIME: u32 = HOUR | MINUTE | SECONDS;
 }
 
+/// The kind of value that the input must specify.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Target {
+    /// A date with an optional time.
+    Timestamp,
+    /// A time with an optional date, which selects the offset of a time zone.
+    Time,
+}
+
 /// The result of decoding date and time input.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Decoded {
     /// A date and a time, and the offset from UTC in seconds east.
     Moment(Clock, i64),
@@ -50,522 +56,366 @@ pub(super) enum Decoded {
     MinusInfinity,
 }
 
-/// A local date and time, broken down into components.
-#[derive(Clone, Copy, Debug, Default)]
+/// A local date and time.
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Clock {
-    pub(super) year: i64,
-    pub(super) month: i64,
-    pub(super) day: i64,
-    pub(super) day_of_year: i64,
-    pub(super) hour: i64,
-    pub(super) minute: i64,
-    pub(super) second: i64,
-    pub(super) microsecond: i64,
-}
-
-impl Clock {
-    /// Returns the date fields as a number of days since 2000-01-01.
-    pub(super) fn days(&self) -> i64 {
-        calendar::days(self.year, self.month, self.day)
-    }
-
+    /// Days since 2000-01-01.
+    pub(super) days: i64,
     /// Microseconds since midnight.
-    pub(super) fn time(&self) -> i64 {
-        self.hour * HOUR + self.minute * MINUTE + self.second * SECOND + self.microsecond
-    }
-
-    fn set_days(&mut self, days: i64) {
-        let civil = calendar::civil(days);
-        (self.year, self.month, self.day) = (civil.year, civil.month, civil.day);
-    }
-
-    fn set_time(&mut self, microseconds: i64) {
-        self.hour = microseconds / HOUR;
-        self.minute = microseconds / MINUTE % 60;
-        self.second = microseconds / SECOND % 60;
-        self.microsecond = microseconds % SECOND;
-    }
-
-    fn time_overflows(&self) -> bool {
-        !(0..=24).contains(&self.hour)
-            || !(0..60).contains(&self.minute)
-            || !(0..=60).contains(&self.second)
-            || !(0..=SECOND).contains(&self.microsecond)
-            || self.time() > DAY
-    }
+    pub(super) time: i64,
 }
 
-/// The source of the UTC offset.
-#[derive(Clone, Debug)]
-enum Offset {
-    /// The input has no zone, so the session's time zone applies.
-    Session,
-    /// A fixed offset in seconds east of UTC.
-    Fixed(i64),
-    /// A named time zone.
-    Zone(TimeZone),
-    /// An abbreviation whose offset has changed over time, with its zone.
-    Abbreviation(TimeZone, String),
+/// Decodes the fields of a date, time or timestamp.
+pub(super) fn decode(
+    context: &ReadContext<'_>,
+    target: Target,
+    fields: &[DateField],
+) -> ParseResult<Decoded> {
+    let mut reader = Reader { context, target, fields, draft: Draft::default(), label: None };
+    for position in 0..fields.len() {
+        reader.read(position)?;
+    }
+    reader.draft.resolve(context, target)
 }
 
 type ParseResult<T = ()> = Result<T, ParseError>;
 
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "each flag is an independent property of the date"
-)]
-pub(super) struct Decoder<'a> {
-    context: &'a ReadContext<'a>,
-    /// Whether the target type is `time` or `timetz`.
-    time_only: bool,
-    given: u32,
-    clock: Clock,
-    offset: Offset,
-    daylight_seconds: i64,
-    named: Option<SpecialValue>,
-    label: Option<Unit>,
-    text_month: bool,
-    two_digits: bool,
-    julian: bool,
-    before_christ: bool,
-    afternoon: Option<bool>,
+/// Everything that the input has specified so far.
+#[derive(Debug, Default)]
+struct Draft {
+    date: PartialDate,
+    month_style: MonthStyle,
+    time: PartialTime,
+    zone: Option<Zone>,
+    modifiers: Modifiers,
+    /// A value such as `infinity`, which overrides the other members.
+    constant: Option<Decoded>,
 }
 
-impl<'a> Decoder<'a> {
-    pub(super) fn new(context: &'a ReadContext<'a>, time_only: bool) -> Self {
-        Self {
-            context,
-            time_only,
-            given: 0,
-            clock: Clock::default(),
-            offset: Offset::Session,
-            daylight_seconds: 0,
-            named: None,
-            label: None,
-            text_month: false,
-            two_digits: false,
-            julian: false,
-            before_christ: false,
-            afternoon: None,
+/// The words that qualify a date, a time or a zone.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct Modifiers {
+    era: Option<Era>,
+    /// The first hour of the half of the day: 0 for `AM`, 12 for `PM`.
+    half_day: Option<i64>,
+    /// The seconds that `DST` adds to a fixed offset.
+    daylight: Option<i64>,
+    /// The day of the week is not compared with the date.
+    weekday: Option<()>,
+}
+
+/// A time zone in the input.
+#[derive(Debug)]
+enum Zone {
+    /// Seconds east of UTC.
+    Fixed(i64),
+    Named(TimeZone),
+    /// An abbreviation whose offset has changed over time, with its zone.
+    Abbreviated(TimeZone, String),
+}
+
+/// Adds fields to a draft.
+struct Reader<'a> {
+    context: &'a ReadContext<'a>,
+    target: Target,
+    fields: &'a [DateField],
+    draft: Draft,
+    /// A word such as `J` or `T`, which applies to the next field that is neither a word nor an offset.
+    label: Option<Unit>,
+}
+
+impl Reader<'_> {
+    fn read(&mut self, position: usize) -> ParseResult {
+        let field = &self.fields[position];
+        let text = field.text.as_str();
+        if let Some(label) = self.label.take_if(|_| takes_label(field)) {
+            return self.labelled(label, field);
         }
-    }
 
-    /// Decodes all fields.
-    pub(super) fn run(mut self, parts: &[DateField]) -> ParseResult<Decoded> {
-        for place in 0..parts.len() {
-            let part = &parts[place];
-            let given = match part.kind {
-                Kind::Date => self.date_part(parts, place)?,
-                Kind::Time => {
-                    if self.label.take().is_some_and(|label| label != Unit::Time) {
-                        return Err(ParseError::Format);
-                    }
-                    self.time(&part.text)?
-                }
-                Kind::Zone => {
-                    self.offset = Offset::Fixed(decode_zone(&part.text)?);
-                    field::ZONE
-                }
-                Kind::Number => self.number_part(parts, place)?,
-                Kind::Word | Kind::Special => match self.word(parts, place)? {
-                    Some(given) => given,
-                    None => continue,
-                },
-            };
-            if given & self.given != 0 {
-                return Err(ParseError::Format);
-            }
-            self.given |= given;
-        }
-        if self.time_only { self.finish_time() } else { self.finish() }
-    }
-
-    fn has(&self, fields: u32) -> bool {
-        self.given & fields == fields
-    }
-
-    /// Returns the components set so far. The date counts as set when parsing only a time.
-    fn assumed(&self) -> u32 {
-        if self.time_only { self.given | field::DATE } else { self.given }
-    }
-
-    fn date_part(&mut self, parts: &[DateField], place: usize) -> ParseResult<u32> {
-        let text = &parts[place].text;
-        let digit = text.starts_with(|it: char| it.is_ascii_digit());
-        if self.label == Some(Unit::Julian) {
-            return self.julian_with_zone(text);
-        }
-        let is_date = if self.time_only {
-            place == 0
-                && parts.len() >= 2
-                && (parts[parts.len() - 1].kind == Kind::Date || parts[1].kind == Kind::Time)
-        } else {
-            self.label.is_none() && !self.has(field::MONTH | field::DAY)
+        let draft = &mut self.draft;
+        let form = match self.target {
+            Target::Timestamp => Form::in_timestamp(field, &draft.date, &draft.time),
+            Target::Time => Form::in_time(self.fields, position),
         };
-        if is_date {
-            return self.date(text);
+        match form {
+            Form::Word => self.word(text, self.fields.get(position + 1)),
+            Form::Offset => draft.set_offset(decode_zone(text)?),
+            Form::ZoneName => {
+                let zone = zone::find(text).ok_or_else(|| ParseError::UnknownZone(text.into()))?;
+                fill(&mut draft.zone, Zone::Named(zone))
+            }
+            Form::SeparatedDate => self.separated_date(text),
+            Form::PackedDate => draft.date.set_packed(text),
+            Form::ColonTime => self.colon_time(text),
+            Form::PackedTime => draft.time.set_packed(text),
+            Form::PackedTimeWithOffset => self.packed_time_with_offset(text),
+            Form::Number => self.number(text, self.draft.month_style),
         }
-        if !digit && self.label.is_none() {
-            let zone = zone::find(text).ok_or_else(|| ParseError::UnknownZone(text.clone()))?;
-            self.offset = Offset::Zone(zone);
-            return Ok(field::ZONE);
-        }
-        // A time without separators, followed by an offset: `hhmmss-zz`.
-        if self.label.take().is_some_and(|label| label != Unit::Time) || self.has(field::TIME) {
-            return Err(ParseError::Format);
-        }
-        let dash = text.find('-').ok_or(ParseError::Format)?;
-        self.offset = Offset::Fixed(decode_zone(&text[dash..])?);
-        Ok(self.run_together(&text[..dash], self.assumed())? | field::ZONE)
     }
 
-    fn julian_with_zone(&mut self, text: &str) -> ParseResult<u32> {
-        let Scanned { value, rest } = integer(text)?;
-        if value < 0 {
-            return Err(ParseError::Field);
+    fn labelled(&mut self, label: Unit, field: &DateField) -> ParseResult {
+        let text = field.text.as_str();
+        match (label, field.kind) {
+            (_, Kind::Number) => self.draft.set_labelled_number(label, text),
+            (Unit::Time, Kind::Time) => self.colon_time(text),
+            (Unit::Time, Kind::Date) => self.packed_time_with_offset(text),
+            (Unit::Julian, Kind::Date) => self.draft.set_julian_day_with_offset(text),
+            _ => Err(ParseError::Format),
         }
-        self.clock.set_days(value - EPOCH_JULIAN);
-        self.julian = true;
-        self.offset = Offset::Fixed(decode_zone(rest)?);
-        self.label = None;
-        Ok(field::DATE | field::TIME | field::ZONE)
     }
 
-    /// Decodes a date with separators. Returns the components that it set.
-    fn date(&mut self, text: &str) -> ParseResult<u32> {
-        let mut pieces = Vec::new();
-        let mut rest = text;
-        while !rest.is_empty() {
-            rest = rest.trim_start_matches(|it: char| !it.is_ascii_alphanumeric());
-            let first = rest.chars().next().ok_or(ParseError::Format)?;
-            let same = |it: char| {
-                if first.is_ascii_digit() { it.is_ascii_digit() } else { it.is_ascii_alphabetic() }
-            };
-            let (piece, after) = rest.split_at(rest.find(|it| !same(it)).unwrap_or(rest.len()));
-            pieces.push(piece);
-            // Skip the next character, whether or not it is a separator.
-            rest = after.get(1..).unwrap_or("");
-        }
-        let mut given = self.given;
-        let mut text_month = false;
-        let is_word = |piece: &&&str| piece.starts_with(|it: char| it.is_ascii_alphabetic());
-        for piece in pieces.iter().filter(is_word) {
-            match token::find(piece) {
-                Some(Token::Ignore) => {}
-                Some(Token::Month(month)) if given & field::MONTH == 0 => {
-                    self.clock.month = month;
-                    text_month = true;
-                    given |= field::MONTH;
-                }
+    /// Reads a date with separators. It must complete the date, and only a zone or other parts of the date may
+    /// precede it.
+    fn separated_date(&mut self, text: &str) -> ParseResult {
+        let runs = date::runs(text)?;
+
+        // A month name affects the meaning of the numbers on both sides of it.
+        let mut month_style = MonthStyle::Number;
+        for word in runs.iter().filter(|run| !starts_with_digit(run)) {
+            match token::find(word) {
+                Some(Token::Month(month)) => self.draft.date.set_month(month)?,
+                Some(Token::Ignore) => continue,
                 _ => return Err(ParseError::Format),
             }
+            month_style = MonthStyle::Name;
         }
-        for piece in pieces.iter().filter(|piece| !is_word(piece)) {
-            let found = self.number(piece, text_month, given)?;
-            if found & given != 0 {
-                return Err(ParseError::Format);
-            }
-            given |= found;
+        for number in runs.iter().filter(|run| starts_with_digit(run)) {
+            self.number(number, month_style)?;
         }
-        if given & !(field::DAY_OF_YEAR | field::ZONE) != field::DATE {
-            return Err(ParseError::Format);
-        }
-        Ok(given & !self.given)
+
+        let Draft { date, time, modifiers, .. } = &self.draft;
+        let is_only_date = time.is_empty() && *modifiers == Modifiers::default();
+        require(date.progress() == Progress::Complete && is_only_date)
     }
 
-    /// Decodes `hh:mm`, `hh:mm:ss` or `mm:ss.fff`.
-    fn time(&mut self, text: &str) -> ParseResult<u32> {
-        let clock = &mut self.clock;
-        let Scanned { value: hour, rest } = integer(text)?;
-        let Scanned { value: minute, rest } =
-            integer(rest.strip_prefix(':').ok_or(ParseError::Format)?)?;
-        (clock.hour, clock.minute, clock.second, clock.microsecond) = (hour, minute, 0, 0);
-        if rest.starts_with('.') {
-            clock.microsecond = fraction(rest)?;
-            (clock.hour, clock.minute, clock.second) = (0, hour, minute);
-        } else if let Some(rest) = rest.strip_prefix(':') {
-            let Scanned { value, rest } = integer(rest)?;
-            clock.second = value;
-            clock.microsecond = match rest {
-                "" => 0,
-                _ if rest.starts_with('.') => fraction(rest)?,
-                _ => return Err(ParseError::Format),
-            };
-        } else if !rest.is_empty() {
-            return Err(ParseError::Format);
+    fn colon_time(&mut self, text: &str) -> ParseResult {
+        let time = PartialTime::with_colons(text)?;
+        if self.target == Target::Timestamp {
+            time.check_within_day(0)?;
         }
-        let sane =
-            clock.hour >= 0 && (0..60).contains(&clock.minute) && (0..=60).contains(&clock.second);
-        if !sane || (!self.time_only && clock.time_overflows()) {
-            return Err(ParseError::Field);
-        }
-        Ok(field::TIME)
+        self.draft.time.set(time)
     }
 
-    fn number_part(&mut self, parts: &[DateField], place: usize) -> ParseResult<u32> {
-        let text = &parts[place].text;
-        if let Some(label) = self.label.take() {
-            return self.labelled(label, text);
-        }
-        let point = text.find('.');
-        if self.time_only {
-            return match point {
-                Some(_)
-                    if place == 0
-                        && parts.len() >= 2
-                        && parts[parts.len() - 1].kind == Kind::Date =>
-                {
-                    self.date(text)
-                }
-                Some(point) if point > 2 => self.run_together(text, self.assumed()),
-                Some(_) => Err(ParseError::Format),
-                None if text.len() > 4 => self.run_together(text, self.assumed()),
-                None => self.number(text, false, self.assumed()),
-            };
-        }
-        match point {
-            Some(_) if self.given & field::DATE == 0 => self.date(text),
-            Some(point) if point > 2 => self.run_together(text, self.given),
-            _ if text.len() >= 6
-                && (self.given & field::DATE == 0 || self.given & field::TIME == 0) =>
-            {
-                self.run_together(text, self.given)
-            }
-            _ => self.number(text, self.text_month, self.given),
-        }
+    /// Reads `040506-08`. Six digits without a fraction are ambiguous as long as a date is expected.
+    fn packed_time_with_offset(&mut self, text: &str) -> ParseResult {
+        require(!self.draft.time.is_complete())?;
+        let (time, offset) = text.split_at(text.find('-').ok_or(ParseError::Format)?);
+        self.draft.set_offset(decode_zone(offset)?)?;
+
+        let resembles_date = time.len() == 6 && !time.contains('.');
+        require(!(resembles_date && self.expects_date()))?;
+        self.draft.time.set_packed(time)
     }
 
-    /// Decodes a number that follows a label, as in `y2001m02d04`, `j2451187` or `t040506`.
-    fn labelled(&mut self, label: Unit, text: &str) -> ParseResult<u32> {
+    /// Reads a number that has no label. A fraction belongs to the second, even after a component of the date.
+    fn number(&mut self, text: &str, month_style: MonthStyle) -> ParseResult {
+        let Draft { date, time, .. } = &mut self.draft;
         let Scanned { value, rest } = integer(text)?;
-        if !rest.is_empty() && !rest.starts_with('.') {
-            return Err(ParseError::Format);
+        if date.progress() == Progress::Complete {
+            return time.set_packed(text);
         }
-        let clock = &mut self.clock;
-        let (target, given) = match label {
-            Unit::Year => (&mut clock.year, field::YEAR),
-            Unit::Month if self.given & field::MONTH != 0 && self.given & field::HOUR != 0 => {
-                (&mut clock.minute, field::MINUTE)
-            }
-            Unit::Month => (&mut clock.month, field::MONTH),
-            Unit::Day => (&mut clock.day, field::DAY),
-            Unit::Hour => (&mut clock.hour, field::HOUR),
-            Unit::Minute => (&mut clock.minute, field::MINUTE),
-            Unit::Second => {
-                clock.second = value;
-                if rest.is_empty() {
-                    return Ok(field::SECOND);
-                }
-                clock.microsecond = fraction(rest)?;
-                return Ok(field::SECONDS);
-            }
-            Unit::Julian => {
-                if value < 0 {
-                    return Err(ParseError::Field);
-                }
-                clock.set_days(value - EPOCH_JULIAN);
-                self.julian = true;
-                if rest.is_empty() {
-                    return Ok(field::DATE);
-                }
-                clock.set_time(super::number::part_of_day(rest)?);
-                return Ok(field::DATE | field::TIME);
-            }
-            Unit::Time => {
-                let given = self.run_together(text, self.given | field::DATE)?;
-                return if given == field::TIME { Ok(given) } else { Err(ParseError::Format) };
-            }
-            _ => return Err(ParseError::Format),
-        };
-        *target = value;
-        Ok(given)
+
+        if !rest.is_empty() {
+            time.microsecond = fraction(rest)?;
+        }
+        date.push(value, text.len(), month_style, self.context.settings.date_style.order)
     }
 
-    /// Decodes digits without separators as a date if the date is incomplete, and otherwise as a time.
-    fn run_together(&mut self, text: &str, given: u32) -> ParseResult<u32> {
-        let number = |range: std::ops::Range<usize>| -> i64 {
-            text.get(range).and_then(|digits| digits.parse().ok()).unwrap_or(0)
+    /// Reads a word as a zone abbreviation, a keyword or a zone name, in this order of precedence.
+    fn word(&mut self, text: &str, next: Option<&DateField>) -> ParseResult {
+        let find_zone = |name| zone::find(name).ok_or(ParseError::Format);
+        let zone = match abbreviation::find(text) {
+            Some(Abbreviation::Fixed(seconds, _)) => Zone::Fixed(i64::from(seconds)),
+            Some(Abbreviation::Zone(name)) => Zone::Abbreviated(find_zone(name)?, text.into()),
+            None => match token::find(text) {
+                Some(token) => return self.keyword(token, next),
+                None => Zone::Named(find_zone(text)?),
+            },
         };
-        let clock = &mut self.clock;
-        let mut length = text.len();
-        if let Some(point) = text.find('.') {
-            clock.microsecond = fraction(&text[point..])?;
-            length = point;
-        } else if given & field::DATE != field::DATE && length >= 6 {
-            clock.day = number(length - 2..length);
-            clock.month = number(length - 4..length - 2);
-            clock.year = number(0..length - 4);
-            self.two_digits |= length == 6;
-            return Ok(field::DATE);
-        }
-        if given & field::TIME != field::TIME && (length == 6 || length == 4) {
-            clock.hour = number(0..2);
-            clock.minute = number(2..4);
-            clock.second = if length == 6 { number(4..6) } else { 0 };
-            return Ok(field::TIME);
-        }
-        Err(ParseError::Format)
+        fill(&mut self.draft.zone, zone)
     }
 
-    /// Decodes a single number as the year, month or day, whichever is expected next.
-    fn number(&mut self, text: &str, text_month: bool, given: u32) -> ParseResult<u32> {
-        let Scanned { value, rest } = integer(text)?;
-        let digits = text.len() - rest.len();
-        if rest.starts_with('.') {
-            if digits > 2 {
-                return self.run_together(text, given | field::DATE);
+    fn keyword(&mut self, token: Token, next: Option<&DateField>) -> ParseResult {
+        let Draft { date, month_style, modifiers, .. } = &mut self.draft;
+        match token {
+            Token::Ignore => Ok(()),
+            Token::Weekday => fill(&mut modifiers.weekday, ()),
+            Token::Daylight => fill(&mut modifiers.daylight, 3600),
+            Token::Afternoon(is_pm) => fill(&mut modifiers.half_day, if is_pm { 12 } else { 0 }),
+            Token::BeforeChrist(is_bc) => {
+                fill(&mut modifiers.era, if is_bc { Era::Bc } else { Era::Ad })
             }
-            self.clock.microsecond = fraction(rest)?;
-        } else if !rest.is_empty() {
-            return Err(ParseError::Format);
-        }
-        let length = text.len();
-        if length == 3 && given & field::DATE == field::YEAR && (1..=366).contains(&value) {
-            self.clock.day_of_year = value;
-            return Ok(field::DAY_OF_YEAR | field::MONTH | field::DAY);
-        }
-        let order = self.context.settings.date_style.order;
-        let found = match given & field::DATE {
-            0 if length >= 3 || order == DateOrder::Ymd => field::YEAR,
-            0 if order == DateOrder::Dmy => field::DAY,
-            0 | field::YEAR | field::DAY => field::MONTH,
-            field::MONTH if text_month && (length >= 3 || order == DateOrder::Ymd) => field::YEAR,
-            field::MONTH => field::DAY,
-            it if it == field::YEAR | field::MONTH => {
-                if text_month && length >= 3 && self.two_digits {
-                    // The first number was decoded as a two-digit year, but it is really the day.
-                    self.clock.day = self.clock.year;
-                    self.clock.year = value;
-                    self.two_digits = false;
-                    return Ok(field::DAY);
-                }
-                field::DAY
-            }
-            it if it == field::MONTH | field::DAY => field::YEAR,
-            field::DATE => return self.run_together(text, given),
-            _ => return Err(ParseError::Format),
-        };
-        match found {
-            field::YEAR => {
-                self.clock.year = value;
-                self.two_digits = length <= 2;
-            }
-            field::MONTH => self.clock.month = value,
-            _ => self.clock.day = value,
-        }
-        Ok(found)
-    }
-
-    /// Decodes a word, such as a month, a zone, `now` or `PM`. Returns `None` for a noise word such as `at`.
-    fn word(&mut self, parts: &[DateField], place: usize) -> ParseResult<Option<u32>> {
-        let text = &parts[place].text;
-        let short = text.get(..10).unwrap_or(text);
-        match abbreviation::find(short) {
-            Some(Abbreviation::Fixed(seconds, _)) => {
-                self.offset = Offset::Fixed(i64::from(seconds));
-                return Ok(Some(field::ZONE));
-            }
-            Some(Abbreviation::Zone(name)) => {
-                let zone = zone::find(name).ok_or(ParseError::Format)?;
-                self.offset = Offset::Abbreviation(zone, text.to_ascii_uppercase());
-                return Ok(Some(field::ZONE));
-            }
-            None => {}
-        }
-        let Some(token) = token::find(text) else {
-            let zone = zone::find(text).ok_or(ParseError::Format)?;
-            self.offset = Offset::Zone(zone);
-            return Ok(Some(field::ZONE));
-        };
-        Ok(Some(match token {
-            Token::Ignore => return Ok(None),
-            Token::Named(named) => self.name(named)?,
             Token::Month(month) => {
-                let mut given = field::MONTH;
-                let numeric = self.given & field::MONTH != 0 && !self.text_month;
-                if numeric && self.given & field::DAY == 0 && (1..=31).contains(&self.clock.month) {
-                    // The number that was decoded as the month is really the day.
-                    self.clock.day = self.clock.month;
-                    given = field::DAY;
+                if *month_style == MonthStyle::Number {
+                    date.vacate_month();
                 }
-                self.text_month = true;
-                self.clock.month = month;
-                given
-            }
-            Token::Weekday => field::WEEKDAY,
-            Token::Afternoon(it) => {
-                self.afternoon = Some(it);
-                field::AFTERNOON
-            }
-            Token::BeforeChrist(it) => {
-                self.before_christ = it;
-                field::ERA
-            }
-            Token::Daylight => {
-                self.daylight_seconds = 3600;
-                field::DAYLIGHT
+                *month_style = MonthStyle::Name;
+                date.set_month(month)
             }
             Token::Unit(unit) => {
                 self.label = Some(unit);
-                0
+                Ok(())
             }
             Token::IsoTime => {
-                let next = parts.get(place + 1).map(|part| part.kind);
-                let sensible = matches!(next, Some(Kind::Number | Kind::Time | Kind::Date));
-                if !sensible || (!self.time_only && !self.has(field::DATE)) {
-                    return Err(ParseError::Format);
-                }
                 self.label = Some(Unit::Time);
-                0
+                require(!self.expects_date() && next.is_some_and(takes_label))
             }
-        }))
+            Token::Named(value) => self.special_value(value),
+        }
     }
 
-    fn name(&mut self, named: SpecialValue) -> ParseResult<u32> {
-        let settings = self.context.settings;
-        let offset = zone::offset_at(&settings.time_zone, self.context.now);
-        let local = self.context.now + offset * SECOND;
-        let today = local.div_euclid(DAY);
-        let all = field::DATE | field::TIME | field::ZONE;
-        if self.time_only {
-            return match named {
-                SpecialValue::Now => {
-                    self.clock.set_time(local.rem_euclid(DAY));
-                    Ok(field::TIME)
-                }
-                SpecialValue::Midnight => {
-                    self.clock.set_time(0);
-                    self.offset = Offset::Fixed(0);
-                    Ok(field::TIME | field::ZONE)
-                }
-                _ => Err(ParseError::Format),
-            };
-        }
-        match named {
-            SpecialValue::Now => {
-                self.clock.set_days(today);
-                self.clock.set_time(local.rem_euclid(DAY));
-                self.offset = Offset::Fixed(offset);
-                Ok(all)
+    fn expects_date(&self) -> bool {
+        self.target == Target::Timestamp && self.draft.date.progress() != Progress::Complete
+    }
+
+    fn special_value(&mut self, value: SpecialValue) -> ParseResult {
+        let offset = zone::offset_at(&self.context.settings.time_zone, self.context.now);
+        let now = self.context.now + offset * SECOND;
+        let today = now.div_euclid(DAY);
+
+        let draft = &mut self.draft;
+        match (value, self.target) {
+            (SpecialValue::Midnight, _) => {
+                draft.time.set_microseconds(0)?;
+                draft.set_offset(0)
             }
-            SpecialValue::Yesterday | SpecialValue::Today | SpecialValue::Tomorrow => {
-                let shift = match named {
-                    SpecialValue::Yesterday => -1,
-                    SpecialValue::Tomorrow => 1,
-                    _ => 0,
-                };
-                self.clock.set_days(today + shift);
-                Ok(field::DATE)
-            }
-            SpecialValue::Midnight => {
-                self.clock.set_time(0);
-                self.offset = Offset::Fixed(0);
-                Ok(field::TIME | field::ZONE)
-            }
-            SpecialValue::Epoch | SpecialValue::Infinity | SpecialValue::MinusInfinity => {
-                self.named = Some(named);
-                Ok(all)
-            }
+            (SpecialValue::Now, Target::Time) => draft.time.set_microseconds(now.rem_euclid(DAY)),
+            (_, Target::Time) => Err(ParseError::Format),
+            (SpecialValue::Now, _) => draft.set_moment(now, offset),
+            (SpecialValue::Yesterday, _) => draft.date.set_days(today - 1, Year::Full),
+            (SpecialValue::Today, _) => draft.date.set_days(today, Year::Full),
+            (SpecialValue::Tomorrow, _) => draft.date.set_days(today + 1, Year::Full),
+            (SpecialValue::Epoch, _) => draft.set_constant(Decoded::Epoch),
+            (SpecialValue::Infinity, _) => draft.set_constant(Decoded::Infinity),
+            (SpecialValue::MinusInfinity, _) => draft.set_constant(Decoded::MinusInfinity),
         }
     }
+}
+
+impl Draft {
+    fn set_offset(&mut self, seconds: i64) -> ParseResult {
+        fill(&mut self.zone, Zone::Fixed(seconds))
+    }
+
+    fn set_moment(&mut self, local: i64, offset: i64) -> ParseResult {
+        self.date.set_days(local.div_euclid(DAY), Year::Full)?;
+        self.time.set_microseconds(local.rem_euclid(DAY))?;
+        self.set_offset(offset)
+    }
+
+    /// A constant occupies the date, the time and the zone, so that no other field can specify them.
+    fn set_constant(&mut self, constant: Decoded) -> ParseResult {
+        self.constant = Some(constant);
+        self.set_moment(0, 0)
+    }
+
+    /// Reads the `2451187-08` in `J2451187-08`, which is midnight at that offset.
+    fn set_julian_day_with_offset(&mut self, text: &str) -> ParseResult {
+        let Scanned { value, rest } = integer(text)?;
+        self.set_offset(decode_zone(rest)?)?;
+        self.date.set_days(value - EPOCH_JULIAN, Year::Astronomical)?;
+        self.time.set_whole(0, 0, 0)
+    }
+
+    /// Reads a number of `y2001m02d04`, `J2451187.5` or `T040506`.
+    fn set_labelled_number(&mut self, label: Unit, text: &str) -> ParseResult {
+        let Self { date, time, .. } = self;
+        let Scanned { value, rest: decimals } = integer(text)?;
+        match label {
+            Unit::Year => date.set_year(Year::Full(value)),
+            Unit::Month if date.has_month() && time.hour.is_some() => fill(&mut time.minute, value),
+            Unit::Month => date.set_month(value),
+            Unit::Day => date.set_day(value),
+            Unit::Hour => fill(&mut time.hour, value),
+            Unit::Minute => fill(&mut time.minute, value),
+            Unit::Second => {
+                match decimals {
+                    "" => time.lacks_fraction = true,
+                    _ => time.microsecond = fraction(decimals)?,
+                }
+                fill(&mut time.second, value)
+            }
+            Unit::Julian => {
+                if !decimals.is_empty() {
+                    time.set_microseconds(part_of_day(decimals)?)?;
+                }
+                date.set_days(value - EPOCH_JULIAN, Year::Astronomical)
+            }
+            Unit::Time => time.set_packed(text),
+            _ => Err(ParseError::Format),
+        }
+    }
+
+    /// Returns the value that the input denotes. A component that is out of range is reported before a missing one.
+    fn resolve(&self, context: &ReadContext<'_>, target: Target) -> ParseResult<Decoded> {
+        if let Some(constant) = self.constant {
+            return Ok(constant);
+        }
+
+        let Modifiers { era, half_day, daylight, .. } = self.modifiers;
+        let date = self.date.resolve(era.unwrap_or(Era::Ad))?;
+        let shift = half_day.map_or(Ok(0), |first_hour| self.time.half_day_shift(first_hour))?;
+        if target == Target::Time {
+            self.time.check_within_day(shift)?;
+            require(self.time.is_complete())?;
+        }
+
+        // Only an offset or an abbreviation can take `DST`.
+        require(daylight.is_none() || !matches!(self.zone, None | Some(Zone::Named(_))))?;
+
+        let session_zone = &context.settings.time_zone;
+        let days = match date {
+            Some(date) => date.days(),
+            None if target == Target::Time && self.can_assume_today() => {
+                zone::to_local(session_zone, context.now).div_euclid(DAY)
+            }
+            None => return Err(ParseError::Format),
+        };
+        let time = self.time.microseconds() + shift;
+
+        let local = days.saturating_mul(DAY).saturating_add(time);
+        let offset = match &self.zone {
+            None => zone::offset_of_local(session_zone, local),
+            Some(Zone::Fixed(seconds)) => seconds + daylight.unwrap_or(0),
+            Some(Zone::Named(zone)) => zone::offset_of_local(zone, local),
+            Some(Zone::Abbreviated(zone, name)) => zone::offset_of_abbreviation(zone, name, local),
+        };
+        Ok(Decoded::Moment(Clock { days, time }, offset))
+    }
+
+    /// A time needs no date unless it has a part of one, or names a zone whose offset varies.
+    fn can_assume_today(&self) -> bool {
+        let varies = matches!(&self.zone, Some(Zone::Named(zone)) if !zone::is_fixed(zone));
+        self.date.progress() == Progress::Empty && !varies
+    }
+}
+
+/// Stores a component. Specifying it twice is a syntax error.
+fn fill<T>(slot: &mut Option<T>, value: T) -> ParseResult {
+    require(slot.replace(value).is_none())
+}
+
+fn require(is_well_formed: bool) -> ParseResult {
+    if is_well_formed { Ok(()) } else { Err(ParseError::Format) }
+}
+
+fn takes_label(field: &DateField) -> bool {
+    matches!(field.kind, Kind::Number | Kind::Time | Kind::Date)
+}
+
+fn starts_with_digit(text: &str) -> bool {
+    matches!(text.as_bytes(), [b'0'..=b'9', ..])
+}
+
+/// Splits `12.5` into `12` and `.5`.
+fn split_fraction(text: &str) -> (&str, Option<&str>) {
+    match text.bytes().position(|byte| byte == b'.') {
+        Some(point) => (&text[..point], Some(&text[point..])),
+        None => (text, None),
+    }
+}
+
+/// Returns the number in `width` characters of a packed date or time, or 0 if there is none.
+fn digits_at(text: &str, start: usize, width: usize) -> i64 {
+    text.get(start..start + width).and_then(|digits| digits.parse().ok()).unwrap_or(0)
 }
