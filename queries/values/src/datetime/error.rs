@@ -20,7 +20,7 @@ pub(super) enum ParseError {
 }
 
 impl ParseError {
-    /// Converts to the error that the client receives (`DateTimeParseError`).
+    /// Converts to the error that the client receives.
     pub(super) fn report(self, ty: &str, text: &str) -> SqlError {
         let (state, message) = match &self {
             Self::Format => (

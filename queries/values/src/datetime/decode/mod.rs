@@ -23,20 +23,6 @@ use super::token::{self, SpecialValue, Token, Unit};
 use super::{DAY, SECOND, zone};
 use crate::text::ReadContext;
 
-/// Bit flags for the components that an interval has specified.
-pub(super) mod field {
-    pub(crate) const MONTH: u32 = 1;
-    pub(crate) const YEAR: u32 = 1 << 1;
-    pub(crate) const DAY: u32 = 1 << 2;
-    pub(crate) const HOUR: u32 = 1 << 3;
-    pub(crate) const MINUTE: u32 = 1 << 4;
-    pub(crate) const SECOND: u32 = 1 << 5;
-    pub(crate) const FRACTION: u32 = 1 << 6;
-    pub(crate) const MILLISECOND: u32 = 1 << 7;
-    pub(crate) const SECONDS: u32 = SECOND | FRACTION | MILLISECOND;
-    pub(crate) const TIME: u32 = HOUR | MINUTE | SECONDS;
-}
-
 /// The kind of value that the input must specify.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Target {
