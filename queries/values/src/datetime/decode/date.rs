@@ -225,7 +225,9 @@ impl Year {
 impl Date {
     /// Returns the number of days since 2000-01-01.
     pub(super) fn days(self) -> i64 {
-        calendar::days(self.year, self.month, 1) + self.later_days
+        // A packed date can have a year whose days would overflow. It stays out of range for every type.
+        let year = self.year.clamp(i32::MIN.into(), i32::MAX.into());
+        calendar::days(year, self.month, 1) + self.later_days
     }
 }
 

@@ -307,6 +307,8 @@ impl Draft {
     fn set_labelled_number(&mut self, label: Unit, text: &str) -> ParseResult {
         let Self { date, time, .. } = self;
         let Scanned { value, rest: decimals } = integer(text)?;
+        require(decimals.is_empty() || matches!(label, Unit::Second | Unit::Julian | Unit::Time))?;
+
         match label {
             Unit::Year => date.set_year(Year::Full(value)),
             Unit::Month if date.has_month() && time.hour.is_some() => fill(&mut time.minute, value),
@@ -346,8 +348,8 @@ impl Draft {
             require(self.time.is_complete())?;
         }
 
-        // Only an offset or an abbreviation can take `DST`.
-        require(daylight.is_none() || !matches!(self.zone, None | Some(Zone::Named(_))))?;
+        // Only a zone with a fixed offset can take `DST`.
+        require(daylight.is_none() || matches!(self.zone, Some(Zone::Fixed(_))))?;
 
         let session_zone = &context.settings.time_zone;
         let days = match date {
