@@ -1,4 +1,4 @@
-//! `to_char` for timestamps and intervals.
+//! `to_char` for timestamps and intervals, with the template patterns in section 9.8 of PostgreSQL's manual.
 //!
 //! Reports format many values with a few templates, so parsed templates are cached and fields are written directly to
 //! the output.

@@ -1,7 +1,7 @@
-//! The keywords of date and time templates, and the template parser.
+//! The keywords of date and time templates and their modifiers, as section 9.8 of PostgreSQL's manual lists them.
 
+use super::tokens::{Token, tokens};
 use crate::error::Result;
-use crate::functions::limit::check_template;
 
 /// The field that a keyword denotes, regardless of its letter case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,81 +134,66 @@ const KEYWORDS: &[(&str, Field)] = &[
     ("Y", Field::Year(1)),
 ];
 
-/// Matches a keyword at the start of `text`. Returns its field, letter case and length.
-fn keyword(text: &str) -> Option<(Field, LetterCase, usize)> {
-    let named = |field: Field| {
-        matches!(field, Field::Day | Field::DayShort | Field::MonthName | Field::MonthShort)
-    };
-    for (word, field) in KEYWORDS {
-        let Some(found) = text.get(..word.len()) else { continue };
-        if found == *word {
-            return Some((*field, LetterCase::Upper, word.len()));
-        }
-        if *found == word.to_ascii_lowercase() {
-            return Some((*field, LetterCase::Lower, word.len()));
-        }
-        let capital =
-            || found.starts_with(&word[..1]) && found[1..] == word[1..].to_ascii_lowercase();
-        if named(*field) && capital() {
-            return Some((*field, LetterCase::Capital, word.len()));
-        }
-    }
-    None
-}
+/// The modifiers that may precede a keyword. A keyword has at most one.
+const PREFIXES: &[&str] = &["FM", "fm", "TM", "tm"];
 
-/// Parses a template into nodes (`parse_format`).
+/// The modifiers that may follow a keyword. `SP` has no effect.
+const SUFFIXES: &[&str] = &["TH", "th", "SP"];
+
+/// Parses a template into nodes.
 pub(super) fn parse(template: &str) -> Result<Vec<Node<'_>>> {
-    check_template(template)?;
-    let mut nodes = Vec::new();
-    let mut rest = template;
-    while !rest.is_empty() {
-        let (mut fill, mut translate) = (false, false);
-        if let Some(after) = rest.strip_prefix("FM").or_else(|| rest.strip_prefix("fm")) {
-            (fill, rest) = (true, after);
-        } else if let Some(after) = rest.strip_prefix("TM").or_else(|| rest.strip_prefix("tm")) {
-            (translate, rest) = (true, after);
-        }
-        if let Some((field, letters, length)) = keyword(rest) {
-            let (name, after) = rest.split_at(length);
-            rest = after;
-            let mut ordinal = None;
-            if let Some(after) = rest.strip_prefix("TH") {
-                (ordinal, rest) = (Some(Ordinal::Upper), after);
-            } else if let Some(after) = rest.strip_prefix("th") {
-                (ordinal, rest) = (Some(Ordinal::Lower), after);
-            } else if let Some(after) = rest.strip_prefix("SP") {
-                rest = after;
-            }
-            nodes.push(Node::Field { field, name, letters, fill, translate, ordinal });
-            continue;
-        }
-        rest = characters(rest, &mut nodes);
-    }
-    Ok(nodes)
+    let nodes = tokens(template, take_field)?.filter_map(|token| match token {
+        Token::Keyword(node) => Some(node),
+        Token::Character { character, quoted } => Some(Node::Character { character, quoted }),
+        Token::LoneEscape => None,
+    });
+    Ok(nodes.collect())
 }
 
-/// Consumes a quoted string or one literal character, and returns the rest of the template.
-fn characters<'a>(text: &'a str, nodes: &mut Vec<Node<'a>>) -> &'a str {
-    let mut rest = text.chars();
-    match rest.next() {
-        Some('"') => loop {
-            match rest.next() {
-                None | Some('"') => break,
-                Some('\\') => nodes.extend(
-                    rest.next().map(|character| Node::Character { character, quoted: true }),
-                ),
-                Some(character) => nodes.push(Node::Character { character, quoted: true }),
-            }
-        },
-        // Outside of quotes a backslash only escapes a quote.
-        Some('\\') if rest.as_str().starts_with('"') => {
-            rest.next();
-            nodes.push(Node::Character { character: '"', quoted: false });
+/// Consumes a keyword and its modifiers. A prefix is consumed even if no keyword follows it.
+fn take_field<'a>(rest: &mut &'a str) -> Option<Node<'a>> {
+    let prefix = take_modifier(rest, PREFIXES);
+    let (field, letters, (name, after)) = KEYWORDS.iter().find_map(|&(word, field)| {
+        let letters = LetterCase::of(rest, word)?;
+        let allowed = letters != LetterCase::Capital || field.is_name();
+        allowed.then_some((field, letters, rest.split_at(word.len())))
+    })?;
+    *rest = after;
+
+    let ordinal = match take_modifier(rest, SUFFIXES) {
+        "TH" => Some(Ordinal::Upper),
+        "th" => Some(Ordinal::Lower),
+        _ => None,
+    };
+    let fill = prefix.eq_ignore_ascii_case("FM");
+    let translate = prefix.eq_ignore_ascii_case("TM");
+    Some(Node::Field { field, name, letters, fill, translate, ordinal })
+}
+
+/// Consumes one of `modifiers` and returns it, or returns the empty string.
+fn take_modifier(rest: &mut &str, modifiers: &[&'static str]) -> &'static str {
+    let found = modifiers.iter().copied().find(|it| rest.starts_with(it)).unwrap_or("");
+    *rest = &rest[found.len()..];
+    found
+}
+
+impl LetterCase {
+    /// Returns the case in which `text` begins with the upper-case `word`, or `None` if it does not or mixes cases.
+    pub(super) fn of(text: &str, word: &str) -> Option<Self> {
+        let found = text.as_bytes().get(..word.len())?;
+        if found == word.as_bytes() {
+            return Some(Self::Upper);
         }
-        Some(character) => nodes.push(Node::Character { character, quoted: false }),
-        None => {}
+        if !found.eq_ignore_ascii_case(word.as_bytes()) {
+            return None;
+        }
+
+        match found.iter().rposition(u8::is_ascii_uppercase) {
+            None => Some(Self::Lower),
+            Some(0) => Some(Self::Capital),
+            Some(_) => None,
+        }
     }
-    rest.as_str()
 }
 
 impl Node<'_> {
@@ -235,6 +220,11 @@ impl Node<'_> {
 }
 
 impl Field {
+    /// Whether the field is the name of a day or month. Only these keywords can be capitalized, as in `Day`.
+    fn is_name(self) -> bool {
+        matches!(self, Self::Day | Self::DayShort | Self::MonthName | Self::MonthShort)
+    }
+
     /// Returns `Some(true)` for an ISO 8601 week date field, `Some(false)` for a Gregorian one, and `None` for a field
     /// that works with both.
     pub(super) fn is_iso_week(self) -> Option<bool> {
@@ -261,7 +251,7 @@ pub(super) fn is_separator(character: char) -> bool {
     character.is_ascii_graphic() && !character.is_ascii_alphanumeric()
 }
 
-/// Whether C's `isspace` holds.
+/// Whether a character is ASCII white space, including the vertical tab.
 pub(super) fn is_space(character: char) -> bool {
     character.is_ascii_whitespace() || character == '\u{b}'
 }

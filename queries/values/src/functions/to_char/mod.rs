@@ -3,6 +3,7 @@
 //! The detailed rules follow PostgreSQL's `formatting.c`.
 
 mod date;
+mod date_fields;
 mod date_read;
 mod keyword;
 mod locale;
@@ -10,6 +11,7 @@ mod number;
 mod number_read;
 mod number_template;
 mod to_timestamp;
+mod tokens;
 
 pub(super) use date::TABLE as DATES;
 pub(super) use date::resolution;
