@@ -44,11 +44,11 @@ impl NumericLocale {
     }
 
     /// Returns the group separator. A locale without one gets a separator that differs from its decimal point.
-    pub(super) fn group(self) -> &'static [u8] {
+    pub(super) fn group(self) -> &'static str {
         match (self.group, self.point) {
-            ("", b',') => b".",
-            ("", _) => b",",
-            (group, _) => group.as_bytes(),
+            ("", b',') => ".",
+            ("", _) => ",",
+            (group, _) => group,
         }
     }
 }

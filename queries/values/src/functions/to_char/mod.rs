@@ -1,6 +1,6 @@
 //! Formatting and parsing with templates: `to_char`, `to_date`, `to_timestamp` and `to_number`.
 //!
-//! The detailed rules follow PostgreSQL's `formatting.c`.
+//! They match section 9.8 of PostgreSQL's manual, "Data Type Formatting Functions".
 
 mod date;
 mod date_fields;
@@ -8,6 +8,7 @@ mod date_read;
 mod keyword;
 mod locale;
 mod number;
+mod number_layout;
 mod number_read;
 mod number_template;
 mod to_timestamp;

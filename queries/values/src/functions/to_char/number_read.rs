@@ -1,6 +1,6 @@
-//! `to_number`, which parses a number according to a template.
+//! `to_number`, which parses a number according to a template, as section 9.8 of PostgreSQL's manual describes.
 
-use super::number_template::{NumberKeyword, NumberTemplate, PictureElement};
+use super::number_template::{Element, NumberKeyword, NumberTemplate, PLACED_SIGNS};
 use crate::context::EvalContext;
 use crate::error::{Result, SqlError};
 use crate::functions::Arguments;
@@ -14,196 +14,187 @@ const DIGITS_MAX: usize = 0x7ff;
 /// The maximum `V` shift. Any larger shift also yields zero, so it is clamped.
 const SHIFT_MAX: usize = 10_000;
 
-/// Parses input text according to a number template.
-struct Reader<'a> {
-    picture: &'a NumberTemplate,
-    input: &'a [u8],
-    at: usize,
-    /// `+`, `-`, or a space until a sign is found.
-    sign: u8,
-    /// The digits and decimal point read so far.
-    digits: Vec<u8>,
-    read_whole: usize,
-    read_fraction: usize,
-    read_point: bool,
+/// The input that an element of the template consumes.
+#[derive(Clone, Copy)]
+enum Pattern {
+    /// One byte for the number, with an optional space before it. It can include a sign before the first digit.
+    Digit,
+    /// Like `Digit`, but without a sign before it.
+    Point,
+    /// This text, if it is next.
+    Optional(&'static str),
+    /// Up to this many characters that cannot be part of a number.
+    Filler(usize),
+    /// One of these signs, or else one character of filler.
+    Sign(&'static [u8]),
+    AnyCharacter,
 }
 
-impl Reader<'_> {
-    fn peek(&self) -> Option<u8> {
-        self.input.get(self.at).copied()
-    }
-
-    /// Skips one UTF-8 character.
-    fn skip_character(&mut self) {
-        self.at += 1;
-        while self.peek().is_some_and(|byte| byte & 0xc0 == 0x80) {
-            self.at += 1;
+impl Pattern {
+    fn of(template: &NumberTemplate, element: Element) -> Self {
+        let Element::Keyword(keyword, _) = element else { return Self::AnyCharacter };
+        let has_groups = !template.has(NumberKeyword::Fill);
+        match keyword {
+            NumberKeyword::Nine | NumberKeyword::Zero => Self::Digit,
+            NumberKeyword::Point | NumberKeyword::LocalePoint => Self::Point,
+            NumberKeyword::Minus => Self::Sign(b"-"),
+            NumberKeyword::Plus => Self::Sign(b"+"),
+            NumberKeyword::PlusOrMinus => Self::Sign(b"+-"),
+            NumberKeyword::Comma if has_groups => Self::Optional(","),
+            NumberKeyword::Group if has_groups => Self::Optional(template.locale.group()),
+            NumberKeyword::Currency => Self::Filler(1),
+            NumberKeyword::Ordinal if !template.has_point() => Self::Filler(2),
+            _ => Self::Filler(0),
         }
     }
+}
 
-    /// Skips up to `count` characters, stopping at one that can be part of a number.
-    fn skip_other(&mut self, count: usize) {
-        for _ in 0..count {
-            match self.peek() {
-                None | Some(b'0'..=b'9' | b'.' | b',' | b'+' | b'-') => return,
-                Some(_) => self.skip_character(),
+/// The parts of a number, as far as they have been read.
+#[derive(Default)]
+struct Numeral {
+    sign: Option<u8>,
+    whole: String,
+    /// The digits after the point, or `None` before the point.
+    fraction: Option<String>,
+}
+
+impl Numeral {
+    /// Matches a pattern at the start of `input`, and returns the remaining input.
+    fn consume<'a>(
+        &mut self,
+        template: &NumberTemplate,
+        pattern: Pattern,
+        input: &'a [u8],
+    ) -> &'a [u8] {
+        match (pattern, input) {
+            (Pattern::Digit | Pattern::Point, [b' ', rest @ ..] | rest) => {
+                self.consume_column(template, pattern, rest)
             }
-        }
-    }
-
-    fn skip_separator(&mut self, separator: &[u8]) {
-        if !self.picture.fill && self.input[self.at..].starts_with(separator) {
-            self.at += separator.len();
-        }
-    }
-
-    fn sign_before(&mut self) {
-        let Some(byte) = self.peek() else { return };
-        if byte == b'-' || self.picture.brackets && byte == b'<' {
-            self.sign = b'-';
-            self.at += 1;
-        } else if byte == b'+' {
-            self.sign = b'+';
-            self.at += 1;
-        }
-    }
-
-    /// Reads one digit position of the template: `9`, `0` or the decimal point. The caller skips the byte at which this
-    /// stops.
-    fn place(&mut self, digit: bool) {
-        if self.peek() == Some(b' ') {
-            self.at += 1;
-        }
-        if self.peek().is_none() {
-            return;
-        }
-        if self.sign == b' ' && digit && self.read_whole + self.read_fraction == 0 {
-            self.sign_before();
-        }
-        let Some(byte) = self.peek() else { return };
-        let mut found = false;
-        if byte.is_ascii_digit() {
-            if self.read_point && self.read_fraction == self.picture.fraction {
-                return;
+            (Pattern::Optional(text), _) => input.strip_prefix(text.as_bytes()).unwrap_or(input),
+            (Pattern::Sign(signs), [sign, rest @ ..]) if signs.contains(sign) => {
+                self.sign = Some(*sign);
+                rest
             }
-            self.digits.push(byte);
-            if self.read_point {
-                self.read_fraction += 1;
-            } else {
-                self.read_whole += 1;
-            }
-            found = true;
-        } else if self.picture.point && !self.read_point && byte == self.picture.locale.point {
-            self.digits.push(b'.');
-            self.read_point = true;
-            found = true;
-        }
-        if self.sign == b' ' && self.read_whole + self.read_fraction > 0 {
-            self.sign_after(found);
+            (Pattern::Sign(_), _) => after_filler(input),
+            (Pattern::Filler(count), _) => (0..count).fold(input, |rest, _| after_filler(rest)),
+            (Pattern::AnyCharacter, _) => after_character(input),
         }
     }
 
-    fn sign_after(&mut self, found: bool) {
-        let next = self.input.get(self.at + 1).copied();
-        if self.picture.has_sign() && found {
-            if let Some(sign @ (b'-' | b'+')) = next {
-                self.sign = sign;
-                self.at += 1;
+    /// Consumes the byte for a digit or point, and a sign next to it. A byte that the number has no use for is dropped.
+    ///
+    /// Source: `NUM_numpart_from_char` in PostgreSQL's `formatting.c`, for the places in which a sign is accepted.
+    fn consume_column<'a>(
+        &mut self,
+        template: &NumberTemplate,
+        pattern: Pattern,
+        mut input: &'a [u8],
+    ) -> &'a [u8] {
+        if matches!(pattern, Pattern::Digit) && !self.has_digits() {
+            let signs: &[u8] = if template.has(NumberKeyword::Brackets) { b"+-<" } else { b"+-" };
+            input = self.consume_sign(signs, input);
+        }
+
+        let Some((&byte, rest)) = input.split_first() else { return input };
+        match (self.push(template, byte), self.has_digits()) {
+            (true, true) if template.has(NumberKeyword::Sign) => self.consume_sign(b"+-", rest),
+            // With `FM9.999MI`, the sign of `5.01-` is in the place of a digit.
+            (false, true) if template.has_any(PLACED_SIGNS) => {
+                self.consume_sign(b"+-", input);
+                rest
             }
-        } else if !found
-            && !self.picture.has_sign()
-            && (self.picture.plus || self.picture.minus)
-            && let Some(sign @ (b'-' | b'+')) = self.peek()
-        {
-            self.sign = sign;
+            _ => rest,
         }
     }
 
-    /// Reads the sign for `MI`, `PL` or `SG`.
-    fn own_sign(&mut self, accepted: &[u8]) {
-        match self.peek() {
-            Some(byte) if accepted.contains(&byte) => {
-                self.sign = byte;
-                self.at += 1;
+    /// Consumes one of `signs`, unless the number has a sign already.
+    fn consume_sign<'a>(&mut self, signs: &[u8], input: &'a [u8]) -> &'a [u8] {
+        match input {
+            [sign, rest @ ..] if self.sign.is_none() && signs.contains(sign) => {
+                self.sign = Some(if *sign == b'+' { b'+' } else { b'-' });
+                rest
             }
-            _ => self.skip_other(1),
+            _ => input,
         }
     }
 
-    fn mark(&mut self, mark: NumberKeyword) {
-        match mark {
-            NumberKeyword::Nine | NumberKeyword::Zero => {
-                self.place(true);
-                self.at += 1;
+    /// Appends a digit or the point. Returns `false` for any other byte, or if the template has no place for it.
+    fn push(&mut self, template: &NumberTemplate, byte: u8) -> bool {
+        match (&mut self.fraction, byte) {
+            (None, b'0'..=b'9') => self.whole.push(char::from(byte)),
+            (Some(digits), b'0'..=b'9') if digits.len() < template.fraction => {
+                digits.push(char::from(byte));
             }
-            NumberKeyword::Point | NumberKeyword::LocalePoint => {
-                self.place(false);
-                self.at += 1;
+            (None, _) if byte == template.locale.point && template.has_point() => {
+                self.fraction = Some(String::new());
             }
-            NumberKeyword::Comma => self.skip_separator(b","),
-            NumberKeyword::Group => self.skip_separator(self.picture.locale.group()),
-            NumberKeyword::Currency => self.skip_other(1),
-            NumberKeyword::Ordinal { .. } if !self.picture.roman && !self.picture.point => {
-                self.skip_other(2);
-            }
-            NumberKeyword::Minus => self.own_sign(b"-"),
-            NumberKeyword::Plus => self.own_sign(b"+"),
-            NumberKeyword::PlusOrMinus => self.own_sign(b"-+"),
-            _ => {}
+            _ => return false,
         }
+        true
     }
 
-    fn run(&mut self) {
-        for part in &self.picture.parts {
-            if self.at >= self.input.len() {
-                return;
-            }
-            match part {
-                PictureElement::Mark(mark) => self.mark(*mark),
-                PictureElement::Character(_) => self.skip_character(),
-            }
-        }
+    fn has_digits(&self) -> bool {
+        !self.whole.is_empty() || self.scale() > 0
     }
+
+    fn scale(&self) -> usize {
+        self.fraction.as_ref().map_or(0, String::len)
+    }
+
+    /// Returns the value. Without digits, the error quotes the sign, or a space if there is none.
+    fn value(&self) -> Result<Numeric> {
+        let sign = self.sign.map_or(' ', char::from);
+        let point = if self.scale() > 0 { "." } else { "" };
+        read(&format!("{sign}{}{point}{}", self.whole, self.fraction.as_deref().unwrap_or("")))
+    }
+}
+
+/// Skips one character, unless it can be part of a number.
+fn after_filler(input: &[u8]) -> &[u8] {
+    match input {
+        [b'0'..=b'9' | b'.' | b',' | b'+' | b'-', ..] => input,
+        _ => after_character(input),
+    }
+}
+
+/// Skips one UTF-8 character, or the remainder of one.
+fn after_character(input: &[u8]) -> &[u8] {
+    let Some((_, rest)) = input.split_first() else { return input };
+    &rest[rest.iter().take_while(|byte| *byte & 0xc0 == 0x80).count()..]
 }
 
 /// `to_number(text, template)`.
+///
+/// Source: `numeric_to_number` in PostgreSQL's `formatting.c`, for the precision and scale of the result.
 pub(super) fn to_number(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let (text, template) = (a.text(0)?, a.text(1)?);
     if template.is_empty() {
         return Ok(Datum::Null);
     }
-    let picture = NumberTemplate::parse(template, &context.settings)?;
-    if picture.exponent {
-        return Err(SqlError::unsupported("\"EEEE\" not supported for input"));
+
+    let template = NumberTemplate::parse(template, &context.settings)?;
+    for (keyword, name) in [(NumberKeyword::Exponent, "EEEE"), (NumberKeyword::Roman, "RN")] {
+        if template.has(keyword) {
+            return Err(SqlError::unsupported(format!("\"{name}\" not supported for input")));
+        }
     }
-    if picture.roman {
-        return Err(SqlError::unsupported("\"RN\" not supported for input"));
+
+    let mut numeral = Numeral::default();
+    let mut input = text.as_bytes();
+    for element in &template.elements {
+        input = numeral.consume(&template, Pattern::of(&template, *element), input);
     }
-    let mut reader = Reader {
-        picture: &picture,
-        input: text.as_bytes(),
-        at: 0,
-        sign: b' ',
-        digits: Vec::new(),
-        read_whole: 0,
-        read_fraction: 0,
-        read_point: false,
-    };
-    reader.run();
-    if reader.digits.last() == Some(&b'.') {
-        reader.digits.pop();
-    }
-    let mut written = vec![reader.sign];
-    written.extend_from_slice(&reader.digits);
-    let value = read(&String::from_utf8_lossy(&written))?;
-    let scale = reader.read_fraction;
-    let precision = picture.whole + picture.shift + scale;
+
+    let value = numeral.value()?;
+    let scale = numeral.scale();
+    let precision = template.whole + template.shift + scale;
     let bits = |digits: usize| i32::try_from(digits.min(DIGITS_MAX)).unwrap_or(0);
     let fitted = fit(&value, (bits(precision) << 16 | bits(scale)) + 4)?;
-    if !picture.shifted {
+    if !template.has(NumberKeyword::Shift) {
         return Ok(fitted.into());
     }
-    let exponent = -i64::try_from(picture.shift.min(SHIFT_MAX)).unwrap_or(0);
+
+    let exponent = -i64::try_from(template.shift.min(SHIFT_MAX)).unwrap_or(0);
     let factor = Numeric::from(10_i64).power(&Numeric::from(exponent))?;
     Ok(fitted.mul(&factor)?.into())
 }

@@ -1,316 +1,233 @@
-//! The keywords of number templates, and the template parser.
+//! Number templates: their keywords, as section 9.8 of PostgreSQL's manual lists them, and the invalid combinations.
 
+use NumberKeyword::{
+    Blank, Brackets, Comma, Currency, Exponent, Fill, Group, LocalePoint, Minus, Nine, Nothing,
+    Ordinal, Plus, PlusOrMinus, Point, Roman, Shift, Sign, Zero,
+};
+
+use super::keyword::LetterCase;
 use super::locale::NumericLocale;
+use super::tokens::{Token, tokens};
 use crate::context::Settings;
-use crate::error::{Result, syntax};
-use crate::functions::limit::check_template;
+use crate::error::{Result, SqlError, syntax};
+
+/// A parsed number template. Its digits are the `9` and `0` keywords, except for each `9` after `V`.
+#[derive(Default)]
+pub(super) struct NumberTemplate {
+    pub(super) elements: Vec<Element>,
+    /// The separators to read and write.
+    pub(super) locale: NumericLocale,
+    /// The number of digits before the point.
+    pub(super) whole: usize,
+    /// The number of digits after the point.
+    pub(super) fraction: usize,
+    /// The power of ten that `V` multiplies by.
+    pub(super) shift: usize,
+    /// The digits, in order.
+    pub(super) digits: Vec<NumberKeyword>,
+    /// The number of digits before `S`, if it occurs.
+    pub(super) sign_index: Option<usize>,
+    used: KeywordSet,
+}
+
+/// A part of a template.
+#[derive(Clone, Copy)]
+pub(super) enum Element {
+    Keyword(NumberKeyword, LetterCase),
+    Character(char),
+}
 
 /// A keyword of a number template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NumberKeyword {
-    Comma,
-    Point,
-    Zero,
     Nine,
-    /// `B`.
-    Blank,
-    /// `C` and `SP`, which have no effect.
-    Nothing,
-    /// `D`: the locale's decimal point.
+    Zero,
+    Point,
     LocalePoint,
-    Exponent,
-    /// `FM`.
-    Fill,
-    /// `G`: the thousands separator of the locale.
+    Comma,
+    /// The locale's group separator.
     Group,
-    /// `L`: the currency symbol of the locale, which is a blank.
+    /// The locale's currency symbol, which is a blank.
     Currency,
+    /// A sign anchored to the number.
+    Sign,
     Minus,
     Plus,
-    Brackets,
-    Roman {
-        lower: bool,
-    },
     PlusOrMinus,
-    /// `S`: a sign anchored to the number.
-    Sign,
-    Ordinal {
-        lower: bool,
-    },
-    /// `V`: multiplies the number by a power of ten.
+    /// Angle brackets around a negative number.
+    Brackets,
+    Roman,
+    Ordinal,
+    /// Multiplies the number by a power of ten.
     Shift,
+    Exponent,
+    /// Suppresses padding and trailing zeros.
+    Fill,
+    /// Has no effect, but excludes `EEEE` if it precedes all digits.
+    Blank,
+    /// Has no effect.
+    Nothing,
 }
+
+/// A set of keywords, with one bit for each.
+#[derive(Clone, Copy, Default)]
+pub(super) struct KeywordSet(u32);
 
 /// The keywords, each listed before its prefixes.
 const KEYWORDS: &[(&str, NumberKeyword)] = &[
-    (",", NumberKeyword::Comma),
-    (".", NumberKeyword::Point),
-    ("0", NumberKeyword::Zero),
-    ("9", NumberKeyword::Nine),
-    ("B", NumberKeyword::Blank),
-    ("C", NumberKeyword::Nothing),
-    ("D", NumberKeyword::LocalePoint),
-    ("EEEE", NumberKeyword::Exponent),
-    ("FM", NumberKeyword::Fill),
-    ("G", NumberKeyword::Group),
-    ("L", NumberKeyword::Currency),
-    ("MI", NumberKeyword::Minus),
-    ("PL", NumberKeyword::Plus),
-    ("PR", NumberKeyword::Brackets),
-    ("RN", NumberKeyword::Roman { lower: false }),
-    ("SG", NumberKeyword::PlusOrMinus),
-    ("SP", NumberKeyword::Nothing),
-    ("S", NumberKeyword::Sign),
-    ("TH", NumberKeyword::Ordinal { lower: false }),
-    ("V", NumberKeyword::Shift),
+    ("9", Nine),
+    ("0", Zero),
+    (".", Point),
+    (",", Comma),
+    ("D", LocalePoint),
+    ("G", Group),
+    ("L", Currency),
+    ("FM", Fill),
+    ("MI", Minus),
+    ("PL", Plus),
+    ("SG", PlusOrMinus),
+    ("PR", Brackets),
+    ("RN", Roman),
+    ("TH", Ordinal),
+    ("V", Shift),
+    ("EEEE", Exponent),
+    ("B", Blank),
+    ("C", Nothing),
+    ("SP", Nothing),
+    ("S", Sign),
 ];
 
-/// A part of a template.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PictureElement {
-    Mark(NumberKeyword),
-    /// A literal character.
-    Character(char),
-}
+const POINTS: KeywordSet = set(&[Point, LocalePoint]);
 
-/// The position of the `S` sign relative to the number.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum SignPlace {
-    #[default]
-    Nowhere,
-    Before,
-    After,
-}
+/// The keywords that show the sign at their own position.
+pub(super) const PLACED_SIGNS: KeywordSet = set(&[Minus, Plus, PlusOrMinus]);
 
-/// A parsed number template: its elements, and the digit counts and flags derived from them.
-#[derive(Clone, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a key word of its own")]
-pub(super) struct NumberTemplate {
-    pub(super) parts: Vec<PictureElement>,
-    /// The separators to read and write.
-    pub(super) locale: NumericLocale,
-    /// Digits before the point.
-    pub(super) whole: usize,
-    /// Digits after the point.
-    pub(super) fraction: usize,
-    /// Digits after `V`.
-    pub(super) shift: usize,
-    /// The 1-based position of the first `0`, or 0 if there is none.
-    pub(super) zeros_from: usize,
-    /// The number of digit positions up to and including the last `0`.
-    pub(super) zeros_to: usize,
-    pub(super) sign: SignPlace,
-    /// The number of digit positions before `S`.
-    pub(super) before_sign: usize,
-    pub(super) point: bool,
-    pub(super) fill: bool,
-    pub(super) zero: bool,
-    pub(super) blank: bool,
-    pub(super) brackets: bool,
-    pub(super) minus: bool,
-    pub(super) plus: bool,
-    pub(super) roman: bool,
-    pub(super) shifted: bool,
-    pub(super) exponent: bool,
-}
+/// Keywords, the keywords that they must not follow, and the error message. The rules for `EEEE` are in `conflict`.
+#[rustfmt::skip]
+const CONFLICTS: &[(KeywordSet, KeywordSet, &str)] = &[
+    (POINTS, POINTS, "multiple decimal points"),
+    (POINTS, set(&[Shift]), r#"cannot use "V" and decimal point together"#),
+    (set(&[Shift]), POINTS, r#"cannot use "V" and decimal point together"#),
+    (set(&[Sign]), set(&[Sign]), r#"cannot use "S" twice"#),
+    (set(&[Minus]), set(&[Sign]), r#"cannot use "S" and "MI" together"#),
+    (set(&[Plus]), set(&[Sign]), r#"cannot use "S" and "PL" together"#),
+    (set(&[PlusOrMinus]), set(&[Sign]), r#"cannot use "S" and "SG" together"#),
+    (set(&[Sign]), set(&[Plus, Minus, PlusOrMinus, Brackets]), r#"cannot use "S" and "PL"/"MI"/"SG"/"PR" together"#),
+    (set(&[Brackets]), set(&[Sign, Plus, Minus, PlusOrMinus]), r#"cannot use "PR" and "S"/"PL"/"MI"/"SG" together"#),
+    (set(&[Nine]), set(&[Brackets]), r#""9" must be ahead of "PR""#),
+    (set(&[Zero]), set(&[Brackets]), r#""0" must be ahead of "PR""#),
+];
 
-/// Matches an all-upper-case or all-lower-case keyword at the start of `text`. Returns it and its length.
-fn keyword(text: &str) -> Option<(NumberKeyword, usize)> {
-    KEYWORDS.iter().find_map(|(word, mark)| {
-        let found = text.get(..word.len())?;
-        let lower = found != *word;
-        if lower && found != word.to_ascii_lowercase() {
-            return None;
-        }
-        let mark = match mark {
-            NumberKeyword::Roman { .. } => NumberKeyword::Roman { lower },
-            NumberKeyword::Ordinal { .. } => NumberKeyword::Ordinal { lower },
-            other => *other,
-        };
-        Some((mark, word.len()))
-    })
-}
+/// The keywords that `EEEE` must not follow.
+const NOT_SCIENTIFIC: KeywordSet =
+    set(&[Sign, Minus, Plus, PlusOrMinus, Brackets, Roman, Shift, Fill, Blank]);
 
 impl NumberTemplate {
     /// Parses a number template.
-    pub(super) fn parse(template: &str, settings: &Settings) -> Result<Self> {
-        check_template(template)?;
-        let mut picture = Self::default();
-        let mut rest = template;
-        while let Some(first) = rest.chars().next() {
-            if let Some((mark, length)) = keyword(rest) {
-                rest = &rest[length..];
-                picture.take(mark)?;
-                picture.parts.push(PictureElement::Mark(mark));
-            } else if first == '"' {
-                rest = picture.quoted(&rest[1..]);
-            } else {
-                // Outside of quotes a backslash only escapes a quote.
-                let escaped = rest.starts_with("\\\"");
-                let character = if escaped { '"' } else { first };
-                picture.parts.push(PictureElement::Character(character));
-                rest = &rest[if escaped { 2 } else { first.len_utf8() }..];
-            }
+    pub(super) fn parse(text: &str, settings: &Settings) -> Result<Self> {
+        let mut template = Self { elements: Vec::with_capacity(text.len()), ..Self::default() };
+        for token in tokens(text, take_keyword)? {
+            let element = match token {
+                Token::Keyword((keyword, letters)) => {
+                    template.add(keyword)?;
+                    Element::Keyword(keyword, letters)
+                }
+                Token::Character { character, .. } => Element::Character(character),
+                Token::LoneEscape => Element::Character('\\'),
+            };
+            template.elements.push(element);
         }
-        picture.select_locale(settings);
-        Ok(picture)
+
+        template.fraction = template.digits.len() - template.whole;
+        template.locale = template.locale_in(settings);
+        Ok(template)
+    }
+
+    pub(super) fn has(&self, keyword: NumberKeyword) -> bool {
+        self.used.0 & keyword.bit() != 0
+    }
+
+    pub(super) fn has_any(&self, keywords: KeywordSet) -> bool {
+        self.used.0 & keywords.0 != 0
+    }
+
+    pub(super) fn has_point(&self) -> bool {
+        self.has_any(POINTS)
+    }
+
+    fn add(&mut self, keyword: NumberKeyword) -> Result<()> {
+        if let Some(error) = self.conflict(keyword) {
+            return Err(error);
+        }
+
+        match keyword {
+            Nine if self.has(Shift) => self.shift += 1,
+            Nine | Zero => self.digits.push(keyword),
+            Sign => self.sign_index = Some(self.digits.len()),
+            Blank if !self.digits.is_empty() => return Ok(()),
+            _ => {}
+        }
+        if !self.has_point() {
+            self.whole = self.digits.len();
+        }
+        self.used.0 |= keyword.bit();
+        Ok(())
+    }
+
+    /// Returns the error for `keyword`, if it must not follow the keywords so far.
+    fn conflict(&self, keyword: NumberKeyword) -> Option<SqlError> {
+        match (keyword, self.has(Exponent)) {
+            (Exponent, true) => Some(syntax(r#"cannot use "EEEE" twice"#)),
+            (_, true) => Some(syntax(r#""EEEE" must be the last pattern used"#)),
+            (Exponent, false) => self.has_any(NOT_SCIENTIFIC).then(|| {
+                syntax(r#""EEEE" is incompatible with other formats"#).with_detail(
+                    r#""EEEE" may only be used together with digit and decimal point patterns."#,
+                )
+            }),
+            (_, false) => CONFLICTS
+                .iter()
+                .find(|(later, earlier, _)| self.has_any(*earlier) && later.0 & keyword.bit() != 0)
+                .map(|(_, _, message)| syntax(*message)),
+        }
     }
 
     /// Applies `lc_numeric` to `D` and `G`. A literal `.` is the same in every locale.
-    fn select_locale(&mut self, settings: &Settings) {
-        let has = |mark| self.parts.contains(&PictureElement::Mark(mark));
-        let has_point = has(NumberKeyword::LocalePoint);
-        if has_point || has(NumberKeyword::Group) {
+    fn locale_in(&self, settings: &Settings) -> NumericLocale {
+        let mut locale = NumericLocale::default();
+        if self.has(LocalePoint) || self.has(Group) {
             let name = settings.all.get("lc_numeric");
-            self.locale = name.and_then(|it| NumericLocale::find(it)).unwrap_or_default();
+            locale = name.and_then(|it| NumericLocale::find(it)).unwrap_or_default();
         }
-        if !has_point {
-            self.locale.point = b'.';
+        if !self.has(LocalePoint) {
+            locale.point = b'.';
         }
+        locale
     }
+}
 
-    fn quoted<'a>(&mut self, text: &'a str) -> &'a str {
-        let mut rest = text.chars();
-        while let Some(character) = rest.next() {
-            let literal = match character {
-                '"' => break,
-                '\\' => rest.next().unwrap_or('\\'),
-                other => other,
-            };
-            self.parts.push(PictureElement::Character(literal));
+impl NumberKeyword {
+    #[rustfmt::skip]
+    const fn bit(self) -> u32 {
+        1 << match self {
+            Nine => 0, Zero => 1, Point => 2, LocalePoint => 3, Comma => 4, Group => 5, Currency => 6, Sign => 7,
+            Minus => 8, Plus => 9, PlusOrMinus => 10, Brackets => 11, Roman => 12, Ordinal => 13, Shift => 14,
+            Exponent => 15, Fill => 16, Blank => 17, Nothing => 18,
         }
-        rest.as_str()
     }
+}
 
-    /// Applies a keyword to the counts and flags, rejecting invalid combinations.
-    fn take(&mut self, mark: NumberKeyword) -> Result<()> {
-        if self.exponent && mark != NumberKeyword::Exponent {
-            return Err(syntax("\"EEEE\" must be the last pattern used"));
-        }
-        match mark {
-            NumberKeyword::Nine | NumberKeyword::Zero => self.digit(mark == NumberKeyword::Zero)?,
-            NumberKeyword::Blank => {
-                self.blank |= self.whole == 0 && self.fraction == 0 && !self.zero;
-            }
-            NumberKeyword::LocalePoint | NumberKeyword::Point => {
-                if self.point {
-                    return Err(syntax("multiple decimal points"));
-                }
-                if self.shifted {
-                    return Err(syntax("cannot use \"V\" and decimal point together"));
-                }
-                self.point = true;
-            }
-            NumberKeyword::Fill => self.fill = true,
-            NumberKeyword::Sign => self.take_sign()?,
-            NumberKeyword::Minus => {
-                self.no_sign_beside("MI")?;
-                self.minus = true;
-            }
-            NumberKeyword::Plus => {
-                self.no_sign_beside("PL")?;
-                self.plus = true;
-            }
-            NumberKeyword::PlusOrMinus => {
-                self.no_sign_beside("SG")?;
-                (self.minus, self.plus) = (true, true);
-            }
-            NumberKeyword::Brackets => {
-                if self.has_sign() || self.plus || self.minus {
-                    return Err(syntax(
-                        "cannot use \"PR\" and \"S\"/\"PL\"/\"MI\"/\"SG\" together",
-                    ));
-                }
-                self.brackets = true;
-            }
-            NumberKeyword::Roman { .. } => self.roman = true,
-            NumberKeyword::Shift => {
-                if self.point {
-                    return Err(syntax("cannot use \"V\" and decimal point together"));
-                }
-                self.shifted = true;
-            }
-            NumberKeyword::Exponent => self.take_exponent()?,
-            NumberKeyword::Comma
-            | NumberKeyword::Nothing
-            | NumberKeyword::Group
-            | NumberKeyword::Currency
-            | NumberKeyword::Ordinal { .. } => {}
-        }
-        Ok(())
+const fn set(keywords: &[NumberKeyword]) -> KeywordSet {
+    match keywords {
+        [] => KeywordSet(0),
+        [first, rest @ ..] => KeywordSet(first.bit() | set(rest).0),
     }
+}
 
-    /// Whether the template contains `S`.
-    pub(super) fn has_sign(&self) -> bool {
-        self.sign != SignPlace::Nowhere
-    }
-
-    fn digit(&mut self, zero: bool) -> Result<()> {
-        if self.brackets {
-            let digit = if zero { "0" } else { "9" };
-            return Err(syntax(format!("\"{digit}\" must be ahead of \"PR\"")));
-        }
-        if zero {
-            if !self.zero && !self.point {
-                self.zero = true;
-                self.zeros_from = self.whole + 1;
-            }
-        } else if self.shifted {
-            self.shift += 1;
-            return Ok(());
-        }
-        if self.point {
-            self.fraction += 1;
-        } else {
-            self.whole += 1;
-        }
-        if zero {
-            self.zeros_to = self.whole + self.fraction;
-        }
-        Ok(())
-    }
-
-    fn take_sign(&mut self) -> Result<()> {
-        if self.has_sign() {
-            return Err(syntax("cannot use \"S\" twice"));
-        }
-        if self.plus || self.minus || self.brackets {
-            return Err(syntax("cannot use \"S\" and \"PL\"/\"MI\"/\"SG\"/\"PR\" together"));
-        }
-        if self.point {
-            self.sign = SignPlace::After;
-        } else {
-            self.sign = SignPlace::Before;
-            self.before_sign = self.whole;
-        }
-        Ok(())
-    }
-
-    fn no_sign_beside(&self, word: &str) -> Result<()> {
-        if self.has_sign() {
-            return Err(syntax(format!("cannot use \"S\" and \"{word}\" together")));
-        }
-        Ok(())
-    }
-
-    fn take_exponent(&mut self) -> Result<()> {
-        if self.exponent {
-            return Err(syntax("cannot use \"EEEE\" twice"));
-        }
-        let others = self.blank
-            || self.fill
-            || self.has_sign()
-            || self.brackets
-            || self.minus
-            || self.plus
-            || self.roman
-            || self.shifted;
-        if others {
-            return Err(syntax("\"EEEE\" is incompatible with other formats").with_detail(
-                "\"EEEE\" may only be used together with digit and decimal point patterns.",
-            ));
-        }
-        self.exponent = true;
-        Ok(())
-    }
+/// Consumes a keyword that is all in upper case or all in lower case.
+fn take_keyword(rest: &mut &str) -> Option<(NumberKeyword, LetterCase)> {
+    KEYWORDS.iter().find_map(|&(word, keyword)| {
+        let letters = LetterCase::of(rest, word).filter(|it| *it != LetterCase::Capital)?;
+        *rest = &rest[word.len()..];
+        Some((keyword, letters))
+    })
 }
