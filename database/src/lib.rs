@@ -31,6 +31,7 @@
 //! | Read a large result | [`Connection::stream`] |
 //! | Follow changes | [`Database::events`], [`Connection::notification`] |
 //! | Handle errors and notices | [`Error`], [`Database::is_poisoned`], [`Connection::take_notices`] |
+//! | Change the schedule without SQL | [`Database::execute_commands`], [`commands`] |
 //! | Work without `async` | [`blocking`] |
 //!
 //! The database runs on its own threads. Its futures work on any executor, and are safe to drop.
@@ -93,7 +94,7 @@ pub use api::embedded::{
 };
 #[doc(hidden)]
 pub use api::{backup, database, health, metrics};
-pub use api::{blocking, types};
+pub use api::{blocking, commands, types};
 #[doc(inline)]
 pub use database::{Consistency, Database, DatabaseConfig};
 #[doc(inline)]

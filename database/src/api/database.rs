@@ -20,9 +20,41 @@ pub use crate::state::node::{
 use crate::transaction::unique_keys::execute_for_node;
 
 impl Database {
-    /// Executes domain commands atomically, bypassing SQL.
+    /// Executes domain commands atomically, bypassing SQL. The module [`commands`](crate::commands) has the types.
     ///
     /// The commands run on the database's threads, and continue if the future is dropped.
+    ///
+    /// ```
+    /// use rotabase_database::commands::{
+    ///     AggregateId, Command, Metadata, MinimumGroundTime, Refusal, Request, WriteError,
+    /// };
+    ///
+    /// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// let frankfurt = AggregateId::Airport("FRA".parse()?);
+    /// let ground_time = MinimumGroundTime::new(0, 0, 45 * 60_000_000).ok_or("invalid ground time")?;
+    /// let register = Request::new(frankfurt, Command::RegisterAirport(ground_time));
+    /// let metadata = Metadata { note: Some("new hub".into()), ..Metadata::default() };
+    /// let outcome = db.execute_commands(vec![register.clone()], metadata).await?;
+    /// assert_eq!(outcome.emitted, [1]);
+    ///
+    /// let repeated = db.execute_commands(vec![register], Metadata::default()).await;
+    /// assert!(matches!(repeated, Err(WriteError::Refused { refusal: Refusal::AlreadyExists(_), .. })));
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// A [`WriteError`] has no SQLSTATE. Every variant except `OutcomeUnknown` guarantees that nothing was stored.
+    /// These are the most common:
+    ///
+    /// | Variant | Cause |
+    /// | --- | --- |
+    /// | `Refused` | A domain rule refused a command, or a new leg's id is already in use. |
+    /// | `VersionMismatch` | An aggregate does not have the version that its request expects. |
+    /// | `Unavailable` | The database is closed, or a shard has no leader. |
+    /// | `DiskFull` | The disk is full. |
+    /// | `OutcomeUnknown` | The write failed or timed out after it had started, and may be stored. |
     pub async fn execute_commands(
         &self,
         requests: Vec<Request<Schedule>>,

@@ -2,6 +2,7 @@
 
 pub mod backup;
 pub mod blocking;
+pub mod commands;
 pub mod database;
 pub(crate) mod embedded;
 pub mod health;
