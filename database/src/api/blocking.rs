@@ -38,31 +38,64 @@ pub struct Database(crate::state::node::Database);
 
 impl Database {
     /// Opens the database in a directory, creating it if it does not exist.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Database::open`].
     pub fn open(path: impl AsRef<Path>) -> Result<Self> {
         block_on(crate::state::node::Database::open(path)).map(Self)
     }
 
     /// Opens a database with a configuration.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Database::open_with`].
     pub fn open_with(config: DatabaseConfig) -> Result<Self> {
         block_on(crate::state::node::Database::open_with(config)).map(Self)
     }
 
     /// Creates an empty database that is deleted when it closes.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Database::temporary`].
     pub fn temporary() -> Result<Self> {
         block_on(crate::state::node::Database::temporary()).map(Self)
     }
 
     /// Opens a connection as the superuser `rotabase`.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Database::connect`].
     pub fn connect(&self) -> Result<Connection> {
         self.0.connect().map(Connection)
     }
 
     /// Opens a connection with the privileges of `role`.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Database::connect_as`].
     pub fn connect_as(&self, role: &str) -> Result<Connection> {
         self.0.connect_as(role).map(Connection)
     }
 
     /// Subscribes to the events after a position token, or to all events.
+    ///
+    /// ```
+    /// # let db = rotabase_database::blocking::Database::temporary()?;
+    /// # let conn = db.connect()?;
+    /// conn.batch_execute("INSERT INTO airports (code) VALUES ('FRA')")?;
+    /// let event = db.events(None)?.next().expect("the database is open")?;
+    /// assert_eq!(event.event_type, "AirportRegistered");
+    /// # Ok::<(), rotabase_database::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Database::events`].
     pub fn events(&self, after: Option<&str>) -> Result<Events> {
         block_on(self.0.events(after)).map(Events)
     }
@@ -89,6 +122,10 @@ pub struct Connection(embedded::Connection);
 
 impl Connection {
     /// Runs a statement and returns the number of rows that it changed or returned.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::execute`].
     pub fn execute<S>(&self, statement: &S, params: Params<'_>) -> Result<u64>
     where
         S: ToStatement + ?Sized,
@@ -97,11 +134,19 @@ impl Connection {
     }
 
     /// Runs statements that are separated by semicolons as one transaction.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::batch_execute`].
     pub fn batch_execute(&self, sql: &str) -> Result<()> {
         block_on(self.0.batch_execute(sql))
     }
 
     /// Runs a statement and returns all its rows.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::query`].
     pub fn query<S>(&self, statement: &S, params: Params<'_>) -> Result<Vec<Row>>
     where
         S: ToStatement + ?Sized,
@@ -110,6 +155,10 @@ impl Connection {
     }
 
     /// Runs a statement that returns exactly one row.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::query_one`].
     pub fn query_one<S>(&self, statement: &S, params: Params<'_>) -> Result<Row>
     where
         S: ToStatement + ?Sized,
@@ -118,6 +167,10 @@ impl Connection {
     }
 
     /// Runs a statement that returns at most one row.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::query_opt`].
     pub fn query_opt<S>(&self, statement: &S, params: Params<'_>) -> Result<Option<Row>>
     where
         S: ToStatement + ?Sized,
@@ -126,6 +179,10 @@ impl Connection {
     }
 
     /// Runs a statement and returns its rows as an iterator, which buffers only a few batches.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::stream`].
     pub fn stream<S>(&mut self, statement: &S, params: Params<'_>) -> Result<Rows<'_>>
     where
         S: ToStatement + ?Sized,
@@ -134,16 +191,47 @@ impl Connection {
     }
 
     /// Parses and plans one statement, so that it can run repeatedly with different parameters.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::prepare`].
     pub fn prepare(&self, sql: &str) -> Result<Statement> {
         block_on(self.0.prepare(sql))
     }
 
     /// Runs `COPY … FROM STDIN` and returns the number of rows.
+    ///
+    /// ```
+    /// # let db = rotabase_database::blocking::Database::temporary()?;
+    /// # let mut conn = db.connect()?;
+    /// let input = "FRA\nMUC\n".as_bytes(); // or a File
+    /// assert_eq!(conn.copy_in("COPY airports (code) FROM STDIN", input)?, 2);
+    /// # Ok::<(), rotabase_database::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::copy_in`].
     pub fn copy_in(&mut self, sql: &str, input: impl Read) -> Result<u64> {
         block_on(self.0.copy_in(sql, BlockingReader(Box::new(input))))
     }
 
     /// Runs `COPY … TO STDOUT` and writes its data to `output`.
+    ///
+    /// ```
+    /// # let db = rotabase_database::blocking::Database::temporary()?;
+    /// # let mut conn = db.connect()?;
+    /// conn.batch_execute("INSERT INTO airports (code) VALUES ('FRA')")?;
+    /// let mut output = Vec::new(); // or a File
+    /// conn.copy_out("COPY airports (code) TO STDOUT", &mut output)?;
+    /// assert_eq!(output, b"FRA\n");
+    /// # Ok::<(), rotabase_database::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::copy_out`]. If writing to `output` fails, the error is 53100 for a full disk,
+    /// and 58030 otherwise.
     pub fn copy_out(&mut self, sql: &str, mut output: impl Write) -> Result<()> {
         let failed =
             |error| SqlError::from_file_error("could not write the output of COPY", &error);
@@ -155,6 +243,10 @@ impl Connection {
     }
 
     /// Starts a transaction, or a savepoint if a transaction is already open.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::transaction`].
     pub fn transaction(&mut self) -> Result<Transaction<'_>> {
         let guard = block_on(Guard::begin(&self.0))?;
         Ok(Transaction { connection: self, guard })
@@ -166,6 +258,10 @@ impl Connection {
     }
 
     /// Waits for the next notification on a channel that this connection has named in `LISTEN`.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Connection::notification`].
     pub fn notification(&mut self) -> Result<Notification> {
         block_on(self.0.notification())
     }
@@ -181,11 +277,19 @@ pub struct Transaction<'a> {
 
 impl Transaction<'_> {
     /// Commits the transaction.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Transaction::commit`].
     pub fn commit(self) -> Result<()> {
         block_on(self.guard.commit(&self.connection.0))
     }
 
     /// Rolls back the transaction, and waits until its locks are released.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Transaction::rollback`].
     pub fn rollback(self) -> Result<()> {
         block_on(self.guard.rollback(&self.connection.0))
     }

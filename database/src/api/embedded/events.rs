@@ -73,11 +73,17 @@ impl Database {
     /// conn.batch_execute("INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '00:45')").await?;
     /// let event = events.next().await.expect("the database is open")?;
     /// assert_eq!(event.event_type, "AirportRegistered");
-    ///
-    /// // Store the token to resume after this event.
-    /// let resumed = db.events(events.token().as_deref()).await?;
     /// # Ok(()) }
     /// ```
+    ///
+    /// # Errors
+    ///
+    /// | SQLSTATE | Cause |
+    /// | --- | --- |
+    /// | 22023 | `after` is not a valid token. |
+    /// | 55000 | `after` is from another history, for example from before a restore. |
+    /// | 57P01 | The database is closed. |
+    /// | 58030 | The database is [poisoned](Database::is_poisoned). |
     pub async fn events(&self, after: Option<&str>) -> Result<EventStream> {
         let connection = self.connect()?;
         let settings = "SET statement_timeout = 0; SET client_encoding = 'UTF8'";
@@ -98,12 +104,33 @@ impl Database {
 
 impl EventStream {
     /// Waits for the next event. Dropping the future loses no event.
+    ///
+    /// [`Database::events`] has an example.
+    ///
+    /// # Errors
+    ///
+    /// Fails with 57P01 when the database closes, and with 58030 when it is poisoned. Open the database again, and
+    /// resume from [`EventStream::token`].
     pub async fn next(&mut self) -> Option<Result<Event>> {
         poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
     }
 
     /// Returns the token that resumes a subscription directly after the last returned event, or `None` at the start of
     /// the log.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// # let conn = db.connect()?;
+    /// conn.batch_execute("INSERT INTO airports (code) VALUES ('FRA')").await?;
+    /// conn.batch_execute("INSERT INTO airports (code) VALUES ('MUC')").await?;
+    /// let mut events = db.events(None).await?;
+    /// events.next().await.expect("the database is open")?;
+    ///
+    /// let mut resumed = db.events(events.token().as_deref()).await?;
+    /// assert_eq!(resumed.next().await.expect("the database is open")?.aggregate_id, "MUC");
+    /// # Ok(()) }
+    /// ```
     pub fn token(&self) -> Option<String> {
         let pairs = self.positions.iter().map(|(shard, position)| format!("{shard}:{position}"));
         Some(pairs.collect::<Vec<_>>().join(",")).filter(|token| !token.is_empty())

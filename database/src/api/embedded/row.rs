@@ -88,6 +88,16 @@ impl Row {
     }
 
     /// Returns the row's columns.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// # let conn = db.connect()?;
+    /// let row = conn.query_one("SELECT count(*) AS legs FROM legs", &[]).await?;
+    /// let column = &row.columns()[0];
+    /// assert_eq!((column.name(), column.type_().name()), ("legs", "int8"));
+    /// # Ok(()) }
+    /// ```
     pub fn columns(&self) -> &[Column] {
         &self.columns
     }
@@ -104,6 +114,16 @@ impl Row {
 
     /// Returns the value of a column. Read a column that can be NULL as an `Option`.
     ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// # let conn = db.connect()?;
+    /// let row = conn.query_one("SELECT 400 AS flight_number, NULL::text AS suffix", &[]).await?;
+    /// let (number, suffix): (i32, Option<&str>) = (row.get("flight_number"), row.get(1));
+    /// assert_eq!((number, suffix), (400, None));
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Panics
     ///
     /// Panics if [`Row::try_get`] would fail.
@@ -116,6 +136,17 @@ impl Row {
     }
 
     /// Returns the value of a column.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// # let conn = db.connect()?;
+    /// # use rotabase_database::SqlState;
+    /// let row = conn.query_one("SELECT count(*) FROM legs", &[]).await?;
+    /// assert_eq!(row.try_get::<_, i64>("count")?, 0);
+    /// assert_eq!(row.try_get::<_, i32>("count").unwrap_err().state, SqlState::DATATYPE_MISMATCH);
+    /// # Ok(()) }
+    /// ```
     ///
     /// # Errors
     ///

@@ -45,6 +45,13 @@ impl RowStream<'_> {
     }
 
     /// Returns the next row, or `None` after the last row or an error. Dropping the future loses no row.
+    ///
+    /// [`Connection::stream`](crate::Connection::stream) has an example.
+    ///
+    /// # Errors
+    ///
+    /// Returns the [errors of any statement](crate::Connection#errors), such as 22012 for a division by zero in a
+    /// later row.
     pub async fn next(&mut self) -> Option<Result<Row>> {
         poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
     }
@@ -83,6 +90,13 @@ impl CopyOutStream<'_> {
     }
 
     /// Returns the next chunk, or `None` after the last chunk or an error. Dropping the future loses no chunk.
+    ///
+    /// [`Connection::copy_out`](crate::Connection::copy_out) has an example.
+    ///
+    /// # Errors
+    ///
+    /// Returns the [errors of any statement](crate::Connection#errors). The earlier chunks are then an incomplete
+    /// export.
     pub async fn next(&mut self) -> Option<Result<Vec<u8>>> {
         poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
     }

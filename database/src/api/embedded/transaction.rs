@@ -41,6 +41,22 @@ impl Connection {
     /// Starts a transaction, or a savepoint if a transaction is already open.
     ///
     /// To choose an isolation level, run `SET TRANSACTION ISOLATION LEVEL …` as the first statement.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// # let mut conn = db.connect()?;
+    /// let tx = conn.transaction().await?;
+    /// tx.execute("INSERT INTO airports (code) VALUES ('FRA')", &[]).await?;
+    /// assert_eq!(tx.query("SELECT code FROM airports", &[]).await?.len(), 1);
+    /// drop(tx); // rolls back
+    /// assert!(conn.query("SELECT code FROM airports", &[]).await?.is_empty());
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails with 25P02 if the enclosing transaction has failed, and with 57P01 if the database is closed.
     pub async fn transaction(&mut self) -> Result<Transaction<'_>> {
         let guard = Guard::begin(self).await?;
         Ok(Transaction { connection: self, guard })
@@ -52,15 +68,52 @@ impl Transaction<'_> {
     ///
     /// Dropping the future cancels a wait for row locks. The transaction is then stored completely or not at all.
     ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// # let mut conn = db.connect()?;
+    /// # use rotabase_database::SqlState;
+    /// loop {
+    ///     let tx = conn.transaction().await?;
+    ///     let result = match tx.execute("INSERT INTO airports (code) VALUES ('FRA')", &[]).await {
+    ///         Ok(_) => tx.commit().await,
+    ///         Err(error) => Err(error),
+    ///     };
+    ///     match result {
+    ///         Err(error) if error.state == SqlState::SERIALIZATION_FAILURE => continue,
+    ///         result => break result?,
+    ///     }
+    /// }
+    /// assert_eq!(conn.query("SELECT code FROM airports", &[]).await?.len(), 1);
+    /// # Ok(()) }
+    /// ```
+    ///
     /// # Errors
     ///
     /// Fails with 40001 after a conflict with a concurrent transaction. Run the whole transaction again in that case.
-    /// Rolls back and fails with 25P02 if one of the transaction's statements has failed or was dropped.
+    /// Rolls back and fails with 25P02 if one of the transaction's statements has failed or was dropped. Also returns
+    /// the [errors of any statement](Connection#errors).
     pub async fn commit(self) -> Result<()> {
         self.guard.commit(self.connection).await
     }
 
     /// Rolls back the transaction, and waits until its locks are released.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// # let mut conn = db.connect()?;
+    /// let tx = conn.transaction().await?;
+    /// tx.execute("INSERT INTO airports (code) VALUES ('FRA')", &[]).await?;
+    /// tx.rollback().await?;
+    /// assert!(conn.query("SELECT code FROM airports", &[]).await?.is_empty());
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails with 57P01 if the database is closed, and with 25P03 after `idle_in_transaction_session_timeout`. The
+    /// transaction has stored nothing in either case.
     pub async fn rollback(self) -> Result<()> {
         self.guard.rollback(self.connection).await
     }

@@ -93,17 +93,72 @@ struct Parts {
 
 impl Database {
     /// Opens the database in a directory, creating it if it does not exist.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # use rotabase_database::Database;
+    /// # let parent = tempfile::tempdir()?;
+    /// # let path = parent.path().join("plan");
+    /// let db = Database::open(&path).await?;
+    /// db.connect()?.batch_execute("INSERT INTO airports (code) VALUES ('FRA')").await?;
+    /// db.close().await;
+    ///
+    /// let db = Database::open(&path).await?;
+    /// assert_eq!(db.connect()?.query("SELECT code FROM airports", &[]).await?.len(), 1);
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// | SQLSTATE | Cause |
+    /// | --- | --- |
+    /// | 58030 | The directory is already open, has an incompatible format, or cannot be read or written. |
+    /// | 53100 | The disk has no space for a new database. A full disk can also cause 58030. |
+    /// | 55000 | A restore, promotion or recovery of the directory has not finished. |
+    /// | XX001 | The log is missing or corrupt. |
     pub async fn open(path: impl AsRef<Path>) -> Result<Self> {
         Self::open_with(DatabaseConfig::new(path.as_ref())).await
     }
 
     /// Opens a database with a configuration.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// use rotabase_database::{Database, DatabaseConfig};
+    ///
+    /// # let parent = tempfile::tempdir()?;
+    /// # let path = parent.path().join("plan");
+    /// let mut config = DatabaseConfig::new(path);
+    /// config.session_defaults.push(("statement_timeout".into(), "30s".into()));
+    /// let db = Database::open_with(config).await?;
+    /// let row = db.connect()?.query_one("SHOW statement_timeout", &[]).await?;
+    /// assert_eq!(row.get::<_, &str>(0), "30s");
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Database::open`], and with 58030 if the shard count of a new database is out of range.
     pub async fn open_with(config: DatabaseConfig) -> Result<Self> {
         Self::opening_embedded(config, None).await
     }
 
     /// Creates an empty database in the system's temporary directory, for example for a test. It is deleted when it
     /// closes.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # use rotabase_database::Database;
+    /// let db = Database::temporary().await?;
+    /// let path = db.path().to_owned();
+    /// db.close().await;
+    /// assert!(!path.exists());
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Fails with 58030 if the directory cannot be created or written. A full disk can also cause 53100.
     pub async fn temporary() -> Result<Self> {
         let directory = TemporaryDirectory::create(DIRECTORY_MODE)?;
         Self::opening_embedded(DatabaseConfig::new(&directory.0), Some(directory)).await
@@ -498,6 +553,16 @@ impl Database {
     ///
     /// Connections then fail with SQLSTATE 57P01. The directory can be opened again as soon as no clone of this handle
     /// and no session remains.
+    ///
+    /// ```
+    /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
+    /// # let db = rotabase_database::Database::temporary().await?;
+    /// # use rotabase_database::SqlState;
+    /// let conn = db.connect()?;
+    /// db.close().await;
+    /// assert_eq!(conn.batch_execute("SELECT 1").await.unwrap_err().state, SqlState::ADMIN_SHUTDOWN);
+    /// # Ok(()) }
+    /// ```
     pub async fn close(self) {
         match self.owner() {
             Some(owner) => {
