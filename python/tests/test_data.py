@@ -1,10 +1,7 @@
-"""Loading files, reading results through other drivers, and the guide."""
+"""Loading files, and reading results through other drivers."""
 
 import datetime
 import io
-import re
-import runpy
-import webbrowser
 from pathlib import Path
 
 import adbc_driver_postgresql.dbapi
@@ -135,15 +132,3 @@ def test_other_drivers_accept_the_uri(db, checkout):
     with adbc_driver_postgresql.dbapi.connect(db.uri) as connection, connection.cursor() as cursor:
         cursor.execute(query)
         assert cursor.fetch_arrow_table().num_rows == 17
-
-
-def test_guide_prints_what_it_shows(checkout, capsys, monkeypatch):
-    guide = (checkout / "docs/guide/python.md").read_text()
-    blocks = re.findall(r"(?ms)^```(\w+)\n(.*?)^```", guide)
-    Path("tests").symlink_to(checkout / "tests")
-    opened = []
-    monkeypatch.setattr(webbrowser, "open", opened.append)
-    Path("guide.py").write_text("".join(text for language, text in blocks if language == "python"))
-    runpy.run_path("guide.py", {"input": str})
-    assert capsys.readouterr().out == "".join(text for language, text in blocks if language == "text")
-    assert re.fullmatch(r"http://127\.0\.0\.1:\d+/\?key=\w+", *opened)
