@@ -27,11 +27,23 @@ use crate::statement::{CopyNode, CopySubject, ForceColumns, Node};
 
 /// A name that `COPY` accepts in place of a table, but that is not in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PseudoTable {
+pub(super) enum PseudoTable {
     Schedule,
     Ssim,
     Messages,
     LegRotations,
+}
+
+impl PseudoTable {
+    pub(super) fn named(name: &str) -> Option<Self> {
+        match name {
+            "schedule" => Some(Self::Schedule),
+            "ssim" => Some(Self::Ssim),
+            "schedule_messages" => Some(Self::Messages),
+            "leg_rotations" => Some(Self::LegRotations),
+            _ => None,
+        }
+    }
 }
 
 impl Binder<'_> {
@@ -102,13 +114,7 @@ impl Binder<'_> {
     /// Returns the pseudo-table that an unqualified `name` denotes, unless a temporary relation has that name.
     fn pseudo_table(&self, name: &ast::ObjectName) -> Option<PseudoTable> {
         let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice() else { return None };
-        let special = match ident.value.as_str() {
-            "schedule" => PseudoTable::Schedule,
-            "ssim" => PseudoTable::Ssim,
-            "schedule_messages" => PseudoTable::Messages,
-            "leg_rotations" => PseudoTable::LegRotations,
-            _ => return None,
-        };
+        let special = PseudoTable::named(&ident.value)?;
         // COPY can neither read nor write a view, so a stored view must not hide the statement.
         let relation = self.catalog.find(None, &ident.value, &self.settings.search_path);
         (!relation.is_some_and(Entry::is_temporary)).then_some(special)

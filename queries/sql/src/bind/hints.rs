@@ -12,6 +12,7 @@ use rotabase_values::error::{SqlError, SqlState, error};
 use rotabase_values::functions::Callee;
 
 use super::binder::Binder;
+use super::copy::PseudoTable;
 use super::fuzzy;
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC};
 use crate::pgbench::pgbench_hint;
@@ -167,8 +168,27 @@ fn schedule_column_hint(name: &str, relations: &[(&str, Vec<&str>)]) -> String {
     sentences.join(" ")
 }
 
-/// Returns a hint for an unknown relation name: the pgbench hint, the likely intended relation, or else a list of the
-/// main tables. The list is not offered for a name qualified with a schema other than `public`.
+/// Returns the hint for a name that only `COPY` accepts.
+fn copy_target_hint(name: &str) -> Option<String> {
+    let (purpose, columns) = match PseudoTable::named(name)? {
+        PseudoTable::Schedule => {
+            ("recognises its file: SSIM, messages, a CSV file or a workbook", "")
+        }
+        PseudoTable::Ssim => ("imports and exports SSIM files", ""),
+        PseudoTable::Messages => ("imports and exports SSM and ASM messages", ""),
+        PseudoTable::LegRotations => {
+            ("assigns legs to rotations", " and its column \"rotation_id\"")
+        }
+    };
+    Some(format!(
+        "\"{name}\" is a target of COPY, not a table. COPY {name} {purpose}. \
+         To query or change the legs, use the table \"legs\"{columns}."
+    ))
+}
+
+/// Returns a hint for an unknown relation name: the hint for pgbench or for a target of `COPY`, the likely intended
+/// relation, or else a list of the main tables. The list is not offered for a name qualified with a schema other than
+/// `public`.
 pub(super) fn relation_hint(
     catalog: &Catalog,
     schema: Option<&str>,
@@ -176,6 +196,11 @@ pub(super) fn relation_hint(
     search_path: &[String],
 ) -> Option<String> {
     if let Some(hint) = pgbench_hint(name) {
+        return Some(hint);
+    }
+    if schema.is_none()
+        && let Some(hint) = copy_target_hint(name)
+    {
         return Some(hint);
     }
     let searched = |it: &&str| match schema {
