@@ -382,8 +382,8 @@ impl Session {
             Bound::CopyTo(copy) => Box::pin(copy_to(context, copy, bound, statement)).await,
             Bound::Subscribe(_) => Err(SqlError::unsupported("SUBSCRIBE can only be used in COPY")
                 .with_hint(
-                    "Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to follow legs, \
-                     or subscribe to events.",
+                    "Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to receive the changes of \
+                     legs, or subscribe to events.",
                 )),
             Bound::Explain(asked) => {
                 drop(statement);

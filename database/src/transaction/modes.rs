@@ -208,7 +208,9 @@ pub(crate) fn set_mode(
         Err(error) if given.is_some() && modes.deferrable.is_none() => return Err(error),
         // Existing scripts rely on RESET and `transaction_deferrable` to succeed at any time.
         Err(_) => "The transaction can no longer change this mode.",
-        Ok(()) => "The mode ends with the transaction, and no statement follows in it.",
+        Ok(()) => {
+            "The mode applies only to the current transaction, which ends with this statement."
+        }
     };
     if context.settings.get(name)? != value {
         let hint = format!("Specify the mode in BEGIN, or set default_{name}.");

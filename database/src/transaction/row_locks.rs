@@ -212,7 +212,8 @@ fn refused(error: LockError<Schedule>) -> SqlError {
                  first, with SELECT … ORDER BY … FOR UPDATE.",
             ),
         LockError::Full => error!(OUT_OF_MEMORY, "out of shared memory").with_hint(
-            "Too many rows are locked, or too many transactions are waiting for row locks.",
+            "Too many rows are locked, or too many transactions are waiting for row locks. Lock \
+             fewer rows in each transaction, or retry when others have ended.",
         ),
         LockError::Busy(_) => sqlstate::conflict(),
         LockError::Unreachable(error) => sqlstate::write_error(error),

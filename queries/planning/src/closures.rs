@@ -125,7 +125,10 @@ impl Closure {
             }
             (Datum::Time(_), Datum::Time(_)) if registration.is_some() => {
                 return Err(invalid(&format!("The curfew of {airport} has a registration."))
-                    .with_hint("Narrow a curfew by aircraft_type, or omit the times for a ban."));
+                    .with_hint(
+                        "A curfew cannot apply to a single airplane. Give it an aircraft_type \
+                         instead, or omit the times to ban that airplane from the airport.",
+                    ));
             }
             (Datum::Time(closes), Datum::Time(opens)) => Some([*closes, *opens]),
             _ => {

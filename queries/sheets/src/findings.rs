@@ -181,7 +181,8 @@ pub(crate) fn asking(questions: &[Question], given: &Layout) -> Option<SqlError>
                 .to_owned()
         }
         _ => format!(
-            "Nothing was stored. One layout holds several answers. Except for time zones and uncertain tables, this one has the first of each: {}",
+            "Nothing was stored. One LAYOUT option can answer several questions. Except for time \
+             zones and uncertain tables, this one takes the first choice of each: {}",
             Answer::Layout(Box::new(merged))
         ),
     };

@@ -186,7 +186,7 @@ impl Sheet<'_> {
             let text = format!("Read {} as airplane positions", airports.name());
             let choices = ColumnLayout::named(ColumnId::Position.name());
             self.suggest(
-                warning.with_detail("Without it, the rows register airports."),
+                warning.with_detail("Without that column, the rows are imported as airports."),
                 self.choice_for(text, &[airports], &choices),
             );
         }

@@ -55,7 +55,10 @@ impl Sheet<'_> {
                 };
                 let content = format!("It has {}.", quoted(text.trim()));
                 if self.options.is_complete && has_flight(text) {
-                    let detail = format!("{content} An unread leg could cancel or split a flight.");
+                    let detail = format!(
+                        "{content} A leg that is not read counts as omitted, which could cancel \
+                         or split a flight."
+                    );
                     let error =
                         bad_file(format!("{place} seems to have a flight that is not read"));
                     return Err(error.with_detail(detail).with_hint(HINT));

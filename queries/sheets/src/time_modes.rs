@@ -120,9 +120,13 @@ impl Sheet<'_> {
     }
 
     fn report_fitting(&self, mode: TimeMode) {
-        self.state_reading(format!("Only {} fits the block times.", of_option(mode).title()));
+        self.state_reading(format!(
+            "The times agree with the block times only in {}.",
+            of_option(mode).title()
+        ));
         if mode == TimeMode::Utc {
-            let text = "the times were read in UTC, which fits the block times, as any other single time zone would";
+            let text = "the times were read in UTC, but any other single time zone would also \
+                        agree with the block times";
             self.doubt(|| text.to_owned());
         }
     }

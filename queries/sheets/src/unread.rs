@@ -144,7 +144,8 @@ impl Sheet<'_> {
         };
         let message = format!("line {} looks like a flight, but is not read", self.grid.lines[row]);
         let detail = format!(
-            "It has {}. An unread leg could cancel or split a flight.",
+            "It has {}. A leg that is not read counts as omitted, which could cancel or split a \
+             flight.",
             quoted(&texts(self.grid, row).join(" "))
         );
         Err(bad_file(message).with_detail(detail).with_hint(hint))

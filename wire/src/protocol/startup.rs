@@ -221,7 +221,8 @@ fn check_replication(value: &str) -> Result<(), SqlError> {
     match value.to_ascii_lowercase().as_str() {
         "false" | "off" | "no" | "0" | "f" | "n" => Ok(()),
         _ => Err(SqlError::unsupported("replication connections are not supported").with_hint(
-            "Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to follow legs, or subscribe to events.",
+            "Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to receive the changes of legs, or \
+             subscribe to events.",
         )),
     }
 }

@@ -179,7 +179,7 @@ class Target {
         const options = this.lines.map(
             line => /** @type {const} */ ([line.id, line.type ? `${nameOf(line)} · ${line.type}` : nameOf(line)]),
         );
-        const any = board.airplanes.size ? [/** @type {const} */ ([ANY, 'Any aircraft that fits'])] : [];
+        const any = board.airplanes.size ? [/** @type {const} */ ([ANY, 'Any available aircraft'])] : [];
         this.select = selectInput('aircraft', [['', 'Unassigned'], ...any, ...options], initial?.id ?? '');
         this.element = field('Aircraft', this.select);
         this.overlaps = new Overlaps(board);

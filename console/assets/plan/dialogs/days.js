@@ -23,7 +23,7 @@ export class OperatingDays {
         'extension',
         [
             ['open', 'Unassigned'],
-            ['fit', 'Any aircraft that fits'],
+            ['fit', 'Any available aircraft'],
         ],
         'open',
     );

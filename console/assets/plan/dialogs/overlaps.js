@@ -48,7 +48,7 @@ export class Overlaps {
     #list = make('div');
     #unassign = tick('Leave these dates unassigned', false, { type: 'radio', name: 'overlaps', value: 'unassign' });
     #delay = tick('Propagate the delay', false, { type: 'radio', name: 'overlaps', value: 'delay' });
-    #refit = tick('Refit them onto any aircraft', false, { type: 'radio', name: 'overlaps', value: 'refit' });
+    #refit = tick('Move them to available aircraft', false, { type: 'radio', name: 'overlaps', value: 'refit' });
     element = make(
         'div',
         { class: 'overlaps', hidden: '' },
@@ -102,7 +102,7 @@ export class Overlaps {
             return { moves: moves.filter(it => !dates.has(it.occurrence)), after };
         }
         if (!this.#unassign.input.checked && !this.#refit.input.checked)
-            return `Legs would overlap on ${counted(dates.size, 'date')}. Choose how to make room.`;
+            return `Legs would overlap on ${counted(dates.size, 'date')}. Choose how to resolve the overlaps.`;
         const after = this.#refit.input.checked ? fitting(blocked) : [];
         return { moves: moves.map(it => (dates.has(it.occurrence) ? { ...it, rotation: null } : it)), after };
     }

@@ -144,7 +144,7 @@ function leftLegsOf({ left, left_by_reason, replan, allows_ferries }) {
         const examples = others.length ? make('details', {}, make('summary', {}, first), rest) : first;
         return [make('span', { class: 'wraps' }, worded(reason)), flights.count.toLocaleString('en'), examples];
     });
-    const options = replan && allows_ferries ? '' : 'Selecting both options above may leave fewer. ';
+    const options = replan && allows_ferries ? '' : 'Selecting both options above may leave fewer legs unassigned. ';
     return [
         make('h3', { class: 'warned' }, 'Legs that stay unassigned'),
         table('Unassigned legs', ['Reason', '#Legs', 'First legs'], rows),

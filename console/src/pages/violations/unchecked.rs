@@ -102,7 +102,7 @@ pub(super) async fn status(
             details open[has_violations != Some(true)] {
                 summary { b { "The check found violations in the files" } }
                 ul { @for line in reported { li { (line) } } }
-                p.quiet { "This report includes legs without a rotation, and does not follow your edits." }
+                p.quiet { "This report includes legs without a rotation, and is not updated after your edits." }
             }
         }
         @if !items.is_empty() {

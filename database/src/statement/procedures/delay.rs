@@ -76,7 +76,7 @@ fn stop_warning(stops: &[ShortenedStop]) -> Option<SqlError> {
     let lines = Listed::first(LEGS_SHOWN, stops.iter()).lines(ToString::to_string);
     let warning = error!(WARNING, "a flight now continues before it has arrived")
         .with_detail(lines.join("\n"))
-        .with_hint("Move the other leg of the through stop too, with delay_leg.");
+        .with_hint("Call delay_leg for the flight's other leg at this stop too.");
     Some(warning)
 }
 

@@ -171,8 +171,8 @@ fn ferry_cost(argument: Option<&Datum>) -> Result<i64> {
         Some(Datum::Int4(cost)) if *cost <= 0 => Err(invalid("ferry_cost must be positive")
             .with_detail(format!("The argument is {cost}."))
             .with_hint(
-                "Pass 100 for each leg that a repair may open to avoid a ferry flight, \
-                 such as 500.",
+                "A leg that loses its airplane costs 100. With 500, a ferry flight costs as much \
+                 as five such legs.",
             )),
         Some(Datum::Int4(cost)) => Ok(i64::from(*cost)),
         _ => Ok(FERRY_COST_DEFAULT),

@@ -115,7 +115,10 @@ fn ferry_cost(argument: &Datum) -> Result<Option<i64>> {
         Datum::Int4(cost) if *cost < 1 => {
             Err(error!(INVALID_PARAMETER_VALUE, "ferry_cost must be positive")
                 .with_detail(format!("The argument is {cost}."))
-                .with_hint("A left leg costs 100. Pass 40 to allow two ferry flights for one leg."))
+                .with_hint(
+                    "A leg without an airplane costs 100. Pass 40 to allow two ferry flights that \
+                     give one more leg an airplane.",
+                ))
         }
         Datum::Int4(cost) => Ok(Some(i64::from(*cost))),
         _ => Ok(None),

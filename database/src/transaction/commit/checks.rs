@@ -273,7 +273,8 @@ pub(crate) fn conflict_error(found: Conflict, newest: &Snapshot) -> SqlError {
 
     let what = match found {
         Conflict::Anything => {
-            let detail = "Too much has changed since the transaction began to check for conflicts individually.";
+            let detail = "Other transactions have changed too many rows since this one began, \
+                          so the server cannot rule out a conflict.";
             return serialization_failure().with_detail(detail);
         }
         Conflict::Leg(leg) => match newest.leg(leg) {

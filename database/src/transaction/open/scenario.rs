@@ -57,7 +57,9 @@ impl ReportedConflicts {
 
 fn conflict_warning(message: String) -> SqlError {
     SqlError::new(SqlState::WARNING, message)
-        .with_detail("The scenario shows the plan's values in their place, and cannot be merged.")
+        .with_detail(
+            "The scenario shows the plan's values for the rows in conflict, and cannot be merged.",
+        )
         .with_hint("scenario_changes() lists the conflicts.")
 }
 

@@ -223,7 +223,7 @@ impl<'a> Editor<'a> {
             let present = departures(days[&day].visible(it.kind));
             let variation = present.iter().find(|it| present.len() > 1 && *it.1 == date);
             found = vec![Selection { day, variation: variation.map(|it| *it.0) }];
-            "moved into that date, because the input does not fit the one scheduled on it"
+            "moved into that date, because the input does not match the one scheduled on it"
         } else if (it.kind, it.mode) == (Kind::Asm, TimeMode::Utc)
             && is_displaced(days, &found, date)
         {

@@ -79,7 +79,7 @@ pub(super) fn unstored_part(
         _ => (first.len() <= 3, rest.is_empty()),
     };
     if !is_valid && value != NIL {
-        return Some(("the value does not fit the element", false));
+        return Some(("the value is not valid for this data element", false));
     }
     (!is_whole).then(|| {
         value.truncate(value.find('/').unwrap_or(value.len()));

@@ -177,7 +177,7 @@ impl Schedule<'_> {
             expected.flight = usual.designator.flight;
             if !operating.contains(&expected) {
                 let message = format!(
-                    "{} takes the place of {} in the round trip with {}",
+                    "{} operates instead of {} in the round trip with {}",
                     route(leg),
                     usual.flight(),
                     route(other)

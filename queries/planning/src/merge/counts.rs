@@ -155,7 +155,10 @@ pub(super) fn filed_edits_warning() -> SqlError {
              The seats and terminals of an SSIM export take precedence over the options \
              CONFIGURATIONS and TERMINALS of later exports.",
         )
-        .with_hint("To keep them as edits and options, roll back or undo this import.")
+        .with_hint(
+            "To keep protecting the edits from later files, and to keep the options in effect, \
+             roll back or undo this import.",
+        )
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -103,7 +103,8 @@ impl Omissions {
     pub fn unfiled_notice(&self) -> Option<SqlError> {
         self.unfiled.message(|legs| {
             error!(SUCCESSFUL_COMPLETION, "the import keeps {legs} that the file omits").with_hint(
-                "A leg without a filing counts as a planner's. Delete it if it does not operate.",
+                "These legs are not in filed_legs, so they count as entered by a planner, and \
+                 omitting them does not cancel them. Delete those that do not operate.",
             )
         })
     }

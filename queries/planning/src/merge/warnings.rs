@@ -199,7 +199,7 @@ impl LegWarning {
                 (leg, "was moved or deleted, but returns if the adjacent period has it".to_owned())
             }
             Self::Incomplete { changed, deleted } => {
-                (changed, format!("follows the file, but {} stays deleted", deleted.label()))
+                (changed, format!("has the file's values, but {} stays deleted", deleted.label()))
             }
             Self::Redated { leg, day, carried } => {
                 (leg, format!("{} as the flight of {}", carried.as_kept(), date(day.0)))
@@ -302,13 +302,16 @@ impl Topic {
         match self {
             Self::Move => (
                 "the file conflicts with legs that a planner has moved to another day or flight",
-                "A moved leg belongs to its new day and flight number. \
-                 Compare these flights with filed_legs, and edit the legs that should follow the file.",
+                "A moved leg belongs to its new day and flight number, so the file's changes to \
+                 its former flight do not apply to it. Compare these flights with filed_legs, and \
+                 edit the legs that should have the file's values.",
             ),
             Self::Misfit => (
                 "new seats, terminals or code shares do not apply to moved legs",
-                "A moved leg keeps its details while another route, aircraft type or time is filed \
-                 in its place. Give the leg the values in filed_legs, or apply an RPL with its own.",
+                "A moved leg keeps its seats, terminals and code shares while the flight that is \
+                 filed under its number and day has another route, aircraft type or time. If they \
+                 are the same flight, give the leg the values in filed_legs. Otherwise apply an \
+                 RPL message with the leg's own values.",
             ),
             Self::Boundary if input == Input::Messages => (
                 "flights may have been retimed across the boundary of the messages' periods",
@@ -327,29 +330,33 @@ impl Topic {
             ),
             Self::Midnight => (
                 "a retiming across midnight takes edits or ASMs to another day of origin",
-                "They stay with the flight of the same night. \
-                 Edit the legs if they were meant for the calendar day.",
+                "An edit, a deletion or an ASM stays with the flight of the same night, which now \
+                 has another date. If it was meant for the calendar day, edit the legs of both \
+                 days.",
             ),
             Self::Displacement => (
                 "flights with an edit, a deletion or an ASM move by over 12 hours",
-                "These stay with the day of origin, which can now be the flight of another night. \
-                 Check these days and the adjacent ones.",
+                "An edit, a deletion or an ASM stays with its day of origin, so it can now apply \
+                 to the flight of another night. Check these days and the adjacent ones.",
             ),
             Self::OtherRoute => (
                 "edits or deletions pass to flights with another route",
-                "They stay with the flight number and day. If the number now denotes another flight, \
-                 give these legs the values in filed_legs, and insert the deleted ones.",
+                "An edit or a deletion stays with its flight number and day, even if the route \
+                 changes. If the number now denotes another flight, give these legs the values in \
+                 filed_legs, and insert the deleted ones.",
             ),
             Self::Returning => (
                 "deleted flights may operate again under another number or day",
-                "A deletion ends when the carrier cancels the leg, and does not pass to a new leg. \
-                 Delete the new legs if they are the same flights.",
+                "The carrier has cancelled legs that a planner had deleted, and has added similar \
+                 ones, to which the deletions do not apply. Delete the new legs if they are the \
+                 same flights.",
             ),
             Self::Inherited => (
                 "rows inherit values from legs with another route",
-                "A missing column repeats the values of the flight number and day. \
-                 If the number now denotes another flight, add the columns Service type and \
-                 Operating carrier, and change the code shares with an SSIM file or a message.",
+                "If the file lacks a column, a row gets that value from the existing leg with its \
+                 flight number and day. If the number now denotes another flight, add the columns \
+                 Service type and Operating carrier, and change the code shares with an SSIM file \
+                 or a message.",
             ),
             Self::Doubling => (
                 "an ASM adds a flight that already departs on the other side of local midnight",

@@ -178,7 +178,7 @@ fn refuse_new_violations(snapshot: &Snapshot, rerouting: &Rerouting) -> Result<(
 }
 
 fn outdated(detail: String) -> SqlError {
-    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the fix no longer fits the schedule")
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the schedule has changed since the fix was suggested")
         .with_detail(detail)
         .with_hint("Call suggest_fixes again.")
 }

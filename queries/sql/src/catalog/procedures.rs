@@ -191,7 +191,8 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
             ],
             optional: 5,
             variadic: false,
-            description: "Reassigns and delays the legs in a window of time, to end violations and to fit open legs.",
+            description: "Reassigns and delays the legs in a window of time, to end violations \
+                          and to assign open legs.",
         },
         defaults: &[("max_delay", "'00:00:00'::interval"), ("ferry_cost", "10000")],
         privileges: &[(Select, "legs"), (Update, "legs")],

@@ -564,8 +564,8 @@ fn check_force(force: &[ForceColumns; 3], csv: bool, from: bool) -> Result<()> {
 pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
     cursor.expect("subscribe")?;
     cursor.take("to");
-    let hint =
-        "Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to follow legs, or subscribe to events.";
+    let hint = "Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to receive the changes of legs, or \
+                subscribe to events.";
     let relation = cursor.object_name().map_err(|error| error.with_hint(hint))?;
     let after = if cursor.take("after") { Some(cursor.string()?) } else { None };
     let with_snapshot = after.is_none() && cursor.take_all(&["with", "snapshot"]);

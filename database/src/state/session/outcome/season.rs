@@ -244,12 +244,12 @@ impl SeasonOutcome {
     pub(super) fn hint(&self) -> Option<String> {
         let hints = [
             (self.grounded_legs.count > 0).then_some(
-                "The plan assumes that the grounded legs fly. \
-                 If they do not, replan from the start of their maintenance period.",
+                "Some legs before from_time overlap a maintenance period, and the plan assumes \
+                 that they fly. If they do not, replan from the start of that period.",
             ),
             (self.left > 0).then_some(
-                "The view unassigned_legs has the left legs, \
-                 and fleet_requirements counts the airplanes that the schedule needs.",
+                "The view unassigned_legs lists the legs without an airplane, and \
+                 fleet_requirements counts the airplanes that the schedule needs.",
             ),
             (self.remedies.moves && !self.replan).then_some(
                 "To let the call move assigned legs, \
@@ -258,8 +258,9 @@ impl SeasonOutcome {
             (self.remedies.ferries && !self.allows_ferries)
                 .then_some("To let the call add ferry flights, pass ferry_cost => 40."),
             (self.missed_checks.count > 0 && self.replan && self.allows_ferries).then_some(
-                "No ferry flight in the window reaches a missed check: \
-                 move it, change its airport, or lift a closure that keeps the airplane away.",
+                "No ferry flight in the window can bring the airplane to its missed check. Change \
+                 the time or the airport of the check, or remove a closure that keeps the \
+                 airplane away.",
             ),
             (self.unregistered_airports.count > 0).then_some(
                 "Register the airports of unregistered_airports with their minimum ground times \

@@ -315,16 +315,22 @@ fn repair_hint(it: &RepairOutcome) -> Option<String> {
     };
     let hints = [
         (it.opened.count > 0 && it.can_raise_max_delay).then_some(delay),
-        it.lower_ferry_cost_keeps_legs
-            .then_some("A ferry flight can keep opened legs: try a lower ferry_cost, such as 500."),
+        it.lower_ferry_cost_keeps_legs.then_some(
+            "With a ferry flight, fewer legs would lose their airplane: try a lower ferry_cost, \
+             such as 500.",
+        ),
         (it.idle_airplanes.count > 0).then_some(
             "To use an idle airplane, add its ferry flights as legs, \
              and repair without registrations.",
         ),
-        misses(true)
-            .then_some("If a check is out of reach, move the check to another airport or time."),
-        misses(false)
-            .then_some("If a departure is out of reach, try a later to_time, or open that leg."),
+        misses(true).then_some(
+            "If an airplane cannot reach its check in time, move the check to another airport or \
+             time.",
+        ),
+        misses(false).then_some(
+            "If an airplane cannot reach a departure in time, try a later to_time, or set that \
+             leg's rotation_id to null.",
+        ),
         (!it.assumed_positions.is_empty()).then_some(POSITION_HINT),
     ];
     let hints: Vec<&str> = hints.into_iter().flatten().collect();

@@ -173,7 +173,8 @@ impl<'s> Review<'s> {
         match self.onward.fault(leg, rotation, onward)? {
             Some(OnwardFault::Cancelled) => self.cancelled_onward.add(flight, claim),
             Some(OnwardFault::OtherLeg(next)) => {
-                let describe = || format!("{}, but {} follows", claim(), next.label());
+                let describe =
+                    || format!("{}, but the airplane's next leg is {}", claim(), next.label());
                 self.other_onward.add(flight, describe);
             }
             None => {}

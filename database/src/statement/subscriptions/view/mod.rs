@@ -77,7 +77,7 @@ pub(crate) async fn copy_view_changes(
 fn check_session(context: &StatementContext) -> Result<()> {
     if context.settings.as_of().is_some() {
         return Err(SqlError::unsupported("cannot subscribe to a view as of a point in time")
-            .with_detail("A subscription follows the current rows.")
+            .with_detail("A subscription reports changes to the current rows.")
             .with_hint("Run RESET rotabase.as_of first."));
     }
     if context.names.are_changed()

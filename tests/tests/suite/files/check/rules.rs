@@ -55,7 +55,7 @@ fn a_return_on_another_day_or_under_another_number_is_named() {
     let record = file.lines().nth(3).unwrap();
     let stray = record.replace("12 4567", "  3    ").replace("X1  101", "X1  161");
     let file = file.replace(record, &format!("{record}\n{stray}"));
-    assert_only_finding(&file, 0, "flight_number", "X1161 VIE-FRA takes the place of X1101");
+    assert_only_finding(&file, 0, "flight_number", "X1161 VIE-FRA operates instead of X1101");
 }
 
 #[test]

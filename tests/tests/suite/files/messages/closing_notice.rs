@@ -97,7 +97,7 @@ fn onward_flights_are_compared_within_and_between_rotations() {
         ));
         let notice = server.psql(&format!("{FILE};")).err;
         let expected = "1 leg whose onward flight contradicts the rotations:\n  \
-            RB1/02NOV26 FRA-MUC names RB2, but RB4/02NOV26 MUC-FRA follows";
+            RB1/02NOV26 FRA-MUC names RB2, but the airplane's next leg is RB4/02NOV26 MUC-FRA";
         assert!(notice.contains(expected), "{notice}");
     }
 }

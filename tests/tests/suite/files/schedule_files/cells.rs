@@ -98,7 +98,8 @@ fn layout_in_a_hint_loads_the_file() {
     let server = Server::start();
     let text = "Seats,Trip,Date,Pickup,Dropoff,Out (UTC),Back (UTC)\n150,X1900,2026-11-07,FRA,LHR,14:00,15:40";
     let error = preview_text(&server, text, "", "").err;
-    let (_, layout) = error.lines().find_map(|it| it.split_once("first of each: ")).expect(&error);
+    let (_, layout) =
+        error.lines().find_map(|it| it.split_once("first choice of each: ")).expect(&error);
     let output = preview_text(&server, text, &format!(", {layout}"), LEGS);
     assert_eq!(output.out, "X1900/07 FRA 07 14:00 LHR 07 15:40\n", "{layout}: {}", output.err);
 }

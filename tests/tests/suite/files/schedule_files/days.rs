@@ -80,7 +80,7 @@ fn a_weekday_under_an_unknown_heading_is_a_question() {
     let digits = file("01-short-weekday-headings");
     for text in [digits.replace("1,2,3,4,5,6,7", "M,T,W,T,F,S,S"), digits] {
         let asked = refusal(&server, &text, "", "3 questions");
-        assert!(!asked.err.contains("first of each"), "{}", asked.err);
+        assert!(!asked.err.contains("first choice of each"), "{}", asked.err);
 
         let layout = r#"LAYOUT '{"columns":{"M":"monday","W":"wednesday","F":"friday"}}'"#;
         assert_loads(&server, &text, layout, COUNT, "28");

@@ -84,7 +84,7 @@ fn no_fix_or_repair_makes_a_stop_impossible() {
 
     plan.run(&format!("CALL {}", delay("1", "1000", "-1 minute")));
     assert_eq!(plan.run(&fixes), "");
-    plan.check(&apply, "", &["the fix no longer fits", "arrives 1 minute after"]);
+    plan.check(&apply, "", &["has changed since the fix", "arrives 1 minute after"]);
     plan.check(&repair, "1- 1B+-1 9A+70", &[]);
 
     // A stop that is already impossible does not get worse.

@@ -73,8 +73,8 @@ impl LaterLegs {
     pub(super) fn warn(self, converter: &mut CopyConverter) {
         let warning = self.0.warning(
             "been added later than the exported legs, and the import keeps such legs",
-            "A file cannot cancel a colleague's legs or those of its own earlier import. \
-             To cancel them, edit a newly exported timetable.",
+            "An edited timetable cancels only legs that existed when it was exported. To cancel \
+             later ones, export the timetable again and edit that file.",
         );
         if let Some(warning) = warning.filter(|_| converter.output.effects.may_read(Target::Legs)) {
             converter.output.notice(Severity::Warning, warning);

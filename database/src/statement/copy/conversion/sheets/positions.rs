@@ -63,7 +63,11 @@ pub(super) fn store(positions: &[Position], converter: &mut CopyConverter) -> Re
         selected.map(|(_, it)| format!("{} at {}", it.airplane, it.airport)).collect()
     };
     let skipped = [
-        (Outcome::HasLegs, "legs", "An airplane with legs is where they leave it."),
+        (
+            Outcome::HasLegs,
+            "legs",
+            "The legs of an airplane determine where it is. If they are wrong, correct them.",
+        ),
         (
             Outcome::HasOtherCheck,
             "an earlier check at another airport",

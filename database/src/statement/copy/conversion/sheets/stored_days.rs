@@ -110,7 +110,8 @@ impl<'r> StoredDays<'r> {
         );
         let suspects = self.suspects.warning(
             "been added within 18 hours of the same flight on an adjacent day",
-            "If the file retimes the stored legs, delete these, or add a column \"Day of origin\".",
+            "If the file was meant to retime the stored legs, delete the stored ones, or undo the \
+             import and add a column \"Day of origin\" with their dates.",
         );
         retimed.into_iter().chain(suspects)
     }

@@ -83,7 +83,8 @@ fn warn_of_gone_series(
         )
         .with_detail(lines.join("\n"))
         .with_hint(
-            "The legs from an earlier import of these rows stay. Edit a new export instead.",
+            "If these rows were imported before, the legs from that import still exist too. To \
+             replace them, export the timetable again and edit that file.",
         );
         converter.output.notice(Severity::Warning, warning);
     }
@@ -317,8 +318,8 @@ impl<'r> Timetable<'r> {
     fn warn(&mut self, converter: &mut CopyConverter) {
         let cancelled = std::mem::take(&mut self.cancelled_legs).warning(
             "been removed from the timetable, and the import cancels such legs",
-            "An exported row replaces its series. To change only some days, \
-             clear its \"Export stamp\".",
+            "An exported row replaces all legs of its series, so removing a day cancels that \
+             day's leg. To change only some days, clear its \"Export stamp\".",
         );
         let kept = std::mem::take(&mut self.kept_legs).warning(
             "been kept on days that the timetable omits",
