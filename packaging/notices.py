@@ -31,6 +31,11 @@ Zstandard, and libmimalloc-sys has mimalloc.
 The portable build also contains zlib (Zlib licence, (C) Jean-loup Gailly and Mark Adler), and GCC's libstdc++ and
 libgcc (GPL-3.0 with the GCC Runtime Library Exception 3.1). The time zone database is in the public domain."""
 
+POSTGRESQL = """\
+PostgreSQL (PostgreSQL License): the texts of many messages, the contents of the system catalog, such as the names and
+OIDs of types, functions, operators and settings, and the algorithms whose comments in queries/values name a source file
+of PostgreSQL"""
+
 
 class Notice(NamedTuple):
     component: str
@@ -92,6 +97,7 @@ def library_notice(library: Path) -> Notice:
 def main() -> None:
     notices = [
         Notice("The list of airports, from airportsdata (MIT)", read(ROOT / "queries/airports/data/LICENSE")),
+        Notice(POSTGRESQL, read(ROOT / "packaging/LICENSE.postgresql")),
         Notice("The Rust standard library (MIT OR Apache-2.0)", read(ROOT / "LICENSE")),
         *(notice for crate in crates() for notice in crate_notices(crate)),
         *(library_notice(Path(library)) for library in sys.argv[1:]),
