@@ -32,8 +32,8 @@ const TITLES: [&str; 6] = [
     "1 node",
     "3 nodes, 1 shard",
     "3 nodes, 16 shards",
-    "3 nodes, 1 shard, spread clients",
-    "3 nodes, 16 shards, spread clients",
+    "3 nodes, 1 shard, clients in 3 zones",
+    "3 nodes, 16 shards, clients in 3 zones",
 ];
 
 /// The ratios of one request on each deployment.
@@ -64,7 +64,7 @@ pub(super) fn run(options: &Options) -> Section {
             _ => spread(&cells[column - 1]),
         })
     });
-    Section { markdown: table(TITLES, &rows), chart: None, headlines }
+    Section { headlines, ..table(TITLES, &rows).into() }
 }
 
 fn worst(rows: &[Row]) -> Headline {
@@ -75,7 +75,7 @@ fn worst(rows: &[Row]) -> Headline {
         cells.min_by(|a, b| median(a.0).total_cmp(&median(b.0))).expect("there are requests");
 
     Headline {
-        workload: format!("Worst with cloud delays: {}, {title}", request.label()),
+        workload: format!("Worst case with cloud delays: {}, on {title}", request.label()),
         ratios: [spread(ratios), String::new()],
     }
 }

@@ -45,5 +45,5 @@ pub(super) fn run(options: &Options) -> Section {
     }
 
     let markdown = table(["Transaction", "Per second", RELATIVE], &rows);
-    Section { markdown, chart: None, headlines }
+    Section { headlines, ..markdown.into() }
 }

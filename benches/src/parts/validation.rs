@@ -78,7 +78,7 @@ pub(super) fn run(options: &Options) -> Section {
 
     let markdown =
         table(["Query", "Time (ms)", RELATIVE, WITH_TRIGGERS], &[all, rotation, list, legs, leg]);
-    Section { markdown, chart: None, headlines }
+    Section { headlines, ..markdown.into() }
 }
 
 fn once(sql: &str) -> Vec<Call> {

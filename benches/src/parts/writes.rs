@@ -39,5 +39,5 @@ pub(super) fn run(options: &Options) -> Section {
     }
 
     let markdown = table(["Workload", "Per second", RELATIVE, WITH_TRIGGERS], &rows);
-    Section { markdown, chart: None, headlines }
+    Section { headlines, ..markdown.into() }
 }

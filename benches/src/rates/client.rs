@@ -40,10 +40,10 @@ impl Request {
             Self::InsertWithId => "INSERT with a chosen id",
             Self::SelectAndUpdate => "SELECT and UPDATE",
             Self::UpdateTwoRotations => "UPDATEs in two rotations",
-            Self::List => "List of 20 legs and UPDATE",
-            Self::UnvalidatedList => "List and UPDATE with `rotabase.validate_reads = off`",
+            Self::List => "SELECT of 20 legs and UPDATE of one",
+            Self::UnvalidatedList => "SELECT of 20 legs and UPDATE with `validate_reads = off`",
             Self::LockingSelectAndUpdate => "SELECT and UPDATE with `locking`",
-            Self::LockingList => "List and UPDATE with `locking`",
+            Self::LockingList => "SELECT of 20 legs and UPDATE with `locking`",
         }
     }
 

@@ -14,6 +14,8 @@ pub(crate) struct Section {
     pub(crate) markdown: String,
     pub(crate) chart: Option<Chart>,
     pub(crate) headlines: Vec<Headline>,
+    /// The paragraph below the README's table, for a result that is no comparison with PostgreSQL. One part has it.
+    pub(crate) summary: Option<String>,
 }
 
 impl From<String> for Section {

@@ -29,6 +29,7 @@ impl Pages {
     /// Removes all figures and then records a new setup, so that an interrupted run leaves no figure of another one.
     pub(crate) fn reset(&self, setup: &Setup) -> Result<(), String> {
         self.replace(README, "headlines", NOT_MEASURED)?;
+        self.replace(README, "summary", "")?;
         for part in PARTS.iter().filter(|part| part.anchor.is_some()) {
             self.replace(PAGE, part.name, NOT_MEASURED)?;
 
@@ -56,7 +57,7 @@ impl Pages {
         }
     }
 
-    /// Replaces the tables, the chart and the headlines of a part.
+    /// Replaces the tables, the chart, the headlines and the summary of a part.
     pub(crate) fn publish(&self, part: &Part, section: &Section) -> Result<(), String> {
         let Some(own_anchor) = part.anchor else { return Ok(()) };
 
@@ -66,6 +67,11 @@ impl Pages {
             markdown = format!("{markdown}\n![{}](../{}.svg)\n", chart.description, part.name);
         }
         self.replace(PAGE, part.name, &markdown)?;
+
+        if let Some(summary) = &section.summary {
+            let paragraph = format!("{summary} See the [method]({PAGE}#{own_anchor}).\n");
+            self.replace(README, "summary", &paragraph)?;
+        }
 
         let (readme, block) = self.find(README, "headlines")?;
         let mut headlines = table(["Workload", RELATIVE, WITH_TRIGGERS], &[]);
@@ -145,6 +151,7 @@ mod tests {
             markdown: format!("{label}\n"),
             chart: Some(Chart { description: "", svg: String::new() }),
             headlines: vec![Headline { workload: label.to_owned(), ratios: Default::default() }],
+            summary: None,
         }
     }
 
@@ -166,6 +173,18 @@ mod tests {
         assert_eq!(labels, ["new", "kept"]);
         assert!(block(&pages, PAGE, PARTS[0].name).starts_with("new"));
         assert!(block(&pages, PAGE, PARTS[1].name).starts_with("kept"));
+    }
+
+    #[test]
+    fn the_summary_outlasts_other_parts_but_not_its_setup() {
+        let (_root, pages) = checkout();
+        let summary = Some("Reads scale.".to_owned());
+        pages.publish(&PARTS[0], &Section { summary, ..section("first") }).unwrap();
+        pages.publish(&PARTS[1], &section("second")).unwrap();
+        assert!(block(&pages, README, "summary").starts_with("Reads scale."));
+
+        pages.reset(&setup("second")).unwrap();
+        assert_eq!(block(&pages, README, "summary"), "");
     }
 
     #[test]

@@ -14,7 +14,7 @@ use serde_json::Value;
 use self::shares::Shares;
 use crate::options::Options;
 use crate::process::{cpu_seconds, settle};
-use crate::report::figures::quantity;
+use crate::report::figures::{quantity, ratio};
 use crate::report::lines::{self, LineChart, Series};
 use crate::report::{Chart, Section, table};
 use crate::statistics::median;
@@ -74,6 +74,7 @@ pub(super) fn run(options: &Options) -> Section {
         series.push(Series { label: level, points });
     }
 
+    let summary = summarise(&series[0]);
     let svg = lines::draw(&LineChart {
         title: "Reads relative to one replica",
         axis: "read replicas",
@@ -84,7 +85,18 @@ pub(super) fn run(options: &Options) -> Section {
     let chart = Chart { description: "Reads by replica count, measured on one host", svg };
     let titles =
         ["Consistency", "Replicas", "Reads/s", "Relative to one", "Primary's use of a core"];
-    Section { chart: Some(chart), ..table(titles, &rows).into() }
+    Section { chart: Some(chart), summary: Some(summary), ..table(titles, &rows).into() }
+}
+
+/// States the speedup of the most replicas at one consistency level.
+fn summarise(series: &Series) -> String {
+    let &(replicas, speedup) = series.points.last().expect("a round has steps");
+    format!(
+        "Reads scale out: {replicas} read replicas serve {} times the `{}` reads of one. Such reads may lag \
+         behind other sessions' writes. This is a model on one host, where each replica gets an equal CPU share.",
+        ratio(speedup),
+        series.label,
+    )
 }
 
 struct Bench {

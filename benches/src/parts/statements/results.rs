@@ -34,7 +34,7 @@ pub(super) fn section(options: &Options, mut timings: Vec<Timing<'_>>) -> Sectio
     }
 
     let worst = all[all.len() - 1];
-    let worst_label = format!("The worst of them: {}", worst.entry.name);
+    let worst_label = format!("Worst everyday statement: {}", worst.entry.name);
     let [plain, with_triggers] = means(&[worst]);
     rows.push([worst_label.clone(), String::new(), plain, with_triggers]);
 
@@ -50,6 +50,7 @@ pub(super) fn section(options: &Options, mut timings: Vec<Timing<'_>>) -> Sectio
             Headline { workload, ratios: means(&all) },
             Headline { workload: worst_label, ratios: means(&[worst]) },
         ],
+        summary: None,
     }
 }
 
