@@ -51,6 +51,7 @@ fn dependencies(objects: &Objects, rows: &mut TableBuilder<'_>) {
         indexes(class, rows);
         foreign_keys(objects, class, rows);
     }
+    super::extensions::members(objects, rows);
 }
 
 /// A catalog OID, an object OID and an optional 0-based column index.

@@ -2,6 +2,7 @@
 
 mod activity;
 mod dependencies;
+mod extensions;
 mod functions;
 mod indexes;
 mod monitoring;
@@ -23,6 +24,7 @@ use super::generator::RowGenerator;
 pub(super) static GENERATORS: &[&[RowGenerator]] = &[
     activity::GENERATORS,
     dependencies::GENERATORS,
+    extensions::GENERATORS,
     functions::GENERATORS,
     indexes::GENERATORS,
     monitoring::GENERATORS,

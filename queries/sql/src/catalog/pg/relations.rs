@@ -281,6 +281,7 @@ fn descriptions(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for schema in objects.namespaces.iter().filter(|schema| !schema.comment.is_empty()) {
         rows.push([oid(schema.oid), oid(PG_NAMESPACE), int4(0), text(schema.comment)]);
     }
+    super::extensions::description(objects, rows);
 }
 
 /// Lists one `_RETURN` rule per view, as in PostgreSQL.

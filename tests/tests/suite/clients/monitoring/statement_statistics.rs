@@ -1,8 +1,10 @@
 //! `pg_stat_statements` and the latency histogram.
 
 use std::fmt::Write as _;
+use std::process::Command;
 
 use rotabase_tests::server::Server;
+use rotabase_tests::tool::{postgres_program, run};
 
 #[tokio::test]
 async fn executions_are_grouped_without_their_literals() {
@@ -70,6 +72,24 @@ fn monitoring_tools_find_the_function_and_the_unmeasured_columns() {
         );
         assert_eq!(server.rows(&query), format!("1|0|{has_texts}"));
     }
+}
+
+#[test]
+fn the_extension_is_listed_but_not_dumped() {
+    let server = Server::start();
+    let created = server.psql("CREATE EXTENSION IF NOT EXISTS pg_stat_statements;");
+    assert!(created.err.contains("already exists, skipping"), "{created:?}");
+    let listed = server.rows("\\dx");
+    assert!(listed.contains("pg_stat_statements|1.10|pg_catalog|track execution"), "{listed}");
+    let members = server.rows("\\dx+");
+    assert!(members.contains("view pg_stat_statements"), "{members}");
+    let available = "SELECT name, installed_version, installed
+        FROM pg_available_extensions JOIN pg_available_extension_versions USING (name);";
+    assert_eq!(server.rows(available), "pg_stat_statements|1.10|t");
+
+    let mut pg_dump = Command::new(postgres_program("pg_dump"));
+    let dump = run(pg_dump.args(["--dbname", &server.conninfo()]), "").expect_success();
+    assert!(!dump.contains("EXTENSION") && !dump.contains("pg_stat_statements"), "{dump}");
 }
 
 #[test]
