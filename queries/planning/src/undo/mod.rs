@@ -17,6 +17,7 @@
 pub(crate) mod commands;
 pub(crate) mod fields;
 pub(crate) mod filing;
+mod moved_periods;
 pub(crate) mod obstacle;
 pub(crate) mod offsets;
 pub(crate) mod state;
@@ -30,6 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use fields::{Conflict, Tolerance, check_route, revert};
+use moved_periods::AddedPeriods;
 use obstacle::differs;
 pub use obstacle::{Changed, Culprit, Obstacle};
 use offsets::RestoredZones;
@@ -115,12 +117,15 @@ pub fn undo(
         for (subject, now) in state::now(snapshot, &unknown)? {
             works.insert(subject, SubjectUndo { back: now.clone(), now });
         }
+
+        let added = AddedPeriods::of(&done, &works);
         for (subject, done) in done {
             limits.check()?;
             let Some(work) = works.get(&subject) else { continue };
             match back([&done.found, &done.left, &work.back], Tolerance::Expected) {
                 Ok(mut back) => {
                     derive_offsets(snapshot, &works, [&done.found, &work.back], &mut back)?;
+                    added.continue_revisions(&done, &mut back);
                     works.entry(subject).and_modify(|work| work.back = back);
                 }
                 Err(conflict) => {
