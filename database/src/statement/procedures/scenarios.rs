@@ -115,12 +115,9 @@ pub(super) fn merge(context: &StatementContext, arguments: &[Datum]) -> Result<C
         let (appeared, ended) = merge_effects(&applied, snapshot, limits)?;
         let [rows, appeared, ended] = [applied.entries.len(), appeared, ended].map(count);
         let outcome = Outcome::Merge(MergeOutcome { rows, appeared, ended });
-        let warnings = [
-            duplicates_warning(applied.duplicates(snapshot, limits)?, &readable),
-            competing_moves_warning(applied.competing_moves(snapshot)?, &readable),
-        ];
-        let warn = |error| Notice { severity: Severity::Warning, error }.into();
-        let notices = warnings.into_iter().flatten().map(warn).chain([outcome.into()]).collect();
+        let warning = duplicates_warning(applied.duplicates(snapshot, limits)?, &readable);
+        let warning = warning.map(|error| Notice { severity: Severity::Warning, error }.into());
+        let notices = warning.into_iter().chain([outcome.into()]).collect();
         Ok(Computation { notices, ..commands.into() })
     });
     change.note = note;
@@ -142,25 +139,6 @@ fn duplicates_warning(legs: Vec<String>, readable: &[&str]) -> Option<SqlError> 
     } else {
         warning
     })
-}
-
-/// Returns a warning if both sides have moved rows from one airplane. It lists the `moves` only if they are `readable`.
-fn competing_moves_warning(moves: Vec<String>, readable: &[&str]) -> Option<SqlError> {
-    let moves =
-        Some(Listed::first(CONFLICTS_LISTED, moves.into_iter())).filter(|it| it.count > 0)?;
-    let rows =
-        counted(moves.count, "rotation or maintenance period", "rotations or maintenance periods");
-    let warning = SqlError::new(
-        SqlState::WARNING,
-        format!("the merge moves {rows} that the plan has moved or deleted"),
-    )
-    .with_hint("Check the airplanes, and remove the rows that you do not want.");
-
-    let tables = ["airplanes", "rotations", "maintenance_periods"];
-    if !tables.iter().all(|table| readable.contains(table)) {
-        return Some(warning);
-    }
-    Some(warning.with_detail(moves.lines(String::clone).join("\n")))
 }
 
 /// Adds an edit to the open transaction of a scenario.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use rotabase_engine::schedule::{ChildKey, RotationId};
+use rotabase_engine::schedule::{ChildKey, Registration, RotationId};
 
 use crate::undo::filing::Days;
 
@@ -32,6 +32,8 @@ pub(super) enum Reason {
     Added,
     /// One side has renumbered the leg, and the other has imported another route or other times for it.
     Renumbered,
+    /// The plan has moved the named rotation or maintenance period to another airplane than the scenario.
+    Moved { moved: String, planned: Registration, own: Registration },
     /// The leg would not arrive after it departs.
     Times,
     /// The row refers to this rotation, which is gone.
@@ -68,6 +70,10 @@ impl EntryConflict {
                 "One side has renumbered {row}, \
                  and the other has imported another route or other times for it. \
                  Drop this change, and make it again if it is still needed."
+            ),
+            Reason::Moved { moved, planned, own } => format!(
+                "{rival} has moved {moved} to airplane {planned}, \
+                 but the scenario moves it to airplane {own}."
             ),
             Reason::Times => {
                 format!("With the plan's new times, {row} would not arrive after it departs.")

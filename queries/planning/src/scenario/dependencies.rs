@@ -1,8 +1,8 @@
 //! Finds the entries whose effect can depend on a changed row, and the entries that those depend on in turn.
 //!
-//! This module mirrors [`super::constraints`], [`super::adoption`] and [`super::renumbered_legs`]: it must reach every
-//! entry that they look up. The earlier view serves as the index of the entries' targets. It lacks the entries in
-//! conflict, so the caller lists those as changed.
+//! This module mirrors [`super::constraints`], [`super::adoption`], [`super::renumbered_legs`] and
+//! [`super::competing_moves`]: it must reach every entry that they look up. The earlier view serves as the index of the
+//! entries' targets. It lacks the entries in conflict, so the caller lists those as changed.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
+use super::competing_moves::{SharedMove, can_move, shared_moves};
 use super::constraints::references;
 use super::rows::{leg_in, states, subject_of};
 use super::target;
@@ -28,12 +29,20 @@ pub(super) fn dependent_entries(
 ) -> Result<Vec<ScenarioEntry>> {
     let (mut seen, mut entries) = (changed.clone(), Vec::new());
     let mut waiting: Vec<RowKey> = changed.iter().copied().collect();
+    let mut has_moves = false;
     while let Some(key) = waiting.pop() {
         limits.check()?;
         let entry = plan.scenario_entry(scenario, key)?;
         if entry.is_some() || changed.contains(&key) {
             let found = neighbours(snapshots, key, entry.as_ref())?;
             waiting.extend(found.into_iter().filter(|it| seen.insert(*it)));
+        }
+
+        // No snapshot links a rotation or period to an airplane that both sides have removed it from.
+        if can_move(key) && !has_moves {
+            has_moves = true;
+            let moves = shared_moves(plan, &plan.scenario_fleet_entries(scenario)?, limits)?;
+            waiting.extend(moves.iter().flat_map(SharedMove::keys).filter(|it| seen.insert(*it)));
         }
 
         // A file that agrees with a retiming changes only the filing, and can put a renumbering in conflict.

@@ -10,6 +10,7 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, error};
 
+use super::competing_moves::{can_move, keep_second_assignments};
 use super::filed_change::FiledChange;
 use super::rows::{filing_of, filing_row};
 use super::{AppliedScenario, ENTRIES_MAX, adoption, compare, merge_filing, target};
@@ -59,6 +60,16 @@ pub fn record_edits(
             edits.insert(key, entry);
         }
     }
+
+    // A write that repeats an entry in conflict adds nothing to `edits`.
+    if written.iter().any(|key| can_move(*key)) {
+        let removals =
+            |edits: &Edits| edits.values().map(|it| u64::from(it.is_none())).sum::<u64>();
+        count += removals(&edits);
+        keep_second_assignments([plan, view], scenario.id(), &mut edits, limits)?;
+        count -= removals(&edits);
+    }
+
     if count > ENTRIES_MAX {
         let idle = idle_deletions(plan, scenario, &edits)?;
         return Err(too_large(scenario, &count.to_string(), idle));

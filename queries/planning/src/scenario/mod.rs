@@ -210,18 +210,17 @@ impl AppliedScenario {
         let states = states(plan, stored.iter().map(|entry| entry.key))?;
         let planned = |key: RowKey| states[&subject_of(key)].row(key);
 
-        let mut renumbered = BTreeSet::new();
-        for entry in stored.iter().filter(|it| matches!(it.key, RowKey::Leg(_))) {
-            limits.check()?;
-            if tolerance == Tolerance::Merge
-                && renumbered_legs::is_in_conflict(
-                    plan,
-                    &stored,
-                    entry,
-                    planned(entry.key).as_ref(),
-                )?
-            {
-                renumbered.insert(entry.key);
+        let mut rejected = BTreeMap::new();
+        if tolerance == Tolerance::Merge {
+            for entry in stored.iter().filter(|it| matches!(it.key, RowKey::Leg(_))) {
+                limits.check()?;
+                let now = planned(entry.key);
+                if renumbered_legs::is_in_conflict(plan, &stored, entry, now.as_ref())? {
+                    rejected.insert(entry.key, Reason::Renumbered);
+                }
+            }
+            for shared in competing_moves::shared_moves(plan, &stored, limits)? {
+                rejected.extend(shared.conflicts());
             }
         }
 
@@ -229,8 +228,8 @@ impl AppliedScenario {
             limits.check()?;
             let key = entry.key;
             let mut applied = AppliedEntry::new(entry, planned(key), tolerance);
-            if renumbered.contains(&key) {
-                applied.reject(Reason::Renumbered);
+            if let Some(reason) = rejected.remove(&key) {
+                applied.reject(reason);
             }
             Ok(applied)
         };

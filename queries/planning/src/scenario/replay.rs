@@ -7,6 +7,7 @@ use rotabase_executor::tables::CommandRequest;
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, SqlState};
 
+use super::competing_moves::{SharedMove, shared_moves};
 use super::constraints::references;
 use super::filed_change::FiledChange;
 use super::rows::{filing_of, filing_row, states, subject_of};
@@ -48,11 +49,15 @@ impl Replay {
                 let mut entries = adoption::entries(view.plan(), scenario, limits)?.entries;
                 renumbered_legs::prevail(view.plan(), &mut entries)?;
                 let edited: BTreeSet<RowKey> = entries.iter().map(|it| it.key).collect();
-                entries
-                    .retain(|it| keys.contains(&(it.key.table().to_owned(), it.key.to_string())));
+                let is_chosen =
+                    |key: RowKey| keys.contains(&(key.table().to_owned(), key.to_string()));
+                let mut moves = shared_moves(view.plan(), &entries, limits)?;
+                moves.retain(|it| it.keys().any(is_chosen));
+
+                entries.retain(|it| is_chosen(it.key));
                 entries.extend(reverted_imports(view, &entries, &edited)?);
                 (
-                    with_consequences(view, entries, limits)?,
+                    with_consequences(view, entries, &moves, limits)?,
                     Tolerance::Any,
                     "the scenario's values cannot be kept",
                 )
@@ -128,10 +133,11 @@ fn reverted_imports(
 }
 
 /// Adds the entries that let `entries` apply: legs in the way become open, a deleted row takes its assignments and child
-/// rows along, and a missing rotation returns without a name.
+/// rows along, a missing rotation returns without a name, and the `moves` replace those of the plan.
 fn with_consequences(
     view: &Snapshot,
     entries: Vec<ScenarioEntry>,
+    moves: &[SharedMove],
     limits: &Limits,
 ) -> Result<Vec<ScenarioEntry>> {
     let shown = states(view, entries.iter().map(|it| it.key))?;
@@ -140,7 +146,9 @@ fn with_consequences(
         Some(state) => Ok(state.row(key)),
         None => states(view, [key].into_iter()).map(|it| it[&subject_of(key)].row(key)),
     };
-    let (mut all, mut chosen) = (BTreeMap::new(), Vec::new());
+
+    let mut yielding: Vec<_> = moves.iter().flat_map(SharedMove::rival_rows).collect();
+    let mut chosen = Vec::new();
     for mut entry in entries {
         limits.check()?;
         let now = row_of(entry.key)?;
@@ -149,15 +157,19 @@ fn with_consequences(
             entry.before = now;
             entry.after.clone()
         });
-        for key in affected(view, entry.key, target.as_ref())? {
-            limits.check()?;
-            let before = all.remove(&key).map_or_else(
-                || row_of(key).map(|row| ScenarioEntry { key, before: row.clone(), after: row }),
-                Ok,
-            )?;
-            all.insert(key, yielded(before, entry.key));
-        }
+        let keys = affected(view, entry.key, target.as_ref())?;
+        yielding.extend(keys.into_iter().map(|key| (key, entry.key)));
         chosen.push((entry.key, entry));
+    }
+
+    let mut all = BTreeMap::new();
+    for (key, cause) in yielding {
+        limits.check()?;
+        let before = all.remove(&key).map_or_else(
+            || row_of(key).map(|row| ScenarioEntry { key, before: row.clone(), after: row }),
+            Ok,
+        )?;
+        all.insert(key, yielded(before, cause));
     }
     all.extend(chosen);
     Ok(all.into_values().collect())

@@ -342,7 +342,7 @@ fn revert_rotations(change: &RowVersions<'_, OwnerRow>, back: &mut OwnerRow) -> 
 }
 
 /// Returns the rotations of `one` that the sorted `other` lacks.
-pub(super) fn difference<'a>(
+pub(crate) fn difference<'a>(
     one: &'a [RotationId],
     other: &'a [RotationId],
 ) -> impl Iterator<Item = &'a RotationId> {

@@ -3,7 +3,7 @@
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{
-    AggregateId, Event, NewScenario, RowKey, ScenarioEntry, ScenarioId,
+    AggregateId, Event, LegId, NewScenario, RowKey, ScenarioEntry, ScenarioId,
 };
 
 use crate::layout::key::{Key, table};
@@ -207,6 +207,20 @@ impl Snapshot {
         }
         let mut entries = self.chunk(&mut entries_of(id), usize::MAX, |_, it| decode_entry(it))?;
         entries.sort_by_key(|entry| entry.key);
+        Ok(entries)
+    }
+
+    /// Returns the entries of a scenario for airplanes and maintenance periods, in no particular order.
+    pub fn scenario_fleet_entries(&self, id: ScenarioId) -> Result<Vec<ScenarioEntry>> {
+        if self.scenario(id)?.is_none_or(|it| it.entries == 0) {
+            return Ok(Vec::new());
+        }
+
+        // Most entries are those of legs, which are stored last.
+        let first_leg = entry_key(id, RowKey::Leg(LegId(uuid::Uuid::nil())));
+        let mut range = Range { to: Some(first_leg), ..entries_of(id) };
+        let mut entries = self.chunk(&mut range, usize::MAX, |_, it| decode_entry(it))?;
+        entries.retain(|entry| matches!(entry.key, RowKey::Airplane(_) | RowKey::Period(..)));
         Ok(entries)
     }
 

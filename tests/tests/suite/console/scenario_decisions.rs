@@ -290,6 +290,29 @@ fn keeping_a_cancellation_also_cancels_the_leg_that_the_plan_has_added() {
 }
 
 #[test]
+fn keeping_a_move_takes_the_row_from_the_plans_airplane() {
+    let (server, client) = super::empty();
+    asked(
+        &server,
+        "INSERT INTO airplanes (registration) VALUES ('X-A'), ('X-B'), ('X-C');
+         INSERT INTO rotations (name) VALUES ('week');
+         INSERT INTO airplane_rotations (registration, rotation) VALUES ('X-A', 'week');
+         INSERT INTO maintenance_periods (registration, starts_at, ends_at) VALUES ('X-A', '2027-01-01', '2027-01-02');
+         CALL create_scenario('s')",
+    );
+
+    for table in ["airplane_rotations", "maintenance_periods"] {
+        asked_in(&server, "s", &format!("UPDATE {table} SET registration = 'X-B'"));
+        asked(&server, &format!("UPDATE {table} SET registration = 'X-C'"));
+        assert_eq!(asked(&server, CONFLICTS), "1");
+
+        decide(&client, "keep").shows(&["Saved in the scenario"]);
+        asked(&server, "CALL merge_scenario('s')");
+        assert_eq!(asked(&server, &format!("SELECT registration FROM {table}")), "X-B");
+    }
+}
+
+#[test]
 fn reverted_diversion_gets_the_offset_at_the_current_time() {
     let (server, client) = super::empty();
     asked(
