@@ -68,6 +68,10 @@ impl Database {
         }
         let (current, is_derived) = (self.current_timelines(), !self.origins().is_empty());
         beyond.any(|(shard, position)| {
+            if shard.0 >= self.shards_count() {
+                return true;
+            }
+
             let timeline = current.get(usize::from(shard.0)).copied().unwrap_or_default();
             match timeline.to_internal(position) {
                 None => true,

@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use super::options::ReplicaOptions;
 use super::progress::lsn;
 use super::status::{Replica, Stream};
-use super::upstream::{HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
+use super::upstream::{Entries, HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
 use super::{catch_up, choice, requests, seeding};
 use crate::state::node::Database;
 use crate::state::node::completeness::CompletenessRecord;
@@ -209,7 +209,7 @@ impl<'a> Attempt<'a> {
     async fn run(&mut self) -> Result<Infallible, FollowError> {
         let (database, replica, node) = (self.database, self.replica, self.node);
         let upstream = Upstream::connect(node, &replica.options, &replica.resolver).await?;
-        let mut entries = upstream.entries(&database.node().resume()).await?;
+        let mut entries = self.subscribe(&upstream).await?;
 
         let begun = Instant::now();
         let mut before = self.had.clone();
@@ -251,6 +251,21 @@ impl<'a> Attempt<'a> {
                 return Err(FollowError::Behind);
             }
         }
+    }
+
+    /// Subscribes to the entries that continue the local log.
+    async fn subscribe(&self, upstream: &Upstream) -> Result<Entries, FollowError> {
+        let error = match upstream.entries(&self.database.node().resume()).await {
+            Err(error) if error.may_reject_positions() => error,
+            result => return Ok(result?),
+        };
+
+        // An upstream with fewer shards rejects the positions before its greeting, so request one without them.
+        let hello = upstream.entries(&Positions::default()).await?.hello().await?;
+        if !self.replica.is_own_cluster(&hello) {
+            return Err(FollowError::OtherCluster);
+        }
+        Err(error.into())
     }
 
     /// Handles messages of the stream that has `begun` at that time.

@@ -180,6 +180,14 @@ impl UpstreamError {
         )
     }
 
+    /// Returns whether the error has a SQLSTATE with which an upstream rejects a position of a shard that it lacks.
+    pub(super) fn may_reject_positions(&self) -> bool {
+        let Self::Protocol(error) = self else { return false };
+        let states =
+            [SqlState::INVALID_PARAMETER_VALUE, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE];
+        error.code().is_some_and(|code| states.iter().any(|state| state.0 == code.code()))
+    }
+
     /// Returns the error to report if the upstream is a write node. `action` is the verb for the attempted use of it.
     pub(crate) fn write_node_refusal(&self, action: &str) -> Option<SqlError> {
         let Self::Protocol(error) = self else { return None };

@@ -236,6 +236,15 @@ async fn old_positions_belong_to_another_history_only_if_the_count_changes() {
     }
 }
 
+#[tokio::test]
+async fn read_after_a_position_of_a_missing_shard_fails_without_waiting() {
+    let server = Server::start_with_shards(2);
+    let client = TestClient::to(&server).await;
+
+    client.run("SET statement_timeout = '10s'; SET rotabase.read_after = '3:1048576'").await;
+    client.refused("SELECT * FROM rotations", "55000").await;
+}
+
 #[test]
 #[ignore = "slow"]
 fn killed_restore_does_not_start_and_can_be_repeated() {

@@ -34,20 +34,29 @@ fn a_replica_that_restarts_without_its_upstream_serves_its_data() {
 
 #[test]
 fn replica_of_a_restored_primary_rejects_strong_reads_and_is_not_ready() {
+    check_replica_of_restored_primary("1");
+}
+
+#[test]
+fn replica_with_more_shards_than_its_restored_primary_is_not_ready() {
+    check_replica_of_restored_primary("4");
+}
+
+/// Restores a primary that has `shards` as one with a single shard, at the same address.
+fn check_replica_of_restored_primary(shards: &str) {
     let directory = tempfile::tempdir().unwrap();
     let path = |name| directory.path().join(name);
-    let mut primary = Server::try_start_at(free_port(), &path("primary"), &[]).unwrap();
+    let mut primary =
+        Server::try_start_at(free_port(), &path("primary"), &["--shards", shards]).unwrap();
     primary.run(INSERT);
     command::back_up(&primary, &path("backup")).expect_success();
-    for _ in 0..5 {
-        primary.run("INSERT INTO rotations (name) VALUES ('lost');");
-    }
+    primary.run(&"INSERT INTO rotations (name) VALUES ('lost');\n".repeat(20));
     let replica = Server::start_on(&path("replica"), &["--replica-of", &primary.address()]);
     let strong = "SELECT count(*) FROM rotations;";
-    assert_eq!(replica.run(strong), "5\n");
+    assert_eq!(replica.run(strong), "20\n");
 
     primary.kill();
-    command::restore(&path("backup"), &path("restored"), &[]).expect_success();
+    command::restore(&path("backup"), &path("restored"), &["--shards", "1"]).expect_success();
     let _restored = Server::try_start_at(primary.port, &path("restored"), &[]).unwrap();
 
     let read = replica.psql_with(&["-v", "VERBOSITY=verbose"], strong);
