@@ -43,6 +43,30 @@ impl Movable {
         })
     }
 
+    fn is_on_any(
+        self,
+        airplanes: impl Iterator<Item = Registration>,
+        snapshot: &Snapshot,
+    ) -> Result<bool> {
+        for airplane in airplanes {
+            if self.is_on(airplane, snapshot)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Removes it from a state of the row that [`Self::key`] names.
+    fn remove_from(self, row: &mut Option<RowState>) {
+        match (self, row) {
+            (Self::Rotation(id), Some(RowState::Airplane { rotations, .. })) => {
+                rotations.retain(|rotation| *rotation != id);
+            }
+            (Self::Rotation(_), _) => {}
+            (Self::Period(_), period) => *period = None,
+        }
+    }
+
     fn airplanes(self, snapshot: &Snapshot) -> Result<Vec<Registration>> {
         if let Self::Rotation(id) = self {
             let rows = snapshot.airplanes_of_rotation(id)?;
@@ -155,38 +179,55 @@ pub(super) fn shared_moves<'e>(
     Ok(moves)
 }
 
-/// Extends the `edits` of a transaction whose `view` shows a rotation or period on both its own and the plan's airplane.
-/// That second assignment is deliberate, so the scenario forgets the removal that would make it a competing move.
-pub(super) fn keep_second_assignments(
+/// Extends the `edits` of a transaction that has decided a competing move, so that the scenario keeps showing its `view`.
+///
+/// - If the view has the rotation or period on both the scenario's and the plan's airplane, that second assignment is
+///   deliberate. The scenario forgets the removal that would make it a competing move.
+/// - If the view has it on neither, the transaction has moved it again or deleted it. The scenario forgets the addition
+///   that was in conflict, which would otherwise apply.
+pub(super) fn settle_moves(
     [plan, view]: [&Snapshot; 2],
     scenario: ScenarioId,
     edits: &mut Edits,
     limits: &Limits,
 ) -> Result<()> {
     let stored = plan.scenario_fleet_entries(scenario)?;
+    let earlier_moves = shared_moves(plan, &stored, limits)?;
     let mut entries: Edits = stored.into_iter().map(|entry| (entry.key, Some(entry))).collect();
     let edited = edits.iter().filter(|(key, _)| can_move(**key));
     entries.extend(edited.map(|(key, entry)| (*key, entry.clone())));
 
-    let mut sources = BTreeSet::new();
-    for shared in shared_moves(plan, entries.values().flatten(), limits)? {
-        for own in shared.own() {
-            if shared.rivals().next().is_some() && shared.moved.is_on(own, view)? {
-                let left = shared.from.iter().filter(|it| !shared.planned.contains(it));
-                sources.extend(left.map(|airplane| (shared.moved.key(*airplane), shared.moved)));
+    let mut forgotten = BTreeSet::new();
+    for shared in earlier_moves.iter().filter(|it| it.rivals().next().is_some()) {
+        if !shared.moved.is_on_any(shared.rivals(), view)? {
+            for own in shared.own() {
+                if !shared.moved.is_on(own, view)? {
+                    forgotten.insert((shared.moved.key(own), shared.moved, Half::Addition));
+                }
             }
+        }
+    }
+    for shared in shared_moves(plan, entries.values().flatten(), limits)? {
+        if shared.rivals().next().is_some() && shared.moved.is_on_any(shared.own(), view)? {
+            let left = shared.from.iter().filter(|it| !shared.planned.contains(it));
+            forgotten.extend(left.map(|it| (shared.moved.key(*it), shared.moved, Half::Removal)));
         }
     }
 
-    for (key, moved) in sources {
+    for (key, moved, half) in forgotten {
         let Some(Some(entry)) = entries.get_mut(&key) else { continue };
-        match (moved, &mut entry.before) {
-            (Movable::Rotation(id), Some(RowState::Airplane { rotations, .. })) => {
-                rotations.retain(|rotation| *rotation != id);
-            }
-            (_, period) => *period = None,
-        }
+        moved.remove_from(match half {
+            Half::Removal => &mut entry.before,
+            Half::Addition => &mut entry.after,
+        });
         edits.insert(key, entry.is_change().then(|| entry.clone()));
     }
     Ok(())
+}
+
+/// One of the two entries of a move.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Half {
+    Removal,
+    Addition,
 }

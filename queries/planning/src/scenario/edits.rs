@@ -10,7 +10,7 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, error};
 
-use super::competing_moves::{can_move, keep_second_assignments};
+use super::competing_moves::{can_move, settle_moves};
 use super::filed_change::FiledChange;
 use super::rows::{filing_of, filing_row};
 use super::{AppliedScenario, ENTRIES_MAX, adoption, compare, merge_filing, target};
@@ -66,7 +66,7 @@ pub fn record_edits(
         let removals =
             |edits: &Edits| edits.values().map(|it| u64::from(it.is_none())).sum::<u64>();
         count += removals(&edits);
-        keep_second_assignments([plan, view], scenario.id(), &mut edits, limits)?;
+        settle_moves([plan, view], scenario.id(), &mut edits, limits)?;
         count -= removals(&edits);
     }
 

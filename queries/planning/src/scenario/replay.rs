@@ -52,7 +52,7 @@ impl Replay {
                 let is_chosen =
                     |key: RowKey| keys.contains(&(key.table().to_owned(), key.to_string()));
                 let mut moves = shared_moves(view.plan(), &entries, limits)?;
-                moves.retain(|it| it.keys().any(is_chosen));
+                moves.retain(|it| it.conflicts().iter().any(|(key, _)| is_chosen(*key)));
 
                 entries.retain(|it| is_chosen(it.key));
                 entries.extend(reverted_imports(view, &entries, &edited)?);
