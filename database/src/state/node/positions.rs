@@ -51,8 +51,9 @@ impl Database {
     pub(crate) async fn require_committed(&self, positions: &Positions) -> Result<()> {
         let mut committed = self.read_barrier().await?;
         committed.merge(&self.node().applied());
-        let beyond =
-            positions.iter().find(|(shard, at)| at.index() > committed.get(*shard).index());
+        let beyond = positions.iter().find(|(shard, at)| {
+            shard.0 >= self.shards_count() || at.index() > committed.get(*shard).index()
+        });
         beyond.map_or(Ok(()), |(shard, position)| {
             Err(other_history(format!("Position {position} is beyond the log of shard {shard}.")))
         })

@@ -240,9 +240,12 @@ async fn old_positions_belong_to_another_history_only_if_the_count_changes() {
 async fn read_after_a_position_of_a_missing_shard_fails_without_waiting() {
     let server = Server::start_with_shards(2);
     let client = TestClient::to(&server).await;
+    client.run("SET statement_timeout = '10s'").await;
 
-    client.run("SET statement_timeout = '10s'; SET rotabase.read_after = '3:1048576'").await;
-    client.refused("SELECT * FROM rotations", "55000").await;
+    for token in ["3:1048576", "3:1"] {
+        client.run(&format!("SET rotabase.read_after = '{token}'")).await;
+        client.refused("SELECT * FROM rotations", "55000").await;
+    }
 }
 
 #[test]
