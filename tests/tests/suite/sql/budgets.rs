@@ -405,6 +405,7 @@ async fn calls_with_long_arguments_finish_or_can_be_interrupted() {
         "repeat('a', 2000000) LIKE '%' || repeat('a_', 500000) || 'b'".to_owned(),
         format!("to_jsonb({numbers}) @> to_jsonb({numbers})"),
         format!("to_jsonb({numbers}::text[]) ?& {numbers}::text[]"),
+        format!("jsonb_path_match(to_jsonb({numbers}), '$[*] == -$[*]')"),
     ] {
         capped.expect(&format!("SELECT {call}"), "57014").await;
     }

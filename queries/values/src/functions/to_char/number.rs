@@ -103,9 +103,13 @@ impl Number<'_> {
 
 /// Returns the rounded mantissa and the exponent of a float, or `None` if it is not finite.
 fn float_mantissa(value: f64, places: usize) -> Option<(String, i64)> {
-    let text = format!("{value:.places$e}");
+    /// A float has at most 767 significant digits, and `format!` panics for a precision above 65,535.
+    const PLACES_MAX: usize = 767;
+
+    let exact = places.min(PLACES_MAX);
+    let text = format!("{value:.exact$e}");
     let (mantissa, exponent) = text.split_once('e')?;
-    Some((mantissa.to_owned(), exponent.parse().ok()?))
+    Some((mantissa.to_owned() + &"0".repeat(places - exact), exponent.parse().ok()?))
 }
 
 /// Like `float_mantissa`, but the exponent is determined before rounding, so the mantissa can be 10.

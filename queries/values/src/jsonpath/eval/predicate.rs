@@ -94,6 +94,9 @@ impl<'a> Scope<'a> {
 
     /// Whether any item passes a test. This is `||` over the items, except that unknown outranks true in strict mode.
     fn any(&self, items: &[Item<'a>], test: impl Fn(&Jsonb) -> Outcome<Truth>) -> Outcome<Truth> {
+        // A comparison of two sequences calls this function once for each item of the left one.
+        self.check_cancellation()?;
+
         let highest = if self.mode == Mode::Lax { Truth::True } else { Truth::Unknown };
 
         let mut result = Truth::False;
