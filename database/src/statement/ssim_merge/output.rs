@@ -145,6 +145,7 @@ fn edits_notice(report: &MergeReport) -> Option<SqlError> {
     let line =
         |it: &AffectedEdit| format!("{}: {} {}", it.label, it.description(), it.outcome.name());
     let lines = report.affected_edits.iter().take(EDIT_LINES_MAX).map(line).collect();
-    let hint = "After the commit, pass the id of this change to affected_edits() for their values.";
+    let hint = "For their values, commit, and pass the import's id from the view changes to \
+                affected_edits().";
     Some(notice.with_detail(first_lines(lines, report.affected_count)).with_hint(hint))
 }
