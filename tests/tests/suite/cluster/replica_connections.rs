@@ -34,20 +34,20 @@ fn a_replica_that_restarts_without_its_upstream_serves_its_data() {
 
 #[test]
 fn replica_of_a_restored_primary_rejects_strong_reads_and_is_not_ready() {
-    check_replica_of_restored_primary("1");
+    check_replica_of_restored_primary(1);
 }
 
 #[test]
 fn replica_with_more_shards_than_its_restored_primary_is_not_ready() {
-    check_replica_of_restored_primary("4");
+    check_replica_of_restored_primary(4);
 }
 
 /// Restores a primary that has `shards` as one with a single shard, at the same address.
-fn check_replica_of_restored_primary(shards: &str) {
+fn check_replica_of_restored_primary(shards: u16) {
     let directory = tempfile::tempdir().unwrap();
     let path = |name| directory.path().join(name);
-    let mut primary =
-        Server::try_start_at(free_port(), &path("primary"), &["--shards", shards]).unwrap();
+    command::init(&path("primary"), shards);
+    let mut primary = Server::try_start_at(free_port(), &path("primary"), &[]).unwrap();
     primary.run(INSERT);
     command::back_up(&primary, &path("backup")).expect_success();
     primary.run(&"INSERT INTO rotations (name) VALUES ('lost');\n".repeat(20));

@@ -150,7 +150,7 @@ fn block_times_decide_the_time_mode_if_only_one_fits() {
     let server = Server::start();
     let (legs, notices) = preview(&server, "34-block-time-proves-local.csv", "", LEGS);
     assert_eq!(legs[0], "X1100/02 FRA 02 07:00 LHR 02 08:40");
-    assert!(notices.contains("Only local time fits") && !notices.contains("WARNING"), "{notices}");
+    assert!(notices.contains("only in local time") && !notices.contains("WARNING"), "{notices}");
 
     let load = |rows: &str| {
         preview_text(
