@@ -200,7 +200,7 @@ pub(super) fn write_styled(
     true
 }
 
-/// The patterns of a date style. `Y`, `M` and `D` stand for the year, month and day as numbers, `N` and `W` for the
+/// The patterns of a date style. `Y`, `M` and `D` denote the year, month and day as numbers, `N` and `W` for the
 /// names of the month and weekday, and `T` for the time. The time zone and the era follow every pattern.
 struct Layouts {
     date: &'static str,

@@ -246,7 +246,7 @@ impl<'a> Lexer<'a> {
 enum Element {
     /// The closing quote.
     Quote,
-    /// A character that stands for itself.
+    /// An unescaped character.
     Plain(char),
     /// A backslash and a character other than `u`, which may or may not be in [`ESCAPES`].
     Escape(char),
@@ -254,7 +254,7 @@ enum Element {
     CodeUnit(u32),
 }
 
-/// The letters that may follow a backslash, with the characters that they stand for.
+/// The letters that may follow a backslash, with the characters that they denote.
 const ESCAPES: [(char, char); 8] = [
     ('"', '"'),
     ('\\', '\\'),

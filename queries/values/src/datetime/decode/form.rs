@@ -1,4 +1,4 @@
-//! Decides what a field denotes, from its shape and its context.
+//! Classifies a field by its shape and its context.
 
 use super::date::{PartialDate, Progress};
 use super::time::PartialTime;

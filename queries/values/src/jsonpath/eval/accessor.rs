@@ -1,6 +1,6 @@
 //! Applies an accessor to one item, as in "Strict and Lax Modes" and "jsonpath Accessors" in PostgreSQL's manual.
 //!
-//! [`Input::of`] states the input that each accessor expects. The mode decides what happens to other input, so the code
+//! [`Input::of`] states the input that each accessor expects. The mode selects the handling of other input, so the code
 //! that selects from an item needs no type checks.
 
 use std::borrow::Cow;

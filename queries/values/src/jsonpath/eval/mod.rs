@@ -135,7 +135,7 @@ impl<'a> Scope<'a> {
         }
 
         let mut sequence = match node {
-            // `-$[*]` exists if any element is a number, whatever the other elements are.
+            // `-$[*]` exists if any element is a number, even if the others are not.
             Node::Sign { negative, inner } => {
                 self.operand(inner).map_or_else(Sequence::failed, |mut items| {
                     items.retain(|item| item.is_number());
@@ -160,7 +160,7 @@ impl<'a> Scope<'a> {
         Ok(sequence)
     }
 
-    /// Returns all items of an operator's operand. In lax mode, an array stands for its elements.
+    /// Returns all items of an operator's operand. In lax mode, an array is replaced by its elements.
     fn operand(&self, node: &'a Node) -> Outcome<Vec<Item<'a>>> {
         let mut items = Vec::new();
         for item in self.try_evaluate(node)? {
