@@ -96,7 +96,8 @@ pub struct Outcome {
     pub versions: Vec<Version>,
     /// How many events each request emitted. Empty for a [`crate::Write`].
     pub emitted: Vec<u32>,
-    /// The log positions that a reader must reach to see the statement.
+    /// The log positions that a reader must reach to see the statement, and the aggregates that it checked or left
+    /// unchanged.
     pub positions: Positions,
     /// The timestamp of the statement's events.
     pub timestamp: Timestamp,

@@ -325,6 +325,10 @@ impl Session {
         {
             txn.note_data_statement(bound);
         }
+        if reads_to_write(bound) {
+            self.context.visibility.note_reading_write();
+        }
+
         // This comes last, because it records whether the write belongs to a transaction.
         idempotency::begin(&mut self.context, &bound.bound)
     }
@@ -600,7 +604,7 @@ impl Session {
             let statement = self.running.begin(self.context.settings.statement_timeout());
             return input.store(&mut self.context, &statement).await;
         }
-        idempotency::begin_write(&mut self.context)?;
+        self.begin_copy_attempt()?;
         let statement = self.running.begin(self.context.settings.statement_timeout());
         scope::open_scenario(&mut self.context, true, &statement).await?;
         let copy = complete_copy(&mut self.context, copy, &statement).await?;
@@ -611,6 +615,12 @@ impl Session {
         finish_copy(&mut self.context, &copy, &statement).await
     }
 
+    /// Records that a COPY has its whole input and starts to write, as [`Self::join_transaction`] does for other writes.
+    fn begin_copy_attempt(&mut self) -> Result<()> {
+        self.context.visibility.note_reading_write();
+        idempotency::begin_write(&mut self.context)
+    }
+
     /// Stores the sheets of a workbook as one change. It runs again after a conflict, as a COPY of one table does.
     async fn copy_in_own_transaction(&mut self, copy: &CompleteCopy) -> Result<String> {
         let earlier_notices = self.context.notices.count();
@@ -618,7 +628,7 @@ impl Session {
         loop {
             self.begin_implicit_transaction();
             adopt_concurrency(&mut self.context);
-            idempotency::begin_write(&mut self.context)?;
+            self.begin_copy_attempt()?;
             let statement = self.running.begin(self.context.settings.statement_timeout());
             let tag = match finish_copy(&mut self.context, copy, &statement).await {
                 Err(error)
@@ -673,6 +683,22 @@ fn queries_schedule(bound: &BoundStatement) -> bool {
         && accesses_data(&bound.bound)
         && !bound.bound.writes()
         && !matches!(bound.bound, Bound::Query(BoundQuery { locking: Some(_), .. }))
+}
+
+/// Returns whether stored rows can make a statement write less. An INSERT of plain values stores all its rows or fails.
+fn reads_to_write(bound: &BoundStatement) -> bool {
+    let reads = match &bound.bound {
+        Bound::Insert(insert) => {
+            insert.on_conflict.is_some() || bound.rows().is_ok_and(|it| !it.relations.is_empty())
+        }
+        Bound::Update(_)
+        | Bound::Delete(_)
+        | Bound::With(_)
+        | Bound::Truncate(_)
+        | Bound::Call(_) => true,
+        _ => false,
+    };
+    reads && bound.bound.writes()
 }
 
 /// Returns whether a session may run a statement after its role was dropped, in order to leave that role.

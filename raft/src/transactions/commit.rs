@@ -154,10 +154,14 @@ impl<D: Domain> Commit<D> {
         let attempt = self.attempt;
         let prepared = self.prepare(&readers, attempt, shard).await;
         let result = match prepared {
-            Ok((_, confirmed_at)) => {
+            Ok((confirmed, confirmed_at)) => {
                 let is_ordered = self.node.supports(Feature::OrderedCommits)
                     && !planted::has(Bug::SerializableWritersUnordered);
-                self.store_in(shard, is_ordered.then_some(confirmed_at)).await
+                let mut stored = self.store_in(shard, is_ordered.then_some(confirmed_at)).await;
+                if let Ok(outcome) = &mut stored {
+                    outcome.positions.merge(&confirmed);
+                }
+                stored
             }
             Err(error) => {
                 self.leader_of(shard).abort(self.write);
@@ -218,7 +222,8 @@ impl<D: Domain> Commit<D> {
             return Err(self.give_up(&others, attempt, deciding, error).await);
         }
 
-        let mut positions = Positions::default();
+        // A shard that was only read logs no outcome, so only its confirmation covers the aggregates that were read.
+        let mut positions = prepared.clone();
         positions.advance(deciding, position);
 
         // The next write that reserves an aggregate which this statement only read must find this statement's events in

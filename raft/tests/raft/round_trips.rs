@@ -79,3 +79,22 @@ async fn wait_for_writers_visits_all_shards_at_once_and_holds_none() {
     write.commit(DEADLINE).await.unwrap();
     waiting.await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn outcome_covers_the_aggregates_that_the_statement_left_unchanged() {
+    let all = start().await;
+    let node = &all.nodes[0];
+    let accounts = one_in_each_shard(node, node.shards());
+    let (unchanged, others) = accounts.split_first().unwrap();
+
+    // The statement has no entry, one entry, or a two-phase commit.
+    for changed_shards in 0..=2 {
+        let earlier = execute(&all.nodes[1], vec![deposit(*unchanged, 1, 0)]).await.unwrap();
+
+        let mut requests = vec![deposit(*unchanged, 0, 0)];
+        requests.extend(others[..changed_shards].iter().map(|id| deposit(*id, 1, 0)));
+        let outcome = execute(node, requests).await.unwrap();
+
+        assert!(outcome.positions.covers(&earlier.positions), "{outcome:?} after {earlier:?}");
+    }
+}

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rotabase_engine::position::Positions;
+use rotabase_engine::position::{Position, Positions};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::WriteError;
 
@@ -36,8 +36,10 @@ pub(crate) struct Visibility {
     /// The node's acknowledged positions, sampled at the start of the session and before each statement that selects
     /// rows to change.
     seen: Positions,
-    /// The positions that cover all of this session's writes.
+    /// The positions that cover all of this session's writes, and the rows that they left unchanged or skipped.
     written: Positions,
+    /// Set while a write that reads the projections is running, to the positions of its outcome so far.
+    reading_write: Option<Positions>,
     /// The catalog revision that covers this session's changes of roles and views, or 0.
     defined: u64,
     /// Whether the write in flight changes airport time zones.
@@ -79,6 +81,7 @@ impl Visibility {
             database,
             seen,
             written: Positions::default(),
+            reading_write: None,
             defined: 0,
             changes_time_zones: false,
             stored_time_zones: None,
@@ -110,6 +113,9 @@ impl Visibility {
     /// Records a write up to `positions`, which this session and all others on the node must then see.
     pub(crate) fn note_written(&mut self, positions: &Positions) {
         self.written.merge(positions);
+        if let Some(outcome) = &mut self.reading_write {
+            outcome.merge(positions);
+        }
         self.database.shared().acknowledged.note(positions);
         if std::mem::take(&mut self.changes_time_zones) {
             self.database.shared().time_zones.positions.merge(positions);
@@ -117,9 +123,31 @@ impl Visibility {
         }
     }
 
+    /// Records the start of a write that can skip rows, or leave them unchanged, because of what it reads.
+    pub(crate) fn note_reading_write(&mut self) {
+        self.reading_write.get_or_insert_default();
+    }
+
     /// Records the end of a transaction, or of a statement outside one.
     pub(crate) fn end_write(&mut self, committed: bool) {
         self.repeats_time_zones |= std::mem::take(&mut self.changes_time_zones) && committed;
+
+        if let Some(outcome) = self.reading_write.take()
+            && committed
+        {
+            self.cover_reads(&outcome);
+        }
+    }
+
+    /// Extends the session's positions to every row that a committed write may have read. In a shard whose leader
+    /// took part in the write, its `outcome` already follows those rows.
+    fn cover_reads(&mut self, outcome: &Positions) {
+        let snapshot = self.database.projections().snapshot();
+        for (shard, position) in snapshot.positions().iter() {
+            if outcome.get(shard) == Position::START {
+                self.written.advance(shard, position);
+            }
+        }
     }
 
     /// Announces the time zones that the session has committed since the last call to the other nodes.

@@ -17,7 +17,7 @@ use rustc_hash::FxHashSet;
 
 use super::airplane_rotations::assignment_changes;
 use super::earlier_parts::{CurrentRows, KeyHolder};
-use super::existing_keys::drop_existing_keys;
+use super::existing_keys::{drop_confirmed_keys, drop_existing_keys};
 use super::new_keys::{lock_free_key, lock_in_autocommit, may_catch_duplicate};
 use super::rows::{
     ChangedRow, StatementCommands, changed_twice, insert_rows, needs_time_zones, read_version,
@@ -42,6 +42,7 @@ use crate::transaction::StatementContext;
 use crate::transaction::concurrency::is_locking;
 use crate::transaction::locked_writes::{note_new_keys, note_written};
 use crate::transaction::open::OpenTransaction;
+use crate::transaction::row_locks::read_newest;
 use crate::transaction::stalled::StalledSnapshot;
 use crate::transaction::{preview_versions, unique_keys};
 
@@ -480,6 +481,9 @@ pub(super) async fn submit_inserts(
     let has_own_keys = !matches!(target, Target::AirplaneRotations | Target::Legs);
     let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
     advance_before_limit(context, commands, statement).await?;
+    if skips && has_own_keys {
+        Box::pin(drop_confirmed_keys(context, changes, statement)).await?;
+    }
 
     // A transaction decides its commands against this node's state, so no leader confirms a refusal.
     let mut may_be_outdated = context.transaction.open().is_some();
@@ -493,13 +497,17 @@ pub(super) async fn submit_inserts(
             })) if skips => {
                 let row = changes.row_of(request);
                 changes.rows.remove(row);
+                if context.transaction.open().is_none() {
+                    // A refusal has no position, and the session's token must cover the row that caused it.
+                    Box::pin(read_newest(context, statement)).await?;
+                }
+
                 if changes.leg_ids.needs_check() {
                     // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
                     drop_known_ids(context, changes, skips)?;
-                } else if has_own_keys && changes.rows.len() > 1 {
-                    Box::pin(drop_existing_keys(context, changes, statement)).await?;
+                } else if has_own_keys && !changes.rows.is_empty() {
+                    drop_existing_keys(context, changes)?;
                 }
-                context.visibility.note_concurrent_write();
             }
             Err(error) => {
                 if matches!(error, SubmitError::Write(WriteError::Refused { .. }))
