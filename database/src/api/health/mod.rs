@@ -366,7 +366,7 @@ impl Health for DatabaseHealth {
                     ));
                 }
                 if let Some(shard) = self.leaders.lock().missed() {
-                    return Err(format!("shard {shard} has no leader reachable from this node"));
+                    return Err(missing_leader(shard, self.database.shared().membership()));
                 }
             }
         }
@@ -405,5 +405,18 @@ impl Health for DatabaseHealth {
                 tokio::time::sleep(REFRESH_CHECK_INTERVAL).await;
             }
         })
+    }
+}
+
+/// Explains why a node is not ready. A node that rejects the leader is not excluded while it still reaches a quorum,
+/// which happens if it compared its log with a follower that had not yet applied the leader's entries.
+fn missing_leader(shard: ShardId, cluster: Option<&Cluster>) -> String {
+    let missing = format!("shard {shard} has no leader reachable from this node");
+    match cluster.map(Cluster::divergences).unwrap_or_default().first() {
+        None => missing,
+        Some(divergence) => format!(
+            "{missing}, and {divergence}. Keep this node's data directory, which may be the only \
+             one with some acknowledged writes."
+        ),
     }
 }
