@@ -13,15 +13,25 @@ if [ -d ../shared/data ]; then export SAMPLE_FILES=${SAMPLE_FILES-../shared}; fi
 
 summary=()
 failures=0
+skips=0
 
-# Runs a step, and records its result and duration. A failing step does not stop the later ones.
+# Runs a step, and sets `step_result` and `step_seconds`. A failing step does not stop the later ones.
 step() { # title, command …
-    local title=$1 began=$SECONDS result=passed
+    local title=$1 began=$SECONDS
     shift
     echo "== $title"
-    "$@" || { result=FAILED; failures=$((failures + 1)); }
-    summary+=("$(printf '%6d s  %s  %s' $((SECONDS - began)) "$result" "$title")")
+    step_result=passed
+    "$@" || [ "$step_result" = skipped ] || { step_result=FAILED; failures=$((failures + 1)); }
+    step_seconds=$((SECONDS - began))
+    summary+=("$(printf '%6d s  %s  %s' "$step_seconds" "$step_result" "$title")")
     echo "== ${summary[-1]}"
+}
+
+# Marks the running step as impossible on this host. It fails, so that the step ends.
+skip() { # reason
+    echo "This step is skipped, because $1."
+    step_result=skipped skips=$((skips + 1))
+    return 1
 }
 
 # Ends the script with the summary if a step has failed.
@@ -48,5 +58,6 @@ finish() {
     echo "== steps"
     printf '%s\n' "${summary[@]}"
     printf '%6d s  in total\n' "$SECONDS"
-    [ "$failures" = 0 ] && echo "all checks passed"
+    [ "$failures" = 0 ] || return
+    if [ "$skips" = 0 ]; then echo "all checks passed"; else echo "no check failed, but $skips could not run"; fi
 }

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [tests, console, soak, faults, simulation, clients]
+        step: [simulation, faults, soak, tests, console, clients]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     # The tests install Debian 12 packages, create network namespaces and mount small file systems.
@@ -25,9 +25,4 @@ jobs:
       - uses: actions/checkout@v7
       - run: rustup component add rustfmt
       - uses: taiki-e/install-action@nextest
-      - name: Build the optimised server, which the thousands of seeds need
-        if: matrix.step == 'tests'
-        run: |
-          scripts/run.sh --release < /dev/null
-          echo "ROTABASE=$PWD/target/release/rotabase" >> "$GITHUB_ENV"
       - run: .ci/release ${{ matrix.step }}

@@ -2,8 +2,8 @@
 //! `upgrade [--released PROGRAM] [--cluster DIRECTORY PEER,PEER,…]`.
 //!
 //! Each node in turn is restarted with the workspace's binary, so the cluster runs mixed versions for a while. Then write
-//! nodes join, and the full nodes are drained. The released binary is built once from its commit, which takes as long as
-//! building the current one with `--release`. `--released` names one that is already built.
+//! nodes join, and the full nodes are drained. The released binary is built once from its commit, as a development
+//! build, which takes a fraction of the time and keeps its assertions. `--released` names one that is already built.
 //!
 //! By default the released binary creates a cluster of three nodes. `--cluster` instead starts a copy of a stopped
 //! cluster, whose data directories are `DIRECTORY/node1` and so on, at the given peer addresses.
@@ -21,7 +21,7 @@ use rotabase_tests::tool;
 use tokio::task::JoinHandle;
 
 /// The commit of the last release.
-const RELEASED: &str = "64858fa0";
+const RELEASED: &str = "4d79f345";
 
 /// The extra time that a client may wait for an acknowledgement while a node is replaced. It covers reconnecting and
 /// electing new leaders for the node's shards.
@@ -88,7 +88,7 @@ const CREATE_SCENARIO: &str = "CALL create_scenario('upgraded');";
 /// Returns the released binary, building it first if needed.
 fn released() -> PathBuf {
     let target = target_directory().join(format!("released-{RELEASED}"));
-    let program = target.join("release/rotabase");
+    let program = target.join("debug/rotabase");
     if program.is_file() {
         return program;
     }
@@ -102,7 +102,7 @@ fn released() -> PathBuf {
     let sources = directory.path().join("released");
     must(git().args(["add", "--detach"]).arg(&sources).arg(RELEASED));
     let mut cargo = Command::new("cargo");
-    cargo.args(["build", "--release", "--bin", "rotabase", "--target-dir"]).arg(&target);
+    cargo.args(["build", "--bin", "rotabase", "--target-dir"]).arg(&target);
     must(cargo.current_dir(&sources));
     must(git().args(["remove", "--force"]).arg(&sources));
     program

@@ -5,56 +5,99 @@ use std::process::Command;
 
 use rotabase_tests::files::in_repository;
 use rotabase_tests::tool::{self, ProgramOutput};
+use tempfile::TempDir;
 
 use super::write_stub;
 
 /// The programs that only record their call, and fail if it starts with `FAILING`.
-const RECORDED: [&str; 14] = [
+const RECORDED: [&str; 17] = [
     ".ci/api",
     ".ci/dependent",
     ".ci/lint-scripts",
     ".ci/wheel",
     "bin/actionlint",
     "bin/cargo",
+    "bin/helm",
     "bin/micromamba",
+    "bin/promtool",
     "bin/python3",
     "bin/rustc",
     "bin/tsc",
     "packaging/build-portable",
+    "packaging/helm/test",
     "scripts/run.sh",
     "scripts/test.sh",
     "target/tools/tidy",
 ];
 
+/// Also runs the command in `MEANWHILE`.
 const RECORDER: &str = r#"call="${0##*/} $*"; echo "$call [${ROTABASE#"$PWD"/}]" >> calls
     mkdir -p target/nextest/default; echo '<testcase ' > target/nextest/default/junit.xml
+    eval "$MEANWHILE"
     case $call in "${FAILING:-none}"*) exit 1;; esac"#;
 
-/// Runs a command in a copy of the scripts, on a host that has all packages. Returns its output and the recorded calls.
+const PORTABLE: &str = "target/portable/build/release/rotabase";
+
+/// A Git repository with a copy of the scripts, on a host that has all packages.
+struct Checkout(TempDir);
+
+impl Checkout {
+    fn new() -> Self {
+        let checkout = Self(tempfile::tempdir().unwrap());
+        let root = checkout.0.path();
+        let copied = [".ci", "scripts", "README.md"].map(in_repository);
+        tool::run(Command::new("cp").arg("-r").args(copied).arg(root), "").expect_success();
+
+        for name in RECORDED {
+            write_stub(&root.join(name), RECORDER);
+        }
+        for name in ["bin/apt-cache", "bin/apt-get", "bin/dpkg-query"] {
+            write_stub(&root.join(name), "printf installed");
+        }
+        write_stub(&root.join("bin/unshare"), r#"[ unshare != "$FAILING" ]"#);
+
+        let commit = "printf '/calls\\n/target\\n' > .gitignore && git init --quiet && git add . &&
+            git -c user.name=test -c user.email=test@localhost commit --quiet --message first";
+        checkout.run(commit, "").0.expect_success();
+        checkout
+    }
+
+    /// Runs a command. Returns its output and the calls that it recorded.
+    fn run(&self, command: &str, failing: &str) -> (ProgramOutput, Vec<String>) {
+        let root = self.0.path();
+        std::fs::write(root.join("calls"), "").unwrap();
+
+        let mut shell = Command::new("sh");
+        shell.args(["-c", command]).current_dir(root).env_clear().env("FAILING", failing);
+        shell.env("PATH", format!("{}/bin:/usr/bin:/bin:/usr/local/bin", root.display()));
+        let printed = tool::run(&mut shell, "");
+
+        let calls = std::fs::read_to_string(root.join("calls")).unwrap();
+        (printed, calls.lines().map(str::to_owned).collect())
+    }
+
+    /// Returns the words of a step's row in `.ci/release --status`, without the step's name and duration.
+    fn status(&self, step: &str) -> Vec<String> {
+        let table = self.run(".ci/release --status", "").0.expect_success();
+        let row = table.lines().find_map(|line| line.strip_prefix(&format!("{step} "))).unwrap();
+        let words: Vec<_> = row.split_whitespace().map(str::to_owned).collect();
+        [&words[..2], &words[words.len() - 1..]].concat()
+    }
+}
+
 fn run(command: &str, failing: &str) -> (ProgramOutput, Vec<String>) {
-    let directory = tempfile::tempdir().unwrap();
-    let root = directory.path();
-    let copied = [".ci", "scripts", "README.md"].map(in_repository);
-    tool::run(Command::new("cp").arg("-r").args(copied).arg(root), "").expect_success();
+    Checkout::new().run(command, failing)
+}
 
-    for name in RECORDED {
-        write_stub(&root.join(name), RECORDER);
-    }
-    for name in ["bin/apt-cache", "bin/apt-get", "bin/dpkg-query"] {
-        write_stub(&root.join(name), "printf installed");
-    }
-
-    let mut shell = Command::new("sh");
-    shell.args(["-c", command]).current_dir(root).env_clear().env("FAILING", failing);
-    shell.env("PATH", format!("{}/bin:/usr/bin:/bin", root.display()));
-    let printed = tool::run(&mut shell, "");
-
-    let calls = std::fs::read_to_string(root.join("calls")).unwrap_or_default();
-    (printed, calls.lines().map(str::to_owned).collect())
+/// Returns the nextest profiles of the calls of the test script.
+fn profiles(calls: &[String]) -> Vec<&str> {
+    let arguments = calls.iter().filter_map(|it| it.strip_prefix("test.sh --slow --profile "));
+    arguments.filter_map(|it| it.split(' ').next()).collect()
 }
 
 #[test]
 fn a_failed_check_ends_the_run_before_the_next_compilation() {
+    let checkout = Checkout::new();
     for (failing, last) in [
         ("cargo fmt", "python3"),
         ("tidy", "python3"),
@@ -65,43 +108,105 @@ fn a_failed_check_ends_the_run_before_the_next_compilation() {
         ("test.sh", "test.sh"),
         ("", "test.sh"),
     ] {
-        let (printed, calls) = run(".ci/run", failing);
+        let (printed, calls) = checkout.run(".ci/run", failing);
         assert_eq!(printed.success, failing.is_empty(), "{failing}: {printed:?}");
         assert!(calls.last().unwrap().starts_with(last), "{failing}: {calls:#?}");
     }
 }
 
 #[test]
-fn core_and_console_need_no_portable_server_and_continue_after_a_failure() {
-    let (printed, calls) = run(".ci/release core console soak", "test.sh --slow --profile soak");
+fn core_simulates_first_builds_one_optimised_server_and_continues_after_a_failure() {
+    let (printed, calls) = run(".ci/release console soak core", "test.sh --slow --profile soak");
     assert!(!printed.success && printed.out.contains("FAILED  soak"), "{printed:?}");
 
-    assert_eq!(calls.len(), 4, "{calls:#?}");
-    for (call, profile) in calls.iter().zip(["console", "soak", "faults", "simulation"]) {
-        assert!(call.starts_with(&format!("test.sh --slow --profile {profile} ")), "{call}");
-        assert!(call.ends_with(" []"), "{call}");
+    assert_eq!(profiles(&calls), ["simulation", "faults", "soak", "console"]);
+    assert_eq!(calls.len(), 5, "{calls:#?}");
+    assert_eq!(calls[1], "cargo build --release --bin rotabase []");
+    for call in &calls[2..] {
+        assert!(call.ends_with(" [target/release/rotabase]"), "{call}");
     }
 }
 
 #[test]
-fn a_release_runs_every_listed_step_and_tests_the_portable_server() {
-    let (listed, calls) = run(".ci/release --list", "");
+fn black_box_steps_test_the_portable_server_unless_it_is_outdated() {
+    let checkout = Checkout::new();
+    write_stub(&checkout.0.path().join(PORTABLE), "");
+    let (_, calls) = checkout.run(".ci/release soak upgrade helm", "");
+    assert_eq!(calls.len(), 3, "{calls:#?}");
+    assert!(calls.iter().all(|call| call.ends_with(&format!("[{PORTABLE}]"))), "{calls:#?}");
+
+    let edited = format!("touch Cargo.toml; touch -d '1 hour ago' {PORTABLE}");
+    let (printed, calls) = checkout.run(&format!("{edited}; .ci/release soak wheel"), "");
+    assert!(calls[1].ends_with("[target/release/rotabase]"), "{calls:#?}");
+    assert!(printed.out.contains("FAILED  wheel"), "{printed:?}");
+}
+
+#[test]
+fn a_release_runs_every_listed_step_and_the_packaging_last() {
+    let checkout = Checkout::new();
+    let (listed, calls) = checkout.run(".ci/release --list", "");
     assert!(calls.is_empty(), "{calls:#?}");
     assert!(listed.out.contains("\ncore "), "{listed:?}");
 
-    let (printed, all_calls) = run(".ci/release", "");
+    let (printed, all_calls) = checkout.run(".ci/release", "");
     let output = printed.expect_success();
     for line in listed.expect_success().lines().filter(|line| !line.starts_with("core ")) {
         let (name, _) = line.split_once(' ').unwrap();
         assert!(output.contains(&format!("passed  {name}\n")), "{name}: {output}");
 
-        let (printed, calls) = run(&format!(".ci/release {name}"), "");
+        let (printed, calls) = checkout.run(&format!(".ci/release {name}"), "");
         assert!(printed.success && !calls.is_empty(), "{name}: {printed:?}");
     }
 
-    assert_eq!(all_calls[0], "run.sh  []");
-    for call in &all_calls[1..] {
-        assert!(call.ends_with("[target/portable/build/release/rotabase]"), "{call}");
+    assert_eq!(profiles(&all_calls)[..4], ["simulation", "faults", "soak", "release"]);
+    for check in ["--bin upgrade", "packaging/monitoring/alerts_test.yaml", "test /"] {
+        assert!(all_calls.iter().any(|call| call.contains(check)), "{check}: {all_calls:#?}");
+    }
+    let last = all_calls.last().unwrap();
+    assert!(last.starts_with("wheel ") && last.contains(PORTABLE), "{last}");
+}
+
+#[test]
+fn resuming_repeats_only_the_steps_that_have_not_passed_on_this_tree() {
+    let checkout = Checkout::new();
+    let commit = checkout.run("git rev-parse --short=8 HEAD", "").0.expect_success();
+    let commit = commit.trim();
+    assert_eq!(checkout.status("soak"), ["-", "not", "-"]);
+
+    checkout.run(".ci/release core", "test.sh --slow --profile faults");
+    assert_eq!(checkout.status("simulation"), [commit, "passed", "current"]);
+    assert_eq!(checkout.status("faults"), [commit, "FAILED", "current"]);
+
+    let resumed = |before: &str| {
+        let (printed, calls) = checkout.run(&format!("{before} .ci/release --resume core"), "");
+        printed.expect_success();
+        profiles(&calls).join(" ")
+    };
+    assert_eq!(resumed(""), "faults");
+    assert_eq!(resumed(""), "");
+
+    for edit in ["echo >> README.md;", "echo > new.rs;", "echo >> new.rs;"] {
+        assert_eq!(resumed(edit), "simulation faults soak", "{edit}");
+    }
+    assert_eq!(checkout.status("soak"), [&format!("{commit}+"), "passed", "current"]);
+    checkout.run("rm new.rs", "");
+    assert_eq!(checkout.status("soak")[2], "other");
+}
+
+#[test]
+fn a_step_counts_as_passed_only_if_it_ran_to_its_end_on_one_tree() {
+    for (variable, failing, result) in [
+        ("", "unshare", "skipped"),
+        ("MEANWHILE='kill $PPID'", "", "unfinished"),
+        ("MEANWHILE='touch new.rs'", "", "passed"),
+    ] {
+        let checkout = Checkout::new();
+        let (printed, _) = checkout.run(&format!("{variable} .ci/release faults"), failing);
+        assert_eq!(checkout.status("faults")[1], result, "{printed:?}");
+        assert_eq!(printed.out.contains("passed"), result == "passed", "{printed:?}");
+
+        let (_, calls) = checkout.run("rm -f new.rs; .ci/release --resume faults", "");
+        assert_eq!(profiles(&calls), ["faults"], "{result}");
     }
 }
 
