@@ -18,7 +18,7 @@ use super::{StartArguments, announce, directory, logging, password, runtime};
 use crate::address;
 use crate::cluster::PeerOptions;
 use crate::config::{Config, PEER_PORT};
-use crate::database::{Database, DatabaseConfig, needs_repair};
+use crate::database::{Database, DatabaseConfig, SHARDS_OF_CLUSTER, needs_repair};
 use crate::descriptors::DescriptorBudget;
 use crate::env::{SystemClock, SystemRandom};
 
@@ -76,6 +76,9 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             return Ok(());
         }
         directory::log_contents(data, was_there, join.as_deref(), &opened);
+        if !was_there && config.peer.is_some() && join.is_none() {
+            advise_on_shards();
+        }
         probes.stop().await;
         let listeners = match &only_socket {
             Some(directory) => listen_in(directory, &config).await?,
@@ -99,6 +102,14 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         }
         (served, _) => served,
     }
+}
+
+/// Logs the shard count that a new cluster got by default, because changing it later needs downtime.
+fn advise_on_shards() {
+    tracing::info!(
+        "the new cluster has {SHARDS_OF_CLUSTER} shards; if it will keep three nodes, create it with \
+         `rotabase init --shards 1` instead, which makes transactions faster"
+    );
 }
 
 /// Re-executes the program in this process with the same addresses, so that reopening the database repairs the
