@@ -275,3 +275,68 @@ fn init_fails_if_an_existing_airport_makes_the_season_invalid() {
     let printed = init(directory.path(), &["--legs", "1000", &server.conninfo()]);
     assert!(!printed.success && printed.err.contains("the loaded season has"), "{printed:?}");
 }
+
+fn scale_nodes(primary: &Server, nodes: &[&Server], arguments: &str) -> Command {
+    let nodes: Vec<String> = nodes.iter().map(|it| it.address()).collect();
+    let mut command = Command::new(binary());
+    command.env_clear().args(["workload", "scale", &primary.address(), "--clients=1"]);
+    command.args(["--nodes", &nodes.join(",")]).args(arguments.split_whitespace());
+    command
+}
+
+#[test]
+fn scale_offers_the_write_scenario_at_its_rate() {
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    init(directory.path(), &["--legs=1000", &server.conninfo()]).expect_success();
+
+    // With its warm-up, the run has one scenario of 303 statements, and the start of the next.
+    let mut command = scale_nodes(&server, &[&server], "--json --seconds=2 --rate=130");
+    let run: serde_json::Value = tool::run(&mut command, "").expect_success().parse().unwrap();
+    assert!(run["nodes"] == 1 && run["offered_per_second"] == 130 && run["failures"] == 0, "{run}");
+    assert!(run["lag_ms"].is_number() && run["driver_saturated"].is_boolean(), "{run}");
+    let latencies = ["p50", "p75", "p95", "p99", "max"].map(|it| run[format!("{it}_ms")].as_f64());
+    assert!(latencies[0] > Some(0.0) && latencies.is_sorted(), "{run}");
+    assert!(run["writes_per_second"].as_f64() > Some(0.0), "{run}");
+
+    let plans = "SELECT legs, registration IS NOT NULL FROM rotations \
+        LEFT JOIN airplane_rotations ON rotation_id = id WHERE name LIKE 'Plan %' ORDER BY 1";
+    assert_eq!(server.run(plans), "8|f\n300|t\n");
+    assert_eq!(count(&server, "schedule_violations"), 0);
+}
+
+#[test]
+fn scale_counts_a_failed_write_and_starts_a_new_scenario() {
+    let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    init(directory.path(), &["--legs=1000", &server.conninfo()]).expect_success();
+    server.run(
+        "CREATE ROLE planner LOGIN; GRANT SELECT ON ALL TABLES IN SCHEMA public TO planner; \
+         GRANT INSERT ON rotations TO planner",
+    );
+
+    let mut command = scale_nodes(&server, &[&server], "--seconds=1 --rate=20");
+    let printed = tool::run(command.env("PGUSER", "planner").env("PGDATABASE", "rotabase"), "");
+    assert!(printed.err.contains("a request failed: permission denied"), "{printed:?}");
+    let table = printed.expect_success();
+    assert_eq!(table.lines().nth(1).and_then(|it| it.split_whitespace().nth(8)), Some("12"));
+    assert_eq!(count(&server, "rotations WHERE name LIKE 'Plan %'"), 12);
+}
+
+#[test]
+fn scale_writes_only_to_the_cluster_of_a_generated_season() {
+    let (primary, other, directory) =
+        (Server::start(), Server::start(), tempfile::tempdir().unwrap());
+    init(directory.path(), &["--legs=1000", &primary.conninfo()]).expect_success();
+    for (mut command, cause) in [
+        (scale_nodes(&other, &[&other], "--rate=1"), "only a generated season"),
+        (scale_nodes(&primary, &[&other], "--rate=1"), "not a node of the primary's cluster"),
+        (scale_nodes(&primary, &[&primary, &primary], "--rate=1"), "twice"),
+        (scale_nodes(&primary, &[&primary], ""), "--rate"),
+        (scale_nodes(&primary, &[&primary], "--rate=1 --writes=1"), "cannot be used with"),
+        (scale_command(&primary, &[&other], "--nodes=127.0.0.1:1"), "cannot be used with"),
+        (scale_command(&primary, &[&other], "--rate=1"), "cannot be used with"),
+    ] {
+        let printed = tool::run(&mut command, "");
+        assert!(!printed.success && printed.err.contains(cause), "{printed:?}");
+    }
+    assert_eq!(count(&other, "events"), 0);
+}

@@ -1,4 +1,4 @@
-//! `rotabase workload`: generates a season for load tests, loads it or writes it to files, and measures read replicas.
+//! `rotabase workload`: generates a season for load tests, loads it or writes it to files, and measures scaling.
 
 mod load;
 mod scale;
@@ -38,7 +38,7 @@ enum WorkloadCommand {
     Init(InitArguments),
     /// Write a generated season as an SSIM file, with CSV files for its airports, airplanes and rotations.
     Generate(GenerateArguments),
-    /// Measure how the validation queries scale over growing numbers of read replicas.
+    /// Measure how the validation queries scale over read replicas, or the latency of writes on cluster nodes.
     ///
     /// Load the primary with `workload init --violations N` first.
     Scale(scale::ScaleArguments),

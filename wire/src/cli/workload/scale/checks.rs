@@ -1,10 +1,15 @@
-//! The validation queries, and the comparison of each replica's rows with the primary's.
+//! The checks around a measurement: that each replica has the primary's violations, and that writes are harmless.
 
 use rotabase_database::unstable::ClientStatement;
 use rotabase_queries::error::{Result, error};
 
 use crate::backup::Client;
+use crate::cli::generator::season::REGISTRATION_PREFIX;
 use crate::cli::workload::connect;
+use crate::cli::workload::load::count_other_legs;
+
+/// The number of legs that `--writes` changes in turn.
+const LEGS_MAX: usize = 100;
 
 /// The views that the requests list in turn.
 pub(super) const VIEWS: [&str; 3] =
@@ -60,4 +65,31 @@ impl Expected {
 async fn rows(client: &Client, view: &str) -> Result<Vec<String>> {
     let sql = format!("SELECT row_to_json(v)::text FROM {view} v ORDER BY 1");
     ClientStatement::prepare(client, &sql).await?.texts(client).await
+}
+
+/// Returns some legs that may arrive earlier without changing a violation. Fails unless the primary holds only a
+/// generated season, which `option` needs because it writes.
+pub(super) async fn season_legs(primary: &Client, option: &str) -> Result<Vec<String>> {
+    let sql = format!(
+        "SELECT id::text FROM legs WHERE id::text LIKE '________-0000-4000-9000-%' \
+         AND rotation_id IN (SELECT id FROM rotations WHERE name LIKE '{REGISTRATION_PREFIX}%') \
+         AND id NOT IN (SELECT leg_id FROM ground_time_violations) \
+         ORDER BY md5(id::text) LIMIT {LEGS_MAX}"
+    );
+    let legs = ClientStatement::prepare(primary, &sql).await?.texts(primary).await?;
+
+    let refusal = || {
+        error!(
+            OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "{option} requires a database with only a generated season"
+        )
+        .with_detail("The log keeps every test write permanently.")
+        .with_hint(format!("Run `rotabase workload init` on a new database, or omit {option}."))
+    };
+    let (prefix, _) = legs.first().and_then(|id| id.rsplit_once('-')).ok_or_else(refusal)?;
+    let (first, last) = (format!("{prefix}-000000000000"), format!("{prefix}-999999999999"));
+    if count_other_legs(primary, &first, &last).await? > 0 {
+        return Err(refusal());
+    }
+    Ok(legs)
 }

@@ -1,10 +1,14 @@
-//! `rotabase workload scale`: measures the validation queries on growing numbers of read replicas.
+//! `rotabase workload scale`: measures the validation queries on growing numbers of read replicas, or writes on some
+//! [`nodes`].
 //!
-//! Each step has two runs. The first finds the capacity of its replicas. The second offers each of them a fixed share of
+//! Each step of replicas has two runs. The first finds their capacity. The second offers each of them a fixed share of
 //! the capacity of one, so its latency stays level if reads scale.
 
 mod checks;
 mod latencies;
+mod nodes;
+mod planner;
+mod replicas;
 mod report;
 mod run;
 mod writer;
@@ -16,8 +20,8 @@ use rotabase_database::unstable::conninfo_at;
 use tokio::time::timeout;
 
 use self::checks::Expected;
-use self::report::{HEADER, Step};
-use self::run::Driver;
+use self::replicas::Driver;
+use self::report::{HEADER, Step, WRITE_HEADER};
 use self::writer::Writer;
 use super::{connect, warn_if_development_build};
 use crate::address;
@@ -34,15 +38,24 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Args, Debug)]
 pub(super) struct ScaleArguments {
     /// Comma-separated addresses of the read replicas. All other connection options are those of the primary.
-    #[arg(long, value_name = "HOST:PORT", required = true, value_delimiter = ',', value_parser = parse_address)]
+    #[arg(long, value_name = "HOST:PORT", required_unless_present = "nodes", value_delimiter = ',',
+          value_parser = parse_address)]
     replicas: Vec<String>,
+    /// Comma-separated client addresses of cluster nodes, on which to measure writes instead of reads. The primary must
+    /// be a full node of their cluster, and hold a generated season.
+    #[arg(long, value_name = "HOST:PORT", requires = "rate", value_delimiter = ',', value_parser = parse_address,
+          conflicts_with_all = ["replicas", "steps", "writes", "consistency"])]
+    nodes: Vec<String>,
+    /// Number of INSERTs per second that all --nodes together are offered.
+    #[arg(long, value_name = "N", conflicts_with = "replicas", value_parser = value_parser!(u32).range(1..=1_000_000))]
+    rate: Option<u32>,
     /// Comma-separated numbers of replicas to measure besides one. The default is the powers of two, and all.
     #[arg(long, value_name = "N", value_delimiter = ',')]
     steps: Vec<usize>,
-    /// Measured duration of each run in seconds. A step has two runs.
+    /// Measured duration of each run in seconds. A step of replicas has two runs.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = value_parser!(u32).range(1..=3600))]
     seconds: u32,
-    /// Number of reading connections to each replica.
+    /// Number of connections to each replica or node.
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = value_parser!(u16).range(1..=1000))]
     clients: u16,
     /// Number of UPDATEs per second on the primary, which must hold a generated season.
@@ -51,7 +64,7 @@ pub(super) struct ScaleArguments {
     /// Consistency level of the reads.
     #[arg(long, value_name = "LEVEL", default_value = "session", value_parser = ["eventual", "session", "strong"])]
     consistency: String,
-    /// Print one JSON object per step instead of a table.
+    /// Print one JSON object per line instead of a table.
     #[arg(long)]
     json: bool,
     /// The primary's address, or its connection string or URL as for libpq.
@@ -69,23 +82,28 @@ fn conninfo_of(address: &str, conninfo: &str) -> Result<String, CliError> {
     Ok(conninfo_at(conninfo, host.trim_matches(['[', ']']), port)?)
 }
 
+/// Returns a connection string for each address that `option` lists.
+fn conninfos_of(
+    option: &str,
+    addresses: &[String],
+    primary: &str,
+) -> Result<Vec<String>, CliError> {
+    let mut conninfos = Vec::new();
+    for (position, address) in addresses.iter().enumerate() {
+        if addresses[..position].contains(address) {
+            return Err(CliError::Usage(format!("{option} lists {address} twice")));
+        }
+        conninfos.push(conninfo_of(address, primary)?);
+    }
+    Ok(conninfos)
+}
+
 impl ScaleArguments {
     fn primary_conninfo(&self) -> Result<String, CliError> {
         if self.primary.is_empty() || self.primary.contains(['=', '/']) {
             return Ok(self.primary.clone());
         }
         conninfo_of(&parse_address(&self.primary).map_err(CliError::Usage)?, "")
-    }
-
-    fn replica_conninfos(&self, primary: &str) -> Result<Vec<String>, CliError> {
-        let mut conninfos = Vec::new();
-        for (position, address) in self.replicas.iter().enumerate() {
-            if self.replicas[..position].contains(address) {
-                return Err(CliError::Usage(format!("--replicas lists {address} twice")));
-            }
-            conninfos.push(conninfo_of(address, primary)?);
-        }
-        Ok(conninfos)
     }
 
     /// Returns the number of replicas of each step, ascending from one.
@@ -111,8 +129,30 @@ fn warn(message: &str) {
 }
 
 pub(super) async fn run(arguments: &ScaleArguments) -> Result<(), CliError> {
+    match arguments.rate {
+        Some(rate) => run_on_nodes(arguments, rate).await,
+        None => run_on_replicas(arguments).await,
+    }
+}
+
+async fn run_on_nodes(arguments: &ScaleArguments, rate: u32) -> Result<(), CliError> {
+    let conninfo = arguments.primary_conninfo()?;
+    let nodes = conninfos_of("--nodes", &arguments.nodes, &conninfo)?;
+    let primary = connect(&conninfo, "strong").await?;
+    warn_if_development_build(&primary).await?;
+
+    let duration = Duration::from_secs(arguments.seconds.into());
+    let result = nodes::measure(primary, &nodes, arguments.clients.into(), rate, duration).await?;
+    print(&if arguments.json { result.to_json() } else { format!("{WRITE_HEADER}\n{result}") })?;
+    if let Some(warning) = result.warning() {
+        warn(&warning);
+    }
+    Ok(())
+}
+
+async fn run_on_replicas(arguments: &ScaleArguments) -> Result<(), CliError> {
     let (conninfo, counts) = (arguments.primary_conninfo()?, arguments.counts()?);
-    let replicas = arguments.replica_conninfos(&conninfo)?;
+    let replicas = conninfos_of("--replicas", &arguments.replicas, &conninfo)?;
 
     let primary = connect(&conninfo, "strong").await?;
     warn_if_development_build(&primary).await?;

@@ -1,4 +1,4 @@
-//! The results of the steps, as a table and as JSON.
+//! The results of the measurements, as a table and as JSON.
 
 use std::fmt;
 
@@ -6,6 +6,9 @@ use serde::Serialize;
 
 pub(super) const HEADER: &str = "replicas  capacity/s  speedup  offered/s   reads/s   \
     p50 ms   p95 ms   p99 ms  failed   lag ms  writes/s";
+
+pub(super) const WRITE_HEADER: &str = "nodes  offered/s  writes/s   p50 ms   p75 ms   \
+    p95 ms   p99 ms   max ms  failed   lag ms";
 
 /// The measurements of one run, without its warm-up.
 #[derive(Debug, Default, Serialize)]
@@ -41,26 +44,19 @@ impl Step {
         serde_json::to_string(self).expect("a step has only numbers and texts")
     }
 
-    /// Returns the main reason to distrust the step. If a request failed, a faster driver is not the remedy.
+    /// Returns the main reason to distrust the step.
     pub(super) fn warning(&self) -> Option<String> {
-        if let Some(error) = self.capacity.first_error.as_ref().or(self.paced.first_error.as_ref())
-        {
-            return Some(format!("a request failed: {error}"));
-        }
-
-        (self.capacity.driver_saturated || self.paced.driver_saturated).then(|| {
-            "the load driver was saturated, so this step understates the replicas; \
-             run it on a host with more free cores"
-                .to_owned()
-        })
+        let error = self.capacity.first_error.as_deref().or(self.paced.first_error.as_deref());
+        let is_saturated = self.capacity.driver_saturated || self.paced.driver_saturated;
+        warning(error, is_saturated, "this step understates the replicas")
     }
 }
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { replicas, speedup, capacity, paced } = self;
-        let [p50, p95, p99, lag] = [paced.p50_ms, paced.p95_ms, paced.p99_ms, paced.lag_ms]
-            .map(|value| value.map_or_else(|| "-".to_owned(), |it| format!("{it:.2}")));
+        let [p50, p95, p99, lag] =
+            [paced.p50_ms, paced.p95_ms, paced.p99_ms, paced.lag_ms].map(milliseconds);
 
         write!(
             f,
@@ -73,6 +69,62 @@ impl fmt::Display for Step {
             paced.writes_per_second,
         )
     }
+}
+
+/// The measurements of the run with `--nodes`, without its warm-up.
+#[derive(Debug, Serialize)]
+pub(super) struct WriteResult {
+    pub(super) nodes: usize,
+    pub(super) offered_per_second: u32,
+    pub(super) writes_per_second: f64,
+    pub(super) p50_ms: Option<f64>,
+    pub(super) p75_ms: Option<f64>,
+    pub(super) p95_ms: Option<f64>,
+    pub(super) p99_ms: Option<f64>,
+    pub(super) max_ms: Option<f64>,
+    /// The statements that returned an error, or no response in time.
+    pub(super) failures: u32,
+    #[serde(skip)]
+    pub(super) first_error: Option<String>,
+    /// The highest lag that the primary reported.
+    pub(super) lag_ms: Option<f64>,
+    pub(super) driver_saturated: bool,
+}
+
+impl WriteResult {
+    pub(super) fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("a result has only numbers and flags")
+    }
+
+    pub(super) fn warning(&self) -> Option<String> {
+        let effect = "this run understates the nodes";
+        warning(self.first_error.as_deref(), self.driver_saturated, effect)
+    }
+}
+
+impl fmt::Display for WriteResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { nodes, offered_per_second, writes_per_second, failures, .. } = self;
+        write!(f, "{nodes:5} {offered_per_second:10} {writes_per_second:9.0}")?;
+        for latency in [self.p50_ms, self.p75_ms, self.p95_ms, self.p99_ms, self.max_ms] {
+            write!(f, " {:>8}", milliseconds(latency))?;
+        }
+        write!(f, " {failures:7} {:>8}", milliseconds(self.lag_ms))
+    }
+}
+
+fn milliseconds(value: Option<f64>) -> String {
+    value.map_or_else(|| "-".to_owned(), |it| format!("{it:.2}"))
+}
+
+/// Describes a failed request, or else a saturated driver. If a request failed, a faster driver is not the remedy.
+fn warning(error: Option<&str>, is_saturated: bool, effect: &str) -> Option<String> {
+    if let Some(error) = error {
+        return Some(format!("a request failed: {error}"));
+    }
+    is_saturated.then(|| {
+        format!("the load driver was saturated, so {effect}; run it on a host with more free cores")
+    })
 }
 
 #[cfg(test)]

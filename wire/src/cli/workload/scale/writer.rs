@@ -4,16 +4,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use rotabase_database::unstable::ClientStatement;
-use rotabase_queries::error::{Result, error};
+use rotabase_queries::error::Result;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, interval};
 
+use super::checks::season_legs;
 use crate::backup::Client;
-use crate::cli::generator::season::REGISTRATION_PREFIX;
-use crate::cli::workload::load::count_other_legs;
-
-/// The number of legs that the writes change in turn.
-const LEGS_MAX: usize = 100;
 
 const UPDATE: &str =
     "UPDATE legs SET arrival_time = arrival_time + $2::text::interval WHERE id = $1::text::uuid";
@@ -30,28 +26,7 @@ pub(super) struct Writer {
 impl Writer {
     /// Prepares `rate` writes per second. Fails unless the primary holds only a generated season.
     pub(super) async fn new(primary: Client, rate: u16) -> Result<Self> {
-        let sql = format!(
-            "SELECT id::text FROM legs WHERE id::text LIKE '________-0000-4000-9000-%' \
-             AND rotation_id IN (SELECT id FROM rotations WHERE name LIKE '{REGISTRATION_PREFIX}%') \
-             AND id NOT IN (SELECT leg_id FROM ground_time_violations) \
-             ORDER BY md5(id::text) LIMIT {LEGS_MAX}"
-        );
-        let legs = ClientStatement::prepare(&primary, &sql).await?.texts(&primary).await?;
-
-        let refusal = || {
-            error!(
-                OBJECT_NOT_IN_PREREQUISITE_STATE,
-                "--writes requires a database with only a generated season"
-            )
-            .with_detail("The log keeps every test write permanently.")
-            .with_hint("Run `rotabase workload init` on a new database, or omit --writes.")
-        };
-        let (prefix, _) = legs.first().and_then(|id| id.rsplit_once('-')).ok_or_else(refusal)?;
-        let (first, last) = (format!("{prefix}-000000000000"), format!("{prefix}-999999999999"));
-        if count_other_legs(&primary, &first, &last).await? > 0 {
-            return Err(refusal());
-        }
-
+        let legs = season_legs(&primary, "--writes").await?;
         let update = ClientStatement::prepare(&primary, UPDATE).await?;
         let interval = Duration::from_secs(1) / u32::from(rate);
         Ok(Self { primary, update, legs, interval, pair: Semaphore::new(1) })
