@@ -4,6 +4,7 @@ mod cloud;
 mod failover;
 mod footprint;
 mod import;
+mod latency;
 mod locking;
 mod planning;
 mod random_selects;
@@ -27,7 +28,7 @@ use crate::systems::loaded_season::LoadedSeason;
 use crate::systems::season::Season;
 
 /// All parts, in the order in which they run. `statements` writes to its season, so it is the last to use it.
-pub(crate) const PARTS: [Part; 16] = [
+pub(crate) const PARTS: [Part; 17] = [
     Part::new("writes", "writes-and-lookups", Alone(writes::run)),
     Part::new("transactions", "transactions", Alone(transactions::run)),
     Part { name: "locking", anchor: None, measure: Alone(locking::run) },
@@ -42,6 +43,7 @@ pub(crate) const PARTS: [Part; 16] = [
     Part::new("repairs", "repairs", Alone(repairs::run)),
     Part::new("scenarios", "scenarios", Alone(scenarios::run)),
     Part::new("failover", "failover", Alone(failover::run)),
+    Part::new("latency", "write-latency", Alone(latency::run)),
     Part::new("scaling", "scaling", Alone(scaling::run)),
     Part::new("replicas", "read-replicas", Alone(replicas::run)),
 ];

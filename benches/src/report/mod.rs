@@ -14,7 +14,7 @@ pub(crate) struct Section {
     pub(crate) markdown: String,
     pub(crate) chart: Option<Chart>,
     pub(crate) headlines: Vec<Headline>,
-    /// The paragraph below the README's table, for a result that is no comparison with PostgreSQL. One part has it.
+    /// A paragraph below the README's table, for a result that is no comparison with PostgreSQL.
     pub(crate) summary: Option<String>,
 }
 

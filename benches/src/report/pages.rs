@@ -69,8 +69,7 @@ impl Pages {
         self.replace(PAGE, part.name, &markdown)?;
 
         if let Some(summary) = &section.summary {
-            let paragraph = format!("{summary} See the [method]({PAGE}#{own_anchor}).\n");
-            self.replace(README, "summary", &paragraph)?;
+            self.replace_summary(own_anchor, summary)?;
         }
 
         let (readme, block) = self.find(README, "headlines")?;
@@ -87,6 +86,22 @@ impl Pages {
             }
         }
         self.replace(README, "headlines", &headlines)
+    }
+
+    /// Replaces the README's paragraph that links to `own_anchor`, and keeps those of the other parts.
+    fn replace_summary(&self, own_anchor: &str, summary: &str) -> Result<(), String> {
+        let (readme, block) = self.find(README, "summary")?;
+        let mut paragraphs = Vec::new();
+        for anchor in PARTS.iter().filter_map(|part| part.anchor) {
+            let link = format!("({PAGE}#{anchor})");
+            if anchor == own_anchor {
+                paragraphs.push(format!("{summary} See the [method]{link}.\n"));
+            } else {
+                let lines = readme[block.clone()].split_inclusive('\n');
+                paragraphs.extend(lines.filter(|line| line.contains(&link)).map(str::to_owned));
+            }
+        }
+        self.replace(README, "summary", &paragraphs.join("\n"))
     }
 
     fn chart_path(&self, part: &Part) -> PathBuf {
@@ -182,6 +197,14 @@ mod tests {
         pages.publish(&PARTS[0], &Section { summary, ..section("first") }).unwrap();
         pages.publish(&PARTS[1], &section("second")).unwrap();
         assert!(block(&pages, README, "summary").starts_with("Reads scale."));
+
+        for text in ["Writes stall.", "Writes scale."] {
+            let summary = Some(text.to_owned());
+            pages.publish(&PARTS[1], &Section { summary, ..section("second") }).unwrap();
+        }
+        let summary = block(&pages, README, "summary");
+        let starts: Vec<_> = summary.split("\n\n").map(|it| &it[..12]).collect();
+        assert_eq!(starts, ["Reads scale.", "Writes scale"]);
 
         pages.reset(&setup("second")).unwrap();
         assert_eq!(block(&pages, README, "summary"), "");

@@ -90,7 +90,7 @@ fn proc_field(file: &str, name: &str) -> String {
 }
 
 /// Returns the median time of a small append and its `fdatasync`.
-fn sync_milliseconds() -> f64 {
+pub(crate) fn sync_milliseconds() -> f64 {
     let mut file = tempfile::NamedTempFile::new().expect("a temporary file");
     let times = [(); 50].map(|()| {
         let start = Instant::now();

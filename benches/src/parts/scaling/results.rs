@@ -1,6 +1,7 @@
 //! Formats the costs as a table and a chart.
 
 use super::measure::{Measurement, Workload};
+use crate::report::figures::ratio;
 use crate::report::lines::{self, LineChart, Series};
 use crate::report::{Chart, Section, table};
 use crate::systems::deployment::Topology;
@@ -15,7 +16,19 @@ pub(super) fn section(measurements: &[Measurement]) -> Section {
         description: "Cost of an INSERT by node count",
         svg: lines::draw(&chart(measurements)),
     };
-    Section { chart: Some(chart), ..table(["Workload", "Cost"], &rows).into() }
+    let summary = summarise(measurements);
+    Section { chart: Some(chart), summary, ..table(["Workload", "Cost"], &rows).into() }
+}
+
+/// States the capacity that the cost of the write scenario implies for the last and largest cluster of write nodes.
+fn summarise(measurements: &[Measurement]) -> Option<String> {
+    let last = measurements.iter().rfind(|it| matches!(it.workload, Workload::Plan))?;
+    let Topology::Write { nodes } = last.topology else { return None };
+    Some(format!(
+        "Writes scale out: {nodes} write nodes and a query node can take {} times the INSERTs of a single \
+         node. This is a model on one host, from the CPU time of the busiest node.",
+        ratio(highest(&last.costs).recip()),
+    ))
 }
 
 fn highest(costs: &[f64]) -> f64 {
@@ -61,5 +74,16 @@ mod tests {
         }];
         assert!(section(&measurements).markdown.ends_with("| 0.80 |\n"));
         assert_eq!(chart(&measurements).series[1].points, [(3, 0.5)]);
+    }
+
+    #[test]
+    fn the_summary_inverts_the_cost_of_the_largest_cluster() {
+        let measurements = [(3, 0.8), (6, 0.4)].map(|(nodes, cost)| Measurement {
+            topology: Topology::Write { nodes },
+            workload: Workload::Plan,
+            costs: vec![0.1, cost],
+        });
+        let summary = summarise(&measurements).unwrap();
+        assert!(summary.contains("6 write nodes and a query node can take 2.5 times"), "{summary}");
     }
 }
