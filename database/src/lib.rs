@@ -30,6 +30,7 @@
 //! | Import and export SSIM or CSV | [`Connection::copy_in`], [`Connection::copy_out`] |
 //! | Read a large result | [`Connection::stream`] |
 //! | Follow changes | [`Database::events`], [`Connection::notification`] |
+//! | Keep your own store current | [`ReadModel`], [`Database::project`] |
 //! | Handle errors and notices | [`Error`], [`Database::is_poisoned`], [`Connection::take_notices`] |
 //! | Change the schedule without SQL | [`Database::execute_commands`], [`commands`] |
 //! | Work without `async` | [`blocking`] |
@@ -89,8 +90,8 @@ mod statement;
 mod transaction;
 
 pub use api::embedded::{
-    Column, Connection, CopyInput, CopyOutStream, Event, EventStream, Params, Row, RowIndex,
-    RowStream, Statement, ToStatement, Transaction,
+    Column, Connection, CopyInput, CopyOutStream, Event, EventStream, Params, ReadModel, Row,
+    RowIndex, RowStream, Statement, ToStatement, Transaction,
 };
 #[doc(hidden)]
 pub use api::{backup, database, health, metrics};

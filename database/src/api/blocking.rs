@@ -16,6 +16,7 @@
 //! # Ok::<(), rotabase_database::Error>(())
 //! ```
 
+use std::convert::Infallible;
 use std::io::{self, Read, Write};
 use std::ops::{Deref, DerefMut};
 use std::path::Path;
@@ -28,7 +29,7 @@ use rotabase_queries::error::{Result, SqlError};
 use tokio::io::{AsyncRead, ReadBuf};
 
 use crate::api::embedded;
-use crate::api::embedded::{Column, Event, Guard, Params, Row, Statement, ToStatement};
+use crate::api::embedded::{Column, Event, Guard, Params, ReadModel, Row, Statement, ToStatement};
 use crate::state::node::DatabaseConfig;
 use crate::state::session::api::{Notice, Notification};
 
@@ -98,6 +99,15 @@ impl Database {
     /// Fails like [`crate::Database::events`].
     pub fn events(&self, after: Option<&str>) -> Result<Events> {
         block_on(self.0.events(after)).map(Events)
+    }
+
+    /// Keeps a read model current, until an error occurs or another thread closes the database.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::Database::project`].
+    pub fn project<M: ReadModel>(&self, model: &mut M) -> Result<Infallible, M::Error> {
+        block_on(self.0.project(model))
     }
 
     /// Returns the data directory.

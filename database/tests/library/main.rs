@@ -9,6 +9,7 @@ mod lifetime;
 mod memory;
 #[cfg(debug_assertions)]
 mod panics;
+mod read_models;
 mod repeated_versions;
 mod resharding;
 mod sessions;

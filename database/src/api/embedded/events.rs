@@ -13,12 +13,15 @@ use rotabase_queries::error::{Result, SqlError};
 use serde_json::Value;
 
 use super::connection::Connection;
-use super::messages::{Response, Responses};
+use super::messages::{Response, Responses, unexpected};
 use super::row::decode;
 use crate::state::node::Database;
 
 /// The header of PostgreSQL's binary COPY format: the signature, no flags and no extension.
 const COPY_HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
+
+/// The number of columns between `shard` and `metadata`.
+const FIELDS_BEFORE_METADATA: usize = 7;
 
 /// One event of the log, with the columns of the table `events`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +31,7 @@ pub struct Event {
     pub shard: i32,
     /// The offset in that log. Positions increase but have gaps.
     pub position: i64,
-    /// `Airport`, `Airplane`, `Rotation` or `Flight`.
+    /// `Airport`, `Airplane`, `Rotation`, `Flight`, `Scenario` or `IdempotencyKey`.
     pub aggregate_type: String,
     /// An airport code, a registration, a rotation id, or a flight such as `LH400`.
     pub aggregate_id: String,
@@ -44,6 +47,13 @@ pub struct Event {
     pub metadata: Value,
     /// The time at which the event was decided.
     pub recorded_at: SystemTime,
+}
+
+/// A row of the subscription.
+pub(super) enum StreamRow {
+    Event(Event),
+    /// A heartbeat's token, up to which all events have been sent.
+    Heartbeat(String),
 }
 
 /// The events of [`Database::events`]. The stream ends only with an error, such as 57P01 when the database closes.
@@ -92,13 +102,13 @@ impl Database {
         let clause = clause.unwrap_or_default();
         let sql = format!("COPY (SUBSCRIBE TO events {clause}) TO STDOUT (FORMAT binary)");
         let responses = connection.start_copy_out(&sql).await?;
+
+        let positions = BTreeMap::new();
+        let mut stream =
+            EventStream { responses, rows: Bytes::new(), positions, _connection: connection };
         // The statement has validated the token.
-        let positions = after.unwrap_or_default().split(',').filter_map(|pair| {
-            let (shard, position) = pair.split_once(':')?;
-            Some((shard.trim().parse().ok()?, position.trim().parse().ok()?))
-        });
-        let positions = positions.collect();
-        Ok(EventStream { responses, rows: Bytes::new(), positions, _connection: connection })
+        stream.advance(after.unwrap_or_default());
+        Ok(stream)
     }
 }
 
@@ -136,15 +146,47 @@ impl EventStream {
         Some(pairs.collect::<Vec<_>>().join(",")).filter(|token| !token.is_empty())
     }
 
-    /// Decodes the next row. Returns `None` for a heartbeat.
-    fn decode_row(&mut self) -> Result<Option<Event>> {
+    /// Raises the stream's token to a valid `token`.
+    pub(super) fn advance(&mut self, token: &str) {
+        for (shard, position) in token.split(',').filter_map(|pair| pair.split_once(':')) {
+            if let (Ok(shard), Ok(position)) = (shard.trim().parse(), position.trim().parse()) {
+                let reached = self.positions.entry(shard).or_default();
+                *reached = i64::max(*reached, position);
+            }
+        }
+    }
+
+    /// Waits for the next event or heartbeat.
+    pub(super) async fn next_row(&mut self) -> Result<StreamRow> {
+        poll_fn(|context| self.poll_row(context)).await.unwrap_or_else(|| Err(unexpected()))
+    }
+
+    fn poll_row(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<StreamRow>>> {
+        while self.rows.is_empty() {
+            match ready!(self.responses.poll(context)) {
+                Some(Ok(Response::CopyData(rows))) => self.rows = rows.bytes.into(),
+                Some(Err(error)) => return Poll::Ready(Some(Err(error))),
+                Some(Ok(_)) | None => return Poll::Ready(None),
+            }
+            if self.rows.starts_with(COPY_HEADER) {
+                self.rows.advance(COPY_HEADER.len());
+            }
+        }
+        Poll::Ready(Some(self.decode_row()))
+    }
+
+    fn decode_row(&mut self) -> Result<StreamRow> {
         let count = self.rows.try_get_u16().map_err(|_| truncated())?;
         let fields = (0..count).map(|_| take_field(&mut self.rows)).collect::<Result<Vec<_>>>()?;
         let mut fields = Fields(fields.into_iter());
         let shard: i32 = fields.read("shard", &Type::INT4)?;
         if shard < 0 {
-            return Ok(None);
+            let metadata: Value =
+                fields.skip(FIELDS_BEFORE_METADATA).read("metadata", &Type::JSONB)?;
+            let token = metadata["position"].as_str().ok_or_else(truncated)?;
+            return Ok(StreamRow::Heartbeat(token.to_owned()));
         }
+
         let event = Event {
             shard,
             position: fields.read("position", &Type::INT8)?,
@@ -158,7 +200,7 @@ impl EventStream {
             recorded_at: fields.read("recorded_at", &Type::TIMESTAMPTZ)?,
         };
         self.positions.insert(shard, event.position);
-        Ok(Some(event))
+        Ok(StreamRow::Event(event))
     }
 }
 
@@ -167,18 +209,11 @@ impl Stream for EventStream {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         loop {
-            while !self.rows.is_empty() {
-                if let Some(event) = self.decode_row().transpose() {
-                    return Poll::Ready(Some(event));
-                }
-            }
-            match ready!(self.responses.poll(context)) {
-                Some(Ok(Response::CopyData(rows))) => self.rows = rows.bytes.into(),
+            match ready!(self.poll_row(context)) {
+                Some(Ok(StreamRow::Heartbeat(_))) => {}
+                Some(Ok(StreamRow::Event(event))) => return Poll::Ready(Some(Ok(event))),
                 Some(Err(error)) => return Poll::Ready(Some(Err(error))),
-                Some(Ok(_)) | None => return Poll::Ready(None),
-            }
-            if self.rows.starts_with(COPY_HEADER) {
-                self.rows.advance(COPY_HEADER.len());
+                None => return Poll::Ready(None),
             }
         }
     }
@@ -188,6 +223,11 @@ impl Stream for EventStream {
 struct Fields(std::vec::IntoIter<Option<Bytes>>);
 
 impl Fields {
+    fn skip(&mut self, count: usize) -> &mut Self {
+        self.0.by_ref().take(count).for_each(drop);
+        self
+    }
+
     fn read<T: FromSqlOwned>(&mut self, name: &str, ty: &Type) -> Result<T> {
         let value = self.0.next().ok_or_else(truncated)?;
         decode(name, ty, value.as_deref())
