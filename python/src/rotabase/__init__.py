@@ -13,13 +13,27 @@ from typing import TYPE_CHECKING, Any, final
 
 from ._connection import ScheduleWarning, open_connection
 from ._load import LoadResult, as_text, load
+from ._project import ReadModel, project
 from ._server import OUTPUT, DirectoryInUseError, Server, ServerError, uri_of
 from ._source import Source
+from ._subscription import Event, LegChange
 
 if TYPE_CHECKING:  # The command `rotabase` imports this module too, and starts faster without psycopg.
     import psycopg
 
-__all__ = ["Database", "DirectoryInUseError", "LoadResult", "ScheduleWarning", "ServerError", "connect", "start"]
+__all__ = [
+    "Database",
+    "DirectoryInUseError",
+    "Event",
+    "LegChange",
+    "LoadResult",
+    "ReadModel",
+    "ScheduleWarning",
+    "ServerError",
+    "connect",
+    "project",
+    "start",
+]
 
 _started: dict[Path, Server] = {}
 _lock = threading.Lock()
