@@ -113,12 +113,12 @@ provide_nextest
 report_missing
 build_server
 export ROTABASE=${ROTABASE:-$server_binary}
-# Most black-box tests wait for servers much of the time, so each core runs several tests.
-export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((2 * $(nproc)))}
 
+# Most black-box tests wait for servers much of the time, so each core runs several. At their full sizes, they wait less.
 if $is_full_size; then
-    export FULL_SIZE=1
+    export FULL_SIZE=1 NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((2 * $(nproc)))}
 else
+    export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((4 * $(nproc)))}
     # Clearing huge pages takes a tenth of the CPU time of a short-lived server.
     export MIMALLOC_ALLOW_THP=${MIMALLOC_ALLOW_THP:-0}
 fi
