@@ -6,12 +6,25 @@ use std::time::Duration;
 
 use crate::db::StoreError;
 use crate::entry::CommittedEntry;
-use crate::position::{LogIndex, Position, Positions, ShardId};
+use crate::index::EventRun;
+use crate::position::{LogIndex, Position, Positions, ShardId, Version};
 use crate::threshold::Threshold;
 use crate::timeline::Timeline;
 
 /// The byte limit of one read from the feed. An entry that is larger than the limit is still returned.
 pub const FEED_READ_BYTES_MAX: Threshold = Threshold::new(512 << 10, 256);
+
+/// The result of a search for an aggregate's events in the event index.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Located {
+    /// The aggregate's shard, and some of its events there.
+    Run(ShardId, EventRun),
+    /// The aggregate has no such events.
+    Absent,
+    /// Only a scan finds the events, because the aggregate is damaged or the feed has no index.
+    Unindexed,
+}
 
 /// A stream of committed entries per shard. A reader can start at any index, and receives stored entries followed by
 /// new ones. Local projections, replicas and subscribers all use it. Readers never block writers.
@@ -47,6 +60,22 @@ pub trait Feed: Debug + Send + Sync {
         let mut entries = Vec::new();
         self.read(shard, LogIndex(index.0.saturating_sub(1)), &mut entries)?;
         Ok(entries.into_iter().find(|entry| entry.index == index))
+    }
+
+    /// Finds the last run of an aggregate's events that starts at or before `version`. `aggregate` is the encoded id.
+    /// The index covers at least the entries up to [`Feed::committed`].
+    fn locate(&self, _aggregate: &[u8], _version: Version) -> Result<Located, StoreError> {
+        Ok(Located::Unindexed)
+    }
+
+    /// Like [`Feed::entry`], for the entry with which the events of a [located](Feed::locate) run took effect. If they
+    /// are stored in a prepare, that is its outcome, which has a later index and another timestamp.
+    fn effective_entry(
+        &self,
+        shard: ShardId,
+        held_at: LogIndex,
+    ) -> Result<Option<CommittedEntry>, StoreError> {
+        self.entry(shard, held_at)
     }
 
     /// Returns the timeline of the entry of `shard` at `index`, or `None` if this node does not have the entry.

@@ -267,11 +267,21 @@ impl Index {
         shard: ShardId,
         aggregate: &[u8],
     ) -> Result<Option<EventRun>, StoreError> {
-        let prefix = events_prefix(shard, aggregate);
-        let range = KeyRange::prefix(self.families.index, prefix.clone());
+        self.last_run_until(shard, aggregate, Version(u64::MAX))
+    }
+
+    /// Returns the aggregate's last run that starts at or before `version`.
+    pub fn last_run_until(
+        &self,
+        shard: ShardId,
+        aggregate: &[u8],
+        version: Version,
+    ) -> Result<Option<EventRun>, StoreError> {
+        let range = self.runs_until(shard, aggregate, version);
         let recent = {
             let recent = self.shard(shard).lock();
-            let last = recent.rows(&prefix, &prefix).last();
+            let rows = recent.rows(&range.lower, &range.lower);
+            let last = rows.take_while(|(key, _)| Some(*key) < range.upper.as_deref()).last();
             last.map(|(key, value)| decode_run(key, value)).transpose()?
         };
         if recent.is_some() {
@@ -335,12 +345,16 @@ impl Index {
         aggregate: &[u8],
         version: Version,
     ) -> Result<Vec<u8>, StoreError> {
-        let lower = events_prefix(shard, aggregate);
-        let mut upper = events_key(shard, aggregate, version);
-        upper.push(0);
-        let range = KeyRange::new(self.families.index, lower, upper);
+        let range = self.runs_until(shard, aggregate, version);
         let stored = self.db.first(&range, Direction::Backward)?;
         Ok(stored.map_or_else(|| events_key(shard, aggregate, Version(1)), |(key, _)| key.to_vec()))
+    }
+
+    /// Returns the keys of the aggregate's runs that start at or before `version`.
+    fn runs_until(&self, shard: ShardId, aggregate: &[u8], version: Version) -> KeyRange {
+        let mut upper = events_key(shard, aggregate, version);
+        upper.push(0);
+        KeyRange::new(self.families.index, events_prefix(shard, aggregate), upper)
     }
 
     /// Visits the rows with `prefix`, starting at the key `from`: first the stored rows, then those that were unwritten

@@ -106,6 +106,41 @@ pub enum AggregateId {
 }
 
 impl AggregateId {
+    /// Returns all ids that are displayed as `text`.
+    ///
+    /// ```
+    /// # use rotabase_engine::schedule::AggregateId;
+    /// let types = |text| AggregateId::displayed_as(text).iter().map(AggregateId::type_name).collect::<Vec<_>>();
+    /// assert_eq!(types("FRA"), ["Airport", "Airplane"]);
+    /// assert_eq!(types("LH400"), ["Airplane", "Flight"]);
+    /// assert_eq!(types("LH41A"), ["Airplane", "Flight", "Flight"], "the carrier is LH or LH4");
+    /// assert!(types("fra").is_empty());
+    /// ```
+    pub fn displayed_as(text: &str) -> Vec<Self> {
+        let flight = |carrier_bytes| {
+            let (carrier, rest) = text.split_at_checked(carrier_bytes)?;
+            let number = rest.trim_end_matches(|it: char| it.is_ascii_uppercase());
+            Some(Self::Flight(FlightId {
+                carrier: carrier.parse().ok()?,
+                number: FlightNumber::new(number.parse().ok()?)?,
+                suffix: rest[number.len()..].parse().ok()?,
+            }))
+        };
+        let uuid = Uuid::try_parse(text).ok();
+
+        let parsed = [
+            text.parse().ok().map(Self::Airport),
+            text.parse().ok().map(Self::Airplane),
+            uuid.map(RotationId).map(Self::Rotation),
+            flight(2),
+            flight(3),
+            uuid.map(Self::IdempotencyKey),
+            uuid.map(ScenarioId).map(Self::Scenario),
+        ];
+        // The parsers also accept lower case and leading zeros.
+        parsed.into_iter().flatten().filter(|id| id.to_string() == text).collect()
+    }
+
     /// Returns the aggregate's type name, as shown in `events.aggregate_type`.
     pub fn type_name(&self) -> &'static str {
         match self {

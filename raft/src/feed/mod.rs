@@ -14,10 +14,10 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::{CommittedEntry, Entry, ResolvedEntry};
-use rotabase_engine::feed::{FEED_READ_BYTES_MAX, Feed};
+use rotabase_engine::feed::{FEED_READ_BYTES_MAX, Feed, Located};
 use rotabase_engine::log::LogRow;
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::position::{LogIndex, Positions, ShardId};
+use rotabase_engine::position::{LogIndex, Positions, ShardId, Version};
 use rotabase_engine::timeline::Timeline;
 use tokio::sync::watch;
 
@@ -26,6 +26,8 @@ use crate::feed::subscription::Subscription;
 use crate::metrics::add;
 use crate::node_type::NodeType;
 use crate::pacing::demand::Demand;
+use crate::placement::shard_of_encoded;
+use crate::storage::outcomes::{effective_row, is_outcome_of};
 use crate::storage::shard_log::{RESOLVED_TOGETHER, ShardLog, read_row, resolve, resolve_all};
 
 /// The committed entries of all shards of a node.
@@ -290,6 +292,36 @@ impl Feed for NodeFeed {
         Ok(happened(shard, &row, resolve(&*self.log, shard, &row)?))
     }
 
+    fn locate(&self, aggregate: &[u8], version: Version) -> Result<Located, StoreError> {
+        self.require_all_shards()?;
+        self.log.locate(shard_of_encoded(aggregate, self.shards()), aggregate, version)
+    }
+
+    fn effective_entry(
+        &self,
+        shard: ShardId,
+        held_at: LogIndex,
+    ) -> Result<Option<CommittedEntry>, StoreError> {
+        self.require_all_shards()?;
+        let committed = {
+            let feed = self.shard(shard).lock();
+            if held_at > feed.recent_after {
+                return Ok(feed.recent_effect_of(held_at).cloned());
+            }
+            feed.committed
+        };
+
+        let held = read_row(&*self.log, shard, held_at)?;
+        let LogRow { index, payload, .. } = effective_row(&*self.log, shard, &held)?;
+        let prepare = |prepared| {
+            let row =
+                if prepared == held_at { held } else { read_row(&*self.log, shard, prepared)? };
+            Ok::<_, StoreError>(Entry::decode_verified(row.payload)?)
+        };
+        let entry = ResolvedEntry::new(index, Entry::decode_verified(payload)?, prepare)?.entry;
+        Ok((index <= committed).then_some(CommittedEntry { shard, index, entry }))
+    }
+
     fn timeline(&self, shard: ShardId, index: LogIndex) -> Option<Timeline> {
         self.log.leader_at(shard, index).map(|leader| Timeline::of_term(leader.term))
     }
@@ -351,6 +383,13 @@ impl ShardFeed {
             self.bytes -= oldest.bytes;
             self.recent_after = oldest.entry.index;
         }
+    }
+
+    /// Returns the cached entry with which the events that are stored at `held_at` took effect.
+    fn recent_effect_of(&self, held_at: LogIndex) -> Option<&CommittedEntry> {
+        let from = self.entries.partition_point(|published| published.entry.index < held_at);
+        let mut later = self.entries.range(from..).map(|published| &published.entry);
+        later.find(|it| it.index == held_at || is_outcome_of(&it.entry.step, held_at))
     }
 
     fn read_recent(&self, after: LogIndex, out: &mut Vec<CommittedEntry>) -> LogIndex {

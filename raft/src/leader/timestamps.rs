@@ -11,19 +11,16 @@ use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::{CommitStep, EntryReader};
+use rotabase_engine::entry::EntryReader;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::log::{LogRow, RowKind};
-use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::position::ShardId;
 use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
 use super::LeaderTask;
 use crate::request::Request;
+use crate::storage::outcomes::effective_row;
 use crate::storage::shard_log::{ShardLog, read_row};
-
-/// The read size when scanning the log for a prepare's outcome.
-const READ_BYTES: Threshold = Threshold::new(1 << 20, 128);
 
 /// The polling interval while waiting for proposed entries to be applied.
 const APPLIED_RETRY: Duration = Duration::from_millis(1);
@@ -160,28 +157,6 @@ fn time_of_newest(
     aggregate: &[u8],
 ) -> Result<Option<Timestamp>, StoreError> {
     let Some(held_at) = log.newest_event(shard, aggregate)? else { return Ok(None) };
-    let entry = EntryReader::new(read_row(log, shard, held_at)?.payload)?;
-    if !matches!(entry.step(), CommitStep::Prepare { .. }) {
-        return Ok(Some(entry.timestamp()));
-    }
-    // Prepared events take the timestamp of their outcome entry, which comes later in the log.
-    let mut next = LogIndex(held_at.0 + 1);
-    loop {
-        let rows = log.read(shard, next..LogIndex(u64::MAX), READ_BYTES.get())?;
-        let Some(last) = rows.last() else { return Ok(Some(entry.timestamp())) };
-        next = LogIndex(last.index.0 + 1);
-        for row in rows.into_iter().filter(|row| row.kind == RowKind::Events) {
-            if let Some(timestamp) = time_of_outcome(row, held_at)? {
-                return Ok(Some(timestamp));
-            }
-        }
-    }
-}
-
-/// Returns the entry's timestamp if it is the outcome of the prepare at index `of`.
-fn time_of_outcome(row: LogRow, of: LogIndex) -> Result<Option<Timestamp>, StoreError> {
-    let entry = EntryReader::new(row.payload)?;
-    let is_outcome =
-        matches!(entry.step(), CommitStep::Outcome { prepared, .. } if *prepared == of);
-    Ok(is_outcome.then(|| entry.timestamp()))
+    let effective = effective_row(log, shard, &read_row(log, shard, held_at)?)?;
+    Ok(Some(EntryReader::new(effective.payload)?.timestamp()))
 }

@@ -13,6 +13,7 @@ use rotabase_engine::aggregates::{
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Attempt;
+use rotabase_engine::feed::Located;
 use rotabase_engine::index::{DAMAGE_HINT, IndexProgress, Indexer, Prepared, check_older_index};
 use rotabase_engine::log::{Committed, Leader, LogOptions, LogRow, LogSizes, LogStore};
 use rotabase_engine::position::{LogIndex, Position, ShardId, Version};
@@ -310,6 +311,22 @@ impl ShardLog for DirectoryLog {
         aggregate: &[u8],
     ) -> Result<Option<LogIndex>, StoreError> {
         Ok(self.store.index().newest_run(shard, aggregate)?.map(|run| run.index))
+    }
+
+    fn locate(
+        &self,
+        shard: ShardId,
+        aggregate: &[u8],
+        version: Version,
+    ) -> Result<Located, StoreError> {
+        let index = self.store.index();
+        let run = index.last_run_until(shard, aggregate, version)?;
+
+        // The indexer marks an aggregate before it replaces a run, so this check must be last.
+        if index.is_damaged(shard, aggregate) {
+            return Ok(Located::Unindexed);
+        }
+        Ok(run.map_or(Located::Absent, |run| Located::Run(shard, run)))
     }
 
     fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError> {

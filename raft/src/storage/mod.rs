@@ -4,4 +4,5 @@ pub mod aggregate_source;
 pub(crate) mod committed_end;
 pub mod directory;
 pub mod memory;
+pub(crate) mod outcomes;
 pub mod shard_log;

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use rotabase_engine::aggregates::AggregateStats;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::{Attempt, Entry, ResolvedEntry};
+use rotabase_engine::feed::Located;
 use rotabase_engine::index::{IndexProgress, Indexer, Prepared};
 use rotabase_engine::log::{Committed, Leader, LogRow, LogSizes, RowKind};
 use rotabase_engine::parallel::Parallelism;
-use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::threshold::Threshold;
 use rotabase_engine::writer::{OnDurable, SubmitError, WriteTask};
 use tokio::sync::oneshot;
@@ -80,6 +81,16 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
         shard: ShardId,
         aggregate: &[u8],
     ) -> Result<Option<LogIndex>, StoreError>;
+
+    /// Finds the last run of an aggregate's applied events that starts at or before `version`.
+    fn locate(
+        &self,
+        _shard: ShardId,
+        _aggregate: &[u8],
+        _version: Version,
+    ) -> Result<Located, StoreError> {
+        Ok(Located::Unindexed)
+    }
 
     /// Submits a write task without blocking.
     fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError>;
