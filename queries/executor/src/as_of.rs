@@ -169,6 +169,10 @@ impl Relation for AsOf {
         self.relation.sequence_column()
     }
 
+    fn stream_index(&self) -> Option<usize> {
+        self.relation.stream_index()
+    }
+
     fn instant(&self) -> Option<&Arc<Instant>> {
         Some(&self.instant)
     }

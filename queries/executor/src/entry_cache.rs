@@ -45,25 +45,31 @@ impl EntryCache {
 
     /// Returns the events of history rows in row order, each with the index of its row.
     pub(crate) fn records(&self, feed: &dyn Feed, rows: &[Row]) -> Result<Vec<(usize, Record)>> {
-        let read = |shard, index| match &self.0 {
-            Some(entries) => entries.lock().read(feed, shard, index),
-            None => feed.entry(shard, index),
-        };
-        records_from(&read, rows)
+        records_from(&|shard, index| self.get(shard, index, &|| feed.entry(shard, index)), rows)
+    }
+
+    /// Returns the entry that is kept for a log index, or else the result of `read`.
+    pub(crate) fn get(
+        &self,
+        shard: ShardId,
+        index: LogIndex,
+        read: &dyn Fn() -> Result<Option<CommittedEntry>>,
+    ) -> Result<Option<CommittedEntry>> {
+        self.0.as_ref().map_or_else(read, |entries| entries.lock().get(shard, index, read))
     }
 }
 
 impl Entries {
-    fn read(
+    fn get(
         &mut self,
-        feed: &dyn Feed,
         shard: ShardId,
         index: LogIndex,
+        read: &dyn Fn() -> Result<Option<CommittedEntry>>,
     ) -> Result<Option<CommittedEntry>> {
         if let Some(kept) = self.kept.get(&(shard, index)) {
             return Ok(Some(kept.clone()));
         }
-        let found = feed.entry(shard, index)?;
+        let found = read()?;
         let Some(large) = found.as_ref().filter(|it| it.entry.events.len() >= EVENTS_MIN) else {
             return Ok(found);
         };

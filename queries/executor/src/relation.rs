@@ -78,7 +78,8 @@ pub struct Index {
     pub unique: bool,
     /// Whether this is the primary key, which is always the first index.
     pub primary: bool,
-    /// Whether the index supports ordered scans. If not, a lookup needs a value for every key column.
+    /// Whether the index supports ordered scans. If not, a lookup needs a value for every key column, except in a
+    /// [stream index](Relation::stream_index).
     pub ordered: bool,
     /// The number of leading key columns that are not selective. For example, most legs of an airline have the same
     /// carrier.
@@ -240,11 +241,35 @@ pub enum AccessPath {
     },
 }
 
+/// The condition of a scan.
+pub struct RowFilter<'f> {
+    /// The positions in the scan's row that the condition reads.
+    pub reads: &'f [usize],
+    /// Tests a row, which needs values only at those positions.
+    pub test: &'f mut dyn FnMut(&[Datum]) -> Result<bool>,
+}
+
 /// An open scan of a relation.
 pub trait RowScan: Send {
     /// Appends up to about `rows_max` rows to `out`, with one value per requested column. Returns whether more rows may
     /// follow.
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool>;
+
+    /// Whether the scan implements [`RowScan::next_matching`], because its columns are costly to compute.
+    fn applies_filter(&self) -> bool {
+        false
+    }
+
+    /// Like [`RowScan::next`], but appends only those of the rows that pass `filter`. The scan reports the number of
+    /// tested rows through [`RowScan::take_events_read`].
+    fn next_matching(
+        &mut self,
+        _rows_max: usize,
+        _filter: &mut RowFilter<'_>,
+        _out: &mut Vec<Datum>,
+    ) -> Result<bool> {
+        Err(SqlError::internal("this scan applies no filter"))
+    }
 
     /// Lets the scan share decoded log entries with other lookups. It is called before the first row is read.
     fn share_entries(&mut self, _entries: &EntryCache) {}
@@ -377,6 +402,11 @@ pub trait Relation: Debug + Send + Sync {
     /// Returns the estimated row count.
     fn estimate(&self) -> u64;
 
+    /// Whether the estimate is near enough to the row count for the catalog to show it.
+    fn publishes_estimate(&self) -> bool {
+        true
+    }
+
     /// Whether a full scan is expected to read more than `rows` rows. Finding out may read that many keys.
     fn is_larger(&self, _context: &ExecContext, rows: usize) -> Result<bool> {
         Ok(u64::try_from(rows).is_ok_and(|rows| self.estimate() > rows))
@@ -421,6 +451,12 @@ pub trait Relation: Debug + Send + Sync {
     /// Returns a column of a history that strictly increases in the order in which the first index returns the rows of
     /// one object.
     fn sequence_column(&self) -> Option<usize> {
+        None
+    }
+
+    /// Returns the position of the index that reads one aggregate's events. It is [ordered](Index::ordered) only after an
+    /// equal first column.
+    fn stream_index(&self) -> Option<usize> {
         None
     }
 

@@ -12,7 +12,7 @@ use crate::plan::{
     AggregateCall, Expr, JoinKind, OutputColumn, Plan, PlanNode, ScanAccess, SortKey, references,
     walk,
 };
-use crate::relation::{Relation, RelationSchema};
+use crate::relation::Relation;
 
 /// Chooses the access paths of a plan, including its subqueries and CTEs.
 pub(super) fn choose(plan: &mut Plan, budget: &PlanningBudget) {
@@ -189,9 +189,9 @@ fn order_input(plan: &mut Plan, mut keys: Vec<Key>, limited: bool) -> bool {
                 return true;
             }
             let full = matches!(access, ScanAccess::Full);
-            let ordered = order_scan(relation.schema(), access, &keys, limited);
+            let ordered = order_scan(&**relation, access, &keys, limited);
             if ordered && full {
-                narrow(relation.schema(), columns, access, filter);
+                narrow(&**relation, columns, access, filter);
             }
             ordered
         }
@@ -227,7 +227,7 @@ fn order_by_sequence(relation: &dyn Relation, access: &mut ScanAccess, keys: &[K
 
 /// Restricts an index scan that was chosen for its order to the range that the filter allows.
 fn narrow(
-    schema: &RelationSchema,
+    relation: &dyn Relation,
     columns: &[usize],
     access: &mut ScanAccess,
     filter: &mut Option<Expr>,
@@ -235,7 +235,7 @@ fn narrow(
     let ScanAccess::Index { index, backward: ordered, .. } = access else { return };
     let Some(condition) = filter.take() else { return };
     let conditions = walk::conjuncts(condition);
-    match index_choice::range(schema, columns, &conditions, *index) {
+    match index_choice::range(relation, columns, &conditions, *index) {
         Some(choice) => {
             let ordered = *ordered;
             *filter = walk::conjunction(choice.rest(conditions));
@@ -249,14 +249,14 @@ fn narrow(
 }
 
 fn order_scan(
-    schema: &RelationSchema,
+    relation: &dyn Relation,
     access: &mut ScanAccess,
     keys: &[Key],
     limited: bool,
 ) -> bool {
     match access {
         ScanAccess::Index { index, prefix, backward, .. } => {
-            match direction(schema, *index, prefix.len(), keys) {
+            match direction(relation, *index, prefix.len(), keys) {
                 Some(direction) => {
                     *backward = direction;
                     true
@@ -266,12 +266,11 @@ fn order_scan(
         }
         ScanAccess::Full => {
             let usable = |(place, index): (usize, &crate::relation::Index)| {
-                let direction = direction(schema, place, 0, keys)?;
+                let direction = direction(relation, place, 0, keys)?;
                 (limited || index.primary).then_some((place, direction))
             };
-            let Some((index, backward)) = schema.indexes.iter().enumerate().find_map(usable) else {
-                return false;
-            };
+            let mut indexes = relation.schema().indexes.iter().enumerate();
+            let Some((index, backward)) = indexes.find_map(usable) else { return false };
             *access = ScanAccess::Index {
                 index,
                 prefix: Vec::new(),
@@ -287,10 +286,13 @@ fn order_scan(
 }
 
 /// Returns `Some(backward)` if scanning an index with its first `prefix` columns fixed yields the order of `keys`.
-fn direction(schema: &RelationSchema, index: usize, prefix: usize, keys: &[Key]) -> Option<bool> {
-    let index = schema.indexes.get(index)?;
+fn direction(relation: &dyn Relation, place: usize, prefix: usize, keys: &[Key]) -> Option<bool> {
+    let schema = relation.schema();
+    let index = schema.indexes.get(place)?;
     let (fixed, rest) = index.columns.split_at_checked(prefix)?;
-    if !index.ordered || !index_choice::holds_all_rows(index, schema, prefix) {
+    if !index_choice::is_ordered(relation, place, prefix)
+        || !index_choice::holds_all_rows(index, schema, prefix)
+    {
         return None;
     }
     let mut keys = keys.iter().filter(|key| !fixed.contains(&key.column)).peekable();

@@ -5,7 +5,8 @@
 
 use super::estimate::Scan;
 use super::index_choice::is_range;
-use crate::plan::{Expr, Plan, PlanNode, ScanAccess, walk};
+use super::shape;
+use crate::plan::{Expr, Plan, PlanNode, ScanAccess, SortKey, walk};
 
 /// Whether a plan reads the history of legs, rotations, airplanes or airports.
 pub(super) fn replays_objects(plan: &Plan) -> bool {
@@ -53,14 +54,32 @@ pub(crate) fn look_up_keys(node: &mut PlanNode) {
     }
 }
 
-/// Returns an access to all rows of a history that keeps the order of the rows of `lookup`, if there is one.
-pub(crate) fn whole(lookup: &ScanAccess) -> Option<ScanAccess> {
-    let &ScanAccess::Index { index, backward, .. } = lookup else { return None };
-    if is_range(lookup) {
+/// Returns a plan for all rows of a history that pass `filter`. It keeps the order of the rows of the scan `lookup`.
+/// Returns `None` if there is no such plan.
+pub(crate) fn whole(lookup: &Plan, filter: Option<Expr>) -> Option<Plan> {
+    let mut whole = lookup.clone();
+    let PlanNode::Scan { relation, columns, access, filter: own, .. } = &mut whole.node else {
+        return None;
+    };
+    let &mut ScanAccess::Index { index, backward, .. } = access else { return None };
+    *own = filter;
+
+    if is_range(access) {
         let (prefix, lower, upper) = (Vec::new(), None, None);
-        return Some(ScanAccess::Index { index, prefix, lower, upper, backward, broad: false });
+        *access = ScanAccess::Index { index, prefix, lower, upper, backward, broad: false };
+        return Some(whole);
+    }
+    *access = ScanAccess::Full;
+    if relation.stream_index() != Some(index) {
+        // A full scan returns the rows of each object, note or shard in ascending order.
+        return (!backward).then_some(whole);
     }
 
-    // A full scan returns the rows of each object, note or shard in ascending order.
-    (!backward).then_some(ScanAccess::Full)
+    // The log does not merge the aggregates that share an id. A plan that needs that order reads the version.
+    let schema = relation.schema();
+    let version = schema.indexes[index].columns[1];
+    let Some(at) = columns.iter().position(|it| *it == version) else { return Some(whole) };
+    let expression = Expr::Column(at, schema.columns[version].ty);
+    let keys = vec![SortKey { expression, descending: backward, nulls_first: false }];
+    Some(shape::wrap(whole, |input| PlanNode::Sort { input, keys }))
 }

@@ -9,7 +9,7 @@ use super::estimate::values;
 use super::predicate::{Restriction, Test, ends, is_strict};
 use crate::exec::expression::comparison::Comparison;
 use crate::plan::{Expr, ScanAccess, references};
-use crate::relation::{Index, RelationSchema};
+use crate::relation::{Index, Relation, RelationSchema};
 
 /// An access path through an index.
 pub(super) struct Choice {
@@ -55,34 +55,45 @@ fn constraints<'e>(
 /// Returns the index accesses for `conditions`, whose column references are positions in `read`. The access that
 /// matches its index best comes first.
 pub(super) fn candidates(
-    schema: &RelationSchema,
+    relation: &dyn Relation,
     read: &[usize],
     conditions: &[Expr],
 ) -> Vec<Choice> {
-    let constraints = constraints(schema, read, conditions);
-    let indexes = schema.indexes.iter().enumerate();
-    let mut candidates: Vec<(Score, Choice)> = indexes
-        .filter_map(|(place, index)| candidate(place, index, schema, &constraints))
-        .collect();
+    let constraints = constraints(relation.schema(), read, conditions);
+    let places = 0..relation.schema().indexes.len();
+    let mut candidates: Vec<(Score, Choice)> =
+        places.filter_map(|place| candidate(relation, place, &constraints)).collect();
     candidates.sort_shared_by_key(|(score, _)| std::cmp::Reverse(*score));
     candidates.into_iter().map(|(_, choice)| choice).collect()
 }
 
 /// Returns a range scan of one specific index, if `conditions` bound its first column.
 pub(super) fn range(
-    schema: &RelationSchema,
+    relation: &dyn Relation,
     read: &[usize],
     conditions: &[Expr],
     index: usize,
 ) -> Option<Choice> {
-    let constraints = constraints(schema, read, conditions);
-    let (_, choice) = candidate(index, schema.indexes.get(index)?, schema, &constraints)?;
+    let constraints = constraints(relation.schema(), read, conditions);
+    let (_, choice) = candidate(relation, index, &constraints)?;
     is_range(&choice.access).then_some(choice)
 }
 
 /// Returns whether an access scans an index without an equality prefix, which may cover most of the table.
 pub(super) fn is_range(access: &ScanAccess) -> bool {
     matches!(access, ScanAccess::Index { prefix, .. } if prefix.is_empty())
+}
+
+/// Returns whether an access reads the [streams](Relation::stream_index) of some aggregates.
+pub(super) fn is_stream(relation: &dyn Relation, access: &ScanAccess) -> bool {
+    matches!(access, ScanAccess::Index { index, .. } | ScanAccess::IndexAny { index, .. }
+        if relation.stream_index() == Some(*index))
+}
+
+/// Returns whether an index orders the rows that have the same values in its first `equal` columns.
+pub(super) fn is_ordered(relation: &dyn Relation, place: usize, equal: usize) -> bool {
+    relation.schema().indexes[place].ordered
+        || (equal > 0 && relation.stream_index() == Some(place))
 }
 
 /// How well an access path matches its index, where higher is better. The fields are compared in order:
@@ -93,11 +104,12 @@ type Score = (u8, usize);
 
 /// Builds the best access path through one index, if the constraints allow any.
 fn candidate(
+    relation: &dyn Relation,
     place: usize,
-    index: &Index,
-    schema: &RelationSchema,
     constraints: &Constraints<'_>,
 ) -> Option<(Score, Choice)> {
+    let schema = relation.schema();
+    let index = schema.indexes.get(place)?;
     let mut used = Vec::new();
     let mut prefix = Vec::new();
     for column in &index.columns {
@@ -111,15 +123,17 @@ fn candidate(
         used.push(number);
         prefix.push(value.clone());
     }
-    if !(index.ordered || prefix.is_empty() || prefix.len() == index.columns.len()) {
+    if (1..index.columns.len()).contains(&prefix.len())
+        && !is_ordered(relation, place, prefix.len())
+    {
         return None;
     }
     if prefix.is_empty()
-        && let Some(choice) = among_keys(place, index, schema, constraints)
+        && let Some(choice) = among_keys(relation, place, constraints)
     {
         return Some(((2, choice.used.len() - 1), choice));
     }
-    let [lower, upper] = bounds(index, prefix.len(), constraints, &mut used);
+    let [lower, upper] = bounds(relation, place, prefix.len(), constraints, &mut used);
     let decided = prefix.len() + usize::from(lower.is_some() || upper.is_some());
     if used.is_empty() || !holds_all_rows(index, schema, decided) {
         return None;
@@ -140,11 +154,12 @@ fn candidate(
 
 /// Builds an access path for a list of values of the index's first column, if the constraints have one.
 fn among_keys(
+    relation: &dyn Relation,
     place: usize,
-    index: &Index,
-    schema: &RelationSchema,
     constraints: &Constraints<'_>,
 ) -> Option<Choice> {
+    let schema = relation.schema();
+    let index = &schema.indexes[place];
     let first = *index.columns.first().filter(|_| holds_all_rows(index, schema, 1))?;
     let (number, keys) = constraints.iter().enumerate().find_map(|(number, it)| match *it {
         Some((of, Test::AnyOf(keys))) if of == first => Some((number, keys.clone())),
@@ -155,7 +170,7 @@ fn among_keys(
         _ => None,
     })?;
     let mut used = vec![number];
-    let [lower, upper] = bounds(index, 1, constraints, &mut used);
+    let [lower, upper] = bounds(relation, place, 1, constraints, &mut used);
     let access =
         ScanAccess::IndexAny { index: place, keys: Box::new(keys), lower, upper, broad: false };
     Some(Choice { access, used, is_key: false })
@@ -164,12 +179,14 @@ fn among_keys(
 /// Returns the lower and upper bound for the index column at position `column`, and adds the predicates that supply
 /// them to `used`.
 fn bounds(
-    index: &Index,
+    relation: &dyn Relation,
+    place: usize,
     column: usize,
     constraints: &Constraints<'_>,
     used: &mut Vec<usize>,
 ) -> [Option<(Expr, bool)>; 2] {
-    let column = index.columns.get(column).filter(|_| index.ordered);
+    let index = &relation.schema().indexes[place];
+    let column = index.columns.get(column).filter(|_| is_ordered(relation, place, column));
     [End::Lower, End::Upper].map(|end| {
         let bounds = constraints.iter().enumerate().filter_map(|(number, it)| match it {
             Some((of, Test::Compared(comparison, value)))

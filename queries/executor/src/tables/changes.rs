@@ -208,6 +208,11 @@ impl Relation for ChangesRelation {
         self.estimates.get(Count::Events)
     }
 
+    fn publishes_estimate(&self) -> bool {
+        // The estimate counts events, and one change can have millions.
+        false
+    }
+
     fn is_expensive(&self) -> bool {
         true
     }

@@ -12,6 +12,7 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::schedule::{AggregateId, Schedule, event_name, payload_json};
 use rotabase_engine::timeline::Timeline;
+use rotabase_projection::Snapshot;
 use rotabase_projection::count::{Count, Estimates};
 use rotabase_projection::history::TimeCursor;
 use rotabase_projection::rows::Direction;
@@ -21,9 +22,13 @@ use rotabase_values::error::{Result, SqlError};
 use rotabase_values::{Datum, Jsonb, json};
 
 use super::changes::{direction, times};
+use super::event_streams::Streams;
 use super::stored::no_column;
+use crate::entry_cache::EntryCache;
 use crate::exec::ExecContext;
-use crate::relation::{self, AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
+use crate::relation::{
+    self, AccessPath, Bound, Index, Relation, RelationSchema, RowFilter, RowScan,
+};
 
 /// The maximum number of log entries per read in a backward scan. The scan requests fewer if the feed cannot return
 /// that many in one read.
@@ -31,6 +36,12 @@ const WINDOW_ENTRIES_MAX: u64 = 1024;
 
 /// The position of the index on `recorded_at`.
 const BY_TIME: usize = 1;
+
+/// The position of the index on `aggregate_id` and `version`.
+const BY_AGGREGATE: usize = 2;
+
+/// The positions of all columns.
+pub(crate) const ALL_EVENT_COLUMNS: [usize; COLUMNS.len()] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
 
 /// The `shard` value of a heartbeat row.
 const HEARTBEAT_SHARD: i32 = -1;
@@ -65,7 +76,7 @@ static COLUMNS: [Column; 10] = [
     Column {
         name: "aggregate_type",
         ty: Text,
-        comment: "Type of the aggregate: airport, airplane, rotation or flight.",
+        comment: "Type of the aggregate: Airport, Airplane, Rotation, Flight, Scenario or IdempotencyKey.",
         value: |committed, at, _| Ok(Datum::text(aggregate(committed, at)?.type_name())),
     },
     Column {
@@ -83,7 +94,8 @@ static COLUMNS: [Column; 10] = [
     Column {
         name: "event_type",
         ty: Text,
-        comment: "",
+        comment: "Type of the event, such as LegAdded. Assigning an open leg to a rotation also stores \
+            OpenLegCancelled, although its flight still operates.",
         value: |committed, at, _| {
             let kind = committed.entry.events.at(at).kind;
             Ok(Datum::text(event_name(kind.event_type).unwrap_or("unknown")))
@@ -132,6 +144,10 @@ fn schema() -> Arc<RelationSchema> {
         indexes: vec![
             Index::primary(16421, "events_pkey", &[0, 1]),
             Index::plain(16422, "events_recorded_at_idx", &[COLUMNS.len() - 1]),
+            Index {
+                ordered: false,
+                ..Index::plain(16423, "events_aggregate_id_version_idx", &[3, 4])
+            },
         ],
         comment: "The event log: every event, in order within its shard.",
         ..RelationSchema::view(16420, "events", COLUMNS.iter().map(shown).collect())
@@ -142,12 +158,10 @@ fn aggregate(committed: &CommittedEntry, at: usize) -> Result<AggregateId, Store
     Schedule::decode_id(committed.entry.events.at(at).aggregate).map_err(|error| undecoded(&error))
 }
 
-fn value(
-    column: usize,
-    committed: &CommittedEntry,
-    at: usize,
-    timeline: Timeline,
-) -> Result<Datum, StoreError> {
+/// An event: its log entry, its ordinal in that entry, and the entry's timeline.
+type EventRef<'e> = (&'e CommittedEntry, usize, Timeline);
+
+fn value(column: usize, (committed, at, timeline): EventRef<'_>) -> Result<Datum, StoreError> {
     let column = COLUMNS.get(column).ok_or_else(|| no_column(column))?;
     (column.value)(committed, at, timeline)
 }
@@ -178,34 +192,41 @@ impl Relation for EventsRelation {
     ) -> Result<Box<dyn RowScan>> {
         let snapshot = &context.snapshot;
         let Some(feed) = snapshot.feed() else { return Ok(Box::new(Nothing)) };
-        let beyond = partly_folded(snapshot)?;
-        let mut seen: BTreeMap<ShardId, Position> = snapshot.positions().iter().collect();
-        seen.extend(beyond.iter().map(|(shard, it)| (*shard, Position::end_of(it.read_to))));
-        let seen =
-            seen.into_iter().map(|(shard, last)| Span { shard, first: Position::START, last });
+        let visible = Visible::of(snapshot)?;
+        let seen = visible.last.clone().into_iter().map(|(shard, last)| Span {
+            shard,
+            first: Position::START,
+            last,
+        });
 
         let direction = direction(access);
-        let (mut spans, by_time) = match access {
-            AccessPath::Full => (seen.collect(), None),
+        let by_spans = |mut spans: Vec<Span>| {
+            if direction == Direction::Forward {
+                spans.reverse();
+            }
+            Source::Spans(spans)
+        };
+        let source = match access {
+            AccessPath::Full => by_spans(seen.collect()),
             AccessPath::Index { index: BY_TIME, .. } => {
-                (Vec::new(), Some(TimeCursor::new(snapshot, times(access)?, direction)))
+                Source::Times(Box::new(TimeCursor::new(snapshot, times(access)?, direction)))
+            }
+            AccessPath::Index { index: BY_AGGREGATE, .. } => {
+                let mut streams = Streams::new(feed, direction, &context.eval.cancel);
+                streams.add(access)?;
+                Source::Streams(streams)
             }
             AccessPath::Index { prefix, lower, upper, .. } => {
-                (narrowed(seen, prefix, lower, upper)?, None)
+                by_spans(narrowed(seen, prefix, lower, upper)?)
             }
         };
-        if direction == Direction::Forward {
-            // The scan pops spans from the end.
-            spans.reverse();
-        }
         Ok(Box::new(EventScan {
             feed: Arc::clone(feed),
             columns: columns.to_vec(),
-            as_of: snapshot.as_of(),
+            visible,
             direction,
-            spans,
-            by_time,
-            beyond,
+            source,
+            events_read: 0,
             window: 1,
             entries: Vec::new(),
             places: Vec::new(),
@@ -220,12 +241,50 @@ impl Relation for EventsRelation {
         self.estimates.get(Count::Events)
     }
 
+    fn is_expensive(&self) -> bool {
+        true
+    }
+
+    fn stream_index(&self) -> Option<usize> {
+        Some(BY_AGGREGATE)
+    }
+
     fn is_history(&self) -> bool {
         true
     }
 
     fn has_past(&self) -> bool {
         true
+    }
+}
+
+/// The log entries that a snapshot shows.
+pub(super) struct Visible {
+    /// The end of the last applied entry of each shard that has one.
+    pub(super) last: BTreeMap<ShardId, Position>,
+    /// For each shard, the earlier entries that the snapshot has not applied.
+    beyond: BTreeMap<ShardId, PartlyFolded>,
+    /// For time travel, entries after this timestamp are hidden.
+    as_of: Option<Timestamp>,
+}
+
+impl Visible {
+    fn of(snapshot: &Snapshot) -> Result<Self, StoreError> {
+        let beyond = partly_folded(snapshot)?;
+        let mut last: BTreeMap<ShardId, Position> = snapshot.positions().iter().collect();
+        last.extend(beyond.iter().map(|(shard, it)| (*shard, Position::end_of(it.read_to))));
+        Ok(Self { last, beyond, as_of: snapshot.as_of() })
+    }
+
+    /// Returns whether the snapshot has got as far as a log index.
+    pub(super) fn reaches(&self, shard: ShardId, index: LogIndex) -> bool {
+        self.last.get(&shard).is_some_and(|last| index <= last.index())
+    }
+
+    pub(super) fn shows(&self, CommittedEntry { shard, index, entry }: &CommittedEntry) -> bool {
+        self.reaches(*shard, *index)
+            && self.beyond.get(shard).is_none_or(|beyond| !beyond.held.contains(index))
+            && self.as_of.is_none_or(|as_of| entry.timestamp <= as_of)
     }
 }
 
@@ -271,13 +330,11 @@ fn narrowed(
     Ok(spans)
 }
 
-fn number(value: &Datum) -> Result<i64> {
+pub(super) fn number(value: &Datum) -> Result<i64> {
     match value {
         Datum::Int4(number) => Ok(i64::from(*number)),
         Datum::Int8(number) => Ok(*number),
-        other => {
-            Err(SqlError::internal(format!("{other:?} is not a valid shard or position bound")))
-        }
+        other => Err(SqlError::internal(format!("{other:?} is not a valid bound of an integer"))),
     }
 }
 
@@ -297,7 +354,7 @@ fn below(upper: &Bound, value: i64) -> Result<bool> {
     })
 }
 
-fn lowest(lower: &Bound) -> Result<i64> {
+pub(super) fn lowest(lower: &Bound) -> Result<i64> {
     Ok(match lower {
         Bound::Open => 0,
         Bound::Included(bound) => number(bound)?,
@@ -305,7 +362,7 @@ fn lowest(lower: &Bound) -> Result<i64> {
     })
 }
 
-fn highest(upper: &Bound) -> Result<i64> {
+pub(super) fn highest(upper: &Bound) -> Result<i64> {
     Ok(match upper {
         Bound::Open => i64::MAX,
         Bound::Included(bound) => number(bound)?,
@@ -322,19 +379,22 @@ impl RowScan for Nothing {
     }
 }
 
+/// The part of the log that a scan has yet to read.
+enum Source {
+    /// A stack of spans.
+    Spans(Vec<Span>),
+    Times(Box<TimeCursor>),
+    Streams(Streams),
+}
+
 /// A scan of `events`. It buffers one read of the feed at a time.
 struct EventScan {
     feed: Arc<dyn Feed>,
     columns: Vec<usize>,
-    // For time travel, events after this timestamp are hidden.
-    as_of: Option<Timestamp>,
+    visible: Visible,
     direction: Direction,
-    // A stack of the spans that remain to be read.
-    spans: Vec<Span>,
-    // Replaces `spans` in a scan by time.
-    by_time: Option<TimeCursor>,
-    // For each shard, the entries within its span that the snapshot has not applied.
-    beyond: BTreeMap<ShardId, PartlyFolded>,
+    source: Source,
+    events_read: usize,
     window: u64,
     entries: Vec<CommittedEntry>,
     // A stack of the (entry, event) indexes in `entries` that remain to be returned, with their timelines.
@@ -343,13 +403,24 @@ struct EventScan {
 
 impl RowScan for EventScan {
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
+        self.next_matching(rows_max, &mut RowFilter { reads: &[], test: &mut |_| Ok(true) }, out)
+    }
+
+    fn applies_filter(&self) -> bool {
+        true
+    }
+
+    fn next_matching(
+        &mut self,
+        rows_max: usize,
+        filter: &mut RowFilter<'_>,
+        out: &mut Vec<Datum>,
+    ) -> Result<bool> {
         let mut left = rows_max.max(1);
         loop {
             while let Some((entry, ordinal, timeline)) = self.places.pop() {
-                let committed = &self.entries[entry];
-                for column in &self.columns {
-                    out.push(value(*column, committed, ordinal, timeline)?);
-                }
+                event_row((&self.entries[entry], ordinal, timeline), &self.columns, filter, out)?;
+                self.events_read += 1;
                 left -= 1;
                 if left == 0 {
                     return Ok(true);
@@ -360,20 +431,45 @@ impl RowScan for EventScan {
             }
         }
     }
+
+    fn share_entries(&mut self, entries: &EntryCache) {
+        if let Source::Streams(streams) = &mut self.source {
+            streams.shared = entries.clone();
+        }
+    }
+
+    fn take_events_read(&mut self) -> Option<usize> {
+        Some(std::mem::take(&mut self.events_read))
+    }
+
+    fn take_keys(&mut self, keys: &[AccessPath]) -> Result<bool> {
+        let Source::Streams(streams) = &mut self.source else { return Ok(false) };
+        streams.add_list(keys).map(|()| true)
+    }
 }
 
 impl EventScan {
     /// Loads the next log entries. Returns `false` at the end of the scan.
-    fn fill(&mut self) -> Result<bool, StoreError> {
+    fn fill(&mut self) -> Result<bool> {
         self.entries.clear();
-        if let Some(cursor) = &mut self.by_time {
-            let Some(committed) = cursor.next_entry()? else { return Ok(false) };
-            let timeline = self.feed.timeline(committed.shard, committed.index).unwrap_or_default();
-            self.places.extend((0..committed.entry.events.len()).map(|it| (0, it, timeline)));
-            self.entries.push(committed);
-        } else {
-            let Some(span) = self.spans.pop() else { return Ok(false) };
-            self.fill_from(span)?;
+        match &mut self.source {
+            Source::Spans(spans) => {
+                let Some(span) = spans.pop() else { return Ok(false) };
+                self.fill_from(span)?;
+            }
+            Source::Times(cursor) => {
+                let Some(committed) = cursor.next_entry()? else { return Ok(false) };
+                self.fill_with(0..committed.entry.events.len(), committed);
+            }
+            Source::Streams(streams) => {
+                let Some((committed, mut ordinals)) = streams.next(&self.visible)? else {
+                    return Ok(false);
+                };
+                if self.direction == Direction::Backward {
+                    ordinals.reverse();
+                }
+                self.fill_with(ordinals.into_iter(), committed);
+            }
         }
 
         if self.direction == Direction::Forward {
@@ -382,20 +478,25 @@ impl EventScan {
         Ok(true)
     }
 
+    /// Lists some events of one entry, which must be in log order.
+    fn fill_with(&mut self, ordinals: impl Iterator<Item = usize>, committed: CommittedEntry) {
+        let timeline = self.feed.timeline(committed.shard, committed.index).unwrap_or_default();
+        self.places.extend(ordinals.map(|it| (0, it, timeline)));
+        self.entries.push(committed);
+    }
+
     /// Loads the next entries of a span, and lists their events in log order.
     fn fill_from(&mut self, span: Span) -> Result<(), StoreError> {
         let rest = match self.direction {
             Direction::Forward => self.read_forward(span)?,
             Direction::Backward => self.read_backward(span)?,
         };
-        self.spans.extend(rest);
-        if let Some(beyond) = self.beyond.get(&span.shard) {
-            self.entries.retain(|committed| !beyond.held.contains(&committed.index));
+        if let Source::Spans(spans) = &mut self.source {
+            spans.extend(rest);
         }
+
+        self.entries.retain(|committed| self.visible.shows(committed));
         for (at, committed) in self.entries.iter().enumerate() {
-            if self.as_of.is_some_and(|as_of| committed.entry.timestamp > as_of) {
-                continue;
-            }
             let timeline = self.feed.timeline(span.shard, committed.index).unwrap_or_default();
             let wanted = |(position, _): &(Position, StoredEvent<'_>)| {
                 (span.first..=span.last).contains(&timeline.to_public(*position))
@@ -440,17 +541,30 @@ impl EventScan {
     }
 }
 
-/// Appends all columns of an event's row to `out`.
+/// Appends `columns` of an event's row to `out` if the row passes `filter`, and returns whether it does. JSON costs far
+/// more than a test, so a rejected row gets only the values that the filter reads.
 pub(crate) fn event_row(
-    committed: &CommittedEntry,
-    ordinal: usize,
-    timeline: Timeline,
+    event: EventRef<'_>,
+    columns: &[usize],
+    filter: &mut RowFilter<'_>,
     out: &mut Vec<Datum>,
-) -> Result<()> {
-    for column in &COLUMNS {
-        out.push((column.value)(committed, ordinal, timeline)?);
+) -> Result<bool> {
+    let start = out.len();
+    out.resize(start + columns.len(), Datum::Null);
+    let row = &mut out[start..];
+    for &at in filter.reads {
+        row[at] = value(columns[at], event)?;
     }
-    Ok(())
+    if !(filter.test)(row)? {
+        out.truncate(start);
+        return Ok(false);
+    }
+
+    // No column of an event is null.
+    for (cell, column) in row.iter_mut().zip(columns).filter(|(cell, _)| cell.is_null()) {
+        *cell = value(*column, event)?;
+    }
+    Ok(true)
 }
 
 /// Appends a heartbeat row, which reports log positions and a time instead of an event. Its `shard` is -1 and its
@@ -505,4 +619,32 @@ fn metadata(metadata: &Metadata) -> Jsonb {
 /// Reports an undecodable log event as corruption.
 fn undecoded(error: &DecodeError) -> StoreError {
     StoreError::Corrupted(error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use rotabase_engine::domain::EventKind;
+    use rotabase_engine::entry::EntryBuilder;
+    use rotabase_engine::position::Version;
+
+    use super::*;
+
+    #[test]
+    fn a_rejected_row_is_not_decoded() {
+        let mut entry = EntryBuilder::new();
+        let metadata = entry.metadata(&Metadata::default()).unwrap();
+        let kind = EventKind { event_type: u16::MAX, schema_version: 1 };
+        entry.push(b"no id", Version(7), kind, b"no payload", metadata).unwrap();
+        let entry = Arc::new(Entry::decode(entry.finish(Timestamp(1), 0)).unwrap());
+        let committed = CommittedEntry { shard: ShardId(0), index: LogIndex(1), entry };
+
+        let row_with_version = |wanted: i64| {
+            let test = &mut |row: &[Datum]| Ok(number(&row[4])? == wanted);
+            let (event, filter) =
+                ((&committed, 0, Timeline::ORIGINAL), &mut RowFilter { reads: &[4], test });
+            event_row(event, &ALL_EVENT_COLUMNS, filter, &mut Vec::new())
+        };
+        assert!(!row_with_version(8).unwrap());
+        assert!(row_with_version(7).is_err());
+    }
 }

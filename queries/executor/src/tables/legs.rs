@@ -284,7 +284,8 @@ impl Table for Legs {
                 "legs_rotation_id_fkey",
                 ROTATION_ID,
             )],
-            comment: "Legs: dated movements from one airport to another. A leg without a rotation is open.",
+            comment: "Legs: dated movements from one airport to another. A leg without a rotation is open. \
+                The legs of one rotation must not overlap in time.",
             ..Target::Legs.schema(shown(&COLUMNS))
         })
     }

@@ -194,7 +194,11 @@ proptest! {
                     if index.columns.iter().any(|column| low[*column].is_null() || high[*column].is_null()) {
                         continue;
                     }
-                    let given = if index.ordered { prefix } else { usize::MAX };
+                    let given = match relation.stream_index() {
+                        Some(stream) if stream == at => prefix.max(1),
+                        _ if index.ordered => prefix,
+                        _ => usize::MAX,
+                    };
                     let (fixed, next) = index.columns.split_at(given.min(index.columns.len()));
                     let prefix: Vec<Datum> = fixed.iter().map(|column| low[*column].clone()).collect();
                     let lower = next.first().map_or(Bound::Open, |column| bound(*lower, &low[*column]));

@@ -69,8 +69,8 @@ fn shown_name(class: &Class, searched: &[String]) -> String {
     }
 }
 
-/// Returns a view's query. A projection or virtual table that appears as a view has no query, so it gets a `SELECT` of
-/// its own columns. A dump could not restore that, and gets a query without rows.
+/// Returns a view's query. A projection or virtual table that appears as a view has no query, so it gets a comment and a
+/// `SELECT` of its own columns. A dump could not restore that, and gets a query without rows.
 pub(crate) fn view(objects: &Objects, class: &Class, searched: &[String]) -> String {
     if let Some(view) = class.view() {
         let query = objects.view_query(view, searched);
@@ -90,7 +90,8 @@ pub(crate) fn view(objects: &Objects, class: &Class, searched: &[String]) -> Str
     }
     let names = objects.attributes(class).iter().map(|column| column.name.as_str());
     let table = names::qualified(&class.schema, &class.name);
-    format!(" SELECT {}\n   FROM {table};", names::list(names))
+    let comment = "-- This view is built in. The server computes its rows without a query.";
+    format!("{comment}\n SELECT {}\n   FROM {table};", names::list(names))
 }
 
 fn columns(objects: &Objects, class: &Class, places: &[usize]) -> String {

@@ -171,9 +171,10 @@ impl Class {
         Some(comment).filter(|comment| !comment.is_empty())
     }
 
-    /// Returns the estimated row count, or `None` for system relations and views that a query defines.
+    /// Returns the estimated row count, or `None` if it is unknown, as for system relations and views that a query
+    /// defines.
     pub(crate) fn row_estimate(&self) -> Option<i64> {
-        let relation = self.relation().filter(|_| !self.is_system())?;
+        let relation = self.relation().filter(|it| !self.is_system() && it.publishes_estimate())?;
         Some(i64::try_from(relation.estimate()).unwrap_or(i64::MAX))
     }
 

@@ -14,6 +14,7 @@ use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 
 use super::released::{lock_peer_ports, start_member, wait_until_ready};
+use crate::suite::sql::event_streams::assert_streams_equal_scan;
 
 const COLUMNS: &str = "rotation_id, carrier, flight_number, day_of_origin, departure_airport, \
     arrival_airport, departure_time, arrival_time";
@@ -194,6 +195,10 @@ async fn damaged_cluster_serves_its_other_aggregates_and_can_be_repaired() {
     assert_eq!(observer.rows(HISTORY).await, repaired_history);
     let damaged = observer.rows(REPEATED).await;
     assert!(damaged.len() >= 2);
+    for server in &servers {
+        let client = TestClient::strong(server).await;
+        assert_streams_equal_scan(&client, "events", &damaged, &SplitMix::new(0)).await;
+    }
 
     for (hour, server) in (0..).step_by(2).zip(&servers) {
         assert_eq!(

@@ -6,6 +6,7 @@ mod bad_input;
 mod budgets;
 mod changes;
 mod columns;
+pub(super) mod event_streams;
 mod extreme_data;
 mod first_rows;
 mod growth;

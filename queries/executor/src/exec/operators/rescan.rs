@@ -37,6 +37,9 @@ const COLUMNAR_SPEEDUP: u64 = 64;
 /// The number of cached rows that are tested in the time that loading one row of a history takes.
 const CACHED_SPEEDUP: usize = 16;
 
+/// The work, in rows, of starting a lookup in `events`. Without it, many short streams would never cause a switch.
+const EVENTS_LOOKUP_ROWS: usize = 16;
+
 /// A correlated filter that switches from testing rows to looking them up.
 struct IndexedFilter {
     /// The uncorrelated rows.
@@ -201,16 +204,11 @@ fn over_history(
     plan: &Plan,
     plain: Build,
 ) -> Result<Option<BoxOperator>> {
-    let mut whole = plan.clone();
-    let PlanNode::Scan { relation, access, filter, .. } = &mut whole.node else { return Ok(None) };
+    let PlanNode::Scan { relation, filter, .. } = &plan.node else { return Ok(None) };
     let conditions = histories::conditions(&plan.node).and_then(walk::conjunction);
-    let (Some((condition, own)), Some(all_rows)) =
-        (conditions.as_ref().and_then(split), histories::whole(access))
-    else {
-        return Ok(None);
-    };
-    let residual = std::mem::replace(filter, own).filter(is_correlated);
-    *access = all_rows;
+    let Some((condition, own)) = conditions.as_ref().and_then(split) else { return Ok(None) };
+    let Some(whole) = histories::whole(plan, own) else { return Ok(None) };
+    let residual = filter.clone().filter(is_correlated);
 
     // Without its correlated filter, the lookup depends only on its key.
     let keyed = builder.keep(if residual.is_some() { unfiltered(plan) } else { plan.clone() });
@@ -221,7 +219,9 @@ fn over_history(
         Unindexed::History { relation: Arc::clone(relation), lookup, predicate, tested: 0 };
 
     let whole = builder.keep(whole);
-    let source = plain(builder, &whole)?;
+    // The table keeps the rows, so the input of a sort needs no cache of its own.
+    let is_scan = matches!(whole.node, PlanNode::Scan { .. });
+    let source = builder.with_rescans(is_scan, |builder| plain(builder, &whole))?;
     IndexedFilter::boxed(builder, plan, (source, None), unindexed, &condition).map(Some)
 }
 
@@ -280,7 +280,10 @@ impl IndexedFilter {
                     operator.rewind();
                     self.work += BATCH_ROWS.min(*cost).max(1);
                 }
-                Unindexed::History { lookup, .. } => lookup.rewind(),
+                Unindexed::History { relation, lookup, .. } => {
+                    lookup.rewind();
+                    self.work += relation.stream_index().map_or(0, |_| EVENTS_LOOKUP_ROWS);
+                }
             }
             return Ok(Run::Unindexed);
         }

@@ -6,6 +6,8 @@ pub(super) const TABLE_ROW: f64 = 0.3;
 pub(in crate::optimize) const KEY_LOOKUP: f64 = 2.0;
 /// Starting to read an index range.
 pub(in crate::optimize) const INDEX_SEEK: f64 = 5.0;
+/// Starting to read the events of an id, which takes a seek for each type that can have it, and a read of the log.
+pub(super) const STREAM_SEEK: f64 = 30.0;
 /// Fetching one row through a secondary index.
 pub(super) const INDEX_ROW: f64 = 2.0;
 /// Replaying one event of a history.

@@ -91,7 +91,7 @@ pub(in crate::optimize) fn scan_lookup(
     // A change or a time range can have any size, so a join order must not count on cheap lookups of either.
     let scan = Scan { relation, columns };
     let finds_objects = || {
-        let choices = index_choice::candidates(relation.schema(), columns, &all);
+        let choices = index_choice::candidates(&**relation, columns, &all);
         choices.iter().any(|it| scan.finds_objects(&it.access))
     };
     (!scan.replays_objects() || finds_objects()).then(|| scan.estimate(&all, left))

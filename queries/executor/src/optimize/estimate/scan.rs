@@ -48,7 +48,7 @@ impl Scan<'_> {
     pub(super) fn estimate(self, conditions: &[Expr], outer: OuterRows<'_>) -> Estimate {
         let all = total(&**self.relation);
         let mut columns = ColumnEstimate::of_table(self.relation, self.columns);
-        let choices = index_choice::candidates(self.relation.schema(), self.columns, conditions);
+        let choices = index_choice::candidates(&**self.relation, self.columns, conditions);
         if let Some(key) = choices.iter().find(|choice| choice.is_key) {
             // The other conditions need no statistics, because they apply to one row.
             restrict(&mut columns, all, key.conditions(conditions), outer);
@@ -124,12 +124,16 @@ impl Scan<'_> {
     }
 
     fn cheapest_index(self, conditions: &[Expr]) -> Option<Choice> {
-        let mut choices =
-            index_choice::candidates(self.relation.schema(), self.columns, conditions);
+        let mut choices = index_choice::candidates(&**self.relation, self.columns, conditions);
         // The best match comes first. It wins ties, and a complete key needs no comparison.
         if choices.len() < 2 || choices[0].is_key {
             choices.truncate(1);
             return choices.pop();
+        }
+        // An aggregate has few events, whereas a shard or a time range can have any number.
+        let is_stream = |choice: &Choice| index_choice::is_stream(&**self.relation, &choice.access);
+        if let Some(position) = choices.iter().position(is_stream) {
+            return Some(choices.swap_remove(position));
         }
         // A transaction records the keys that it looks up, including missing ones. Which transactions conflict must
         // not depend on statistics.
@@ -188,7 +192,8 @@ impl Scan<'_> {
             ScanAccess::Full | ScanAccess::Count => (0, 1.0),
         };
         let is_primary = self.relation.schema().indexes.get(index).is_some_and(|it| it.primary);
-        ranges * cost::INDEX_SEEK
+        let is_stream = self.relation.stream_index() == Some(index);
+        ranges * if is_stream { cost::STREAM_SEEK } else { cost::INDEX_SEEK }
             + rows * if is_primary { cost::TABLE_ROW } else { cost::INDEX_ROW }
     }
 

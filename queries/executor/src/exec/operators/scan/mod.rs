@@ -22,7 +22,7 @@ use crate::exec::search::{Demand, Search, SearchRows};
 use crate::exec::tracked::Tracked;
 use crate::exec::{BATCH_ROWS, Batch, Condition, Reads};
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references, walk};
-use crate::relation::{AccessPath, Bound, ClosedScan, Relation, RowScan};
+use crate::relation::{AccessPath, Bound, ClosedScan, Relation, RowFilter, RowScan};
 use crate::tables::changed_columns::ColumnSet;
 
 /// The minimum number of rows per read if there is a filter, even when the caller needs fewer.
@@ -32,6 +32,8 @@ struct Scan {
     source: Source,
     predicate: Option<ReadPredicate>,
     filter: Option<Compiled>,
+    /// The positions of the columns that the filter reads.
+    filter_reads: Vec<usize>,
     /// `None` if the relation is never packed.
     searching: Option<Box<Searching>>,
     state: Progress,
@@ -472,6 +474,7 @@ impl Scan {
             _ => Searching::new(builder, plan, &source, filter)?,
         };
         let predicate = ReadPredicate::new(builder, columns, filter);
+        let filter_reads = filter.into_iter().flat_map(references::columns).collect();
         let filter = builder.optional(filter)?;
 
         let repeats = builder.is_rescanned() || matches!(access, ScanAccess::IndexAny { .. });
@@ -486,6 +489,7 @@ impl Scan {
             source,
             predicate,
             filter,
+            filter_reads,
             searching,
             state,
             chunk: 0,
@@ -583,16 +587,32 @@ impl Scan {
         matches!(&self.filter, Some(Compiled::Constant(it)) if !matches!(it, Datum::Bool(true)))
     }
 
-    /// Reads about `self.chunk` rows, continuing across ranges, without applying the filter. Returns `None` at the end.
+    /// Reads about `self.chunk` rows, continuing across ranges, and returns those that pass the filter. Returns `None` at
+    /// the end.
     fn read(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         let width = self.source.read_width(env);
         let mut values = Vec::with_capacity(width * self.chunk.min(FILTERED_ROWS_MIN));
+        let mut rejected = 0;
         loop {
             match &mut self.state {
                 Progress::Start | Progress::Searching | Progress::End => return Ok(None),
                 Progress::Reading { scan, access, .. } => {
                     let before = values.len();
-                    let more = scan.next(self.chunk, &mut values)?;
+                    let inner_filter = self.filter.as_ref().filter(|_| scan.applies_filter());
+                    let more = match inner_filter {
+                        Some(filter) => {
+                            let test = &mut |row: &[Datum]| {
+                                let passes = filter.test(row, env)? == Some(true);
+                                rejected += usize::from(!passes);
+                                Ok(passes)
+                            };
+                            let filter = &mut RowFilter { reads: &self.filter_reads, test };
+                            scan.next_matching(self.chunk, filter, &mut values)?
+                        }
+                        None => scan.next(self.chunk, &mut values)?,
+                    };
+                    let is_filtered = inner_filter.is_some();
+
                     let read = (values.len() - before) / width;
                     env.statement.note_rows_read(scan.take_events_read().unwrap_or(read));
                     if let Some(it) = &mut self.searching {
@@ -606,8 +626,12 @@ impl Scan {
                     }
                     let rows = values.len() / width;
                     let done = matches!(self.state, Progress::End);
-                    if rows >= self.chunk || (rows > 0 && done) {
-                        return Ok(Some(Batch { width, rows, values }));
+                    if rows + rejected >= self.chunk || (rows > 0 && done) {
+                        let mut batch = Batch { width, rows, values };
+                        if let Some(filter) = self.filter.as_ref().filter(|_| !is_filtered) {
+                            retain(&mut batch, filter, env)?;
+                        }
+                        return Ok(Some(batch));
                     }
                     if !done {
                         env.check()?;
@@ -633,9 +657,6 @@ impl Scan {
         let least = if self.filter.is_some() { FILTERED_ROWS_MIN } else { 1 };
         self.chunk = self.chunk.max(env.rows.max(least)).min(BATCH_ROWS);
         while let Some(mut batch) = self.read(env)? {
-            if let Some(filter) = &self.filter {
-                retain(&mut batch, filter, env)?;
-            }
             if batch.rows > 0 {
                 self.source.strip(&mut batch, env)?;
                 return Ok(Some(batch));
