@@ -14,6 +14,7 @@ mod scaling;
 mod scans;
 mod scenarios;
 mod statements;
+mod streams;
 mod transactions;
 mod validation;
 mod writes;
@@ -28,13 +29,14 @@ use crate::systems::loaded_season::LoadedSeason;
 use crate::systems::season::Season;
 
 /// All parts, in the order in which they run. `statements` writes to its season, so it is the last to use it.
-pub(crate) const PARTS: [Part; 17] = [
+pub(crate) const PARTS: [Part; 18] = [
     Part::new("writes", "writes-and-lookups", Alone(writes::run)),
     Part::new("transactions", "transactions", Alone(transactions::run)),
     Part { name: "locking", anchor: None, measure: Alone(locking::run) },
     Part::new("cloud", "cloud-delays", Alone(cloud::run)),
     Part::new("validation", "validation", Alone(validation::run)),
     Part { name: "random", anchor: None, measure: OnSeason(random_selects::run) },
+    Part::new("streams", "event-streams", OnSeason(streams::run)),
     Part::new("statements", "everyday-statements", OnSeason(statements::run)),
     Part::new("import", "import-and-replay", Alone(import::run)),
     Part::new("footprint", "footprint", OnLargeSeason(footprint::run)),
