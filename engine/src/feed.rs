@@ -2,9 +2,10 @@
 //! order.
 
 use std::fmt::Debug;
+use std::ops::Range;
 use std::time::Duration;
 
-use crate::db::StoreError;
+use crate::db::{Direction, StoreError};
 use crate::entry::CommittedEntry;
 use crate::index::EventRun;
 use crate::position::{LogIndex, Position, Positions, ShardId, Version};
@@ -18,10 +19,8 @@ pub const FEED_READ_BYTES_MAX: Threshold = Threshold::new(512 << 10, 256);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Located {
-    /// The aggregate's shard, and some of its events there.
-    Run(ShardId, EventRun),
-    /// The aggregate has no such events.
-    Absent,
+    /// The aggregate's shard, and the ascending runs of the requested events.
+    Runs(ShardId, Vec<EventRun>),
     /// Only a scan finds the events, because the aggregate is damaged or the feed has no index.
     Unindexed,
 }
@@ -62,9 +61,14 @@ pub trait Feed: Debug + Send + Sync {
         Ok(entries.into_iter().find(|entry| entry.index == index))
     }
 
-    /// Finds the last run of an aggregate's events that starts at or before `version`. `aggregate` is the encoded id.
+    /// Finds an aggregate's events by its encoded id, as [`Index::runs_at_end`](crate::index::Index::runs_at_end) does.
     /// The index covers at least the entries up to [`Feed::committed`].
-    fn locate(&self, _aggregate: &[u8], _version: Version) -> Result<Located, StoreError> {
+    fn locate(
+        &self,
+        _aggregate: &[u8],
+        _versions: Range<Version>,
+        _limit: (Direction, u64),
+    ) -> Result<Located, StoreError> {
         Ok(Located::Unindexed)
     }
 

@@ -267,21 +267,11 @@ impl Index {
         shard: ShardId,
         aggregate: &[u8],
     ) -> Result<Option<EventRun>, StoreError> {
-        self.last_run_until(shard, aggregate, Version(u64::MAX))
-    }
-
-    /// Returns the aggregate's last run that starts at or before `version`.
-    pub fn last_run_until(
-        &self,
-        shard: ShardId,
-        aggregate: &[u8],
-        version: Version,
-    ) -> Result<Option<EventRun>, StoreError> {
-        let range = self.runs_until(shard, aggregate, version);
+        let prefix = events_prefix(shard, aggregate);
+        let range = KeyRange::prefix(self.families.index, prefix.clone());
         let recent = {
             let recent = self.shard(shard).lock();
-            let rows = recent.rows(&range.lower, &range.lower);
-            let last = rows.take_while(|(key, _)| Some(*key) < range.upper.as_deref()).last();
+            let last = recent.rows(&prefix, &prefix).last();
             last.map(|(key, value)| decode_run(key, value)).transpose()?
         };
         if recent.is_some() {
@@ -338,6 +328,34 @@ impl Index {
         })
     }
 
+    /// Returns the runs that hold the first `count` of the aggregate's `versions`, or backward the last `count` that
+    /// exist. The runs ascend, and the outer ones can hold other versions too.
+    pub fn runs_at_end(
+        &self,
+        shard: ShardId,
+        aggregate: &[u8],
+        versions: Range<Version>,
+        (direction, count): (Direction, u64),
+    ) -> Result<Vec<EventRun>, StoreError> {
+        let (mut first, mut end) = (versions.start.0.max(1), versions.end.0);
+        if direction == Direction::Forward {
+            end = end.min(first.saturating_add(count));
+        } else {
+            end = end.min(self.version(shard, aggregate)?.0 + 1);
+            first = first.max(end.saturating_sub(count));
+        }
+
+        let mut runs = Vec::new();
+        if first < end {
+            self.runs(shard, aggregate, Version(first - 1), &mut |run| {
+                let is_last = run.end().0 >= end;
+                runs.push(run);
+                Ok(if is_last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            })?;
+        }
+        Ok(runs)
+    }
+
     /// Returns the key of the last stored run that starts at or before `version`, or else the key of version 1.
     fn start_of_run(
         &self,
@@ -345,16 +363,12 @@ impl Index {
         aggregate: &[u8],
         version: Version,
     ) -> Result<Vec<u8>, StoreError> {
-        let range = self.runs_until(shard, aggregate, version);
-        let stored = self.db.first(&range, Direction::Backward)?;
-        Ok(stored.map_or_else(|| events_key(shard, aggregate, Version(1)), |(key, _)| key.to_vec()))
-    }
-
-    /// Returns the keys of the aggregate's runs that start at or before `version`.
-    fn runs_until(&self, shard: ShardId, aggregate: &[u8], version: Version) -> KeyRange {
+        let lower = events_prefix(shard, aggregate);
         let mut upper = events_key(shard, aggregate, version);
         upper.push(0);
-        KeyRange::new(self.families.index, events_prefix(shard, aggregate), upper)
+        let range = KeyRange::new(self.families.index, lower, upper);
+        let stored = self.db.first(&range, Direction::Backward)?;
+        Ok(stored.map_or_else(|| events_key(shard, aggregate, Version(1)), |(key, _)| key.to_vec()))
     }
 
     /// Visits the rows with `prefix`, starting at the key `from`: first the stored rows, then those that were unwritten

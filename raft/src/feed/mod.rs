@@ -7,12 +7,13 @@ pub mod row_subscription;
 pub mod subscription;
 
 use std::collections::{BTreeSet, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use rotabase_engine::db::StoreError;
+use rotabase_engine::db::{Direction, StoreError};
 use rotabase_engine::entry::{CommittedEntry, Entry, ResolvedEntry};
 use rotabase_engine::feed::{FEED_READ_BYTES_MAX, Feed, Located};
 use rotabase_engine::log::LogRow;
@@ -292,9 +293,14 @@ impl Feed for NodeFeed {
         Ok(happened(shard, &row, resolve(&*self.log, shard, &row)?))
     }
 
-    fn locate(&self, aggregate: &[u8], version: Version) -> Result<Located, StoreError> {
+    fn locate(
+        &self,
+        aggregate: &[u8],
+        versions: Range<Version>,
+        limit: (Direction, u64),
+    ) -> Result<Located, StoreError> {
         self.require_all_shards()?;
-        self.log.locate(shard_of_encoded(aggregate, self.shards()), aggregate, version)
+        self.log.locate(shard_of_encoded(aggregate, self.shards()), aggregate, versions, limit)
     }
 
     fn effective_entry(

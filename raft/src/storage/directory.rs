@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rotabase_engine::aggregates::{
     AGGREGATE_CACHE_BYTES_DEFAULT, AggregateCounters, AggregateStats, Aggregates,
 };
-use rotabase_engine::db::StoreError;
+use rotabase_engine::db::{Direction, StoreError};
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Attempt;
 use rotabase_engine::feed::Located;
@@ -317,16 +317,17 @@ impl ShardLog for DirectoryLog {
         &self,
         shard: ShardId,
         aggregate: &[u8],
-        version: Version,
+        versions: Range<Version>,
+        limit: (Direction, u64),
     ) -> Result<Located, StoreError> {
         let index = self.store.index();
-        let run = index.last_run_until(shard, aggregate, version)?;
+        let runs = index.runs_at_end(shard, aggregate, versions, limit)?;
 
         // The indexer marks an aggregate before it replaces a run, so this check must be last.
         if index.is_damaged(shard, aggregate) {
             return Ok(Located::Unindexed);
         }
-        Ok(run.map_or(Located::Absent, |run| Located::Run(shard, run)))
+        Ok(Located::Runs(shard, runs))
     }
 
     fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError> {

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use rotabase_engine::aggregates::AggregateStats;
-use rotabase_engine::db::StoreError;
+use rotabase_engine::db::{Direction, StoreError};
 use rotabase_engine::entry::{Attempt, Entry, ResolvedEntry};
 use rotabase_engine::feed::Located;
 use rotabase_engine::index::{IndexProgress, Indexer, Prepared};
@@ -82,12 +82,13 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
         aggregate: &[u8],
     ) -> Result<Option<LogIndex>, StoreError>;
 
-    /// Finds the last run of an aggregate's applied events that starts at or before `version`.
+    /// Finds an aggregate's applied events, as [`rotabase_engine::index::Index::runs_at_end`] does.
     fn locate(
         &self,
         _shard: ShardId,
         _aggregate: &[u8],
-        _version: Version,
+        _versions: Range<Version>,
+        _limit: (Direction, u64),
     ) -> Result<Located, StoreError> {
         Ok(Located::Unindexed)
     }

@@ -9,7 +9,7 @@ use std::iter::Peekable;
 use std::ops::Range;
 use std::sync::Arc;
 
-use rotabase_engine::db::StoreError;
+use rotabase_engine::db::{Direction, StoreError};
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::feed::{Feed, Located};
@@ -17,7 +17,6 @@ use rotabase_engine::index::EventRun;
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::rows::Direction;
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlError};
 
@@ -28,6 +27,9 @@ use crate::relation::AccessPath;
 
 /// The number of decoded entries that a scan holds: one for each aggregate that can share an id.
 const RECENT_ENTRIES_MAX: usize = 3;
+
+/// The number of versions that one read of the index covers. A seek costs as much as reading about that many.
+const LOCATED_VERSIONS: u64 = 32;
 
 /// The location of an event. Places sort in the order in which a shard stores them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,10 +62,10 @@ pub(super) struct Streams {
 }
 
 impl Streams {
-    pub(super) fn new(feed: &Arc<dyn Feed>, direction: Direction, cancel: &Cancel) -> Self {
+    pub(super) fn new(feed: &Arc<dyn Feed>, is_forward: bool, cancel: &Cancel) -> Self {
         Self {
             feed: Arc::clone(feed),
-            direction,
+            direction: if is_forward { Direction::Forward } else { Direction::Backward },
             cancel: cancel.clone(),
             is_list: false,
             streams: Vec::new(),
@@ -182,7 +184,7 @@ struct Stream {
 }
 
 impl Stream {
-    /// Locates the next run of events, and shrinks `unlocated`.
+    /// Locates the next events, and shrinks `unlocated`.
     fn locate(
         &mut self,
         feed: &dyn Feed,
@@ -192,29 +194,30 @@ impl Stream {
     ) -> Result<()> {
         let wanted = std::mem::take(&mut self.unlocated);
         let is_forward = direction == Direction::Forward;
-        let version = Version(if is_forward { wanted.start } else { wanted.end - 1 });
+        let versions = Version(wanted.start)..Version(wanted.end);
 
-        match feed.locate(&self.aggregate, version)? {
-            Located::Absent => {}
-            Located::Run(shard, run) => {
-                let is_reached = visible.reaches(shard, run.index);
-                if !is_forward {
-                    self.unlocated = wanted.start..run.first.0;
-                } else if is_reached && run.end() > version {
-                    self.unlocated = run.end().0..wanted.end;
-                }
-                if is_reached {
-                    let places = places(shard, run, direction);
-                    let places = places.filter(move |it| wanted.contains(&it.version));
-                    self.located = Places::peekable(Box::new(places));
-                }
-            }
-            _ => {
-                let mut places = self.scan(feed, &wanted, visible, cancel)?;
-                places.sort_shared_by_key(|it| if is_forward { it.version } else { !it.version });
-                self.located = Places::peekable(Box::new(places.into_iter()));
-            }
+        let located = feed.locate(&self.aggregate, versions, (direction, LOCATED_VERSIONS))?;
+        let Located::Runs(shard, mut runs) = located else {
+            let mut places = self.scan(feed, &wanted, visible, cancel)?;
+            places.sort_shared_by_key(|it| if is_forward { it.version } else { !it.version });
+            self.located = Places::peekable(Box::new(places.into_iter()));
+            return Ok(());
+        };
+
+        // A forward read ends at the snapshot, or it could follow a writer forever.
+        let first = runs.first().map_or(wanted.start, |run| run.first.0);
+        runs.retain(|run| visible.reaches(shard, run.index));
+        let end = runs.last().map_or(wanted.start, |run| run.end().0);
+        if !is_forward {
+            self.unlocated = wanted.start..first;
+            runs.reverse();
+        } else if end - wanted.start >= LOCATED_VERSIONS {
+            self.unlocated = end..wanted.end;
         }
+
+        let places = runs.into_iter().flat_map(move |run| places(shard, run, direction));
+        let places = places.filter(move |it| wanted.contains(&it.version));
+        self.located = Places::peekable(Box::new(places));
         Ok(())
     }
 

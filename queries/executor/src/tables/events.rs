@@ -212,7 +212,8 @@ impl Relation for EventsRelation {
                 Source::Times(Box::new(TimeCursor::new(snapshot, times(access)?, direction)))
             }
             AccessPath::Index { index: BY_AGGREGATE, .. } => {
-                let mut streams = Streams::new(feed, direction, &context.eval.cancel);
+                let is_forward = direction == Direction::Forward;
+                let mut streams = Streams::new(feed, is_forward, &context.eval.cancel);
                 streams.add(access)?;
                 Source::Streams(streams)
             }

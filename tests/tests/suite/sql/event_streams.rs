@@ -198,6 +198,11 @@ async fn start_with_history(shards: u16, random: &SplitMix) -> Server {
         WHERE recorded_at = (SELECT changed_at FROM changes WHERE legs > 1000)";
     assert_eq!(client.one(entries).await, "t", "the COPY takes a two-phase commit");
     client.run("UPDATE rotations SET name = name || '.' WHERE name LIKE 'C%'").await;
+
+    // This stream has a run for each event, and more than one read of the index returns.
+    let update = "UPDATE airplanes SET minimum_ground_time = minimum_ground_time + '1 min'
+        WHERE registration = 'LH41'";
+    client.run_all(&[update; 35]).await;
     server
 }
 

@@ -40,6 +40,9 @@ const CACHED_SPEEDUP: usize = 16;
 /// The work, in rows, of starting a lookup in `events`. Without it, many short streams would never cause a switch.
 const EVENTS_LOOKUP_ROWS: usize = 16;
 
+/// The work, in rows, of each event that such a lookup reads. It can need a log entry of its own.
+const LOOKED_UP_EVENT_ROWS: usize = 4;
+
 /// A correlated filter that switches from testing rows to looking them up.
 struct IndexedFilter {
     /// The uncorrelated rows.
@@ -342,11 +345,12 @@ impl IndexedFilter {
                 self.work += batch.as_ref().map_or(*cost, |batch| batch.rows);
                 Ok(batch)
             }
-            Unindexed::History { lookup, predicate, tested, .. } => loop {
+            Unindexed::History { relation, lookup, predicate, tested } => loop {
                 env.check()?;
                 let before = env.statement.rows_read();
                 let batch = lookup.next(env)?;
-                self.work += env.statement.rows_read() - before;
+                let weight = relation.stream_index().map_or(1, |_| LOOKED_UP_EVENT_ROWS);
+                self.work += (env.statement.rows_read() - before) * weight;
                 let Some(mut batch) = batch else { return Ok(None) };
 
                 if let Some(predicate) = predicate {
