@@ -31,6 +31,9 @@ const RECENT_ENTRIES_MAX: usize = 3;
 /// The number of versions that one read of the index covers. A seek costs as much as reading about that many.
 const LOCATED_VERSIONS: u64 = 32;
 
+/// The number of ids whose streams a scan merges, at a few kilobytes each. A longer list is read one id at a time.
+const MERGED_IDS_MAX: usize = 10_000;
+
 /// The location of an event. Places sort in the order in which a shard stores them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
@@ -97,10 +100,15 @@ impl Streams {
         Ok(())
     }
 
-    /// Adds the other ids of a list, before any event is read.
-    pub(super) fn add_list(&mut self, keys: &[AccessPath]) -> Result<()> {
+    /// Adds the other ids of a list, before any event is read. Returns `false` if they are too many.
+    pub(super) fn add_list(&mut self, keys: &[AccessPath]) -> Result<bool> {
+        if keys.len() > MERGED_IDS_MAX {
+            return Ok(false);
+        }
+
         self.is_list = true;
-        keys.iter().try_for_each(|key| self.add(key))
+        keys.iter().try_for_each(|key| self.add(key))?;
+        Ok(true)
     }
 
     /// Returns some of the next visible events, as their entry and their ordinals in the order of the scan.

@@ -445,7 +445,7 @@ impl RowScan for EventScan {
 
     fn take_keys(&mut self, keys: &[AccessPath]) -> Result<bool> {
         let Source::Streams(streams) = &mut self.source else { return Ok(false) };
-        streams.add_list(keys).map(|()| true)
+        streams.add_list(keys)
     }
 }
 
