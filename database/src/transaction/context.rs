@@ -108,7 +108,7 @@ impl StatementContext {
 
     /// Sets `rotabase.position` to the token that covers this session's writes and its `rotabase.read_after`.
     pub(crate) fn refresh_position(&mut self) {
-        let mut position = self.database.public_positions(self.visibility.written());
+        let mut position = self.database.public_positions(&self.visibility.token_positions());
         if let Some(read_after) = self.settings.read_after() {
             position.merge(read_after);
         }

@@ -36,4 +36,6 @@ pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,
 };
 pub(crate) use snapshot::{exists, newest_snapshot};
-pub(crate) use submit::{Commands, Pipeline, is_confirmed, submit};
+pub(crate) use submit::{
+    Commands, Pipeline, confirm_duplicate, cover_refusal, is_confirmed, submit,
+};

@@ -134,6 +134,52 @@ pub(crate) async fn is_confirmed(
     matches!(statement.wait(checking).await, Ok(Ok(_)))
 }
 
+/// Returns whether the row that `requests` would insert can be skipped, because its leader confirms that its aggregate
+/// still has the version in `source`. The requests pass the same checks as if they had been submitted and refused.
+pub(crate) async fn confirm_duplicate(
+    context: &mut StatementContext,
+    requests: &[Request<Schedule>],
+    source: &Snapshot,
+    statement: &running::StatementGuard,
+) -> Result<bool> {
+    let Some(first) = requests.first() else { return Ok(false) };
+    let check = Request::check(first.id, source.version(&first.id)?);
+    match confirm(context, check, statement).await {
+        Ok(()) => {}
+        Err(SubmitError::Write(WriteError::VersionMismatch { .. })) => return Ok(false),
+        Err(error) => return Err(error.into_sql_error(statement)),
+    }
+
+    if admit(context, requests)? {
+        context.visibility.note_time_zones();
+    }
+    Ok(true)
+}
+
+/// Makes the session's token cover an aggregate that has refused a command. A refusal has no position, so this asks the
+/// aggregate's leader again. The other shards need no leader.
+pub(crate) async fn cover_refusal(
+    context: &mut StatementContext,
+    id: AggregateId,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    let any_version = Request { id, expected_version: None, command: None };
+    confirm(context, any_version, statement).await.map_err(|it| it.into_sql_error(statement))
+}
+
+/// Sends a request without a command to its leader, and records the position at which it has passed.
+async fn confirm(
+    context: &mut StatementContext,
+    check: Request<Schedule>,
+    statement: &running::StatementGuard,
+) -> Result<(), SubmitError> {
+    let node = context.database.node();
+    let checking = node.execute(vec![check], Metadata::default(), COMMAND_DEADLINE);
+    let outcome = statement.wait(checking).await??;
+    context.visibility.note_confirmed(&outcome.positions);
+    Ok(())
+}
+
 /// The commands of statements that [`submit`] would each store in one step. They are in flight together instead.
 #[derive(Debug, Default)]
 pub(crate) struct Pipeline {

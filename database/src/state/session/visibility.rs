@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rotabase_engine::position::{Position, Positions};
+use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::WriteError;
 
@@ -36,10 +36,15 @@ pub(crate) struct Visibility {
     /// The node's acknowledged positions, sampled at the start of the session and before each statement that selects
     /// rows to change.
     seen: Positions,
-    /// The positions that cover all of this session's writes, and the rows that they left unchanged or skipped.
+    /// The positions that cover all of this session's writes.
     written: Positions,
     /// Set while a write that reads the projections is running, to the positions of its outcome so far.
     reading_write: Option<Positions>,
+    /// The positions that cover the rows which the session's writes have read. Only its token needs them, because this
+    /// node already has those rows.
+    read: Positions,
+    /// Whether a write has read rows that neither `written` nor `read` may cover.
+    has_uncovered_reads: bool,
     /// The catalog revision that covers this session's changes of roles and views, or 0.
     defined: u64,
     /// Whether the write in flight changes airport time zones.
@@ -82,6 +87,8 @@ impl Visibility {
             seen,
             written: Positions::default(),
             reading_write: None,
+            read: Positions::default(),
+            has_uncovered_reads: false,
             defined: 0,
             changes_time_zones: false,
             stored_time_zones: None,
@@ -95,6 +102,18 @@ impl Visibility {
     /// Returns the positions that cover all of the session's writes.
     pub(crate) fn written(&self) -> &Positions {
         &self.written
+    }
+
+    /// Returns positions that also cover the rows which the session's writes left unchanged or skipped.
+    pub(crate) fn token_positions(&mut self) -> Positions {
+        // A snapshot's positions would not do, because its entries can overtake an incomplete transaction.
+        if std::mem::take(&mut self.has_uncovered_reads) {
+            self.read.merge(&self.database.node().feed().committed_positions());
+        }
+
+        let mut positions = self.written.clone();
+        positions.merge(&self.read);
+        positions
     }
 
     /// Returns the catalog revision that covers the session's changes of roles and views, or 0.
@@ -112,15 +131,25 @@ impl Visibility {
 
     /// Records a write up to `positions`, which this session and all others on the node must then see.
     pub(crate) fn note_written(&mut self, positions: &Positions) {
-        self.written.merge(positions);
+        self.note_confirmed(positions);
         if let Some(outcome) = &mut self.reading_write {
             outcome.merge(positions);
         }
-        self.database.shared().acknowledged.note(positions);
         if std::mem::take(&mut self.changes_time_zones) {
             self.database.shared().time_zones.positions.merge(positions);
             self.stored_time_zones.get_or_insert_default().merge(positions);
         }
+    }
+
+    /// Like [`Self::note_written`], for rows that a write skips because their leader has them at `positions`.
+    pub(crate) fn note_confirmed(&mut self, positions: &Positions) {
+        self.written.merge(positions);
+        self.database.shared().acknowledged.note(positions);
+    }
+
+    /// Makes the session's token cover the rows that this node has now.
+    pub(crate) fn note_local_rows(&mut self) {
+        self.has_uncovered_reads = true;
     }
 
     /// Records the start of a write that can skip rows, or leave them unchanged, because of what it reads.
@@ -132,21 +161,12 @@ impl Visibility {
     pub(crate) fn end_write(&mut self, committed: bool) {
         self.repeats_time_zones |= std::mem::take(&mut self.changes_time_zones) && committed;
 
+        // In a shard whose leader took part in the write, the outcome follows the rows that were read.
         if let Some(outcome) = self.reading_write.take()
             && committed
+            && outcome.iter().count() < usize::from(self.database.node().shards())
         {
-            self.cover_reads(&outcome);
-        }
-    }
-
-    /// Extends the session's positions to every row that a committed write may have read. In a shard whose leader
-    /// took part in the write, its `outcome` already follows those rows.
-    fn cover_reads(&mut self, outcome: &Positions) {
-        let snapshot = self.database.projections().snapshot();
-        for (shard, position) in snapshot.positions().iter() {
-            if outcome.get(shard) == Position::START {
-                self.written.advance(shard, position);
-            }
+            self.note_local_rows();
         }
     }
 

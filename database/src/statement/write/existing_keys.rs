@@ -5,25 +5,26 @@ use rotabase_queries::error::Result;
 use rotabase_queries::exec::Part;
 use rustc_hash::FxHashSet;
 
-use super::rows::StatementCommands;
+use super::rows::{StatementCommands, request};
 use crate::state::session::running;
 use crate::transaction::StatementContext;
 use crate::transaction::open::OpenTransaction;
-use crate::transaction::{exists, is_confirmed, newest_snapshot};
+use crate::transaction::row_locks::read_newest;
+use crate::transaction::{confirm_duplicate, exists, newest_snapshot};
 
-/// The most rows that are confirmed one by one. More rows cost less with one refusal and the barrier after it.
+/// The most rows that are confirmed one by one. More rows cost less with one refusal and [`drop_existing_keys`].
 const CONFIRMED_ROWS_MAX: usize = 2;
 
 /// Omits the rows of a small autocommit statement that this node has, if their leaders confirm them. That costs as much
-/// as their refusal, but needs no barrier afterwards, and thus no leader of another shard.
+/// as their refusal, but also yields a position for the session's token.
 pub(super) async fn drop_confirmed_keys(
-    context: &StatementContext,
+    context: &mut StatementContext,
     changes: &mut StatementCommands,
     statement: &running::StatementGuard,
 ) -> Result<()> {
     if changes.rows.len() > CONFIRMED_ROWS_MAX
         || context.transaction.open().is_some()
-        || are_keys_looked_up(context)
+        || looks_keys_up_first(context)
     {
         return Ok(());
     }
@@ -31,21 +32,34 @@ pub(super) async fn drop_confirmed_keys(
     let snapshot = context.database.projections().snapshot();
     for row in std::mem::take(&mut changes.rows) {
         let Some(first) = row.change.requests.first() else { continue };
-        let is_known = exists(&first.id, first.command.child_key(), &snapshot)?;
-        if !is_known || !is_confirmed(context, first.id, &snapshot, statement).await {
-            changes.rows.push(row);
+        if exists(&first.id, first.command.child_key(), &snapshot)? {
+            let requests: Vec<_> = row.change.requests.iter().map(request).collect();
+            if confirm_duplicate(context, &requests, &snapshot, statement).await? {
+                continue;
+            }
         }
+        changes.rows.push(row);
     }
     Ok(())
 }
 
-/// Omits the rows whose key exists or occurs in an earlier row. The first command of each row must create it. Outside
-/// a transaction, the caller must have waited for the newest rows.
-pub(super) fn drop_existing_keys(
+/// Returns whether the INSERT is a part of a larger statement, which looks its keys up before it submits them.
+pub(super) fn looks_keys_up_first(context: &StatementContext) -> bool {
+    context.parts.are_open() || context.parts.snapshot().is_some()
+}
+
+/// Omits the rows whose key exists or occurs in an earlier row. The first command of each row must create it.
+pub(super) async fn drop_existing_keys(
     context: &mut StatementContext,
     changes: &mut StatementCommands,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let snapshot = (!are_keys_looked_up(context)).then(|| newest_snapshot(context)).transpose()?;
+    let is_readable = !looks_keys_up_first(context);
+    if is_readable && context.transaction.open().is_none() {
+        read_newest(context, statement).await?;
+    }
+
+    let snapshot = is_readable.then(|| newest_snapshot(context)).transpose()?;
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
 
     let mut given = FxHashSet::default();
@@ -71,9 +85,4 @@ pub(super) fn drop_existing_keys(
 
     changes.rows = kept;
     Ok(())
-}
-
-/// Returns whether the INSERT is a part of a larger statement, which looks its keys up before it submits them.
-fn are_keys_looked_up(context: &StatementContext) -> bool {
-    context.parts.are_open() || context.parts.snapshot().is_some()
 }

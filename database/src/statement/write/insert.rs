@@ -17,7 +17,7 @@ use rustc_hash::FxHashSet;
 
 use super::airplane_rotations::assignment_changes;
 use super::earlier_parts::{CurrentRows, KeyHolder};
-use super::existing_keys::{drop_confirmed_keys, drop_existing_keys};
+use super::existing_keys::{drop_confirmed_keys, drop_existing_keys, looks_keys_up_first};
 use super::new_keys::{lock_free_key, lock_in_autocommit, may_catch_duplicate};
 use super::rows::{
     ChangedRow, StatementCommands, changed_twice, insert_rows, needs_time_zones, read_version,
@@ -42,9 +42,8 @@ use crate::transaction::StatementContext;
 use crate::transaction::concurrency::is_locking;
 use crate::transaction::locked_writes::{note_new_keys, note_written};
 use crate::transaction::open::OpenTransaction;
-use crate::transaction::row_locks::read_newest;
 use crate::transaction::stalled::StalledSnapshot;
-use crate::transaction::{preview_versions, unique_keys};
+use crate::transaction::{cover_refusal, preview_versions, unique_keys};
 
 /// Executes an INSERT.
 pub(crate) async fn insert(
@@ -264,7 +263,7 @@ fn new_rows(
         changes.leg_ids = if skips { LegIdSource::FoundFree } else { LegIdSource::Client };
         drop_known_ids(context, &mut changes, skips)?;
     }
-    if skips && (context.parts.are_open() || context.parts.snapshot().is_some()) {
+    if skips && looks_keys_up_first(context) {
         drop_known_keys(context, target, &mut changes, exec)?;
     }
     Ok(changes)
@@ -478,10 +477,9 @@ pub(super) async fn submit_inserts(
     statement: &running::StatementGuard,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
-    let has_own_keys = !matches!(target, Target::AirplaneRotations | Target::Legs);
     let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
     advance_before_limit(context, commands, statement).await?;
-    if skips && has_own_keys {
+    if skips && has_own_keys(target) {
         Box::pin(drop_confirmed_keys(context, changes, statement)).await?;
     }
 
@@ -495,19 +493,7 @@ pub(super) async fn submit_inserts(
                 refusal:
                     Refusal::AlreadyExists(_) | Refusal::LegExists(_) | Refusal::ChildExists(..),
             })) if skips => {
-                let row = changes.row_of(request);
-                changes.rows.remove(row);
-                if context.transaction.open().is_none() {
-                    // A refusal has no position, and the session's token must cover the row that caused it.
-                    Box::pin(read_newest(context, statement)).await?;
-                }
-
-                if changes.leg_ids.needs_check() {
-                    // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
-                    drop_known_ids(context, changes, skips)?;
-                } else if has_own_keys && !changes.rows.is_empty() {
-                    drop_existing_keys(context, changes)?;
-                }
+                Box::pin(drop_refused_row(context, target, changes, request, statement)).await?;
             }
             Err(error) => {
                 if matches!(error, SubmitError::Write(WriteError::Refused { .. }))
@@ -522,6 +508,40 @@ pub(super) async fn submit_inserts(
             }
         }
     }
+}
+
+/// Omits the row whose `request` was refused as a duplicate, and the other rows that would probably be refused next.
+async fn drop_refused_row(
+    context: &mut StatementContext,
+    target: Target,
+    changes: &mut StatementCommands,
+    request: usize,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    let refused = changes.rows.remove(changes.row_of(request));
+    let drops_others = has_own_keys(target) && changes.rows.len() > 1;
+
+    // If `drop_existing_keys` reads the newest rows, those include the refused one.
+    let reads_newest = drops_others && !looks_keys_up_first(context);
+    if !reads_newest
+        && context.transaction.open().is_none()
+        && let Some(first) = refused.change.requests.first()
+    {
+        cover_refusal(context, first.id, statement).await?;
+    }
+
+    if changes.leg_ids.needs_check() {
+        // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
+        drop_known_ids(context, changes, true)?;
+    } else if drops_others {
+        drop_existing_keys(context, changes, statement).await?;
+    }
+    Ok(())
+}
+
+/// Returns whether a single aggregate refuses a duplicate of the table's key.
+fn has_own_keys(target: Target) -> bool {
+    !matches!(target, Target::AirplaneRotations | Target::Legs)
 }
 
 /// Returns whether another session can insert the key of one of the rows. It cannot know a generated id.

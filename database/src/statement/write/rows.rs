@@ -218,7 +218,7 @@ impl StatementCommands {
 }
 
 /// Converts a command into a request for the write path.
-fn request(request: &CommandRequest) -> Request<Schedule> {
+pub(super) fn request(request: &CommandRequest) -> Request<Schedule> {
     Request::new(request.id, request.command.clone()).expecting(request.expected_version)
 }
 

@@ -209,6 +209,7 @@ fn note_applied_duplicate(context: &mut StatementContext) {
     context.key.is_spent = true;
     let snapshot = context.database.projections().snapshot();
     context.visibility.note_written(snapshot.positions());
+    context.visibility.note_local_rows();
 }
 
 /// Clears the setting if a transaction has committed the key or failed as a duplicate, and has ended.

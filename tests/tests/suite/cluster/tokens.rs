@@ -84,6 +84,10 @@ const UNCHANGED: &[(&[&str], &str)] = &[
     (&["SET rotabase.validate_reads = off", "BEGIN", SKIP_ONE, "COMMIT"], OF_FRANKFURT),
     (&["INSERT INTO airports (code) VALUES ('FRA'), ('CDG') ON CONFLICT DO NOTHING"], OF_FRANKFURT),
     (
+        &["INSERT INTO airports (code) VALUES ('ORD'), ('ORD') ON CONFLICT DO NOTHING"],
+        "aggregate_id = 'ORD'",
+    ),
+    (
         &["INSERT INTO airports (code) VALUES ('FRA'), ('MUC'), ('HAM') ON CONFLICT DO NOTHING"],
         "aggregate_id IN ('FRA', 'MUC', 'HAM')",
     ),

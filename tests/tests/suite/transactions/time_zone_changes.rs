@@ -122,6 +122,19 @@ async fn setting_the_same_zone_is_announced_unless_rolled_back() {
     writer.refused(&insert(4), "57P03").await;
 }
 
+#[tokio::test]
+async fn skipping_an_airport_with_a_zone_is_announced() {
+    let mut cluster = start(&[]);
+    fill_learners_disk(&mut cluster);
+    let writer = eventual_client(cluster.node(2)).await;
+
+    // This is the retry of an INSERT that has committed, but failed with 08007.
+    cluster.node(1).run(
+        "INSERT INTO airports (code, time_zone) VALUES ('TZA', 'UTC') ON CONFLICT DO NOTHING;",
+    );
+    writer.refused(&insert(2), "57P03").await;
+}
+
 /// Changes the zone while node 2 is paused, and while it is stopped.
 async fn assert_missed_changes_apply(mut cluster: Cluster) {
     let returning = |flight| format!("{} RETURNING departure_utc_offset", insert(flight));
