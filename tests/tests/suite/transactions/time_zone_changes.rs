@@ -127,12 +127,13 @@ async fn skipping_an_airport_with_a_zone_is_announced() {
     let mut cluster = start(&[]);
     fill_learners_disk(&mut cluster);
     let writer = eventual_client(cluster.node(2)).await;
+    cluster.node(1).run(&insert(2));
 
     // This is the retry of an INSERT that has committed, but failed with 08007.
     cluster.node(1).run(
         "INSERT INTO airports (code, time_zone) VALUES ('TZA', 'UTC') ON CONFLICT DO NOTHING;",
     );
-    writer.refused(&insert(2), "57P03").await;
+    writer.refused(&insert(3), "57P03").await;
 }
 
 /// Changes the zone while node 2 is paused, and while it is stopped.
