@@ -222,8 +222,7 @@ impl<D: Domain> Commit<D> {
             return Err(self.give_up(&others, attempt, deciding, error).await);
         }
 
-        // A shard that was only read logs no outcome, so only its confirmation covers the aggregates that were read.
-        let mut positions = prepared.clone();
+        let mut positions = Positions::default();
         positions.advance(deciding, position);
 
         // The next write that reserves an aggregate which this statement only read must find this statement's events in
