@@ -64,8 +64,8 @@ const UNCHANGED: &[(&[&str], &str)] = &[
     (&["BEGIN", REPEAT_ALL, "COMMIT"], OF_AIRPORTS),
     (&["SET rotabase.concurrency = locking", "BEGIN", REPEAT_ALL, "COMMIT"], OF_AIRPORTS),
     (
-        &["UPDATE airports
-           SET minimum_ground_time = CASE code WHEN 'LHR' THEN interval '2 hours' ELSE '1 hour' END"],
+        &["UPDATE airports SET minimum_ground_time =
+           CASE code WHEN 'LHR' THEN interval '2 hours' ELSE '1 hour' END"],
         OF_AIRPORTS,
     ),
     (&["BEGIN", REPEAT_ALL, "INSERT INTO rotations (name) VALUES ('a')", "COMMIT"], OF_AIRPORTS),
@@ -102,7 +102,8 @@ const UNCHANGED: &[(&[&str], &str)] = &[
         OF_FRANKFURT,
     ),
     (
-        &["WITH added AS (INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING RETURNING code)
+        &["WITH added AS (
+             INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING RETURNING code)
            SELECT count(*) FROM added"],
         OF_FRANKFURT,
     ),
