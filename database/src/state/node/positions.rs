@@ -134,7 +134,8 @@ pub(crate) fn other_history(detail: String) -> SqlError {
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
         .with_detail(detail)
         .with_hint(
-            "The database was probably restored, promoted or recovered. Discard the position and \
-             start from a snapshot, for example with SUBSCRIBE TO leg_changes WITH SNAPSHOT.",
+            "Check that this is the right database. If it was restored, promoted or recovered, \
+             give the consumer a new, empty store. Then start from a snapshot, for example with \
+             SUBSCRIBE TO leg_changes WITH SNAPSHOT, or from the first event.",
         )
 }
