@@ -38,7 +38,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Args, Debug)]
 pub(super) struct ScaleArguments {
     /// Comma-separated addresses of the read replicas. All other connection options are those of the primary.
-    #[arg(long, value_name = "HOST:PORT", required_unless_present = "nodes", value_delimiter = ',',
+    #[arg(long, value_name = "HOST:PORT", required_unless_present_any = ["nodes", "rate"], value_delimiter = ',',
           value_parser = parse_address)]
     replicas: Vec<String>,
     /// Comma-separated client addresses of cluster nodes, on which to measure writes instead of reads. The primary must
@@ -47,7 +47,8 @@ pub(super) struct ScaleArguments {
           conflicts_with_all = ["replicas", "steps", "writes", "consistency"])]
     nodes: Vec<String>,
     /// Number of INSERTs per second that all --nodes together are offered.
-    #[arg(long, value_name = "N", conflicts_with = "replicas", value_parser = value_parser!(u32).range(1..=1_000_000))]
+    #[arg(long, value_name = "N", requires = "nodes", value_parser = value_parser!(u32).range(1..=1_000_000),
+          conflicts_with_all = ["replicas", "steps", "writes", "consistency"])]
     rate: Option<u32>,
     /// Comma-separated numbers of replicas to measure besides one. The default is the powers of two, and all.
     #[arg(long, value_name = "N", value_delimiter = ',')]
