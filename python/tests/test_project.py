@@ -2,6 +2,7 @@
 
 import re
 import runpy
+import signal
 import socket
 import sqlite3
 import subprocess
@@ -11,6 +12,7 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import psycopg
+import psycopg.sql
 import pytest
 
 import rotabase
@@ -233,6 +235,35 @@ def test_model_leaves_a_node_that_accepts_connections_but_receives_no_changes(st
     rotabase.project(f"{conninfo(replica_port, new_port)} target_session_attrs=read-write", model, until_current=True)
 
 
+def test_model_leaves_a_frozen_server(start_node, monkeypatch):
+    monkeypatch.setattr("rotabase._hosts.SILENCE_SECONDS_MAX", 0.1)
+    port, replica_port = free_port(), free_port()
+    start_node("primary", port)
+    replica = start_node("replica", replica_port, f"--replica-of=127.0.0.1:{port}")
+    writer = rotabase.connect(conninfo(port))
+    writer.execute(ADD_ROTATIONS, [1])
+
+    class Freezing(Recorder):
+        def apply(self, rows, position):
+            super().apply(rows, position)
+            if len(self.rows()) == 2:
+                raise InterruptedError
+            if rows:
+                replica.send_signal(signal.SIGSTOP)
+                writer.execute(ADD_ROTATIONS, [1])
+
+    wait_until(lambda: psycopg.pq.PGconn.ping(conninfo(replica_port).encode()) == psycopg.pq.Ping.OK)
+    with pytest.raises(InterruptedError):
+        rotabase.project(f"{conninfo(replica_port, port)} connect_timeout=2", Freezing())
+
+
+def test_server_without_the_required_tls_is_not_retried(start_node):
+    port = free_port()
+    start_node("primary", port)
+    with pytest.raises(psycopg.OperationalError, match="SSL"):
+        rotabase.project(f"{conninfo(port)} sslmode=require", Recorder())
+
+
 def test_mirror_of_the_manual_follows_the_legs(checkout, db, program):
     (mirror,) = code_blocks(checkout, "integration.md", "python")
     connection = db.connect()
@@ -362,3 +393,6 @@ def test_unreachable_host_is_skipped_but_other_errors_are_raised(db):
         rotabase.project(hosts, Recorder(), where="colour = 'red'")
     with pytest.raises(ValueError, match="leg_changes"):
         rotabase.project(hosts, Recorder(), source="legs")
+    for condition in ["", psycopg.sql.SQL("true")]:
+        with pytest.raises(ValueError, match="where"):
+            rotabase.project(hosts, Recorder(), where=condition)

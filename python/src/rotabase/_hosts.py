@@ -1,12 +1,18 @@
-"""Splits a connection string into its hosts, and distinguishes an unavailable host from a failed login."""
+"""Splits a connection string into its hosts, and determines whether a host is available."""
 
 from __future__ import annotations
 
 import os
 import random
+import socket
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 # A stream only receives, so without keepalives it would wait forever for a host that has lost its power or network.
 DEFAULTS = {"connect_timeout": "10", "keepalives_idle": "5", "keepalives_interval": "2", "keepalives_count": "3"}
+
+SILENCE_SECONDS_MAX = 3.0  # After this time without a batch, the host must respond to a ping.
 
 
 def split_hosts(conninfo: str) -> list[str]:
@@ -34,10 +40,16 @@ def split_hosts(conninfo: str) -> list[str]:
 def is_failed_login(host: str, error: Exception) -> bool:
     """Returns whether a connection failed although its server is available. libpq reports no SQLSTATE for it."""
     import psycopg
+    from psycopg.conninfo import make_conninfo
     from psycopg.pq import PGconn, Ping
 
     def is_available() -> bool:
-        return PGconn.ping(host.encode()) not in (Ping.NO_RESPONSE, Ping.REJECT)
+        if PGconn.ping(host.encode()) not in (Ping.NO_RESPONSE, Ping.REJECT):
+            return True
+
+        # A failed TLS handshake counts as no response. A ping sends no password, and this one no real name either.
+        unencrypted = make_conninfo(host, sslmode="disable", user="ping", dbname="ping", options="")
+        return PGconn.ping(unencrypted.encode()) == Ping.OK
 
     if isinstance(error, psycopg.errors.ConnectionTimeout) or not is_available():
         return False
@@ -48,3 +60,30 @@ def is_failed_login(host: str, error: Exception) -> bool:
     except psycopg.OperationalError:
         return is_available()
     return False
+
+
+@contextmanager
+def watch_host(host: str, descriptor: int) -> Iterator[threading.Event]:
+    """Breaks the connection with this descriptor if its server freezes. The caller sets the event whenever it receives.
+
+    The kernel of a frozen server still answers keepalives. Silence alone proves nothing either, because a subscription
+    can scan for a long time without a matching row.
+    """
+    from psycopg.pq import PGconn, Ping
+
+    received, ended = threading.Event(), threading.Event()
+
+    def watch(connection: socket.socket) -> None:
+        with connection, suppress(OSError):
+            while not ended.wait(SILENCE_SECONDS_MAX):
+                if not received.is_set() and PGconn.ping(host.encode()) == Ping.NO_RESPONSE:
+                    connection.shutdown(socket.SHUT_RDWR)
+                    return
+                received.clear()
+
+    # With a duplicate, the thread cannot reach another connection that reuses the descriptor's number.
+    threading.Thread(target=watch, args=[socket.socket(fileno=os.dup(descriptor))], daemon=True).start()
+    try:
+        yield received
+    finally:
+        ended.set()

@@ -10,7 +10,7 @@ from contextlib import closing
 from typing import Any, Literal, Protocol
 
 from ._connection import open_connection
-from ._hosts import is_failed_login, split_hosts
+from ._hosts import is_failed_login, split_hosts, watch_host
 from ._subscription import COLUMN_TYPES, START, Batch, batches
 
 UNAVAILABLE_STATES = {None, "57P01", "57P03"}  # A lost connection has no SQLSTATE.
@@ -43,6 +43,8 @@ def project(
     """
     if source not in COLUMN_TYPES:
         raise ValueError(f'source must be "events" or "leg_changes", not {source!r}')
+    if where is not None and not (isinstance(where, str) and where.strip()):
+        raise ValueError(f"where must be None or a string with an SQL condition, not {where!r}")
 
     # The model runs outside the generator, so its errors are never taken for those of the subscription.
     token = model.position() or START
@@ -62,8 +64,12 @@ def resumed_batches(
         connection = None
         try:
             connection = open_connection(host, {})
-            with closing(batches(connection, source, token, where, until_current)) as stream:
+            with (
+                watch_host(host, connection.fileno()) as received,
+                closing(batches(connection, source, token, where, until_current)) as stream,
+            ):
                 for batch in stream:
+                    received.set()
                     if batch.rows or batch.token != token:
                         yield batch
                     token, pause = batch.token, PAUSE_SECONDS_MIN
