@@ -36,6 +36,10 @@ PostgreSQL (PostgreSQL License): the texts of many messages, the contents of the
 OIDs of types, functions, operators and settings, and the algorithms whose comments in queries/values name a source file
 of PostgreSQL"""
 
+SPENCER = """\
+Henry Spencer's regular expression package, as included in PostgreSQL: Rotabase's releases up to 0.1.6 contain a
+modified Rust port of its rules for dividing a match among subexpressions"""
+
 
 class Notice(NamedTuple):
     component: str
@@ -98,6 +102,7 @@ def main() -> None:
     notices = [
         Notice("The list of airports, from airportsdata (MIT)", read(ROOT / "queries/airports/data/LICENSE")),
         Notice(POSTGRESQL, read(ROOT / "packaging/LICENSE.postgresql")),
+        Notice(SPENCER, read(ROOT / "packaging/LICENSE.spencer")),
         Notice("The Rust standard library (MIT OR Apache-2.0)", read(ROOT / "LICENSE")),
         *(notice for crate in crates() for notice in crate_notices(crate)),
         *(library_notice(Path(library)) for library in sys.argv[1:]),
