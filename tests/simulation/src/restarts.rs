@@ -19,6 +19,10 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// The time limit of each step. It exceeds the five seconds for which a shutdown waits for a quorum.
 const STEP_TIMEOUT: Duration = Duration::from_secs(8);
 
+/// The time limit of a start. The node first applies the entries that its index has lost, which takes over ten seconds
+/// with shrunk batches and slow syncs.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Runs one of the restarts on the leader of a random shard.
 pub(crate) async fn run(simulation: &Simulation) {
     let Simulation { world, random, .. } = simulation;
@@ -39,7 +43,7 @@ pub(crate) async fn run(simulation: &Simulation) {
     }
 
     restart.host.boot();
-    if !wait_until(|| restart.host.process().is_some()).await {
+    if !wait_within(START_TIMEOUT, || restart.host.process().is_some()).await {
         let (id, failure) = (restart.host.id, restart.host.take_failure());
         world.history.wrong(format!("node {id} does not start again: {failure:?}"));
     }
@@ -150,10 +154,14 @@ fn leads(process: &Process, shard: ShardId) -> bool {
 
 /// Returns whether the condition holds within [`STEP_TIMEOUT`].
 async fn wait_until(condition: impl Fn() -> bool) -> bool {
+    wait_within(STEP_TIMEOUT, condition).await
+}
+
+async fn wait_within(limit: Duration, condition: impl Fn() -> bool) -> bool {
     let polling = async {
         while !condition() {
             sleep(Duration::from_millis(1)).await;
         }
     };
-    timeout(STEP_TIMEOUT, polling).await.is_ok()
+    timeout(limit, polling).await.is_ok()
 }
