@@ -10,7 +10,7 @@ use rotabase_raft::NodeType;
 use rotabase_raft::cluster::control::ClusterState;
 use rotabase_raft::cluster::voter_placement::{Placement, Voters};
 use rotabase_raft::cluster::{
-    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterStatus,
+    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterStatus, MemberStatus,
 };
 use rotabase_raft::type_config::NodeId;
 
@@ -228,8 +228,7 @@ impl Operator {
             return;
         };
         let members: Vec<NodeId> = status.members.iter().map(|member| member.node_id).collect();
-        let drained = status.members.iter().find(|member| member.draining);
-        let draining = drained.map(|member| member.node_id);
+        let draining = restorable_member(&status);
         let node_id = *self.random.pick(&members);
         let has_write_nodes = self.world.has_write_nodes;
         let members_max = if has_write_nodes { MEMBERS_MAX_WITH_WRITE_NODES } else { MEMBERS_MAX };
@@ -364,4 +363,13 @@ impl Operator {
         self.world.tasks.note(format!("{request:?} to node {host}: {outcome:?}"));
         answer
     }
+}
+
+/// Returns a drained member that no later one is replacing. Restoring a replaced member would make the cluster keep
+/// it, although its disk is lost.
+fn restorable_member(status: &ClusterStatus) -> Option<NodeId> {
+    let is_replaced = |member: &MemberStatus| {
+        status.members.iter().any(|it| it.address == member.address && it.node_id > member.node_id)
+    };
+    status.members.iter().find(|it| it.draining && !is_replaced(it)).map(|it| it.node_id)
 }
