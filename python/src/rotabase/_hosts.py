@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import random
 import socket
@@ -12,7 +13,7 @@ from contextlib import contextmanager, suppress
 # A stream only receives, so without keepalives it would wait forever for a host that has lost its power or network.
 DEFAULTS = {"connect_timeout": "10", "keepalives_idle": "5", "keepalives_interval": "2", "keepalives_count": "3"}
 
-SILENCE_SECONDS_MAX = 3.0  # After this time without a batch, the host must respond to a ping.
+SILENCE_SECONDS_MAX = 3.0  # After this time without a batch, the host must respond to a new connection.
 
 
 def split_hosts(conninfo: str) -> list[str]:
@@ -62,6 +63,17 @@ def is_failed_login(host: str, error: Exception) -> bool:
     return False
 
 
+def is_frozen(host: str) -> bool:
+    """Returns whether a new connection times out. A ping would stop all of the process's threads while it waits."""
+    import psycopg
+
+    try:
+        psycopg.connect(host, target_session_attrs="any").close()
+    except psycopg.OperationalError as error:
+        return isinstance(error, psycopg.errors.ConnectionTimeout)
+    return False
+
+
 @contextmanager
 def watch_host(host: str, descriptor: int) -> Iterator[threading.Event]:
     """Breaks the connection with this descriptor if its server freezes. The caller sets the event whenever it receives.
@@ -69,14 +81,13 @@ def watch_host(host: str, descriptor: int) -> Iterator[threading.Event]:
     The kernel of a frozen server still answers keepalives. Silence alone proves nothing either, because a subscription
     can scan for a long time without a matching row.
     """
-    from psycopg.pq import PGconn, Ping
-
     received, ended = threading.Event(), threading.Event()
 
     def watch(connection: socket.socket) -> None:
         with connection, suppress(OSError):
             while not ended.wait(SILENCE_SECONDS_MAX):
-                if not received.is_set() and PGconn.ping(host.encode()) == Ping.NO_RESPONSE:
+                if not received.is_set() and is_frozen(host):
+                    logging.getLogger("rotabase").warning("the server no longer responds, closing its connection")
                     connection.shutdown(socket.SHUT_RDWR)
                     return
                 received.clear()

@@ -48,19 +48,19 @@ def project(
 
     # The model runs outside the generator, so its errors are never taken for those of the subscription.
     token = model.position() or START
-    with closing(resumed_batches(split_hosts(conninfo), source, token, where, until_current)) as stream:
+    with closing(resumed_batches(conninfo, source, token, where, until_current)) as stream:
         for batch in stream:
             model.apply(batch.rows, batch.token)
 
 
 def resumed_batches(
-    hosts: list[str], source: str, token: str, where: str | None, until_current: bool
+    conninfo: str, source: str, token: str, where: str | None, until_current: bool
 ) -> Generator[Batch, None, None]:
     """Yields the batches that have rows or a new token. Each host resumes after the last batch of the previous one."""
-    import psycopg
+    import psycopg  # This precedes the import of any submodule, which fails while another thread imports the package.
 
     pause = PAUSE_SECONDS_MIN
-    for host in itertools.cycle(hosts):
+    for host in itertools.cycle(split_hosts(conninfo)):
         connection = None
         try:
             connection = open_connection(host, {})
