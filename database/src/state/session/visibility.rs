@@ -152,7 +152,7 @@ impl Visibility {
         self.has_uncovered_reads = true;
     }
 
-    /// Records the start of a write that can skip rows, or leave them unchanged, because of what it reads.
+    /// Records the start of a write that reads stored rows, and may therefore skip them or leave them unchanged.
     pub(crate) fn note_reading_write(&mut self) {
         self.reading_write.get_or_insert_default();
     }
