@@ -551,7 +551,8 @@ impl Simulation {
             && corrupt.is_none()
             && !world.history.has_wrong()
         {
-            Box::pin(MajorityCheck { world, operator, random }.run()).await;
+            let thresholds = self.options.thresholds;
+            Box::pin(MajorityCheck { world, operator, random, thresholds }.run()).await;
         }
         for host in &self.world.hosts() {
             host.slow_down(0);

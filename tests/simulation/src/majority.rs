@@ -9,6 +9,7 @@ use futures::future::join_all;
 use rotabase_raft::cluster::{AdminRequest, ClusterStatus};
 use tokio::time::sleep;
 
+use crate::Thresholds;
 use crate::clients::World;
 use crate::faults::restart_failed;
 use crate::history::Answer;
@@ -19,6 +20,10 @@ use crate::workload::Statement;
 
 /// The time limit for each step that the running members must complete.
 const TIMEOUT: Duration = Duration::from_secs(40);
+
+/// The time limit with shrunk thresholds. A member that starts or catches up may then need a slow sync for each of
+/// several thousand entries.
+const SHRUNK_TIMEOUT: Duration = Duration::from_mins(30);
 
 /// The pause between two attempts of a step.
 const RETRY: Duration = Duration::from_millis(100);
@@ -54,6 +59,7 @@ pub(crate) struct MajorityCheck<'a> {
     pub(crate) world: &'a Arc<World>,
     pub(crate) operator: &'a Arc<Operator>,
     pub(crate) random: &'a SeededRandom,
+    pub(crate) thresholds: Thresholds,
 }
 
 impl MajorityCheck<'_> {
@@ -207,7 +213,7 @@ impl MajorityCheck<'_> {
 
     async fn join(&self) -> Result<Arc<Host>, Stalled> {
         self.repeat("end an operation", || async { !self.operator.is_busy() }).await?;
-        let joined = tokio::time::timeout(TIMEOUT, self.operator.join(Role::Member)).await;
+        let joined = tokio::time::timeout(self.timeout(), self.operator.join(Role::Member)).await;
         joined.map_err(|_| "admit a node".to_owned())
     }
 
@@ -216,13 +222,17 @@ impl MajorityCheck<'_> {
         self.repeat(&format!("execute {request:?}"), succeeds).await
     }
 
+    fn timeout(&self) -> Duration {
+        if self.thresholds == Thresholds::Shrunk { SHRUNK_TIMEOUT } else { TIMEOUT }
+    }
+
     /// Repeats `attempt` until it succeeds.
     async fn repeat<F: Future<Output = bool>>(
         &self,
         step: &str,
         attempt: impl Fn() -> F,
     ) -> Result<(), Stalled> {
-        let until = self.world.tasks.elapsed() + TIMEOUT;
+        let until = self.world.tasks.elapsed() + self.timeout();
         while !attempt().await {
             if self.world.tasks.elapsed() > until {
                 return Err(step.to_owned());
