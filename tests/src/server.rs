@@ -9,7 +9,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 pub use crate::binary::binary;
-use crate::cluster::eventually;
+use crate::cluster::{eventually, poll};
 use crate::tool::{self, ProgramOutput};
 use crate::{client, command};
 
@@ -227,11 +227,30 @@ impl Server {
         }
     }
 
-    /// Sends a signal, such as `-HUP`.
+    /// Sends a signal, such as `-HUP`. After `-STOP`, waits until all threads have stopped: on a busy host, they keep
+    /// serving until the one that receives the signal is scheduled.
     pub fn signal(&self, signal: &str) {
         let pid = self.pid().to_string();
         let sent = Command::new("kill").args([signal, &pid]).status().expect("kill is there");
         assert!(sent.success());
+
+        if signal == "-STOP" {
+            let pause = Duration::from_millis(1);
+            poll("the server stops", (pause, DEADLINE), || {
+                self.running_thread().map_or(Ok(()), Err)
+            });
+        }
+    }
+
+    /// Returns the status line of a thread that has neither stopped nor exited. Without `/proc`, there is none.
+    fn running_thread(&self) -> Option<String> {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.pid())).ok()?;
+        let mut lines =
+            threads.filter_map(|it| std::fs::read_to_string(it.ok()?.path().join("stat")).ok());
+        lines.find(|line| {
+            line.rsplit_once(") ")
+                .is_some_and(|(_, state)| !state.starts_with(['T', 't', 'Z', 'X']))
+        })
     }
 
     /// Returns the process id.
