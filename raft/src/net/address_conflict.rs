@@ -2,14 +2,18 @@
 //!
 //! Members connect to each other by address. A connection from another cluster therefore means that it has a member at
 //! this node's address. Typically that member's disk was lost or not mounted, and it has bootstrapped a new cluster.
+//!
+//! The last address of a name that no longer resolves is no such evidence, so a member first asks there as a guest.
 
-use std::fmt;
 use std::time::Duration;
+use std::{fmt, io};
 
 use uuid::Uuid;
 
-use super::NetworkState;
-use super::handshake::Hello;
+use super::handshake::{HANDSHAKE_TIMEOUT, Hello};
+use super::{NetworkState, Resolved, ask_at};
+use crate::cluster::{AdminRequest, AdminResponse};
+use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
 
 /// The time within which running peers connect to a newly started node: one reconnect delay plus one attempt.
@@ -34,6 +38,26 @@ impl fmt::Display for AddressConflict {
 }
 
 impl NetworkState {
+    /// Fails unless the node at `target` belongs to this cluster. It asks as a guest, which causes no conflict there.
+    pub(super) async fn check_own_cluster(
+        &self,
+        target: &Resolved,
+        address: &str,
+    ) -> io::Result<()> {
+        let request = pack(&AdminRequest::Status);
+        let response =
+            ask_at(target, address, &*self.security, &request, HANDSHAKE_TIMEOUT).await?;
+
+        let why = match unpack::<Result<AdminResponse, String>>(&response) {
+            Ok(Ok(AdminResponse::Status(status))) if status.cluster == self.cluster => {
+                return Ok(());
+            }
+            Ok(Ok(AdminResponse::Status(status))) => format!("found cluster {}", status.cluster),
+            _ => "received no status".to_owned(),
+        };
+        Err(target.explain(io::Error::other(why)))
+    }
+
     /// Records a connection from another cluster, unless one is already recorded.
     pub(super) fn note_address_conflict(&self, hello: &Hello) {
         let conflict =

@@ -221,6 +221,10 @@ impl Link {
         };
         async move {
             let target = shared.resolver.resolve(&address).await?;
+            if target.is_stale() {
+                shared.check_own_cluster(&target, &address).await?;
+            }
+
             let dial = || async {
                 let connecting =
                     async { shared.security.client(target.connect().await?, &address).await };

@@ -369,7 +369,17 @@ async fn ask_through(
     request: &[u8],
     deadline: Duration,
 ) -> io::Result<Bytes> {
-    let target = resolver.resolve(address).await?;
+    ask_at(&resolver.resolve(address).await?, address, security, request, deadline).await
+}
+
+/// Like [`ask_as_guest`], for an `address` that has resolved to `target`.
+async fn ask_at(
+    target: &Resolved,
+    address: &str,
+    security: &dyn Security,
+    request: &[u8],
+    deadline: Duration,
+) -> io::Result<Bytes> {
     let asked = async {
         let (from, to) = (NodeId::default(), NodeId::default());
         let hello = Hello { cluster: Uuid::nil(), shards: 0, from, to, purpose: Purpose::Guest };
@@ -384,7 +394,7 @@ async fn ask_through(
         }
     };
     let asked = tokio::time::timeout(deadline, asked).await;
-    asked.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+    asked.unwrap_or_else(|_| Err(target.explain(io::ErrorKind::TimedOut.into())))
 }
 
 impl NetworkState {
