@@ -4,7 +4,7 @@
 //! RocksDB neither reads a block with a wrong checksum nor compacts its file, so rewriting the entries in place would
 //! not help. The caller replaces the corrupt directory once the new one is complete.
 
-use std::ops::{ControlFlow, Range};
+use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -35,12 +35,82 @@ pub trait EntrySource {
         Ok(())
     }
 
-    /// Returns consecutive entries of a shard's log starting at `from`, or an empty list if the log ends before it.
+    /// Returns consecutive entries of the newest log of a shard starting at `from`, or an empty list if that log ends
+    /// before it. They replace the local entries from there on.
     fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError>;
+
+    /// Returns consecutive entries of a gap starting at `from`, from a log that [matches](Gap::compare_end) at the gap's
+    /// end. An empty list discards the intact entries after the gap, so they must be uncommitted or be resent.
+    fn gap_rows(&mut self, gap: &Gap<'_>, from: LogIndex) -> Result<Vec<LogRow>, StoreError>;
 
     /// Returns whether the repaired log of a shard may lack committed entries, because replication will resend them.
     fn resends(&self, _shard: ShardId) -> bool {
         false
+    }
+}
+
+/// Unreadable entries that an intact one follows.
+#[derive(Debug)]
+pub struct Gap<'l> {
+    shard: ShardId,
+    /// The intact entries after the gap. There is at least one.
+    following: Vec<LogRow>,
+    /// The first index of each leader, as the local log has recorded it.
+    leaders: &'l [(LogIndex, Leader)],
+}
+
+/// How another log compares with the local one at the end of a [`Gap`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GapEnd {
+    /// It has the same entry, and therefore the same entries before it.
+    Same,
+    /// It ends earlier, or has another leader's entry.
+    Absent,
+    /// It has other events under the same log id, as a node can after a restore from a snapshot.
+    Diverged,
+}
+
+impl Gap<'_> {
+    /// Returns the shard whose log has the gap.
+    pub fn shard(&self) -> ShardId {
+        self.shard
+    }
+
+    /// Returns the first intact entry after the gap.
+    pub fn end(&self) -> &LogRow {
+        &self.following[0]
+    }
+
+    /// Compares another log's entries, which start at the index of [`Self::end`], with the local ones. The later
+    /// entries count too, because only an entry with events has a timestamp.
+    pub fn compare_end(&self, others: &[LogRow]) -> GapEnd {
+        let pairs = self.following.iter().zip(others);
+        let mut shared = pairs
+            .take_while(|(own, other)| (own.index, own.leader) == (other.index, other.leader))
+            .peekable();
+
+        if shared.peek().is_none() {
+            GapEnd::Absent
+        } else if shared.all(|(own, other)| timestamp(own) == timestamp(other)) {
+            GapEnd::Same
+        } else {
+            GapEnd::Diverged
+        }
+    }
+
+    /// Returns those of `rows` that lie in the gap. Returns `None` unless they are consecutive from `from`, and have
+    /// the leaders that the local log has recorded.
+    pub fn select(&self, from: LogIndex, mut rows: Vec<LogRow>) -> Option<Vec<LogRow>> {
+        let recorded = |index| {
+            let after = self.leaders.partition_point(|(first, _)| *first <= index);
+            after.checked_sub(1).map(|at| self.leaders[at].1)
+        };
+        let fits = |(row, index): (&LogRow, u64)| {
+            row.index.0 == index && recorded(row.index) == Some(row.leader)
+        };
+
+        rows.retain(|row| row.index < self.end().index);
+        (!rows.is_empty() && rows.iter().zip(from.0..).all(fits)).then_some(rows)
     }
 }
 
@@ -133,7 +203,7 @@ impl LogRepair<'_> {
                 RunEnd::More => {}
                 RunEnd::Log => return Ok(()),
                 RunEnd::Corruption => match self.next_readable(shard, next)? {
-                    Some(intact) if self.fetch_gap(shard, next..intact, &leaders)? => next = intact,
+                    Some(intact) if self.fetch_gap(shard, next, intact, &leaders)? => next = intact,
                     _ => return self.fetch_end(shard),
                 },
             }
@@ -215,27 +285,31 @@ impl LogRepair<'_> {
         Ok(if let SeekResult::Row(index) = found { Some(index) } else { None })
     }
 
-    /// Fetches the entries between two intact ones. Returns `false` if the source's log ends within the gap, or has
-    /// entries of other leaders than the local log has recorded.
+    /// Fetches the entries from `from` up to the intact entry `end`. Returns `false` if the source gives that entry up.
     fn fetch_gap(
         &mut self,
         shard: ShardId,
-        gap: Range<LogIndex>,
+        from: LogIndex,
+        end: LogIndex,
         leaders: &[(LogIndex, Leader)],
     ) -> Result<bool, StoreError> {
-        let recorded = |index| {
-            let after = leaders.partition_point(|(first, _)| *first <= index);
-            after.checked_sub(1).map(|at| leaders[at].1)
-        };
+        let (following, _) = self.read_run(shard, end)?;
+        if following.is_empty() {
+            return Err(StoreError::Io(format!(
+                "log entry {} of shard {shard} was readable only once",
+                end.0
+            )));
+        }
+        let gap = Gap { shard, following, leaders };
 
-        let mut next = gap.start;
-        while next < gap.end {
-            let mut rows = self.fetch(shard, next)?;
-            rows.retain(|row| row.index < gap.end);
-            if rows.is_empty() || rows.iter().any(|row| recorded(row.index) != Some(row.leader)) {
+        let mut next = from;
+        while next < end {
+            let rows = self.missing.gap_rows(&gap, next)?;
+            if rows.is_empty() {
                 return Ok(false);
             }
 
+            let rows = gap.select(next, rows).ok_or_else(|| differs(shard, next))?;
             next.0 += count(&rows);
             self.append_fetched(shard, rows)?;
         }

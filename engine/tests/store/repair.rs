@@ -5,7 +5,7 @@ use std::path::Path;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::{Committed, LogRow, LogStore};
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::repair::{EntrySource, repair_log};
+use rotabase_engine::repair::{EntrySource, Gap, GapEnd, repair_log};
 use rotabase_engine::writer::WriteTask;
 
 use crate::support::{append, open, options, row, step, stepped};
@@ -23,6 +23,18 @@ fn rows(shard: ShardId) -> Vec<LogRow> {
 
 const SHARDS: [ShardId; 3] = [ShardId(0), ShardId(1), ShardId(2)];
 
+/// Returns the entries of a gap if the source's log has the entry after it.
+fn matching_rows(
+    source: &mut dyn EntrySource,
+    gap: &Gap<'_>,
+    from: LogIndex,
+) -> Result<Vec<LogRow>, StoreError> {
+    match gap.compare_end(&source.rows(gap.shard(), gap.end().index)?) {
+        GapEnd::Same => source.rows(gap.shard(), from),
+        GapEnd::Absent | GapEnd::Diverged => Ok(Vec::new()),
+    }
+}
+
 /// Simulates another node whose logs have this many entries. It returns at most 50 per request.
 struct PeerLog(u64);
 
@@ -33,6 +45,10 @@ impl EntrySource for PeerLog {
             .filter(|row| row.index >= from && row.index.0 < self.0)
             .take(50)
             .collect())
+    }
+
+    fn gap_rows(&mut self, gap: &Gap<'_>, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        matching_rows(self, gap, from)
     }
 }
 
@@ -125,6 +141,10 @@ fn repair_rejects_entries_of_a_diverged_log() {
         fn rows(&mut self, _: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
             Ok(vec![row(from.0, 99, vec![0; 10])])
         }
+
+        fn gap_rows(&mut self, gap: &Gap<'_>, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+            self.rows(gap.shard(), from)
+        }
     }
     let directory = tempfile::tempdir().unwrap();
     let (corrupt, repaired) = (directory.path().join("damaged"), directory.path().join("mended"));
@@ -151,6 +171,10 @@ fn replaced_rows(shard: ShardId) -> Vec<LogRow> {
 impl EntrySource for ReplacedEnd {
     fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
         Ok(replaced_rows(shard).into_iter().filter(|row| row.index >= from).take(self.0).collect())
+    }
+
+    fn gap_rows(&mut self, gap: &Gap<'_>, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        matching_rows(self, gap, from)
     }
 }
 

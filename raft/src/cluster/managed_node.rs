@@ -12,7 +12,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use super::control::ClusterState;
 use super::transfer_backoff::TransferReason;
 use super::voter_placement::Voters;
-use super::{ClusterNetwork, LoggedRows, leader_affinity, log_repair, manager};
+use super::{ClusterNetwork, LoggedRows, leader_affinity, logged_rows, manager};
 use crate::node::Node;
 use crate::replica::type_config::NodeId;
 use crate::shard::ShardStatus;
@@ -207,6 +207,6 @@ impl<D: Domain> ManagedNode for Node<D> {
     }
 
     fn rows(&self, shard: ShardId, from: LogIndex) -> BoxFuture<'_, Result<LoggedRows, String>> {
-        log_repair::logged_rows(self, shard, from).boxed()
+        logged_rows::logged_rows(self, shard, from).boxed()
     }
 }

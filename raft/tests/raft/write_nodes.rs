@@ -277,7 +277,13 @@ async fn write_node_coordinates_and_repairs_without_the_shards_that_it_lacks() {
     let addresses = members.iter().map(|it| (it.id(), it.address().to_owned())).collect();
     drop(members.remove(members.iter().position(|it| it.id() == stopped).unwrap()).close().await);
     let wanted = Arc::new(());
-    let mut source = RepairSource::new(addresses, here, Arc::new(Plain), Arc::downgrade(&wanted));
+    let mut source = RepairSource::new(
+        addresses,
+        status.cluster,
+        here,
+        Arc::new(Plain),
+        Arc::downgrade(&wanted),
+    );
     let repair = tokio::task::spawn_blocking(move || {
         for shard in (0..SHARDS).map(ShardId) {
             source.begin(shard, &|name| store.log_store().meta(shard, name)).unwrap();

@@ -9,19 +9,20 @@
 //! A member fetches unreadable entries from other members. A read replica truncates its log at the first unreadable
 //! entry and receives the rest through normal replication. A single node has no source to repair from.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use rotabase_engine::db::{Db, DbOptions, StoreError};
+use rotabase_engine::db::{DbOptions, StoreError};
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::repair::{EntrySource, RepairReport};
-use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_engine::repair::{EntrySource, Gap, RepairReport};
+use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::cluster::RepairSource;
 
 use super::member::{is_member, others};
-use crate::state::node::{DatabaseConfig, LOG_DIRECTORY};
+use super::repair_directories::{Directories, failed, sync};
+use crate::state::node::DatabaseConfig;
 
 /// The name of the marker file that describes the corruption. It stays in the data directory until the log is repaired.
 const MARKER_FILE: &str = "DAMAGED";
@@ -32,6 +33,10 @@ struct Upstream;
 
 impl EntrySource for Upstream {
     fn rows(&mut self, _: ShardId, _: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    fn gap_rows(&mut self, _: &Gap<'_>, _: LogIndex) -> Result<Vec<LogRow>, StoreError> {
         Ok(Vec::new())
     }
 
@@ -86,6 +91,8 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
         return end();
     };
 
+    let directories = Directories::of(&config.path)?;
+
     if !is_marked_for_repair(&config.path) {
         // Write the marker file first, so that the next start finishes the directory swap if a crash interrupts it.
         let noted = mark_for_repair(&config.path, "a table file of the log is corrupt");
@@ -98,7 +105,6 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
     let what = fs::read_to_string(config.path.join(MARKER_FILE)).unwrap_or_default();
     tracing::warn!(what = what.trim(), "log is corrupt; repairing it from other nodes");
 
-    let directories = Directories::of(&config.path);
     let report = if directories.finish_exchange()? {
         None
     } else {
@@ -122,9 +128,9 @@ fn source(
     let Some(peer) = config.peer.as_ref().filter(|_| config.replica.is_none()) else {
         return Ok(Some(Box::new(Upstream)));
     };
-    let (members, here) = others(&config.path)?;
+    let (members, cluster, here) = others(&config.path)?;
     let (security, wanted) = (Arc::clone(&peer.security), Arc::downgrade(wanted));
-    let members = RepairSource::new(members, here, security, wanted);
+    let members = RepairSource::new(members, cluster, here, security, wanted);
     if members.is_empty() {
         return Ok(None);
     }
@@ -135,6 +141,7 @@ async fn copy(
     directories: &Directories,
     mut missing: Box<dyn EntrySource + Send>,
 ) -> Result<RepairReport> {
+    directories.create_repaired()?;
     let (from, to) = (directories.log.clone(), directories.repaired.clone());
     let copying = move || {
         rotabase_engine::repair::repair_log(&from, &to, &DbOptions::default(), &mut *missing)
@@ -151,62 +158,4 @@ async fn copy(
              Otherwise start the other nodes first, or restore a backup into a new directory.",
         )
     })
-}
-
-/// The paths that a repair uses: the log, its repaired copy, and the temporary name of the corrupt log.
-struct Directories {
-    data: PathBuf,
-    log: PathBuf,
-    repaired: PathBuf,
-    corrupt: PathBuf,
-}
-
-impl Directories {
-    fn of(data: &Path) -> Self {
-        let at = |name: &str| data.join(name);
-        let (repaired, corrupt) = (at("log.mended"), at("log.damaged"));
-        Self { data: data.to_owned(), log: at(LOG_DIRECTORY), repaired, corrupt }
-    }
-
-    /// Completes a directory swap that a crash interrupted, and removes leftover directories. Returns whether the
-    /// repaired log is already in place.
-    fn finish_exchange(&self) -> Result<bool> {
-        let is_cut_short = !Db::exists(&self.log) && self.corrupt.exists();
-        if is_cut_short {
-            self.rename(&self.repaired, &self.log)?;
-        }
-        let is_repaired = self.corrupt.exists();
-        remove(&self.corrupt)?;
-        remove(&self.repaired)?;
-        Ok(is_repaired)
-    }
-
-    /// Replaces the log with its repaired copy.
-    fn exchange(&self) -> Result<()> {
-        self.rename(&self.log, &self.corrupt)?;
-        self.rename(&self.repaired, &self.log)?;
-        remove(&self.corrupt)
-    }
-
-    fn rename(&self, from: &Path, to: &Path) -> Result<()> {
-        let renamed = fs::rename(from, to).and_then(|()| sync(&self.data));
-        renamed.map_err(|error| failed(&format!("rename \"{}\"", from.display()), &error))
-    }
-}
-
-fn sync(directory: &Path) -> io::Result<()> {
-    fs::File::open(directory)?.sync_all()
-}
-
-fn remove(directory: &Path) -> Result<()> {
-    match fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(failed(&format!("remove \"{}\"", directory.display()), &error))
-        }
-        Ok(()) | Err(_) => Ok(()),
-    }
-}
-
-fn failed(what: &str, error: &io::Error) -> SqlError {
-    error!(IO_ERROR, "could not {what}: {error}")
 }

@@ -290,14 +290,15 @@ fn replacement_refusal(status: &ClusterStatus, node: NodeId) -> Option<String> {
     })
 }
 
-/// Returns the members that a stopped node last knew, and the node's own id.
-pub(super) fn others(data: &Path) -> Result<(Members, NodeId)> {
+/// Returns the members that a stopped node last knew, its cluster ID and its own id.
+pub(super) fn others(data: &Path) -> Result<(Members, uuid::Uuid, NodeId)> {
     // The store is only read.
     let store = open_control_as(data, &FailurePolicy::poison(), None)?;
     let members = known_members(&store).map_err(SqlError::from)?;
     let here = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    let cluster = store.log_store().identity().cluster;
     store.shard_log().shutdown();
-    Ok((members, here))
+    Ok((members, cluster, here))
 }
 
 /// Opens the system shard's storage, creating it if necessary.

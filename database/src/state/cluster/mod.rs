@@ -16,6 +16,7 @@ mod catalog_log;
 mod log_repair;
 mod member;
 mod options;
+mod repair_directories;
 pub(crate) mod security;
 mod start_checks;
 

@@ -13,9 +13,9 @@ use rotabase_tests::tool::{self, ProgramOutput};
 /// Each restart flushes one file per column family. The projections are compacted at 16 files, the others at 4.
 const RESTARTS_MAX: usize = 60;
 
-const LOADED: &str = "SELECT count(*) FROM rotations WHERE name LIKE 'loaded%';";
+pub(super) const LOADED: &str = "SELECT count(*) FROM rotations WHERE name LIKE 'loaded%';";
 
-fn insert(prefix: &str, rows: usize) -> String {
+pub(super) fn insert(prefix: &str, rows: usize) -> String {
     format!(
         "INSERT INTO rotations (id, name) SELECT gen_random_uuid(), '{prefix} ' || gen_random_uuid() \
          FROM generate_series(1, {rows});"
@@ -23,14 +23,14 @@ fn insert(prefix: &str, rows: usize) -> String {
 }
 
 /// Retries a script across a repair, and returns its output.
-fn retry(server: &Server, script: &str) -> String {
+pub(super) fn retry(server: &Server, script: &str) -> String {
     eventually("the statement succeeds", || {
         let printed = server.psql(script);
         if printed.success { Ok(printed.out) } else { Err(printed.err + &server.log()) }
     })
 }
 
-fn offline(command: &str, data: &Path) -> ProgramOutput {
+pub(super) fn offline(command: &str, data: &Path) -> ProgramOutput {
     tool::run(Command::new(binary()).args([command, "--data"]).arg(data), "")
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn corrupt(directory: &Path, family: &str) -> PathBuf {
 }
 
 /// Like [`corrupt`], but the offset is given in eighths of the file.
-fn corrupt_at(directory: &Path, family: &str, eighths: usize) -> PathBuf {
+pub(super) fn corrupt_at(directory: &Path, family: &str, eighths: usize) -> PathBuf {
     let property = format!("name{family}");
     let files = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let (path, mut bytes) = files
