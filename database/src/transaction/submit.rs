@@ -143,6 +143,8 @@ pub(crate) async fn confirm_duplicate(
     statement: &running::StatementGuard,
 ) -> Result<bool> {
     let Some(first) = requests.first() else { return Ok(false) };
+    check_metadata(&context.metadata())?;
+
     let check = Request::check(first.id, source.version(&first.id)?);
     match confirm(context, check, statement).await {
         Ok(()) => {}

@@ -182,3 +182,14 @@ async fn skipping_a_known_row_needs_no_refusal_and_waits_for_no_row_lock() {
     TestClient::to(&server).await.run_all(&["SET statement_timeout = '20s'", SKIP_ONE]).await;
     assert!(server.metric("rotabase_refusals_total") < 0.5);
 }
+
+#[tokio::test]
+async fn skipping_a_known_row_reports_a_note_that_is_too_long() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    client
+        .run_all(&[SKIP_ONE, "SELECT set_config('rotabase.note', repeat('x', 70000), false)"])
+        .await;
+
+    client.refused(SKIP_ONE, "54000").await;
+}
