@@ -10,8 +10,8 @@ use std::{fmt, io};
 
 use uuid::Uuid;
 
-use super::handshake::{HANDSHAKE_TIMEOUT, Hello};
-use super::{NetworkState, Resolved, ask_at};
+use super::handshake::{Hello, in_time};
+use super::{Connection, NetworkState, Resolved, ask_over};
 use crate::cluster::{AdminRequest, AdminResponse};
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
@@ -39,14 +39,12 @@ impl fmt::Display for AddressConflict {
 
 impl NetworkState {
     /// Fails unless the node at `target` belongs to this cluster. It asks as a guest, which causes no conflict there.
-    pub(super) async fn check_own_cluster(
+    pub(super) async fn check_own_cluster<D: Future<Output = io::Result<Connection>>>(
         &self,
         target: &Resolved,
-        address: &str,
+        dial: impl Fn() -> D,
     ) -> io::Result<()> {
-        let request = pack(&AdminRequest::Status);
-        let response =
-            ask_at(target, address, &*self.security, &request, HANDSHAKE_TIMEOUT).await?;
+        let response = in_time(ask_over(dial, &pack(&AdminRequest::Status))).await?;
 
         let why = match unpack::<Result<AdminResponse, String>>(&response) {
             Ok(Ok(AdminResponse::Status(status))) if status.cluster == self.cluster => {

@@ -221,10 +221,6 @@ impl Link {
         };
         async move {
             let target = shared.resolver.resolve(&address).await?;
-            if target.is_stale() {
-                shared.check_own_cluster(&target, &address).await?;
-            }
-
             let dial = || async {
                 let connecting =
                     async { shared.security.client(target.connect().await?, &address).await };
@@ -232,6 +228,10 @@ impl Link {
                     .await
                     .unwrap_or_else(|_| Err(target.explain(io::ErrorKind::TimedOut.into())))
             };
+            if target.is_stale() {
+                shared.check_own_cluster(&target, dial).await?;
+            }
+
             let greeted = introduce(dial, &hello, shared.versions).await;
             let rejection = greeted.as_ref().err().and_then(|error| error.get_ref());
             if rejection

@@ -369,32 +369,29 @@ async fn ask_through(
     request: &[u8],
     deadline: Duration,
 ) -> io::Result<Bytes> {
-    ask_at(&resolver.resolve(address).await?, address, security, request, deadline).await
+    let target = resolver.resolve(address).await?;
+    let dial = || async { security.client(target.connect().await?, address).await };
+    let asked = tokio::time::timeout(deadline, ask_over(dial, request)).await;
+    asked.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
-/// Like [`ask_as_guest`], for an `address` that has resolved to `target`.
-async fn ask_at(
-    target: &Resolved,
-    address: &str,
-    security: &dyn Security,
+/// Sends one request as a guest, over a connection from `dial`.
+async fn ask_over<D: Future<Output = io::Result<Connection>>>(
+    dial: impl Fn() -> D,
     request: &[u8],
-    deadline: Duration,
 ) -> io::Result<Bytes> {
-    let asked = async {
-        let (from, to) = (NodeId::default(), NodeId::default());
-        let hello = Hello { cluster: Uuid::nil(), shards: 0, from, to, purpose: Purpose::Guest };
-        let dial = || async { security.client(target.connect().await?, address).await };
-        let (mut connection, _) = handshake::introduce(dial, &hello, Versions::SUPPORTED).await?;
-        connection.write_all(&frame::single(kind::CALL, request)).await?;
-        connection.flush().await?;
-        let body = frame::read(&mut connection, frame::FRAME_BYTES_MAX).await?;
-        match frame::messages(&body)?.as_slice() {
-            [message] if message.kind == kind::RESPONSE => Ok(body.slice_ref(message.payload)),
-            _ => Err(io::ErrorKind::InvalidData.into()),
-        }
-    };
-    let asked = tokio::time::timeout(deadline, asked).await;
-    asked.unwrap_or_else(|_| Err(target.explain(io::ErrorKind::TimedOut.into())))
+    let (from, to) = (NodeId::default(), NodeId::default());
+    let hello = Hello { cluster: Uuid::nil(), shards: 0, from, to, purpose: Purpose::Guest };
+    let (mut connection, _) = handshake::introduce(dial, &hello, Versions::SUPPORTED).await?;
+
+    connection.write_all(&frame::single(kind::CALL, request)).await?;
+    connection.flush().await?;
+
+    let body = frame::read(&mut connection, frame::FRAME_BYTES_MAX).await?;
+    match frame::messages(&body)?.as_slice() {
+        [message] if message.kind == kind::RESPONSE => Ok(body.slice_ref(message.payload)),
+        _ => Err(io::ErrorKind::InvalidData.into()),
+    }
 }
 
 impl NetworkState {
