@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use rotabase_engine::db::StoreError;
-use rotabase_engine::log::{Committed, LogRow, LogStore};
+use rotabase_engine::log::{Committed, LogRow, LogStore, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::repair::{EntrySource, Gap, GapEnd, repair_log};
 use rotabase_engine::writer::WriteTask;
 
-use crate::support::{append, open, options, row, step, stepped};
+use crate::support::{append, entry, open, options, row, step, stepped};
 
 const ROWS: u64 = 600;
 
@@ -214,4 +214,46 @@ fn repair_loses_no_committed_entry() {
         let refused = repair_log(&corrupt, &repaired, &options().db, source).unwrap_err();
         assert!(refused.to_string().contains(expected), "{index}: {refused}");
     }
+}
+
+#[test]
+fn a_gap_ends_differently_in_a_log_that_reuses_a_log_id() {
+    /// Checks how logs whose entries have these terms and timestamps compare at the end of the gap.
+    struct Comparison;
+    impl EntrySource for Comparison {
+        fn rows(&mut self, _: ShardId, _: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+            unreachable!("only a gap is corrupt")
+        }
+
+        fn gap_rows(&mut self, gap: &Gap<'_>, _: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+            for (others, expected) in [
+                (vec![timed(2, 1, 2)], GapEnd::Same),
+                (vec![timed(2, 1, 2), timed(3, 2, 9)], GapEnd::Same),
+                (vec![], GapEnd::Absent),
+                (vec![timed(2, 2, 2)], GapEnd::Absent),
+                (vec![timed(2, 1, 9)], GapEnd::Diverged),
+                (vec![timed(2, 1, 2), timed(3, 1, 9)], GapEnd::Diverged),
+            ] {
+                assert_eq!(gap.compare_end(&others), expected, "{others:?}");
+            }
+            Err(StoreError::Io("compared".to_owned()))
+        }
+    }
+    fn timed(index: u64, term: u64, time: u64) -> LogRow {
+        let payload = entry(time, &[("a", index + 1, 1)]).encode().unwrap();
+        LogRow { kind: RowKind::Events, ..row(index, term, payload) }
+    }
+
+    let directory = tempfile::tempdir().unwrap();
+    let corrupt = directory.path().join("corrupt");
+    let writer = stepped(&open(&corrupt));
+    append(&writer, SHARDS[1], (0..4).map(|index| timed(index, 1, index)).collect());
+    step(&writer);
+    writer.shutdown();
+    drop(writer);
+    corrupt_entry(&corrupt, 1);
+
+    let repaired = directory.path().join("repaired");
+    let error = repair_log(&corrupt, &repaired, &options().db, &mut Comparison).unwrap_err();
+    assert!(error.to_string().contains("compared"), "{error}");
 }

@@ -4,7 +4,7 @@
 //!
 //! If the end of its log is unreadable, however, a node no longer knows which entries it has acknowledged, and only one
 //! other node may have them. It therefore queries all replicas and copies from the newest log, which contains every entry
-//! that reached a quorum. The same follows if no member has the entry after a gap.
+//! that reached a quorum. The same follows if a later leader has replaced the entry after a gap.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -19,17 +19,24 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 
 use super::control::{ClusterId, Control};
-use super::{AdminRequest, AdminResponse, ClusterStatus, LoggedRows, ask};
+use super::{AdminRequest, AdminResponse, ClusterStatus, LoggedRows, ask_within};
 use crate::net::{Members, Security};
 use crate::node_type::{NODE_TYPE, NodeType};
 use crate::replica::placed::PLACED;
 use crate::replica::records;
-use crate::replica::type_config::{LogId, NodeId};
+use crate::replica::type_config::{LogId, NodeId, RaftEntry};
 use crate::storage::aggregate_source::Store;
 use crate::storage::directory::DirectoryStore;
 
 /// The delay before retrying the members that did not respond or rejected a request.
 const PAUSE: Duration = Duration::from_secs(1);
+
+/// How long a member may take to send its status, and to read and send entries.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+const ROWS_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The number of pauses that the other members get to elect a leader, if none has the entry after a gap.
+const ELECTION_PAUSES: u32 = 10;
 
 const UNEXPECTED: &str = "unexpected response from the other node";
 
@@ -44,8 +51,9 @@ pub fn known_members(control: &DirectoryStore) -> Result<Members, StoreError> {
 #[derive(Debug)]
 pub struct RepairSource {
     cluster: Uuid,
-    here: NodeId,
     members: Members,
+    /// The highest id that is known to have been admitted.
+    last_admitted: NodeId,
     security: Arc<dyn Security>,
     runtime: Handle,
     /// The term of this node's last vote in each shard. It cannot have acknowledged entries of later terms.
@@ -60,16 +68,10 @@ pub struct RepairSource {
     wanted: Weak<()>,
 }
 
-/// Entries of a node of this cluster, and its status after it has sent them.
-struct Response {
-    rows: LoggedRows,
-    status: ClusterStatus,
-}
-
 enum GapResponse {
     Rows(Vec<LogRow>),
-    /// The member lacks the entry after the gap.
-    Lacking(Box<Response>),
+    /// The member lacks the entry after the gap. Its log ends with this entry.
+    Lacking(Option<LogId>),
 }
 
 impl RepairSource {
@@ -85,7 +87,7 @@ impl RepairSource {
         members.remove(&here);
         Self {
             cluster,
-            here,
+            last_admitted: members.keys().copied().fold(here, NodeId::max),
             members,
             security,
             runtime: Handle::current(),
@@ -103,45 +105,72 @@ impl RepairSource {
     }
 
     /// Returns the members that may store a shard. A write node is omitted if no reachable member lists it as a replica.
-    fn possible_replicas(&self, shard: ShardId) -> Vec<NodeId> {
+    fn possible_replicas(&mut self, shard: ShardId) -> Vec<NodeId> {
         let statuses: Vec<ClusterStatus> =
             self.members.keys().filter_map(|it| self.status(*it).ok()).collect();
+        for status in &statuses {
+            self.update_members(status);
+        }
+
         let may_store = |node_id: &NodeId| {
             statuses.is_empty() || statuses.iter().any(|status| may_store(status, *node_id, shard))
         };
         self.members.keys().copied().filter(may_store).collect()
     }
 
-    /// Reads from the member with the newest log of a shard. The first call chooses that member, and waits for all
-    /// members that may store the shard.
-    fn read_newest(&mut self, shard: ShardId, from: LogIndex) -> Result<LoggedRows, StoreError> {
-        if let Some((node_id, last)) = self.newest.get(&shard) {
-            let rows = self.wait_for_rows(*node_id, shard, from)?;
-            // A write node may have deleted the shard since it was chosen.
-            if rows.last >= *last {
-                return Ok(rows);
+    /// Takes the changes of the members that this node has missed. Ids are assigned in order, so a list that has a
+    /// higher id lacks a member only after its removal.
+    fn update_members(&mut self, status: &ClusterStatus) {
+        let Some(highest) = status.members.iter().map(|it| it.node_id).max() else { return };
+        let is_listed = |node_id: NodeId| status.members.iter().any(|it| it.node_id == node_id);
+        self.members.retain(|node_id, _| *node_id > highest || is_listed(*node_id));
+
+        for member in &status.members {
+            let has_moved = member.connected && self.members.contains_key(&member.node_id);
+            if has_moved || member.node_id > self.last_admitted {
+                self.members.insert(member.node_id, member.address.clone());
             }
         }
-        let node_ids = self.possible_replicas(shard);
-        let responses =
-            node_ids.into_iter().map(|it| Ok((it, self.wait_for_rows(it, shard, from)?)));
-        let responses = responses.collect::<Result<Vec<_>, StoreError>>()?;
+        self.last_admitted = self.last_admitted.max(highest);
+    }
+
+    /// Reads from the member with the newest log of a shard. Choosing that member waits for all members that may store
+    /// the shard.
+    fn read_newest(&mut self, shard: ShardId, from: LogIndex) -> Result<LoggedRows, StoreError> {
+        // The chosen member may have failed since, or may be a write node that has deleted the shard.
+        if let Some((node_id, last)) = self.newest.get(&shard)
+            && let Ok(rows) = self.ask_for_rows(*node_id, shard, from)
+            && rows.last >= *last
+        {
+            return Ok(rows);
+        }
+
+        let responses = self.ask_all(shard, from)?;
         let newest = responses.into_iter().max_by_key(|(_, rows)| rows.last);
         let Some((node_id, rows)) = newest else { return Ok(LoggedRows::default()) };
         self.newest.insert(shard, (node_id, rows.last));
         Ok(rows)
     }
 
-    fn wait_for_rows(
-        &self,
-        node_id: NodeId,
+    /// Waits for entries from every member that may store a shard.
+    fn ask_all(
+        &mut self,
         shard: ShardId,
         from: LogIndex,
-    ) -> Result<LoggedRows, StoreError> {
+    ) -> Result<BTreeMap<NodeId, LoggedRows>, StoreError> {
+        let mut responses = BTreeMap::new();
         loop {
-            match self.ask_for_rows(node_id, shard, from) {
-                Ok(response) => return Ok(response.rows),
-                Err(why) => self.warn(node_id, shard, &why),
+            let mut awaited = self.possible_replicas(shard);
+            awaited.retain(|it| !responses.contains_key(it));
+
+            for node_id in &awaited {
+                match self.ask_for_rows(*node_id, shard, from) {
+                    Ok(rows) => drop(responses.insert(*node_id, rows)),
+                    Err(why) => self.warn(*node_id, shard, &why),
+                }
+            }
+            if awaited.iter().all(|it| responses.contains_key(it)) {
+                return Ok(responses);
             }
             self.pause()?;
         }
@@ -164,52 +193,24 @@ impl RepairSource {
     ) -> Result<GapResponse, String> {
         let (shard, end) = (gap.shard(), gap.end().index);
         let diverged = || format!("its log differs from this node's at or before entry {}", end.0);
-        let rows_of = |rows: &LoggedRows| -> Vec<LogRow> {
-            rows.entries.iter().cloned().map(records::row_of).collect()
+        let rows_of = |entries: Vec<RaftEntry>| -> Vec<LogRow> {
+            entries.into_iter().map(records::row_of).collect()
         };
 
         let supplier = (node_id, shard, end);
         if self.supplier.take_if(|it| *it == supplier).is_none() {
-            let response = self.ask_for_rows(node_id, shard, end)?;
-            match gap.compare_end(&rows_of(&response.rows)) {
+            let LoggedRows { last, entries } = self.ask_for_rows(node_id, shard, end)?;
+            match gap.compare_end(&rows_of(entries)) {
                 GapEnd::Same => {}
-                GapEnd::Absent => return Ok(GapResponse::Lacking(Box::new(response))),
+                GapEnd::Absent => return Ok(GapResponse::Lacking(last)),
                 GapEnd::Diverged => return Err(diverged()),
             }
         }
 
-        let response = self.ask_for_rows(node_id, shard, from)?;
-        let rows = gap.select(from, rows_of(&response.rows)).ok_or_else(diverged)?;
+        let LoggedRows { entries, .. } = self.ask_for_rows(node_id, shard, from)?;
+        let rows = gap.select(from, rows_of(entries)).ok_or_else(diverged)?;
         self.supplier = Some(supplier);
         Ok(GapResponse::Rows(rows))
-    }
-
-    /// Fails unless the entry after a gap, which all of `responses` lack, was never committed. The saved commit index
-    /// lags, and so cannot show that.
-    fn check_uncommitted(&self, gap: &Gap<'_>, responses: &[Response]) -> Result<(), StoreError> {
-        let (shard, end) = (gap.shard(), gap.end());
-
-        // Every later leader has the committed entries, and sends them before its own.
-        let is_replaced =
-            |it: &Response| it.rows.last.is_some_and(|last| last.leader_id.term > end.leader.term);
-
-        // A quorum includes another voter, unless this node votes alone. A new node at a lost one's address is no proof.
-        let has_responded = |voter: &NodeId| {
-            *voter == self.here || responses.iter().any(|it| it.status.node_id == *voter)
-        };
-        let reached_no_quorum = |it: &Response| {
-            it.status.shards.get(usize::from(shard.0)).is_some_and(|known| {
-                known.voters.contains(&it.status.node_id) && known.voters.iter().all(has_responded)
-            })
-        };
-
-        if responses.iter().any(|it| is_replaced(it) || reached_no_quorum(it)) {
-            return Ok(());
-        }
-        Err(StoreError::Incompatible(format!(
-            "no other node has supplied the log entries of shard {shard} up to {}, which may be committed",
-            end.index.0
-        )))
     }
 
     /// Requests entries once. The response names no cluster, and each request has its own connection, so the node's
@@ -219,18 +220,20 @@ impl RepairSource {
         node_id: NodeId,
         shard: ShardId,
         from: LogIndex,
-    ) -> Result<Response, String> {
+    ) -> Result<LoggedRows, String> {
         self.status(node_id)?;
-        let AdminResponse::Rows(rows) = self.ask(node_id, &AdminRequest::Rows { shard, from })?
-        else {
-            return Err(UNEXPECTED.to_owned());
-        };
-        Ok(Response { rows, status: self.status(node_id)? })
+        let response = self.ask(node_id, &AdminRequest::Rows { shard, from }, ROWS_TIMEOUT)?;
+        self.status(node_id)?;
+
+        match response {
+            AdminResponse::Rows(rows) => Ok(rows),
+            _ => Err(UNEXPECTED.to_owned()),
+        }
     }
 
     /// Returns the status of the node at a member's address. Fails if that node belongs to another cluster.
     fn status(&self, node_id: NodeId) -> Result<ClusterStatus, String> {
-        match self.ask(node_id, &AdminRequest::Status)? {
+        match self.ask(node_id, &AdminRequest::Status, STATUS_TIMEOUT)? {
             AdminResponse::Status(status) if status.cluster == self.cluster => Ok(status),
             AdminResponse::Status(status) => {
                 Err(format!("the address belongs to another cluster, {}", status.cluster))
@@ -239,8 +242,14 @@ impl RepairSource {
         }
     }
 
-    fn ask(&self, node_id: NodeId, request: &AdminRequest) -> Result<AdminResponse, String> {
-        let asked = ask(&self.members[&node_id], &*self.security, request);
+    fn ask(
+        &self,
+        node_id: NodeId,
+        request: &AdminRequest,
+        timeout: Duration,
+    ) -> Result<AdminResponse, String> {
+        let address = self.members.get(&node_id).ok_or("the node was removed")?;
+        let asked = ask_within(address, &*self.security, request, timeout);
         let response = self.runtime.block_on(asked).map_err(|error| error.to_string())?;
         response.map_err(|refusal| format!("node {node_id} has responded: {refusal}"))
     }
@@ -301,19 +310,35 @@ impl EntrySource for RepairSource {
             return Ok(Vec::new());
         }
 
+        let mut pauses = 0;
         loop {
             let mut lacking = BTreeMap::new();
             for node_id in self.members_in_turn() {
                 match self.ask_for_gap(node_id, gap, from) {
                     Ok(GapResponse::Rows(rows)) => return Ok(rows),
-                    Ok(GapResponse::Lacking(response)) => drop(lacking.insert(node_id, *response)),
+                    Ok(GapResponse::Lacking(last)) => {
+                        lacking.insert(node_id, last);
+                    }
                     Err(why) => self.warn(node_id, shard, &why),
                 }
             }
 
             if self.possible_replicas(shard).iter().all(|it| lacking.contains_key(it)) {
-                let responses: Vec<Response> = lacking.into_values().collect();
-                return self.check_uncommitted(gap, &responses).map(|()| Vec::new());
+                // Every later leader has the committed entries, and sends them before its own. Nothing else shows that
+                // the entry is uncommitted: the saved commit index lags, and so can each member's list of voters.
+                let end = gap.end();
+                if lacking.values().flatten().any(|last| last.leader_id.term > end.leader.term) {
+                    return Ok(Vec::new());
+                }
+
+                pauses += 1;
+                if pauses > ELECTION_PAUSES {
+                    return Err(StoreError::Incompatible(format!(
+                        "no other node has supplied the log entries of shard {shard} up to {}, \
+                         which may be committed",
+                        end.index.0
+                    )));
+                }
             }
             self.pause()?;
         }

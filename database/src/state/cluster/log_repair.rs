@@ -108,11 +108,10 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
     let report = if directories.finish_exchange()? {
         None
     } else {
-        Some(copy(&directories, missing).await?)
-    };
-    if report.is_some() {
+        let report = copy(&directories, missing).await?;
         directories.exchange()?;
-    }
+        Some(report)
+    };
     end()?;
 
     let RepairReport { copied, fetched } = report.unwrap_or_default();

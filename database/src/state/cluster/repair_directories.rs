@@ -23,7 +23,7 @@ pub(super) struct Directories {
 }
 
 impl Directories {
-    /// Returns the paths for the log of a data directory. Fails if that log cannot be renamed.
+    /// Returns the paths for the log of a data directory. Fails if that log cannot be replaced.
     pub(super) fn of(data: &Path) -> Result<Self> {
         let named = data.join(LOG_DIRECTORY);
         let unresolved = |error| failed(&format!("resolve \"{}\"", named.display()), &error);
@@ -31,10 +31,18 @@ impl Directories {
 
         let parent = match log.parent() {
             Some(parent) if !is_mount_point(&log, parent) => parent.to_owned(),
-            _ => return Err(mounted(&log)),
+            _ => return Err(irreplaceable(&log, "is a mount point")),
         };
-        let (repaired, corrupt) =
-            (log.with_added_extension("mended"), log.with_added_extension("damaged"));
+
+        // Other files can be in a link's target or beside it, such as the archive or an operator's copy of the log.
+        let is_link = named.is_symlink();
+        if is_link && let Some(inner) = subdirectory(&log) {
+            return Err(irreplaceable(&log, &format!("contains \"{}\"", inner.display())));
+        }
+        let prefix = if is_link { "rotabase-" } else { "" };
+
+        let [repaired, corrupt] =
+            ["mended", "damaged"].map(|it| log.with_added_extension(format!("{prefix}{it}")));
         Ok(Self { parent, log, repaired, corrupt })
     }
 
@@ -116,13 +124,14 @@ fn is_mount_point(directory: &Path, parent: &Path) -> bool {
     }
 }
 
-fn mounted(log: &Path) -> SqlError {
+fn subdirectory(directory: &Path) -> Option<PathBuf> {
+    fs::read_dir(directory).ok()?.flatten().map(|entry| entry.path()).find(|path| path.is_dir())
+}
+
+fn irreplaceable(log: &Path, why: &str) -> SqlError {
     let log = log.display();
-    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "could not repair the log: \"{log}\" is a mount point")
-        .with_detail(
-            "A repair replaces that directory with a copy, but a mount point cannot be renamed. \
-             The log is unchanged.",
-        )
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "could not repair the log: \"{log}\" {why}")
+        .with_detail("A repair would rename and then delete that directory. The log is unchanged.")
         .with_hint(
             "Replace the node with one that has empty directories. Keep this node's files until \
              the other nodes serve all data.",

@@ -4,6 +4,7 @@ use rotabase_engine::db::Db;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_raft::{DirectoryStore, NodeType};
 
+use crate::state::cluster::is_marked_for_repair;
 use crate::state::node::{DatabaseConfig, LOG_DIRECTORY};
 
 /// Fails if the configuration requests a write node that cannot exist. Call it before the log is created.
@@ -16,7 +17,10 @@ pub(crate) fn check_config(config: &DatabaseConfig) -> Result<()> {
             .with_hint("Use either --replica-of or --node-type write."));
     }
     let joins = config.peer.as_ref().is_some_and(|peer| peer.join.is_some());
-    if !joins && !Db::exists(&config.path.join(LOG_DIRECTORY)) {
+    // The log is missing between the two renames of a repair.
+    let has_log =
+        Db::exists(&config.path.join(LOG_DIRECTORY)) || is_marked_for_repair(&config.path);
+    if !joins && !has_log {
         return Err(invalid("the first node of a database cannot be a write node")
             .with_hint("Start a full node first. Then start this node with --peer and --join."));
     }

@@ -66,6 +66,14 @@ fn assert_repaired(cluster: &mut Cluster, node: usize) {
     offline("verify", &cluster.data(node)).expect_success();
 }
 
+/// Repeats `rotabase cluster …` until it succeeds.
+fn administer(cluster: &Cluster, node: usize, arguments: &[&str]) {
+    eventually("the command succeeds", || {
+        let printed = cluster.command(node, arguments);
+        printed.success.then_some(()).ok_or(printed.err)
+    });
+}
+
 fn copy_directory(from: &Path, to: &Path) {
     tool::run(Command::new("cp").arg("-a").arg(from).arg(to), "").expect_success();
 }
@@ -76,10 +84,7 @@ fn a_leader_repairs_its_log_while_a_lost_node_is_replaced() {
     corrupt(&cluster, 1);
     cluster.restart(1);
     cluster.restart(2);
-    eventually("node 1 leads", || {
-        let printed = cluster.command(1, &["transfer-leader", "0", "1"]);
-        printed.success.then_some(()).ok_or(printed.err)
-    });
+    administer(&cluster, 1, &["transfer-leader", "0", "1"]);
 
     // The catch-up of the new node finds the corruption.
     let new = cluster.add();
@@ -183,6 +188,30 @@ fn a_repair_copies_nothing_from_another_cluster() {
     assert_repaired(&mut cluster, 1);
 }
 
+#[test]
+#[ignore = "slow"]
+fn a_repair_of_the_end_waits_for_no_member_that_was_replaced() {
+    let mut cluster = Cluster::start_with_shards(3, 1);
+    let new = cluster.add();
+    retry(cluster.node(new), LOADED);
+
+    // One entry fills the end of the log. A drained node adds none as it stops.
+    administer(&cluster, 2, &["drain", "1"]);
+    cluster.wait_for_voters(&[2, 3, new]);
+    retry(cluster.node(1), &(insert("loaded", 2400) + LOADED));
+    cluster.stop(1);
+
+    let newer = cluster.add();
+    retry(cluster.node(newer), LOADED);
+    administer(&cluster, 2, &["remove", "3"]);
+    cluster.kill(3);
+
+    corrupt(&cluster, 1);
+    std::fs::write(cluster.data(1).join("DAMAGED"), "").unwrap();
+    cluster.restart(1);
+    assert_repaired(&mut cluster, 1);
+}
+
 /// Moves the log of a stopped node out of its data directory, and returns the new path.
 fn move_log(cluster: &Cluster, node: usize) -> PathBuf {
     let target = cluster.directory().join("disk/events.1");
@@ -207,12 +236,19 @@ fn a_linked_log_stays_on_its_disk() {
 
     // A crash between the two renames leaves the link without its target.
     std::fs::write(cluster.data(1).join("DAMAGED"), "").unwrap();
-    std::fs::rename(&target, target.with_added_extension("mended")).unwrap();
-    std::fs::create_dir(target.with_added_extension("damaged")).unwrap();
+    std::fs::rename(&target, target.with_added_extension("rotabase-mended")).unwrap();
+    std::fs::create_dir(target.with_added_extension("rotabase-damaged")).unwrap();
     cluster.restart(1);
     assert_repaired(&mut cluster, 1);
     assert!(link.is_symlink());
     assert_eq!(std::fs::read_dir(cluster.directory().join("disk")).unwrap().count(), 1);
+
+    std::fs::write(cluster.data(1).join("DAMAGED"), "").unwrap();
+    std::fs::create_dir(target.join("archive")).unwrap();
+    let Err(printed) = Server::try_start_on(&cluster.data(1), &["--peer", cluster.peer(1)]) else {
+        panic!("the node has started");
+    };
+    assert!(printed.contains("contains") && target.join("archive").exists(), "{printed}");
 }
 
 #[test]
