@@ -79,7 +79,7 @@ impl Db {
             if let Backend::Directory(raw) = &self.backend {
                 // Ignore a failure to record the file. The caller still gets the error, and the next corrupt read tries
                 // to record the file again.
-                let _ = self.record_corrupt_file(raw, message);
+                let _ = self.offload_if_ingesting(|| self.record_corrupt_file(raw, message));
             }
             // Set `corruption` last, so that a thread that sees it also finds the file in the `CORRUPT` record.
             let _ = self.corruption.set(message.clone());

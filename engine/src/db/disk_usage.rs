@@ -27,8 +27,8 @@ impl Db {
         // This bound is longer than any real key.
         let upper = range.upper.clone().unwrap_or_else(|| vec![u8::MAX; 64]);
         let asked = rocksdb::Range::new(&range.lower, &upper);
-        let sizes = raw.get_approximate_sizes_cf(self.handle(raw, range.family), &[asked]);
-        sizes.iter().sum()
+        let handle = self.handle(raw, range.family);
+        self.offload_if_ingesting(|| raw.get_approximate_sizes_cf(handle, &[asked])).iter().sum()
     }
 
     /// Returns the usage and the capacity of the block cache in bytes.
@@ -48,7 +48,8 @@ impl Db {
     }
 
     pub(crate) fn property(&self, raw: &DB, family: Family, name: &str) -> u64 {
-        raw.property_int_value_cf(self.handle(raw, family), name).ok().flatten().unwrap_or(0)
+        let read = || raw.property_int_value_cf(self.handle(raw, family), name);
+        self.offload_if_ingesting(read).ok().flatten().unwrap_or(0)
     }
 
     /// Returns whether only the disk's reserve is left. Always false without a reserve.
@@ -68,6 +69,12 @@ impl Db {
     /// Returns the approximate number of bytes in memtables and in the caller's buffer that have yet to be flushed.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         let Backend::Directory(raw) = &self.backend else { return 0 };
+        let buffered = self.buffered.load(Ordering::Relaxed);
+        // An ingestion has flushed its memtables, and would make the properties wait.
+        if self.is_ingesting() {
+            return buffered;
+        }
+
         let bytes = |family| {
             // Count empty memtables as 0 bytes, although RocksDB has already allocated memory for them.
             let rows = self.property(raw, family, "rocksdb.num-entries-active-mem-table")
@@ -78,13 +85,17 @@ impl Db {
                 self.property(raw, family, "rocksdb.cur-size-all-mem-tables")
             }
         };
-        self.all_families().map(bytes).sum::<u64>() + self.buffered.load(Ordering::Relaxed)
+        self.all_families().map(bytes).sum::<u64>() + buffered
     }
 
     /// Pauses or resumes automatic compaction, depending on whether the largest possible output fits into `left`, the
-    /// free bytes above the reserve.
+    /// free bytes above the reserve. During an ingestion, it leaves that to the next measurement instead of waiting.
     pub(crate) fn pause_or_resume_compaction(&self, left: i64) {
         let Backend::Directory(raw) = &self.backend else { return };
+        if self.is_ingesting() {
+            return;
+        }
+
         let merged = |family: Family| {
             let bytes = self.property(raw, family, "rocksdb.live-sst-files-size");
             self.options_of(family).compaction_bytes_max(bytes)

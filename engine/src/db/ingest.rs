@@ -118,6 +118,8 @@ impl<'d> Ingestion<'d> {
         }
         // Flush first, so that a crash cannot keep the ingested rows but lose earlier writes.
         self.db.flush(&[self.family])?;
+
+        let _ingesting = self.db.mark_ingesting();
         let mut options = IngestExternalFileOptions::default();
         options.set_move_files(true);
         let family = self.db.handle(self.raw, self.family);

@@ -30,6 +30,7 @@
 //! | Fixed in | Fault | With an older library |
 //! | --- | --- | --- |
 //! | 7.10 | Level-0 files are misordered if an ingested file overlaps the memtable. | Rotabase flushes before each ingestion. |
+//! | 8.0 | An ingestion syncs its file under the mutex of the database. | `engine/src/db/offload.rs` keeps the waiting calls off the workers. |
 //! | 8.7 | A scan drops a read error at a file boundary, and returns wrong rows. | `engine/src/db/scan_guard.rs` guards every scan. |
 //! | 8.7 | A compaction drops the same error, and loses rows. | Compactions in 7.8 report the error. The build does not link 8.0 to 8.6. |
 //! | 9.0 | Under universal compaction, a read returns the value from before an ingestion. | Rotabase holds a snapshot during each ingestion, which forces a new sequence number. |
@@ -42,6 +43,7 @@ mod lock;
 mod manifest;
 mod memory;
 mod memory_rows;
+mod offload;
 mod options;
 mod perf_counters;
 mod purge;
@@ -74,6 +76,7 @@ pub use self::corruption::CorruptFile;
 pub use self::directory::OpenDirectory;
 pub use self::ingest::{CompleteFile, INGESTED_FILES_MAX, Ingestion, IngestionWriter};
 pub use self::memory::{DiskFaults, MemoryDisk};
+pub use self::offload::Offload;
 pub use self::options::{
     BLOCK_CACHE_BYTES_DEFAULT, DbOptions, FamilyOptions, OPEN_FILES_DEFAULT, ROCKSDB_VERSION,
     SYNCS_FLUSH_THE_DRIVE, WRITE_BUFFER_BYTES_DEFAULT,
@@ -225,6 +228,9 @@ pub struct Db {
     buffered: AtomicU64,
     /// Whether compaction is paused for lack of disk space.
     rests: AtomicBool,
+    /// Whether RocksDB is ingesting files. Other calls then go through `offload`.
+    is_ingesting: AtomicBool,
+    offload: Offload,
     /// The first corruption found.
     corruption: OnceLock<String>,
     /// Serialises updates of the record of corrupt files.
@@ -331,6 +337,7 @@ impl Db {
             reserve,
             corrupt,
             scan_guard,
+            offload: options.offload,
             lock: Some(lock),
             ..opened
         });
@@ -356,6 +363,8 @@ impl Db {
             reserve: None,
             buffered: AtomicU64::new(0),
             rests: AtomicBool::new(false),
+            is_ingesting: AtomicBool::new(false),
+            offload: Offload::default(),
             lock: None,
         }
     }
@@ -430,8 +439,9 @@ impl Db {
     ) -> Result<Option<R>, StoreError> {
         match &self.backend {
             Backend::Directory(raw) => {
-                let handle = self.handle(raw, family);
-                let pinned = raw.get_pinned_cf_opt(handle, key, &ReadOptions::default());
+                let (handle, options) = (self.handle(raw, family), ReadOptions::default());
+                let pinned =
+                    self.offload_if_ingesting(|| raw.get_pinned_cf_opt(handle, key, &options));
                 let pinned = pinned.map_err(|error| self.record_corruption(error))?;
                 Ok(pinned.map(|value| read(&value)))
             }
@@ -447,7 +457,8 @@ impl Db {
         };
         let mut options = ReadOptions::default();
         options.set_read_tier(ReadTier::BlockCache);
-        match raw.get_pinned_cf_opt(self.handle(raw, family), key, &options) {
+        let handle = self.handle(raw, family);
+        match self.offload_if_ingesting(|| raw.get_pinned_cf_opt(handle, key, &options)) {
             Ok(found) => Ok(Some(found.is_some())),
             Err(error) if error.kind() == ErrorKind::Incomplete => Ok(None),
             Err(error) => Err(self.record_corruption(error)),
@@ -477,8 +488,9 @@ impl Db {
         };
         let sorted = keys.is_sorted_by(|left, right| left.as_ref() <= right.as_ref());
         let slices = keys.iter().map(AsRef::as_ref);
-        let values =
-            raw.batched_multi_get_cf_opt(self.handle(raw, family), slices, sorted, options);
+        let values = self.offload_if_ingesting(|| {
+            raw.batched_multi_get_cf_opt(self.handle(raw, family), slices, sorted, options)
+        });
         values
             .into_iter()
             .map(|value| {
@@ -512,7 +524,8 @@ impl Db {
                 perf_counters::disable();
                 let mut options = WriteOptions::default();
                 options.disable_wal(durability == Durability::NoWal);
-                raw.write_opt(changes, &options).map_err(|error| self.record_corruption(error))
+                self.offload_if_ingesting(|| raw.write_opt(changes, &options))
+                    .map_err(|error| self.record_corruption(error))
             }
             (Backend::Memory(db), BatchBackend::Memory(changes)) => db.write(changes, durability),
             _ => unreachable!("the batch and the database use the same backend"),

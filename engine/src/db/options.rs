@@ -8,7 +8,7 @@ use rocksdb::{
 
 use std::sync::Arc;
 
-use crate::db::{DiskReserve, KeyRange, MemoryDisk, after_prefix};
+use crate::db::{DiskReserve, KeyRange, MemoryDisk, Offload, after_prefix};
 use crate::memory_scale::MemoryScale;
 
 /// The version of the RocksDB library, and whether it is the system's or the bundled one.
@@ -41,6 +41,8 @@ pub struct DbOptions {
     /// Whether RocksDB appends warnings and errors to its `LOG` file. A library with assertions, such as Debian's,
     /// aborts the process at the next message after a write to that file has failed.
     pub logs_warnings: bool,
+    /// The function through which other calls wait for an ingestion.
+    pub offload: Offload,
 }
 
 /// The default capacity of the block cache in bytes.
@@ -64,6 +66,7 @@ impl Default for DbOptions {
             memory: None,
             reserve: None,
             logs_warnings: true,
+            offload: Offload::default(),
         }
     }
 }

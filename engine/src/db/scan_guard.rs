@@ -58,21 +58,38 @@ impl Db {
         options: &dyn Fn() -> ReadOptions,
     ) -> DBRawIterator<'d> {
         let handle = self.handle(raw, family);
+        let create =
+            |options| self.offload_if_ingesting(|| raw.raw_iterator_cf_opt(handle, options));
         let may_ignore = || self.scan_guard.has_range_deletions(family) == Some(false);
         if may_ignore() {
-            let rows = raw.raw_iterator_cf_opt(handle, ignoring_range_deletions(options()));
+            let rows = create(ignoring_range_deletions(options()));
             // Check again, because the family's first range deletion may have been written while the iterator was
             // created.
             if may_ignore() {
                 return rows;
             }
         }
-        raw.raw_iterator_cf_opt(handle, options())
+        create(options())
+    }
+
+    /// Checks an iterator and drops it. An ingestion may have begun since [`Db::begin_scan`].
+    pub(super) fn finish_scan(
+        &self,
+        raw: &DB,
+        rows: DBRawIterator<'_>,
+        scanned: (Family, Direction),
+        range: impl FnOnce() -> KeyRange,
+    ) -> Result<(), StoreError> {
+        self.offload_if_ingesting(|| {
+            let checked = self.check_scan(raw, &rows, scanned, range);
+            drop(rows);
+            checked
+        })
     }
 
     /// Returns any error that an iterator has reported or dropped between the start of `range` and its current
     /// position.
-    pub(super) fn finish_scan(
+    fn check_scan(
         &self,
         raw: &DB,
         rows: &DBRawIterator<'_>,

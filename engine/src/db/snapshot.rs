@@ -34,6 +34,14 @@ struct PinnedDb {
     db: Arc<Db>,
 }
 
+impl Drop for PinnedDb {
+    fn drop(&mut self) {
+        if let PinnedRows::Directory { keeper, .. } = &mut self.rows {
+            self.db.offload_if_ingesting(|| keeper.get_mut().release());
+        }
+    }
+}
+
 enum PinnedRows {
     Directory {
         /// Read options bound to the snapshot, so that point lookups need not lock the [`SnapshotOwner`].
@@ -54,7 +62,8 @@ impl DbSnapshot {
         let rows = match &db.backend {
             Backend::Directory(_) => {
                 let mut keeper = SnapshotOwner::new(Arc::clone(&db));
-                PinnedRows::Directory { point: keeper.read_options(), keeper: Mutex::new(keeper) }
+                let point = db.offload_if_ingesting(|| keeper.read_options());
+                PinnedRows::Directory { point, keeper: Mutex::new(keeper) }
             }
             Backend::Memory(memory) => PinnedRows::Memory(memory.snapshot()),
         };
@@ -81,7 +90,8 @@ impl DbSnapshot {
         let PinnedDb { db, rows } = &*self.0;
         match (&db.backend, rows) {
             (Backend::Directory(raw), PinnedRows::Directory { point, .. }) => {
-                let pinned = raw.get_pinned_cf_opt(db.handle(raw, family), key, point);
+                let handle = db.handle(raw, family);
+                let pinned = db.offload_if_ingesting(|| raw.get_pinned_cf_opt(handle, key, point));
                 let pinned = pinned.map_err(|error| db.record_corruption(error))?;
                 Ok(pinned.map(|value| read(&value)))
             }
@@ -196,10 +206,16 @@ impl SnapshotOwner {
         Self { state, handed_out }
     }
 
+    /// Returns options that are bound to the snapshot. The first call takes the snapshot.
     fn read_options(&mut self) -> ReadOptions {
         let poll = self.state.as_mut().poll(&mut Context::from_waker(Waker::noop()));
         assert!(poll.is_pending(), "the snapshot keeper never completes");
         self.handed_out.lock().take().expect("each poll yields read options")
+    }
+
+    /// Releases the snapshot. No read may follow.
+    fn release(&mut self) {
+        self.state = Box::pin(std::future::pending());
     }
 }
 

@@ -107,7 +107,9 @@ impl Db {
                     // The first key after the lookups needs a seek in any case, so two more resume the lookups.
                     seeks = WALK_SEEKS_MAX - 2;
                     let next = keys[at + 1..].iter().take(WALK_LOOKUPS).map(AsRef::as_ref);
-                    looked_up = raw.batched_multi_get_cf_opt(handle, next, true, &lookup_options);
+                    looked_up = self.offload_if_ingesting(|| {
+                        raw.batched_multi_get_cf_opt(handle, next, true, &lookup_options)
+                    });
                     looked_up.reverse();
                 }
                 let Some((row, value)) = rows.item() else { break };
@@ -118,7 +120,7 @@ impl Db {
             }
         }
 
-        self.finish_scan(raw, &rows, (family, Direction::Forward), || {
+        self.finish_scan(raw, rows, (family, Direction::Forward), || {
             KeyRange::new(family, first, upper())
         })
     }
@@ -182,7 +184,7 @@ impl Db {
         }
 
         let range = || KeyRange { family, lower: first.to_vec(), upper: after_prefix(last) };
-        self.finish_scan(raw, &rows, (family, Direction::Forward), range)
+        self.finish_scan(raw, rows, (family, Direction::Forward), range)
     }
 
     /// Visits the current rows of `range` until `visit` breaks.
@@ -242,7 +244,7 @@ impl Db {
             }
         }
 
-        self.finish_scan(raw, &rows, (range.family, direction), || range.clone())
+        self.finish_scan(raw, rows, (range.family, direction), || range.clone())
     }
 
     /// Returns the first row of `range` in `direction`.

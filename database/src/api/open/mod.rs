@@ -415,7 +415,15 @@ impl Database {
         let (guard, memory) = MemoryGuard::with_pool(&config, &failures, &sessions, &projections);
         let scenarios = ScenarioViews::new(&projections, &memory);
         let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
-        let watcher = || Watcher::start(&reserve, &config, guard, Arc::clone(&scenarios));
+        let watcher = || {
+            Watcher::start(
+                &reserve,
+                &config,
+                guard,
+                Arc::clone(&scenarios),
+                Arc::clone(&projections),
+            )
+        };
 
         let shared = DatabaseState {
             _watcher: has_threads.then(watcher).transpose()?,

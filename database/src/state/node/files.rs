@@ -5,7 +5,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, OpenDirectory, StoreError};
+use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, Offload, OpenDirectory, StoreError};
 use rotabase_engine::log::{Identity, LogOptions, LogStore, TAIL_BYTES_DEFAULT};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::writer::OnFatal;
@@ -170,6 +170,7 @@ pub(crate) fn db_options(
         write_buffer_bytes: config.storage_cache_bytes / 4,
         scale: config.memory_scale(),
         open_files_max: config.open_files_max,
+        offload: Offload::new(|work| rotabase_raft::offload::run(work)),
         ..DbOptions::default()
     }
 }

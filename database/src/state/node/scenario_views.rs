@@ -81,10 +81,12 @@ impl ScenarioViews {
         let mut slots = self.slots.lock();
         let known = slots.iter().position(|it| it.0 == id);
         let slot = known.map_or_else(Slot::default, |at| slots.remove(at).1);
-        if slots.len() == KEPT_SCENARIOS_MAX {
-            slots.remove(0);
-        }
+        let evicted = (slots.len() == KEPT_SCENARIOS_MAX).then(|| slots.remove(0));
         slots.push((id, Arc::clone(&slot)));
+
+        // Releasing the view's snapshot can wait for the disk.
+        drop(slots);
+        drop(evicted);
         slot
     }
 

@@ -1,4 +1,5 @@
-//! Polls for low disk space, low memory, outdated views of scenarios and clock jumps while a database is open.
+//! Polls for low disk space, low memory, outdated views of scenarios and clock jumps while a database is open. It also
+//! measures the size of the projections.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -9,6 +10,7 @@ use rotabase_engine::db::DiskReserve;
 use rotabase_engine::env::Clock;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::projection::Projections;
 
 use super::config::DatabaseConfig;
 use super::memory_guard::MemoryGuard;
@@ -33,6 +35,7 @@ impl Watcher {
         DatabaseConfig { clock, clock_offset_max, .. }: &DatabaseConfig,
         mut memory: MemoryGuard,
         scenarios: Arc<ScenarioViews>,
+        projections: Arc<Projections>,
     ) -> Result<Self> {
         let stop = Arc::<(Mutex<bool>, Condvar)>::default();
         let mut seen = WatcherState {
@@ -51,6 +54,7 @@ impl Watcher {
             while !*stopped {
                 seen.check_disk();
                 seen.check_clock();
+                projections.measure_sizes();
                 scenarios.evict_outdated();
                 wake.wait_for(&mut stopped, if memory.check() { SHORT_PERIOD } else { PERIOD });
             }

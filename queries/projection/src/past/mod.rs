@@ -35,7 +35,7 @@ use parking_lot::{Condvar, Mutex};
 use replay_store::ReplayStore;
 use restore::restore;
 use restored::Restored;
-use rotabase_engine::db::{DbOptions, DiskReserve, StoreError};
+use rotabase_engine::db::{DbOptions, DiskReserve, Offload, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::memory_scale::MemoryScale;
@@ -69,7 +69,7 @@ const CACHE_BYTES: usize = 16 << 20;
 const WRITE_BUFFER_BYTES: usize = 32 << 20;
 
 /// Returns the RocksDB options of one replayed store.
-fn db_options(scale: MemoryScale) -> DbOptions {
+fn db_options(scale: MemoryScale, offload: Offload) -> DbOptions {
     DbOptions {
         cache_bytes: scale.of(CACHE_BYTES),
         write_buffer_bytes: scale.of(WRITE_BUFFER_BYTES),
@@ -77,6 +77,7 @@ fn db_options(scale: MemoryScale) -> DbOptions {
         background_jobs: 1,
         open_files_max: 64,
         logs_warnings: false,
+        offload,
         ..DbOptions::default()
     }
 }
@@ -118,6 +119,7 @@ pub(crate) struct Past {
     directory: PathBuf,
     bytes_max: u64,
     reserve: Option<Arc<DiskReserve>>,
+    offload: Offload,
     feed: Arc<dyn Feed>,
     slots: Mutex<Slots>,
     freed: Condvar,
@@ -160,14 +162,31 @@ impl Past {
         let slots = Mutex::default();
         let freed = Condvar::new();
         let (restored, keyed) = (Restored::default(), Restored::default());
-        let scale = MemoryScale::default();
-        Ok(Self { directory, bytes_max, reserve: None, feed, slots, freed, restored, keyed, scale })
+        let (scale, offload) = (MemoryScale::default(), Offload::default());
+        Ok(Self {
+            directory,
+            bytes_max,
+            reserve: None,
+            offload,
+            feed,
+            slots,
+            freed,
+            restored,
+            keyed,
+            scale,
+        })
     }
 
-    /// Takes the disk reserve that replays must leave free, and their memory scale, from the options of the current store.
+    /// Takes the disk reserve that replays must leave free, their memory scale and their offload function from the
+    /// options of the current store.
     #[must_use]
     pub(crate) fn with_limits_of(self, options: &DbOptions) -> Self {
-        Self { reserve: options.reserve.clone(), scale: options.scale, ..self }
+        Self {
+            reserve: options.reserve.clone(),
+            scale: options.scale,
+            offload: options.offload,
+            ..self
+        }
     }
 
     /// Returns the state as of `at`. It includes every event with a timestamp up to `at` that was applied before the
@@ -362,7 +381,7 @@ impl Lease<'_> {
                 &self.past.directory.join(self.name.to_string()),
                 Arc::clone(&self.past.feed),
                 self.at,
-                &db_options(self.past.scale),
+                &db_options(self.past.scale, self.past.offload),
             )?,
         };
         Ok(self.store.insert(store))

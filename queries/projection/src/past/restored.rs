@@ -17,13 +17,13 @@ const BATCHES_MAX: Threshold<u64> = Threshold::new(1000, 2);
 /// The number of recent batches tracked, to detect late events that arrived while a snapshot was being built.
 const BATCHES_REMEMBERED: Threshold = Threshold::new(64, 1);
 
-/// A cache of past snapshots by timestamp.
+/// A cache of past snapshots by timestamp. It drops evicted ones outside its lock, because that can wait for the disk.
 #[derive(Debug)]
 pub(super) struct Restored<S = Snapshot>(Mutex<RestoredSnapshots<S>>);
 
 #[derive(Debug)]
 struct RestoredSnapshots<S> {
-    snapshots: VecDeque<Entry<S>>,
+    snapshots: Vec<Entry<S>>,
     // The number of batches applied so far, and the oldest timestamp in each recent batch.
     batches: u64,
     oldest: VecDeque<Timestamp>,
@@ -36,9 +36,15 @@ struct Entry<S> {
     made_at: u64,
 }
 
+impl<S> RestoredSnapshots<S> {
+    fn evict(&mut self, matches: impl FnMut(&mut Entry<S>) -> bool) -> Vec<Entry<S>> {
+        self.snapshots.extract_if(.., matches).collect()
+    }
+}
+
 impl<S> Default for Restored<S> {
     fn default() -> Self {
-        let (snapshots, oldest) = (VecDeque::new(), VecDeque::new());
+        let (snapshots, oldest) = (Vec::new(), VecDeque::new());
         Self(Mutex::new(RestoredSnapshots { snapshots, batches: 0, oldest }))
     }
 }
@@ -53,9 +59,10 @@ impl<S: Clone> Restored<S> {
         }
         state.oldest.push_back(oldest);
         let batches = state.batches;
-        state
-            .snapshots
-            .retain(|entry| oldest > entry.at && batches - entry.made_at < BATCHES_MAX.get());
+        let evicted =
+            state.evict(|entry| oldest <= entry.at || batches - entry.made_at >= BATCHES_MAX.get());
+        drop(state);
+        drop(evicted);
     }
 
     /// Returns the number of batches applied so far. Call this before taking the snapshot that changes are reverted
@@ -79,11 +86,14 @@ impl<S: Clone> Restored<S> {
         if since > state.oldest.len() || !all_newer {
             return;
         }
-        state.snapshots.retain(|entry| entry.at != at);
+
+        let mut evicted = state.evict(|entry| entry.at == at);
         if state.snapshots.len() == RESTORED_MAX.get() {
-            state.snapshots.pop_front();
+            evicted.push(state.snapshots.remove(0));
         }
-        state.snapshots.push_back(Entry { at, snapshot, made_at });
+        state.snapshots.push(Entry { at, snapshot, made_at });
+        drop(state);
+        drop(evicted);
     }
 }
 

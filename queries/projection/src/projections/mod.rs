@@ -109,9 +109,9 @@ pub struct ProjectionStatus {
     pub awaited: Vec<(ShardId, u32)>,
     /// Cumulative work counters since the projections were opened.
     pub folded: Folded,
-    /// The size on disk, in bytes.
+    /// The size on disk in bytes, at the last [`Projections::measure_sizes`].
     pub bytes: u64,
-    /// The size of the block cache and the row cache, in bytes.
+    /// The size of the block cache and the row cache in bytes, at the last [`Projections::measure_sizes`].
     pub cache_bytes: u64,
     /// The size of the packed copy of the legs, in bytes.
     pub columns_bytes: u64,
@@ -161,7 +161,9 @@ struct ProjectionState {
     // The positions that were committed when the projections were opened.
     opened_at: Positions,
     feed: Arc<dyn Feed>,
+    // The runtime's workers take this lock, so its holder must not read the store or release a snapshot.
     current: RwLock<Published>,
+    sizes: Mutex<Sizes>,
     past: Past,
     estimates: Arc<Estimates>,
     samples: Arc<Samples>,
@@ -178,6 +180,13 @@ struct ProjectionState {
     supervisor: Supervisor,
 }
 
+/// The measured sizes of the current store, in bytes.
+#[derive(Clone, Copy, Debug, Default)]
+struct Sizes {
+    disk: u64,
+    caches: u64,
+}
+
 /// The result of one step of the projection thread.
 struct StepOutcome {
     // Cumulative since opening, including steps that readers ran.
@@ -188,7 +197,7 @@ struct StepOutcome {
 }
 
 /// The published snapshot and its status.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 struct Published {
     snapshot: Snapshot,
     // `None` if the projections are absent.
@@ -266,6 +275,7 @@ impl Projections {
         let current = Published::open(&follower, complete);
         let past = Past::open(past_directory(root), options.past_bytes_max, Arc::clone(&feed))?
             .with_limits_of(&options.db);
+        let samples = Arc::new(Samples::new(options.db.offload));
         let shared = Arc::new(ProjectionState {
             root: root.to_owned(),
             options,
@@ -273,9 +283,10 @@ impl Projections {
             opened_at: feed.committed_positions(),
             feed,
             current: RwLock::new(current),
+            sizes: Mutex::default(),
             past,
             estimates: Arc::default(),
-            samples: Arc::default(),
+            samples,
             waiters,
             following: Mutex::new(None),
             failure: RwLock::new(None),
@@ -288,6 +299,7 @@ impl Projections {
 
         shared.estimate()?;
         let projections = Arc::new(Self { shared, threads: Mutex::default() });
+        projections.measure_sizes();
         Ok(Stepped { projections, follower })
     }
 
@@ -407,10 +419,22 @@ impl Projections {
         &self.shared.samples
     }
 
-    /// Returns the current progress, size and health.
+    /// Measures the sizes that [`Self::status`] returns, unless an ingestion would delay that. The owner calls it
+    /// periodically, on a thread that may block.
+    pub fn measure_sizes(&self) {
+        let store = self.shared.current.read().store.clone();
+        if let Some(store) = store.filter(|it| !it.is_ingesting()) {
+            let sizes = Sizes { disk: store.bytes(), caches: store.cache_bytes() };
+            *self.shared.sizes.lock() = sizes;
+        }
+    }
+
+    /// Returns the current progress and health, and the last measured sizes. It never waits for the disk.
     pub fn status(&self) -> ProjectionStatus {
-        let current = self.shared.current.read().clone();
-        let feed = &self.shared.feed;
+        let (feed, sizes) = (&self.shared.feed, *self.shared.sizes.lock());
+        let failure = self.shared.failure.read().clone();
+
+        let current = self.shared.current.read();
         let positions = current.snapshot.positions().clone();
         let shard = |shard| (shard, positions.get(shard).index(), feed.committed(shard));
         ProjectionStatus {
@@ -419,13 +443,13 @@ impl Projections {
             positions,
             complete: current.complete,
             open_transactions: current.open_transactions,
-            awaited: current.awaited,
+            awaited: current.awaited.clone(),
             folded: current.folded,
-            bytes: current.store.as_ref().map_or(0, Store::bytes),
-            cache_bytes: current.store.as_ref().map_or(0, Store::cache_bytes),
+            bytes: sizes.disk,
+            cache_bytes: sizes.caches,
             columns_bytes: current.store.as_ref().map_or(0, Store::columns_bytes),
             rebuilding: self.shared.rebuilding.load(Ordering::Acquire),
-            failure: self.shared.failure.read().clone(),
+            failure,
             corruption: current.store.as_ref().and_then(Store::corruption),
         }
     }
@@ -572,16 +596,15 @@ impl ProjectionState {
     fn publish(&self, follower: &Follower) -> Result<()> {
         let snapshot = follower.is_publishable().then(|| follower.snapshot());
         let whole = snapshot.is_some();
-        {
+        let replaced = {
             let (waiting, awaited) = follower.waiting();
             let mut current = self.current.write();
-            if let Some(snapshot) = snapshot {
-                current.snapshot = snapshot;
-            }
             current.folded = follower.folded();
             current.open_transactions = waiting;
             current.awaited = awaited.into_iter().collect();
-        }
+            snapshot.map(|snapshot| std::mem::replace(&mut current.snapshot, snapshot))
+        };
+        drop(replaced);
         if !whole {
             return Ok(());
         }
@@ -634,9 +657,10 @@ impl ProjectionState {
         replacement.store().complete()?;
         let before = std::mem::replace(follower, replacement);
         before.store().discard();
-        *self.current.write() = Published::open(follower, true);
+        let published = Published::open(follower, true);
+        let replaced = std::mem::replace(&mut *self.current.write(), published);
         self.publish(follower)?;
-        drop(before);
+        drop((replaced, before));
         self.rebuilding.store(false, Ordering::Release);
         Ok(())
     }

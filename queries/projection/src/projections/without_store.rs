@@ -39,6 +39,7 @@ impl Projections {
             is_absent: true,
             opened_at: Positions::default(),
             current: RwLock::new(current),
+            sizes: Mutex::default(),
             past: Past::open(past_directory(root), 0, Arc::clone(&feed))?,
             feed,
             estimates: Arc::default(),

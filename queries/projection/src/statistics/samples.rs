@@ -13,8 +13,10 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
+use rotabase_engine::db::Offload;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_values::Datum;
 
@@ -38,6 +40,9 @@ const CHANGED_ROWS_MIN: u64 = 32;
 
 /// The number of events that never counts as a substantial change.
 const CHANGE_EVENTS_MIN: u64 = 2000;
+
+/// How long a caller waits for another one's use of a sample before it offloads the wait.
+const INLINE_WAIT: Duration = Duration::from_millis(1);
 
 /// The key and the value of a stored row.
 pub(crate) type StoredRow = (Key, Box<[u8]>);
@@ -65,6 +70,7 @@ pub struct Samples {
     latest: Mutex<Option<Snapshot>>,
     is_closed: AtomicBool,
     supervisor: Supervisor,
+    offload: Offload,
     tables: [TableSample; COUNTS],
 }
 
@@ -97,6 +103,10 @@ impl fmt::Debug for Samples {
 }
 
 impl Samples {
+    pub(crate) fn new(offload: Offload) -> Self {
+        Self { offload, ..Self::default() }
+    }
+
     /// Records a newly published snapshot and its counts. Only the publishing thread may call this.
     pub(crate) fn publish(&self, snapshot: Snapshot, estimates: &Estimates) {
         let events = estimates.get(Count::Events);
@@ -114,9 +124,13 @@ impl Samples {
                 table.epoch.fetch_add(1, Ordering::Relaxed);
             }
         }
+
         let mut latest = self.latest.lock();
         if !self.is_closed.load(Ordering::Acquire) {
-            *latest = Some(snapshot);
+            let replaced = latest.replace(snapshot);
+            // Releasing a snapshot can wait for the disk.
+            drop(latest);
+            drop(replaced);
         }
     }
 
@@ -130,6 +144,12 @@ impl Samples {
                 let _ = sampler.join();
             }
         }
+    }
+
+    /// Locks the sample of a table. Its holder reads the store, and so can wait for a sync.
+    fn lock(&self, count: Count) -> MutexGuard<'_, Option<Sample>> {
+        let sample = &self.tables[count.place()].sample;
+        sample.try_lock_for(INLINE_WAIT).unwrap_or_else(|| self.offload.run(|| sample.lock()))
     }
 
     fn take_in_background(self: &Arc<Self>, count: Count, prefix: u8) {
@@ -184,7 +204,7 @@ impl TableStatistics for SampledTable {
         let table = &self.samples.tables[self.count.place()];
         let epoch = table.epoch.load(Ordering::Relaxed);
         let rows = table.rows.load(Ordering::Relaxed);
-        let mut sample = table.sample.lock();
+        let mut sample = self.samples.lock(self.count);
         if sample.as_ref().is_none_or(|sample| sample.epoch != epoch) {
             if rows <= INLINE_ROWS_MAX {
                 *sample = self.samples.take(self.count, self.prefix);

@@ -294,6 +294,11 @@ impl Store {
         self.db().corruption().map(str::to_owned)
     }
 
+    /// Returns whether a flush is adding its files, so that a call into the database may wait for the disk.
+    pub(crate) fn is_ingesting(&self) -> bool {
+        self.db().is_ingesting()
+    }
+
     /// Returns the approximate size of the store, including its write buffer, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.db().family_bytes(self.family)

@@ -16,6 +16,7 @@ mod panics;
 mod portals;
 mod sessions;
 mod shapes;
+mod slow_sync;
 mod start_stop;
 mod subscribe;
 mod view_feed;
