@@ -258,6 +258,15 @@ impl Cluster {
         tool::run(program.arg("--data").arg(self.data(number)), "")
     }
 
+    /// Waits until `rotabase cluster status` on a node warns with `expected`, and returns all of its warnings.
+    pub fn wait_for_warning(&self, number: usize, expected: &str) -> String {
+        eventually(&format!("the status of node {number} warns: {expected}"), || {
+            let status = self.command(number, &["status"]);
+            assert!(status.success && !status.out.contains("WARNING"), "{status:?}");
+            if status.err.contains(expected) { Ok(status.err) } else { Err(status.err) }
+        })
+    }
+
     /// Returns the leader, voters and learners of each shard, as `rotabase cluster status` prints them.
     pub fn shards(&self, number: usize) -> Vec<(String, String, String)> {
         let printed = self.command(number, &["status"]).expect_success();

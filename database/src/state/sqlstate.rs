@@ -160,7 +160,9 @@ pub(crate) fn excluded(exclusion: &Exclusion) -> SqlError {
         Exclusion::RolledBack(_) => {
             "node cannot accept statements: its data directory was rolled back"
         }
-        Exclusion::Outdated(_) => "node cannot accept statements: its data directory is outdated",
+        Exclusion::Outdated(_) => {
+            "node cannot accept statements: a copy of its data directory has taken its place"
+        }
         Exclusion::Diverged(_) => "node is out of service: its log differs from another member's",
         Exclusion::Displaced(_) => "node is out of service: a clone has taken its place",
         Exclusion::HungDisk => "node is out of service: its disk hangs",

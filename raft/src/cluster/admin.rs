@@ -309,7 +309,7 @@ impl Inner {
         // The log of such a node must not serve as the source of a repair. An exchange of members would lead the peers
         // back to it, and could displace its clone too.
         if let Some(exclusion) = self.final_exclusion()
-            && request != AdminRequest::Status
+            && !matches!(request, AdminRequest::Status | AdminRequest::Report)
         {
             return Err(format!("{exclusion}: use another node"));
         }

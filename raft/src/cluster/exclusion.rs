@@ -18,11 +18,18 @@ impl Cluster {
     pub fn divergences(&self) -> Vec<Divergence> {
         self.inner.network.divergences()
     }
+
+    /// Returns the divergence from the copied directory of a voter without which this node reaches no quorum. It only
+    /// explains an outage. It excludes no node, because the copy can be a clone whose original shares this node's log.
+    pub fn divergence_from_copy(&self) -> Option<Divergence> {
+        self.inner.blocking_divergence(&self.inner.network.diverged_copies())
+    }
 }
 
 impl Inner {
     pub(super) fn exclusion(&self) -> Option<Exclusion> {
-        self.network.exclusion().or_else(|| self.blocking_divergence().map(Exclusion::Diverged))
+        let divergence = || self.blocking_divergence(&self.network.divergences());
+        self.network.exclusion().or_else(|| divergence().map(Exclusion::Diverged))
     }
 
     pub(super) fn final_exclusion(&self) -> Option<Exclusion> {
@@ -30,8 +37,7 @@ impl Inner {
     }
 
     /// Returns the divergence from a voter of a shard in which this node reaches no quorum.
-    fn blocking_divergence(&self) -> Option<Divergence> {
-        let divergences = self.network.divergences();
+    fn blocking_divergence(&self, divergences: &[Divergence]) -> Option<Divergence> {
         if divergences.is_empty() {
             return None;
         }

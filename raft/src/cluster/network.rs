@@ -60,6 +60,11 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns the unreachable members under whose numbers this node has met a copied directory with another log.
+    fn diverged_copies(&self) -> Vec<Divergence> {
+        Vec::new()
+    }
+
     /// Returns the cluster ID and the number of data shards.
     fn identity(&self) -> (Uuid, u16);
 
@@ -122,6 +127,10 @@ impl ClusterNetwork for Network {
 
     fn divergences(&self) -> Vec<Divergence> {
         Self::divergences(self)
+    }
+
+    fn diverged_copies(&self) -> Vec<Divergence> {
+        Self::diverged_copies(self)
     }
 
     fn identity(&self) -> (Uuid, u16) {

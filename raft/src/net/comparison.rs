@@ -356,9 +356,11 @@ impl NetworkState {
             } else {
                 let directory = format!("a copied directory, because {divergence}");
                 self.warn_of_directory(peer, other.moves.sender, &directory);
+                self.note_diverged_copy(divergence);
             }
             return Err(io::Error::other(divergence));
         }
+        self.forget_diverged_copy(peer);
         if let Some(refuted) = known {
             self.forget_divergence(peer, refuted);
         }

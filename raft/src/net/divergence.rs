@@ -15,6 +15,7 @@ use rotabase_engine::domain::DecodeError;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::varint::Reader;
 
+use super::handshake::Purpose;
 use super::message::Address;
 use super::{Network, NetworkState};
 use crate::cluster::CONTROL_SPACE;
@@ -66,29 +67,41 @@ impl fmt::Display for Divergence {
 
 impl std::error::Error for Divergence {}
 
-/// The latest difference from each peer that this node rejects.
+/// The latest difference from each peer.
 #[derive(Debug, Default)]
-pub(super) struct Differences(RwLock<BTreeMap<NodeId, Difference>>);
+pub(super) struct Differences {
+    /// The peers that this node rejects.
+    rejected: RwLock<BTreeMap<NodeId, Difference>>,
+    /// The peers for which a copied directory was rejected. Only messages use these.
+    copies: RwLock<BTreeMap<NodeId, Difference>>,
+}
 
 impl Network {
     /// Returns the members that this node rejects because their logs differ from its own.
     pub fn divergences(&self) -> Vec<Divergence> {
-        let peers: Vec<NodeId> = self.shared.differences.0.read().keys().copied().collect();
+        let peers: Vec<NodeId> = self.shared.differences.rejected.read().keys().copied().collect();
         let members = peers.into_iter().filter(|peer| self.shared.is_member(*peer));
         members.filter_map(|peer| self.shared.divergence(peer)).collect()
+    }
+
+    /// Returns the unreachable members under whose numbers this node has met a copied directory with another log.
+    pub fn diverged_copies(&self) -> Vec<Divergence> {
+        let mut copies = self.shared.differences.copies.read().clone();
+        copies.retain(|peer, _| self.shared.is_member(*peer) && !self.reaches(*peer));
+        copies.into_iter().map(|(peer, difference)| Divergence { peer, difference }).collect()
     }
 }
 
 impl NetworkState {
     pub(super) fn divergence(&self, peer: NodeId) -> Option<Divergence> {
-        let difference = *self.differences.0.read().get(&peer)?;
+        let difference = *self.differences.rejected.read().get(&peer)?;
         Some(Divergence { peer, difference })
     }
 
     /// Rejects a peer in all shards. If that is new, logs an error and closes the connections to the peer.
     pub(super) fn note_divergence(self: &Arc<Self>, divergence: Divergence) {
         let Divergence { peer, difference } = divergence;
-        if self.differences.0.write().insert(peer, difference).is_some() {
+        if self.differences.rejected.write().insert(peer, difference).is_some() {
             return;
         }
 
@@ -99,6 +112,21 @@ impl NetworkState {
         );
         self.restart_links(peer, |_| true);
         self.save_commit_indexes();
+    }
+
+    /// Records that the log of a copied directory differs, unless its original is connected. It rejects no peer.
+    pub(super) fn note_diverged_copy(
+        self: &Arc<Self>,
+        Divergence { peer, difference }: Divergence,
+    ) {
+        if self.live(peer, Purpose::Data).is_none() {
+            self.differences.copies.write().insert(peer, difference);
+        }
+    }
+
+    /// Forgets the copies of `peer`, after one of its directories has agreed with this node's log.
+    pub(super) fn forget_diverged_copy(&self, peer: NodeId) {
+        self.differences.copies.write().remove(&peer);
     }
 
     /// Stores each commit index without waiting for the next append. After a crash, the newest entries would otherwise
@@ -115,7 +143,7 @@ impl NetworkState {
 
     /// Accepts a peer again after a comparison has refuted a difference, unless another one was found meanwhile.
     pub(super) fn forget_divergence(&self, peer: NodeId, refuted: Difference) {
-        let mut differences = self.differences.0.write();
+        let mut differences = self.differences.rejected.write();
         if differences.get(&peer) == Some(&refuted) {
             differences.remove(&peer);
             tracing::info!("the log of node {peer} no longer differs from this node's");

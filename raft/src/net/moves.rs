@@ -38,7 +38,7 @@ fn stored<T: Codec>(log: &dyn ShardLog, name: &str) -> Result<Option<T>, StoreEr
     Ok(log.meta(ShardId(0), name)?.map(|record| unpack(&record)).transpose()?)
 }
 
-/// The finding that a member has run at another address, with a newer copy of this data directory.
+/// The finding that a member has run at another address, with a copy of this data directory. That copy can be stale.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutdatedDirectory {
     /// The member that has moved.
@@ -52,9 +52,10 @@ impl OutdatedDirectory {
     pub fn remedy(&self) -> String {
         let Self { node_id, peer } = self;
         format!(
-            "Stop this node and move its data directory aside. Start node {node_id} with the newer \
-             directory, or with a copy that you take while it is stopped. If that directory is \
-             lost, start an empty one with `--join {peer}`, and then run \
+            "Stop this node and move its data directory aside. Keep it, because it can have writes \
+             that the other directory lacks. Run node {node_id} with the other directory, or with \
+             a copy that you take while it is stopped. If that directory is lost or stale, start \
+             an empty one with `--join {peer}`, and then run \
              `rotabase cluster remove {node_id} --peer {peer}`."
         )
     }
@@ -64,8 +65,8 @@ impl fmt::Display for OutdatedDirectory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "node {} has moved to another address with a copy of this data directory, which lacks \
-             its later log entries and votes",
+            "node {} has moved to another address with a copy of this data directory, and may have \
+             voted there",
             self.node_id
         )
     }

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use rotabase_database::health::NodeReport;
 use rotabase_engine::position::ShardId;
-use rotabase_raft::cluster::{AdminRequest, AdminResponse, ClusterStatus, ask};
+use rotabase_raft::cluster::{AdminRequest, AdminResponse, ClusterStatus, ask, ask_within};
 use rotabase_raft::net::Security;
 use rotabase_raft::type_config::NodeId;
 use tokio::time::Instant;
 
+use super::cluster_warnings::{how_to_remove, warnings};
 use super::error::CliError;
 use super::{print, runtime};
 use crate::address;
@@ -101,6 +103,9 @@ const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long to wait for the votes of a removed node to move before returning with a warning.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long `status` waits for the report that explains its unreachable nodes.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
 const PEER_HINT: &str = "hint: Only members of a cluster have a peer address, and its port differs \
     from that for SQL. To check a single node, use pg_isready or its console.";
 
@@ -134,7 +139,8 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         | ClusterCommand::MoveShard { no_wait, .. } => !no_wait,
         _ => false,
     };
-    let answer = runtime::new()?.block_on(async {
+    let runtime = runtime::new()?;
+    let answer = runtime.block_on(async {
         let answer = match request {
             AdminRequest::Remove(node_id) => remove(&peer, &security, node_id).await?,
             _ => put(&peer, Arc::clone(&security), &request).await?,
@@ -149,7 +155,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
     match answer {
         AdminResponse::Status(status) => {
             describe(&status).iter().try_for_each(|line| print(line))?;
-            warn_of_system_voters(&status);
+            runtime.block_on(warn_of_outages(&peer, &*security, &status));
             Ok(())
         }
         AdminResponse::Done
@@ -285,21 +291,6 @@ fn check_moves(request: &AdminRequest, status: &ClusterStatus) -> Result<(), Cli
     Ok(())
 }
 
-/// Returns the steps that remove an unreachable node and keep the configured number of voters.
-fn how_to_remove(status: &ClusterStatus, lost: NodeId) -> String {
-    let (drained, eligible): (Vec<_>, Vec<_>) =
-        status.members.iter().filter(|it| it.connected).partition(|it| it.draining);
-
-    let first_step = if eligible.len() >= usize::from(status.voters) {
-        String::new()
-    } else if let Some(member) = drained.first() {
-        format!("add a node or run `rotabase cluster undrain {}`, and then ", member.node_id)
-    } else {
-        "add a node, and then ".to_owned()
-    };
-    format!("If it is lost, {first_step}run `rotabase cluster remove {lost}`.")
-}
-
 fn how_to_add(peer: &str) -> String {
     format!(
         "rotabase start --data DIRECTORY --peer HOST:PORT --join {peer}  # run on the new host, with an empty directory"
@@ -335,18 +326,21 @@ fn describe_system_shard(status: &ClusterStatus) -> String {
     format!("; system shard: voters {voters}{moving}, leader {leader}")
 }
 
-/// Warns of unreachable voters of the system shard, which the column `votes` does not count.
+/// Prints the causes of unreachable nodes, and their remedies.
 #[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
-fn warn_of_system_voters(status: &ClusterStatus) {
-    let absent = status.members.iter().filter(|it| !it.connected && !status.removed);
-    for node in absent.map(|it| it.node_id) {
-        if status.system.iter().any(|shard| shard.voters.contains(&node)) {
-            eprintln!(
-                "WARNING: node {node} is unreachable, and votes in the system shard. Restart it. If it is \
-                 running, its /readyz names the cause. {}",
-                how_to_remove(status, node)
-            );
-        }
+async fn warn_of_outages(peer: &str, security: &dyn Security, status: &ClusterStatus) {
+    let is_whole = status.members.iter().all(|it| it.connected);
+    let report = if is_whole { None } else { report(peer, security).await };
+    for warning in warnings(status, &report.unwrap_or_default()) {
+        eprintln!("WARNING: {warning}");
+    }
+}
+
+/// Returns the report of the node at `peer`, or `None` if it sends none. That must not change the exit status.
+async fn report(peer: &str, security: &dyn Security) -> Option<NodeReport> {
+    match ask_within(peer, security, &AdminRequest::Report, REPORT_TIMEOUT).await {
+        Ok(Ok(AdminResponse::Report(report))) => serde_json::from_str(&report).ok(),
+        _ => None,
     }
 }
 

@@ -7,6 +7,7 @@ mod build_info;
 mod certificates;
 mod check;
 mod cluster;
+mod cluster_warnings;
 mod demo;
 mod demo_schedule;
 mod directory;

@@ -409,10 +409,13 @@ impl Health for DatabaseHealth {
 }
 
 /// Explains why a node is not ready. A node that rejects the leader is not excluded while it still reaches a quorum,
-/// which happens if it compared its log with a follower that had not yet applied the leader's entries.
+/// which happens if it compared its log with a follower that had not yet applied the leader's entries. Nor is a node
+/// whose peers were restored at new addresses.
 fn missing_leader(shard: ShardId, cluster: Option<&Cluster>) -> String {
     let missing = format!("shard {shard} has no leader reachable from this node");
-    match cluster.map(Cluster::divergences).unwrap_or_default().first() {
+    let divergence =
+        |it: &Cluster| it.divergences().first().copied().or_else(|| it.divergence_from_copy());
+    match cluster.and_then(divergence) {
         None => missing,
         Some(divergence) => format!(
             "{missing}, and {divergence}. Keep this node's data directory, which may be the only \

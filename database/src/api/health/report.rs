@@ -1,4 +1,4 @@
-//! The state of each node and of the connections between nodes, for the console's Cluster page.
+//! The state of each node and of the connections between nodes, for the console's Cluster page and `cluster status`.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use rotabase_raft::NodeMetrics;
+use rotabase_raft::cluster::Cluster;
+use rotabase_raft::net::Exclusion;
 
 use super::DatabaseHealth;
 use crate::state::node::Database;
@@ -88,6 +90,11 @@ impl DatabaseHealth {
         let now = shared.config.clock.now_microseconds();
         let sessions = shared.sessions.rows(&shared.objects.current());
         let system = shared.membership().into_iter().flat_map(|it| it.status().system);
+        let divergences = shared.membership().into_iter().flat_map(Cluster::divergences);
+        let exclusion = shared.membership().and_then(|cluster| {
+            cluster.exclusion().or_else(|| cluster.divergence_from_copy().map(Exclusion::Diverged))
+        });
+
         NodeReport {
             version: self.version.get().cloned().unwrap_or_default(),
             free_bytes: shared.reserve.free_bytes(),
@@ -98,6 +105,8 @@ impl DatabaseHealth {
             archive_failures: shared.monitoring.archive_failures.load(Ordering::Relaxed),
             system_voters: system.flat_map(|shard| shard.voters).map(|id| id.0).collect(),
             streams: shared.running.streams.reports(&sessions, now),
+            exclusion: exclusion.map(|it| format!("{it}. {}", it.remedy())),
+            divergences: divergences.map(|it| (it.peer.0, it.to_string())).collect(),
         }
     }
 }

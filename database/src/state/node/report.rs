@@ -1,5 +1,6 @@
 //! The state that a node reports to its console and to the other members.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
@@ -29,6 +30,10 @@ pub struct NodeReport {
     pub system_voters: Vec<u32>,
     /// The read replicas and backups that stream the log from this node.
     pub streams: Vec<StreamReport>,
+    /// The cause that keeps this member from working with its cluster, followed by the remedy.
+    pub exclusion: Option<String>,
+    /// The members that this node rejects, by number, each with a clause that locates the difference between the logs.
+    pub divergences: BTreeMap<u32, String>,
 }
 
 /// One read replica or running backup, as its upstream node sees it.

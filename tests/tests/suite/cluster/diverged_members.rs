@@ -22,7 +22,10 @@ fn term(server: &Server) -> u64 {
 
 /// Returns a stopped cluster of three nodes, with a snapshot of each.
 fn stop_and_take_snapshots() -> Cluster {
-    let mut cluster = Cluster::start_with_shards(3, 1);
+    with_snapshots(Cluster::start_with_shards(3, 1))
+}
+
+fn with_snapshots(mut cluster: Cluster) -> Cluster {
     (1..=3).for_each(|node| cluster.stop(node));
     for node in 1..=3 {
         copy_directory(&cluster.data(node), &cluster.data(node).with_extension("snapshot"));
@@ -32,7 +35,10 @@ fn stop_and_take_snapshots() -> Cluster {
 
 /// Starts three nodes, takes a snapshot of each, and then writes `AAA` to all.
 fn start_with_snapshots() -> Cluster {
-    let mut cluster = stop_and_take_snapshots();
+    write_after_snapshots(stop_and_take_snapshots())
+}
+
+fn write_after_snapshots(mut cluster: Cluster) -> Cluster {
     (1..=3).for_each(|node| cluster.restart(node));
 
     insert(cluster.node(1), "AAA");
@@ -101,6 +107,12 @@ fn a_restored_quorum_continues_without_the_member_that_has_the_lost_rows() {
         [third.metric(excluded), first.metric(excluded), first.metric("rotabase_diverged_members")];
     assert_eq!(metrics.map(|it| it.to_string()), ["1", "0", "1"]);
 
+    // Neither side's status advises a restart, which would lose the finding.
+    for (node, advice) in [(3, KEEP), (1, "Keep the data directories of both")] {
+        let warnings = cluster.wait_for_warning(node, DIFFER);
+        assert!(warnings.contains(advice) && warnings.lines().count() == 1, "{warnings}");
+    }
+
     // The manual's remedy replaces the node.
     cluster.stop(3);
     fs::remove_dir_all(cluster.data(3)).unwrap();
@@ -111,6 +123,53 @@ fn a_restored_quorum_continues_without_the_member_that_has_the_lost_rows() {
         let members = cluster.node(1).metric("rotabase_diverged_members");
         if members < 1.0 { Ok(()) } else { Err(members.to_string()) }
     });
+}
+
+/// Checks that a node that is not excluded explains its missing leader with a divergence.
+fn check_missing_leader(server: &Server) {
+    wait_for_readiness(server, "no leader reachable from this node, and the logs of this node and");
+    wait_for_readiness(server, KEEP);
+    assert!(server.metric("rotabase_member_excluded{reason=\"diverged\"}") < 1.0);
+}
+
+#[test]
+fn a_member_whose_peers_were_restored_at_new_addresses_reports_that_the_logs_differ() {
+    let mut cluster = start_with_snapshots();
+    for node in [3, 2, 1] {
+        cluster.stop(node);
+    }
+    for node in [1, 2] {
+        restore(&cluster, node);
+        cluster.change_peer_address(node);
+        cluster.restart(node);
+    }
+    insert(cluster.node(1), "BBB");
+    cluster.node(2).wait_for_output(CODES, "BBB");
+
+    cluster.restart(3);
+    check_missing_leader(cluster.node(3));
+    assert!(cluster.node(3).metric("rotabase_diverged_members") < 1.0);
+    let warnings = cluster.wait_for_warning(3, DIFFER);
+    assert!(warnings.contains(KEEP) && warnings.lines().count() == 1, "{warnings}");
+}
+
+#[test]
+fn a_member_without_a_leader_reports_its_divergence_from_a_learner() {
+    let cluster = Cluster::start_with_shards(3, 1);
+    for command in [["voters", "1"], ["drain", "2"], ["drain", "3"]] {
+        eventually("only the first node votes", || {
+            let printed = cluster.command(1, &command);
+            if printed.success { Ok(()) } else { Err(printed.err) }
+        });
+    }
+
+    let mut cluster = write_after_snapshots(with_snapshots(cluster));
+    restore_quorum(&mut cluster);
+    cluster.restart(3);
+    cluster.node(2).wait_for_log(DIFFER);
+
+    cluster.kill(1);
+    check_missing_leader(cluster.node(2));
 }
 
 /// Waits until the third node is rejected. It may also agree with the others, if an election has overwritten one history.

@@ -125,6 +125,10 @@ fn leader_with_a_hung_disk_is_replaced_and_returns_with_its_disk() {
     assert!(leader.http("/healthz").0.contains("200"));
     assert!(leader.metric(r#"rotabase_member_excluded{reason="hung_disk"}"#) > 0.0);
 
+    let warnings = cluster.wait_for_warning(1, "disk hangs");
+    assert!(warnings.contains("rejoins when its disk responds"), "{warnings}");
+    assert_eq!(warnings.lines().count(), 1, "{warnings}");
+
     insert(cluster.node(2), "HAM");
     assert_ne!(cluster.shards(2)[0].0, "1");
     assert!(is_writable(cluster.node(2)));

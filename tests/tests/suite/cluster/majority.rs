@@ -68,6 +68,25 @@ fn fewer_voters_are_chosen_among_the_running_nodes() {
 }
 
 #[test]
+fn the_status_advises_a_replacement_only_while_a_quorum_is_left() {
+    let mut cluster = Cluster::start_with_shards(3, 2);
+    cluster.kill(3);
+    let warnings = cluster.wait_for_warning(1, "add a node, and then run");
+    assert!(
+        warnings.contains("node 3 is unreachable") && !warnings.contains("quorum"),
+        "{warnings}"
+    );
+
+    cluster.kill(2);
+    let warnings = cluster
+        .wait_for_warning(1, "node 1 reaches no quorum in the system shard and shards 0, 1,");
+    let steps =
+        ["on the other nodes", "restart them", "rotabase recover"].map(|it| warnings.find(it));
+    assert!(steps[0].is_some() && steps.is_sorted(), "{warnings}");
+    assert!(!warnings.contains("add a node") && !warnings.contains("cluster remove"), "{warnings}");
+}
+
+#[test]
 fn empty_node_replaces_the_dead_member_at_its_address() {
     let mut cluster = Cluster::start_with_shards(3, 2);
     cluster.node(1).run(WRITE);

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::command::rotabase;
 use rotabase_tests::files::copy_directory;
 use rotabase_tests::server::Server;
 
@@ -31,7 +32,9 @@ fn check_stopped(server: &Server) {
     let (status, reason) = server.http("/readyz");
     assert!(status.contains("503") && reason.contains(MOVED), "{status}: {reason}");
     let error = server.psql_with(&VERBOSE, "SELECT 1;").err;
-    assert!(error.contains("57P03") && error.contains("with the newer directory"), "{error}");
+    assert!(error.contains("57P03") && error.contains("with the other directory"), "{error}");
+    // The copy that has moved can be the stale one.
+    assert!(error.contains("Keep it") && !error.contains("newer"), "{error}");
     assert!(server.metric("rotabase_member_excluded{reason=\"outdated\"}") > 0.0);
 }
 
@@ -49,6 +52,8 @@ fn an_older_directory_forms_no_quorum_with_a_member_that_knew_of_the_move() {
     cluster.restart(2);
     let mut stopped = Server::start_on(&older, &["--peer", &address]);
     check_stopped(&stopped);
+    let warnings = rotabase(&["cluster", "status", "--peer", &address]).err;
+    assert!(warnings.contains(MOVED) && warnings.lines().count() == 1, "{warnings}");
     cluster.node(2).wait_for_log("node 3 with a directory from before its move");
     let error = cluster.node(2).psql_with(&VERBOSE, CODES).err;
     assert!(error.contains("57P03"), "{error}");
