@@ -4,15 +4,9 @@ use num_bigint::BigInt;
 use num_integer::Integer;
 use num_traits::{Signed, ToPrimitive, Zero};
 
-use super::{SCALE_MAX, checked, digits_of, power_of_ten, small, small_power};
+use super::{SCALE_MAX, checked, digits_of, power_of_ten, result_scale, small};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
 use crate::error::{Result, division_by_zero};
-
-/// The minimum number of significant digits in a quotient (`NUMERIC_MIN_SIG_DIGITS`).
-const SIGNIFICANT_DIGITS_MIN: i64 = 16;
-
-/// The maximum scale chosen for an inexact result (`NUMERIC_MAX_DISPLAY_SCALE`).
-pub(crate) const DISPLAY_SCALE_MAX: i64 = 1000;
 
 /// Rescales a coefficient to a larger or equal scale.
 fn raise(coefficient: &BigInt, from: u32, to: u32) -> BigInt {
@@ -100,7 +94,7 @@ impl Numeric {
     /// `self / other`, with at least 16 significant digits and at least the scale of each operand.
     pub fn div(&self, other: &Self) -> Result<Self> {
         let scale = match (self, other) {
-            (Finite { .. }, Finite { .. }) => self.quotient_scale(other),
+            (Finite { .. }, Finite { .. }) => result_scale::of_quotient(self, other),
             _ => 0,
         };
         self.div_to_scale(other, scale)
@@ -137,43 +131,6 @@ impl Numeric {
             (_, Finite { .. }) => Ok(infinity(self.signum() * other.signum())),
             _ => Ok(NaN),
         }
-    }
-
-    /// Chooses the scale of a quotient (`select_div_scale`).
-    fn quotient_scale(&self, other: &Self) -> u32 {
-        let (weight1, first1) = self.leading();
-        let (weight2, first2) = other.leading();
-        let weight = weight1 - weight2 - i64::from(first1 <= first2);
-        let wanted = SIGNIFICANT_DIGITS_MIN - weight * 4;
-        let scale = wanted
-            .max(i64::from(self.scale()))
-            .max(i64::from(other.scale()))
-            .clamp(0, DISPLAY_SCALE_MAX);
-        u32::try_from(scale).unwrap_or(0)
-    }
-
-    /// Returns the weight and value of the leading digit in base 10,000, the base that PostgreSQL computes in.
-    pub(crate) fn leading(&self) -> (i64, u32) {
-        let Finite { coefficient, scale } = self else { return (0, 0) };
-        if coefficient.is_zero() {
-            return (0, 0);
-        }
-        let digits = i64::try_from(digits_of(coefficient)).unwrap_or(i64::MAX);
-        let whole = digits - i64::from(*scale);
-        let weight = (whole - 1).div_euclid(4);
-        let taken = whole - weight * 4;
-        if let Ok(dropped) = u32::try_from(digits - taken)
-            && let (Some(small), Some(power)) = (coefficient.to_i128(), small_power(dropped))
-        {
-            return (weight, u32::try_from((small / power).unsigned_abs()).unwrap_or(0));
-        }
-        let magnitude = coefficient.abs();
-        let first = if digits > taken {
-            magnitude / power_of_ten(u32::try_from(digits - taken).unwrap_or(0))
-        } else {
-            magnitude * power_of_ten(u32::try_from(taken - digits).unwrap_or(0))
-        };
-        (weight, first.to_u32().unwrap_or(0))
     }
 
     /// Returns the quotient, truncated to an integer.

@@ -2,9 +2,12 @@
 //!
 //! A finite value is an integer coefficient and a display scale. Results are rounded half away from zero.
 //! [`arithmetic`] implements the basic operations, and [`transcendental`] implements roots, logarithms and powers.
+//! [`result_scale`] chooses the scale of inexact results.
 
 mod arithmetic;
 mod convert;
+mod result_scale;
+mod series;
 mod transcendental;
 
 use std::cmp::Ordering;

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may unwrap")]
 
+mod cancellation;
 mod forms;
 mod jsonb;
 mod nesting;
