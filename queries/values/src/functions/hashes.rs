@@ -1,4 +1,7 @@
 //! PostgreSQL's string hash functions `hashtext` and `hashtextextended`, often used to derive advisory lock keys.
+//!
+//! The hash is Bob Jenkins's lookup3 (2006, public domain) on little-endian words. PostgreSQL's results differ from
+//! lookup3's in the initial value, the seed and the last block. Clients store hashes, so none may ever change.
 
 use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
@@ -21,63 +24,69 @@ static FUNCTIONS: &[ScalarFunction] = &[
     }),
 ];
 
-/// The state of PostgreSQL's variant of Bob Jenkins' hash.
-struct JenkinsState {
-    a: u32,
-    b: u32,
-    c: u32,
-}
+/// Each word of the state starts as this value plus the length of the input in bytes.
+const INITIAL: u32 = 0x9e73_5650;
 
-impl JenkinsState {
-    fn mix(&mut self) {
-        let Self { a, b, c } = self;
-        for (first, second, third) in [(4, 6, 8), (16, 19, 4)] {
-            *a = a.wrapping_sub(*c) ^ c.rotate_left(first);
-            *c = c.wrapping_add(*b);
-            *b = b.wrapping_sub(*a) ^ a.rotate_left(second);
-            *a = a.wrapping_add(*c);
-            *c = c.wrapping_sub(*b) ^ b.rotate_left(third);
-            *b = b.wrapping_add(*a);
-        }
-    }
+/// The rotations in the rounds of lookup3's `mix`.
+const MIX_ROTATIONS: [u32; 6] = [4, 6, 8, 16, 19, 4];
 
-    fn finish(&mut self) {
-        let Self { a, b, c } = self;
-        *c = (*c ^ *b).wrapping_sub(b.rotate_left(14));
-        *a = (*a ^ *c).wrapping_sub(c.rotate_left(11));
-        *b = (*b ^ *a).wrapping_sub(a.rotate_left(25));
-        *c = (*c ^ *b).wrapping_sub(b.rotate_left(16));
-        *a = (*a ^ *c).wrapping_sub(c.rotate_left(4));
-        *b = (*b ^ *a).wrapping_sub(a.rotate_left(14));
-        *c = (*c ^ *b).wrapping_sub(b.rotate_left(24));
-    }
-}
+/// The rotations in the rounds of lookup3's `final`.
+const FINAL_ROTATIONS: [u32; 7] = [14, 11, 25, 16, 4, 14, 24];
 
-/// Returns the high and low halves of the seeded 64-bit hash. With seed 0, the low half is the 32-bit hash.
+/// Returns the high and low halves of the seeded 64-bit hash.
+///
+/// A seed other than zero acts as an extra first block, whose words are its high half, its low half and zero. Every
+/// full block of 12 bytes is mixed, even at the end of the input. The remaining 0 to 11 bytes form the last block, in
+/// which the third word is shifted up by one byte.
 fn hash(bytes: &[u8], seed: u64) -> (u32, u32) {
-    let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-    let start = 0x9e37_79b9_u32.wrapping_add(length).wrapping_add(3_923_095);
-    let mut state = JenkinsState { a: start, b: start, c: start };
+    let [_, length] = halves(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
+    let mut state = [INITIAL.wrapping_add(length); 3];
     if seed != 0 {
-        let [s0, s1, s2, s3, s4, s5, s6, s7] = seed.to_be_bytes();
-        state.a = state.a.wrapping_add(u32::from_be_bytes([s0, s1, s2, s3]));
-        state.b = state.b.wrapping_add(u32::from_be_bytes([s4, s5, s6, s7]));
-        state.mix();
+        let [high, low] = halves(seed);
+        state = mix(add(state, [high, low, 0]));
     }
-    let (words, rest) = bytes.as_chunks::<12>();
-    let word =
-        |bytes: &[u8]| bytes.iter().rev().fold(0_u32, |word, byte| (word << 8) | u32::from(*byte));
-    for chunk in words {
-        state.a = state.a.wrapping_add(word(&chunk[..4]));
-        state.b = state.b.wrapping_add(word(&chunk[4..8]));
-        state.c = state.c.wrapping_add(word(&chunk[8..]));
-        state.mix();
+
+    let (blocks, rest) = bytes.as_chunks::<12>();
+    for block in blocks {
+        state = mix(add(state, words(block)));
     }
-    let part = |from: usize, to: usize| word(&rest[from.min(rest.len())..to.min(rest.len())]);
-    state.a = state.a.wrapping_add(part(0, 4));
-    state.b = state.b.wrapping_add(part(4, 8));
-    // The lowest byte of `c` is reserved for the length.
-    state.c = state.c.wrapping_add(part(8, 12) << 8);
-    state.finish();
-    (state.b, state.c)
+
+    let mut padded = [0; 12];
+    padded[..rest.len()].copy_from_slice(rest);
+    let [first, second, third] = words(&padded);
+    finish(add(state, [first, second, third << 8]))
+}
+
+/// Returns the high and low halves of a number.
+fn halves(value: u64) -> [u32; 2] {
+    let [high @ .., _, _, _, _] = value.to_be_bytes();
+    let [_, _, _, _, low @ ..] = value.to_be_bytes();
+    [high, low].map(u32::from_be_bytes)
+}
+
+fn words(block: &[u8; 12]) -> [u32; 3] {
+    let (words, _) = block.as_chunks::<4>();
+    [words[0], words[1], words[2]].map(u32::from_le_bytes)
+}
+
+fn add(state: [u32; 3], block: [u32; 3]) -> [u32; 3] {
+    std::array::from_fn(|at| state[at].wrapping_add(block[at]))
+}
+
+/// Scrambles the state between blocks. The words change roles after each round, and are back in order after six.
+fn mix(state: [u32; 3]) -> [u32; 3] {
+    MIX_ROTATIONS.into_iter().fold(state, |[target, next, source], rotation| {
+        let changed = target.wrapping_sub(source) ^ source.rotate_left(rotation);
+        [next, source.wrapping_add(next), changed]
+    })
+}
+
+/// Scrambles the state after the last block. Each round changes one word by its predecessor, starting with the third.
+/// The last two words to change are the hash.
+fn finish([first, second, third]: [u32; 3]) -> (u32, u32) {
+    let round = |[target, next, source]: [u32; 3], rotation| {
+        [next, source, (target ^ source).wrapping_sub(source.rotate_left(rotation))]
+    };
+    let [_, high, low] = FINAL_ROTATIONS.into_iter().fold([third, first, second], round);
+    (high, low)
 }
