@@ -1,6 +1,7 @@
 //! Aggregate functions. Each is an accumulator that receives the rows of one group.
 
 mod collect;
+mod deviations;
 mod logic;
 mod min_max;
 mod ordered;

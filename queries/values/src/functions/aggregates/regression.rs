@@ -1,82 +1,15 @@
 //! Correlation, covariance and linear regression over pairs of floats.
+//!
+//! The first argument is the dependent variable `y`. The order of the operations in each formula decides the last bit,
+//! and is the one that reproduces the results of PostgreSQL 15.
 
+use super::deviations::{Column, check_overflow, divisor};
 use crate::Datum;
 use crate::PgType::*;
 use crate::context::EvalContext;
 use crate::error::Result;
-use crate::float_casts::to_f64;
 use crate::functions::define::aggregate;
-use crate::functions::floats::overflow;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
-
-/// The count, sums and sums of squared deviations of (y, x) pairs, where y is dependent (`float8_regr_accum`).
-#[derive(Clone, Copy, Debug, Default)]
-struct Sums {
-    count: i64,
-    x: f64,
-    xx: f64,
-    y: f64,
-    yy: f64,
-    xy: f64,
-}
-
-impl Sums {
-    fn n(&self) -> f64 {
-        to_f64(self.count)
-    }
-
-    fn add(&mut self, y: f64, x: f64) -> Result<()> {
-        let (before, old) = (self.n(), *self);
-        self.count += 1;
-        self.x += x;
-        self.y += y;
-        if before > 0.0 {
-            let (step_x, step_y) = (x * self.n() - self.x, y * self.n() - self.y);
-            let scale = 1.0 / (self.n() * before);
-            self.xx += step_x * step_x * scale;
-            self.yy += step_y * step_y * scale;
-            self.xy += step_x * step_y * scale;
-            let sums = [self.x, self.xx, self.y, self.yy, self.xy];
-            if sums.iter().any(|it| it.is_infinite()) {
-                if [old.x, x, old.y, y].iter().all(|it| !it.is_infinite()) {
-                    return Err(overflow());
-                }
-                self.xx = if self.xx.is_infinite() { f64::NAN } else { self.xx };
-                self.yy = if self.yy.is_infinite() { f64::NAN } else { self.yy };
-                self.xy = if self.xy.is_infinite() { f64::NAN } else { self.xy };
-            }
-            return Ok(());
-        }
-        if !x.is_finite() {
-            (self.xx, self.xy) = (f64::NAN, f64::NAN);
-        }
-        if !y.is_finite() {
-            (self.yy, self.xy) = (f64::NAN, f64::NAN);
-        }
-        Ok(())
-    }
-}
-
-/// A regression aggregate: `of` computes its result from the sums, and fewer than `least` rows give null.
-#[derive(Debug)]
-struct Regression {
-    sums: Sums,
-    of: fn(&Sums) -> Option<f64>,
-    least: i64,
-}
-
-impl Accumulator for Regression {
-    fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
-        self.sums.add(arguments.float8(0)?, arguments.float8(1)?)
-    }
-
-    fn value(&self, _: &EvalContext) -> Result<Datum> {
-        if self.sums.count < self.least {
-            return Ok(Datum::Null);
-        }
-        Ok((self.of)(&self.sums).map_or(Datum::Null, Datum::Float8))
-    }
-}
 
 /// The state of `regr_count`.
 #[derive(Debug, Default)]
@@ -93,22 +26,109 @@ impl Accumulator for Pairs {
     }
 }
 
-fn regression(least: i64, of: fn(&Sums) -> Option<f64>) -> Box<dyn Accumulator> {
-    Box::new(Regression { sums: Sums::default(), of, least })
+/// The running sums from which every statistic follows.
+#[derive(Debug, Default)]
+struct Sums {
+    count: f64,
+    x: Column,
+    y: Column,
+    /// The sum of the products of both columns' deviations from their means.
+    products: f64,
+}
+
+impl Sums {
+    /// Adds a row. A value that is infinite or NaN makes the squares of its column NaN, and the products too.
+    ///
+    /// A sum that overflows is an error, even if the statistic does not need it. Once either column has an infinite
+    /// value or total, a sum of squares or products that overflows becomes NaN instead.
+    fn add(&mut self, y: f64, x: f64) -> Result<()> {
+        let inputs = [x, y, self.x.total, self.y.total];
+
+        self.count += 1.0;
+        let (dx, dy) = (self.x.advance(x, self.count), self.y.advance(y, self.count));
+        // Multiplying by the reciprocal rounds differently from the division in `var_pop`.
+        let weight = divisor(self.count).recip();
+        self.x.squares += dx * dx * weight;
+        self.y.squares += dy * dy * weight;
+        self.products += dx * dy * weight;
+
+        let sums = [self.x.total, self.y.total, self.x.squares, self.y.squares, self.products];
+        check_overflow(&sums, &inputs)?;
+        for sum in [&mut self.x.squares, &mut self.y.squares, &mut self.products] {
+            if sum.is_infinite() {
+                *sum = f64::NAN;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the sample covariance, which needs two rows.
+    fn sample_covariance(&self) -> Option<f64> {
+        (self.count > 1.0).then(|| self.products / (self.count - 1.0))
+    }
+
+    /// Returns the correlation coefficient, which is undefined if either column is constant.
+    fn correlation(&self) -> Option<f64> {
+        let (xx, yy) = (varying(self.x)?, varying(self.y)?);
+        Some(self.products / (xx * yy).sqrt())
+    }
+
+    /// Returns the coefficient of determination. It is undefined if `x` is constant, and 1 if only `y` is.
+    fn determination(&self) -> Option<f64> {
+        let xx = varying(self.x)?;
+        Some(varying(self.y).map_or(1.0, |yy| self.products * self.products / (xx * yy)))
+    }
+
+    /// Returns the slope of the least-squares line, which is undefined if `x` is constant.
+    fn slope(&self) -> Option<f64> {
+        Some(self.products / varying(self.x)?)
+    }
+
+    /// Returns the value of the least-squares line at `x = 0`, which is undefined if `x` is constant.
+    fn intercept(&self) -> Option<f64> {
+        Some((self.y.total - self.x.total * self.products / varying(self.x)?) / self.count)
+    }
+}
+
+/// Returns the sum of squares of a column, or `None` if the column is constant.
+fn varying(column: Column) -> Option<f64> {
+    (column.squares != 0.0).then_some(column.squares)
+}
+
+/// The state of a statistic. Its result is null if there are no rows, or if `formula` returns `None`.
+#[derive(Debug)]
+struct Statistic {
+    sums: Sums,
+    formula: fn(&Sums) -> Option<f64>,
+}
+
+impl Accumulator for Statistic {
+    fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
+        self.sums.add(arguments.float8(0)?, arguments.float8(1)?)
+    }
+
+    fn value(&self, _: &EvalContext) -> Result<Datum> {
+        let result = if self.sums.count > 0.0 { (self.formula)(&self.sums) } else { None };
+        Ok(result.map_or(Datum::Null, Datum::Float8))
+    }
+}
+
+fn statistic(formula: fn(&Sums) -> Option<f64>) -> Box<dyn Accumulator> {
+    Box::new(Statistic { sums: Sums::default(), formula })
 }
 
 #[rustfmt::skip]
 pub(super) static FUNCTIONS: &[AggregateFunction] = &[
     aggregate(2818, "regr_count", &[Float8, Float8], Int8, |_| Box::new(Pairs::default())),
-    aggregate(2819, "regr_sxx", &[Float8, Float8], Float8, |_| regression(1, |s| Some(s.xx))),
-    aggregate(2820, "regr_syy", &[Float8, Float8], Float8, |_| regression(1, |s| Some(s.yy))),
-    aggregate(2821, "regr_sxy", &[Float8, Float8], Float8, |_| regression(1, |s| Some(s.xy))),
-    aggregate(2822, "regr_avgx", &[Float8, Float8], Float8, |_| regression(1, |s| Some(s.x / s.n()))),
-    aggregate(2823, "regr_avgy", &[Float8, Float8], Float8, |_| regression(1, |s| Some(s.y / s.n()))),
-    aggregate(2827, "covar_pop", &[Float8, Float8], Float8, |_| regression(1, |s| Some(s.xy / s.n()))),
-    aggregate(2828, "covar_samp", &[Float8, Float8], Float8, |_| regression(2, |s| Some(s.xy / (s.n() - 1.0)))),
-    aggregate(2829, "corr", &[Float8, Float8], Float8, |_| regression(1, |s| (s.xx != 0.0 && s.yy != 0.0).then(|| s.xy / (s.xx * s.yy).sqrt()))),
-    aggregate(2824, "regr_r2", &[Float8, Float8], Float8, |_| regression(1, |s| (s.xx != 0.0).then(|| if s.yy == 0.0 { 1.0 } else { s.xy * s.xy / (s.xx * s.yy) }))),
-    aggregate(2825, "regr_slope", &[Float8, Float8], Float8, |_| regression(1, |s| (s.xx != 0.0).then(|| s.xy / s.xx))),
-    aggregate(2826, "regr_intercept", &[Float8, Float8], Float8, |_| regression(1, |s| (s.xx != 0.0).then(|| (s.y - s.x * s.xy / s.xx) / s.n()))),
+    aggregate(2819, "regr_sxx", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.x.squares))),
+    aggregate(2820, "regr_syy", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.y.squares))),
+    aggregate(2821, "regr_sxy", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.products))),
+    aggregate(2822, "regr_avgx", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.x.total / it.count))),
+    aggregate(2823, "regr_avgy", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.y.total / it.count))),
+    aggregate(2827, "covar_pop", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.products / it.count))),
+    aggregate(2828, "covar_samp", &[Float8, Float8], Float8, |_| statistic(Sums::sample_covariance)),
+    aggregate(2829, "corr", &[Float8, Float8], Float8, |_| statistic(Sums::correlation)),
+    aggregate(2824, "regr_r2", &[Float8, Float8], Float8, |_| statistic(Sums::determination)),
+    aggregate(2825, "regr_slope", &[Float8, Float8], Float8, |_| statistic(Sums::slope)),
+    aggregate(2826, "regr_intercept", &[Float8, Float8], Float8, |_| statistic(Sums::intercept)),
 ];

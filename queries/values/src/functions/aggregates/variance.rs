@@ -1,12 +1,11 @@
-//! Variance and standard deviation. Integers and `numeric` use exact sums, and floats use the Youngs-Cramer algorithm.
+//! Variance and standard deviation. Integers and `numeric` use exact sums.
 
+use super::deviations::{Column, check_overflow, divisor};
 use crate::Datum;
 use crate::PgType::*;
 use crate::context::EvalContext;
 use crate::error::Result;
-use crate::float_casts::to_f64;
 use crate::functions::define::aggregate;
-use crate::functions::floats::overflow;
 use crate::functions::function::downcast;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
@@ -94,50 +93,6 @@ impl Accumulator for Exact {
     }
 }
 
-/// The state for floats: the count, the sum, and the sum of squared deviations from the mean.
-#[derive(Debug)]
-struct Floats {
-    measure: Measure,
-    count: i64,
-    sum: f64,
-    differences: f64,
-}
-
-impl Accumulator for Floats {
-    fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
-        let value = match arguments {
-            [Datum::Float4(it)] => f64::from(*it),
-            _ => arguments.float8(0)?,
-        };
-        let before = to_f64(self.count);
-        let sum_before = self.sum;
-        self.count += 1;
-        self.sum += value;
-        if before > 0.0 {
-            let count = to_f64(self.count);
-            let step = value * count - self.sum;
-            self.differences += step * step / (count * before);
-            if self.sum.is_infinite() || self.differences.is_infinite() {
-                if !sum_before.is_infinite() && !value.is_infinite() {
-                    return Err(overflow());
-                }
-                self.differences = f64::NAN;
-            }
-        } else if !value.is_finite() {
-            self.differences = f64::NAN;
-        }
-        Ok(())
-    }
-
-    fn value(&self, _: &EvalContext) -> Result<Datum> {
-        if self.count <= i64::from(self.measure.sample) {
-            return Ok(Datum::Null);
-        }
-        let variance = self.differences / to_f64(self.count - i64::from(self.measure.sample));
-        Ok(Datum::Float8(if self.measure.root { variance.sqrt() } else { variance }))
-    }
-}
-
 fn exact(sample: bool, root: bool) -> Box<dyn Accumulator> {
     let (sum, squares) = (crate::Numeric::zero(), crate::Numeric::zero());
     Box::new(Exact {
@@ -150,8 +105,43 @@ fn exact(sample: bool, root: bool) -> Box<dyn Accumulator> {
     })
 }
 
+/// The state for floats. The last bits of the result depend on the order of the rows, so states cannot be merged.
+///
+/// An input that is infinite or NaN makes the result NaN. Finite inputs whose sums overflow are an error.
+#[derive(Debug)]
+struct Floats {
+    measure: Measure,
+    count: f64,
+    column: Column,
+}
+
+impl Accumulator for Floats {
+    fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
+        let value = match arguments {
+            [Datum::Float4(it)] => f64::from(*it),
+            _ => arguments.float8(0)?,
+        };
+        let inputs = [value, self.column.total];
+
+        self.count += 1.0;
+        let deviation = self.column.advance(value, self.count);
+        self.column.squares += deviation * deviation / divisor(self.count);
+        check_overflow(&[self.column.total, self.column.squares], &inputs)
+    }
+
+    fn value(&self, _: &EvalContext) -> Result<Datum> {
+        let degrees_of_freedom = self.count - f64::from(self.measure.sample);
+        if degrees_of_freedom < 1.0 {
+            return Ok(Datum::Null);
+        }
+        let variance = self.column.squares / degrees_of_freedom;
+        Ok(Datum::Float8(if self.measure.root { variance.sqrt() } else { variance }))
+    }
+}
+
+/// Returns an accumulator for the sample or population variance of floats, or for its square root.
 fn floats(sample: bool, root: bool) -> Box<dyn Accumulator> {
-    Box::new(Floats { measure: Measure { sample, root }, count: 0, sum: 0.0, differences: 0.0 })
+    Box::new(Floats { measure: Measure { sample, root }, count: 0.0, column: Column::default() })
 }
 
 #[rustfmt::skip]
