@@ -2,7 +2,7 @@
 
 use super::define::f;
 use super::integers::out_of_range;
-use super::{Arguments, FunctionTable, ScalarFunction};
+use super::{Arguments, FunctionTable, ScalarFunction, degrees};
 use crate::PgType::{self, *};
 use crate::compare::float8s;
 use crate::error::{Result, SqlError, SqlState, bail, division_by_zero};
@@ -187,18 +187,6 @@ fn inverse(a: f64, of: fn(f64) -> f64) -> Result<f64> {
     }
 }
 
-/// Returns the arcsine in degrees, scaled so that the results for 0, 0.5 and 1 are exact.
-fn asin_degrees(a: f64) -> f64 {
-    let size = a.abs();
-    let degrees =
-        if size > 0.5 { 90.0 - acos_degrees(size) } else { size.asin() / 0.5_f64.asin() * 30.0 };
-    degrees.copysign(a)
-}
-
-fn acos_degrees(a: f64) -> f64 {
-    if a > 0.5 { a.acos() / 0.5_f64.acos() * 60.0 } else { 90.0 - asin_degrees(a) }
-}
-
 /// `asinh` or `acosh`. The standard library overflows for large arguments, where both equal `ln(2 * a)`.
 fn hyperbolic_inverse(a: f64, of: fn(f64) -> f64) -> f64 {
     if a.abs() > 1e150 { (a.abs().ln() + std::f64::consts::LN_2).copysign(a) } else { of(a) }
@@ -212,44 +200,6 @@ fn sign(a: f64) -> f64 {
     } else {
         0.0
     }
-}
-
-// Trigonometry in degrees. Results are exact at angles such as 30, 45 and 90. Arguments must be finite.
-
-fn sine(a: f64) -> f64 {
-    let turn = a % 360.0;
-    let (sign, a) = if turn < 0.0 { (-1.0, -turn) } else { (1.0, turn) };
-    let (sign, a) = if a > 180.0 { (-sign, 360.0 - a) } else { (sign, a) };
-    let a = if a > 90.0 { 180.0 - a } else { a };
-    sign * if a <= 30.0 {
-        a.to_radians().sin() / 30_f64.to_radians().sin() / 2.0
-    } else {
-        cosine_first(90.0 - a)
-    }
-}
-
-fn cosine_first(a: f64) -> f64 {
-    if a <= 60.0 {
-        1.0 - (1.0 - a.to_radians().cos()) / (1.0 - 60_f64.to_radians().cos()) / 2.0
-    } else {
-        sine(90.0 - a)
-    }
-}
-
-fn cosine(a: f64) -> f64 {
-    let a = (a % 360.0).abs();
-    let a = if a > 180.0 { 360.0 - a } else { a };
-    if a > 90.0 { -cosine_first(180.0 - a) } else { cosine_first(a) }
-}
-
-fn tangent(a: f64) -> f64 {
-    let value = sine(a) / cosine(a) / (sine(45.0) / cosine(45.0));
-    if value == 0.0 { 0.0 } else { value }
-}
-
-fn cotangent(a: f64) -> f64 {
-    let value = cosine(a) / sine(a) / (cosine(45.0) / sine(45.0));
-    if value == 0.0 { 0.0 } else { value }
 }
 
 fn width_bucket(operand: f64, low: f64, high: f64, count: i32) -> Result<Datum> {
@@ -362,14 +312,14 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2465, "asinh", &[Float8], Float8, |_, a| Ok(Datum::Float8(hyperbolic_inverse(a.float8(0)?, f64::asinh)))),
     f(2466, "acosh", &[Float8], Float8, |_, a| if a.float8(0)? < 1.0 { Err(range("input is out of range")) } else { Ok(Datum::Float8(hyperbolic_inverse(a.float8(0)?, f64::acosh))) }),
     f(2467, "atanh", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, f64::atanh))),
-    f(2735, "sind", &[Float8], Float8, |_, a| d(bounded(a.float8(0)?, sine))),
-    f(2736, "cosd", &[Float8], Float8, |_, a| d(bounded(a.float8(0)?, cosine))),
-    f(2737, "tand", &[Float8], Float8, |_, a| d(of_finite(a.float8(0)?, tangent))),
-    f(2738, "cotd", &[Float8], Float8, |_, a| d(of_finite(a.float8(0)?, cotangent))),
-    f(2731, "asind", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, asin_degrees))),
-    f(2732, "acosd", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, acos_degrees))),
-    f(2733, "atand", &[Float8], Float8, |_, a| Ok(Datum::Float8(a.float8(0)?.atan() / 1_f64.atan() * 45.0))),
-    f(2734, "atan2d", &[Float8, Float8], Float8, |_, a| Ok(Datum::Float8(a.float8(0)?.atan2(a.float8(1)?) / 1_f64.atan() * 45.0))),
+    f(2735, "sind", &[Float8], Float8, |_, a| d(bounded(a.float8(0)?, degrees::sin))),
+    f(2736, "cosd", &[Float8], Float8, |_, a| d(bounded(a.float8(0)?, degrees::cos))),
+    f(2737, "tand", &[Float8], Float8, |_, a| d(of_finite(a.float8(0)?, degrees::tan))),
+    f(2738, "cotd", &[Float8], Float8, |_, a| d(of_finite(a.float8(0)?, degrees::cot))),
+    f(2731, "asind", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, degrees::asin))),
+    f(2732, "acosd", &[Float8], Float8, |_, a| d(inverse(a.float8(0)?, degrees::acos))),
+    f(2733, "atand", &[Float8], Float8, |_, a| Ok(Datum::Float8(degrees::atan(a.float8(0)?)))),
+    f(2734, "atan2d", &[Float8, Float8], Float8, |_, a| Ok(Datum::Float8(degrees::atan2(a.float8(0)?, a.float8(1)?)))),
     f(1608, "degrees", &[Float8], Float8, |_, a| d(div(a.float8(0)?, std::f64::consts::PI / 180.0))),
     f(1609, "radians", &[Float8], Float8, |_, a| d(mul(a.float8(0)?, std::f64::consts::PI / 180.0))),
     f(1610, "pi", &[], Float8, |_, _| Ok(Datum::Float8(std::f64::consts::PI))),

@@ -15,6 +15,7 @@ mod bytes;
 pub(crate) mod compare;
 mod datetime;
 pub mod define;
+mod degrees;
 pub mod floats;
 mod function;
 pub(crate) mod hashes;
