@@ -4,6 +4,7 @@
 //! the session's local time.
 
 use jiff::tz::TimeZone;
+use num_traits::ToPrimitive;
 
 use super::calendar::{self, Civil};
 use super::{
@@ -148,54 +149,38 @@ pub(crate) fn sum(a: Interval, b: Interval) -> Result<Interval> {
     Ok(Interval { months, days, microseconds })
 }
 
-/// Rounds to six decimal places, as PostgreSQL rounds fractional seconds.
-fn rounded(value: f64) -> f64 {
-    (value * 1e6).round_ties_even() / 1e6
-}
-
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_possible_truncation,
-    reason = "the range is checked before the cast"
-)]
-fn to_i32(value: f64) -> Result<i32> {
-    if value.is_nan() || value > f64::from(i32::MAX) || value < f64::from(i32::MIN) {
-        return Err(interval::out_of_range());
-    }
-    Ok(value as i32)
-}
-
-#[expect(
-    clippy::as_conversions,
-    clippy::cast_possible_truncation,
-    reason = "the range is checked before the cast"
-)]
-fn to_i64(value: f64) -> Result<i64> {
-    if value.is_nan()
-        || !(-9_223_372_036_854_775_808.0..9_223_372_036_854_775_808.0).contains(&value)
-    {
-        return Err(interval::out_of_range());
-    }
-    Ok(value as i64)
-}
-
-/// Multiplies or divides an interval by applying `by` to each part. Fractional months carry into days, and fractional
-/// days into the time.
+/// Returns an interval multiplied or divided by a number, where `by` is that operation on a float.
+///
+/// Months, days and time are scaled separately, and fractions spill into the smaller parts, with 30 days in a month and
+/// 24 hours in a day. `1 mon 1 day` times 0.55 is 16.5 days plus 0.55 days, and thus `17 days 01:12:00`. The scaled
+/// time never carries into days.
+///
+/// The spilled days and seconds are each rounded to six decimal places. `1 mon` divided by 7 is therefore 4.285714
+/// days, or `4 days 06:51:25.6896`.
 pub(crate) fn scale(it: Interval, by: impl Fn(f64) -> f64) -> Result<Interval> {
     const DAY_SECONDS: f64 = 86_400.0;
-    let (exact_months, exact_days) = (by(f64::from(it.months)), by(f64::from(it.days)));
-    let (months, mut days) = (to_i32(exact_months)?, to_i32(exact_days)?);
-    let month_days = rounded((exact_months - f64::from(months)) * 30.0);
-    let mut seconds =
-        rounded((exact_days - f64::from(days) + month_days - month_days.trunc()) * DAY_SECONDS);
-    let whole = (seconds / DAY_SECONDS).trunc();
-    if seconds.abs() >= DAY_SECONDS {
-        days = days.checked_add(to_i32(whole)?).ok_or_else(interval::out_of_range)?;
-        seconds -= whole * DAY_SECONDS;
-    }
-    days = days.checked_add(to_i32(month_days)?).ok_or_else(interval::out_of_range)?;
-    let microseconds = to_i64((by(to_f64(it.microseconds)) + seconds * 1e6).round_ties_even())?;
-    Ok(Interval { months, days, microseconds })
+    let six_places = |value: f64| (value * 1e6).round_ties_even() / 1e6;
+
+    let (months, days) = (by(f64::from(it.months)), by(f64::from(it.days)));
+    let spilled_days = six_places(months.fract() * 30.0);
+    let spilled_seconds = six_places((days.fract() + spilled_days.fract()) * DAY_SECONDS);
+    let time = by(to_f64(it.microseconds)) + spilled_seconds % DAY_SECONDS * 1e6;
+
+    let extra_days =
+        whole_part::<i32>(spilled_days.trunc() + (spilled_seconds / DAY_SECONDS).trunc())?;
+    Ok(Interval {
+        months: whole_part(months)?,
+        days: whole_part::<i32>(days)?
+            .checked_add(extra_days)
+            .ok_or_else(interval::out_of_range)?,
+        microseconds: whole_part(time.round_ties_even())?,
+    })
+}
+
+/// Truncates a float to a part of an interval. Fails for NaN, and if its floor is outside the range of `T`.
+fn whole_part<T: TryFrom<i64>>(value: f64) -> Result<T> {
+    let fit = |value: f64| value.to_i64().and_then(|it| T::try_from(it).ok());
+    fit(value.floor()).and(fit(value)).ok_or_else(interval::out_of_range)
 }
 
 /// Converts each 24 hours of an interval's time into a day.

@@ -1,6 +1,4 @@
 //! The default output formats: ISO for dates and times, and the `postgres` style for intervals.
-//!
-//! Source: `datetime.c` (`EncodeInterval`, `AddPostgresIntPart`), for `write_interval` only.
 
 use jiff::tz::TimeZone;
 
@@ -11,7 +9,7 @@ use super::{
     zone,
 };
 use crate::context::Settings;
-use crate::text::number::{write_int, write_u64};
+use crate::text::number::write_u64;
 use crate::{Datum, Interval};
 
 /// Writes a date, time or interval value in the session's time zone and styles.
@@ -152,44 +150,43 @@ pub(crate) fn write_iso(value: &Datum, zone: &TimeZone, out: &mut Vec<u8>) {
     }
 }
 
-/// Writes an interval in the `postgres` style.
+/// Writes an interval in the `postgres` style, such as `1 year -2 days +03:00:00`.
+///
+/// Parts that are zero are omitted, but the zero interval is `00:00:00`. A positive part has a `+` only directly after
+/// a negative one. A unit is singular only for 1, and so is plural in `-1 days`.
 pub(crate) fn write_interval(interval: Interval, out: &mut Vec<u8>) {
-    let start = out.len();
-    let mut negative_before = false;
     let months = i64::from(interval.months);
-    for (value, unit) in
-        [(months / 12, "year"), (months % 12, "mon"), (i64::from(interval.days), "day")]
-    {
-        if value == 0 {
-            continue;
+    let parts = [
+        (months / 12, Some("year")),
+        (months % 12, Some("mon")),
+        (i64::from(interval.days), Some("day")),
+        (interval.microseconds, None),
+    ];
+
+    let mut previous = None;
+    for (amount, unit) in parts.into_iter().filter(|(amount, _)| *amount != 0) {
+        let lead: &[u8] = match (previous.replace(amount), amount) {
+            (None, ..0) => b"-",
+            (None, _) => b"",
+            (Some(_), ..0) => b" -",
+            (Some(..0), _) => b" +",
+            (Some(_), _) => b" ",
+        };
+        out.extend_from_slice(lead);
+        match unit {
+            Some(unit) => {
+                write_u64(amount.unsigned_abs(), out);
+                out.push(b' ');
+                out.extend_from_slice(unit.as_bytes());
+                out.extend((amount != 1).then_some(b's'));
+            }
+            None => write_clock(amount.unsigned_abs(), out),
         }
-        if out.len() > start {
-            out.push(b' ');
-        }
-        if negative_before && value > 0 {
-            out.push(b'+');
-        }
-        write_int(value, out);
-        out.push(b' ');
-        out.extend_from_slice(unit.as_bytes());
-        if value != 1 {
-            out.push(b's');
-        }
-        negative_before = value < 0;
     }
-    let time = interval.microseconds;
-    if out.len() > start && time == 0 {
-        return;
+
+    if previous.is_none() {
+        write_clock(0, out);
     }
-    if out.len() > start {
-        out.push(b' ');
-    }
-    if time < 0 {
-        out.push(b'-');
-    } else if negative_before {
-        out.push(b'+');
-    }
-    write_clock(time.unsigned_abs(), out);
 }
 
 /// Writes `hh:mm:ss.ffffff`, where the hours may exceed 24.

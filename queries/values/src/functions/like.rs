@@ -1,11 +1,13 @@
 //! `LIKE` and `ILIKE` matching, and the translation of `SIMILAR TO` patterns to regular expressions.
 
+use std::iter::Peekable;
+
 use super::define::f;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
 use crate::context::Cancel;
-use crate::error::{Result, SqlError, bail, error};
+use crate::error::{Result, SqlError, error};
 use crate::text::case::lower;
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -122,65 +124,92 @@ fn like_escape(pattern: &str, escape: &str) -> Result<Datum> {
     Ok(out.into())
 }
 
-/// Translates a `SIMILAR TO` pattern to a regular expression (`similar_escape_internal`).
+/// A character of a `SIMILAR TO` pattern.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Symbol {
+    Plain(char),
+    /// A character after the escape character.
+    Escaped(char),
+}
+
+impl Symbol {
+    /// Appends the symbol to a regular expression, where the backslash is the escape character.
+    fn write(self, out: &mut String) {
+        match self {
+            Self::Escaped(character) | Self::Plain(character @ '\\') => {
+                out.extend(['\\', character]);
+            }
+            Self::Plain(character) => out.push(character),
+        }
+    }
+}
+
+/// Returns the symbols of a pattern. An escape character at its end is ignored.
+fn symbols(pattern: &str, escape: Option<char>) -> impl Iterator<Item = Symbol> {
+    let mut characters = pattern.chars();
+    std::iter::from_fn(move || match characters.next()? {
+        first if Some(first) == escape => characters.next().map(Symbol::Escaped),
+        first => Some(Symbol::Plain(first)),
+    })
+}
+
+/// Returns the regular expression for a `SIMILAR TO` pattern. The default escape character is the backslash.
+///
+/// `%` and `_` are wildcards, `.`, `^` and `$` are ordinary characters, and parentheses do not capture. Up to two
+/// escaped double quotes divide the pattern into sections. `substring` returns the match of the second section, and the
+/// first one matches as little as possible. `similar_to_escape` returns the expression, so its spelling is
+/// PostgreSQL's.
 pub(super) fn similar(pattern: &str, escape: Option<&str>) -> Result<Datum> {
-    let escape = match escape {
-        None => Some('\\'),
-        Some(escape) => escape_character(escape)?,
-    };
+    let mut symbols = symbols(pattern, escape_character(escape.unwrap_or("\\"))?).peekable();
+    let mut section_breaks = ["){1,1}?(", "){1,1}(?:"].into_iter();
+
     let mut out = String::from("^(?:");
-    let (mut after_escape, mut in_class, mut quotes) = (false, 0_u32, 0);
-    for character in pattern.chars() {
-        if after_escape {
-            if character == '"' && in_class == 0 {
-                match quotes {
-                    0 => out.push_str("){1,1}?("),
-                    1 => out.push_str("){1,1}(?:"),
-                    _ => {
-                        bail!(
-                            INVALID_USE_OF_ESCAPE_CHARACTER,
-                            "SQL regular expression may not contain more than two escape-double-quote separators"
-                        );
-                    }
-                }
-                quotes += 1;
-            } else {
-                out.push('\\');
-                out.push(character);
+    while let Some(symbol) = symbols.next() {
+        match symbol {
+            Symbol::Plain('%') => out.push_str(".*"),
+            Symbol::Plain('_') => out.push('.'),
+            Symbol::Plain('(') => out.push_str("(?:"),
+            Symbol::Plain('[') => copy_bracket_expression(&mut symbols, &mut out),
+            Symbol::Plain(character @ ('.' | '^' | '$')) => {
+                Symbol::Escaped(character).write(&mut out);
             }
-            after_escape = false;
-        } else if Some(character) == escape {
-            after_escape = true;
-        } else if in_class > 0 {
-            if character == '\\' {
-                out.push('\\');
+            Symbol::Escaped('"') => {
+                out.push_str(section_breaks.next().ok_or_else(too_many_sections)?);
             }
-            out.push(character);
-            // A `]` directly after `[` or `[^` is a literal.
-            in_class = match (character, in_class) {
-                (']', 3..) => 0,
-                ('^', 1) => 2,
-                _ => 3,
-            };
-        } else {
-            match character {
-                '[' => {
-                    out.push('[');
-                    in_class = 1;
-                }
-                '%' => out.push_str(".*"),
-                '_' => out.push('.'),
-                '(' => out.push_str("(?:"),
-                '\\' | '.' | '^' | '$' => {
-                    out.push('\\');
-                    out.push(character);
-                }
-                _ => out.push(character),
-            }
+            _ => symbol.write(&mut out),
         }
     }
     out.push_str(")$");
     Ok(out.into())
+}
+
+/// Copies a bracket expression whose `[` has been consumed. Wildcards and section separators have no meaning in it.
+///
+/// As in a regular expression, a `]` does not end it if it is the first member, as in `[^]a]`, or if it closes an
+/// element such as `[:digit:]`.
+fn copy_bracket_expression(symbols: &mut Peekable<impl Iterator<Item = Symbol>>, out: &mut String) {
+    out.push('[');
+    for optional in ['^', ']'] {
+        out.extend(symbols.next_if_eq(&Symbol::Plain(optional)).map(|_| optional));
+    }
+
+    let mut is_in_element = false;
+    while let Some(symbol) = symbols.next() {
+        symbol.write(out);
+        match (symbol, symbols.peek()) {
+            (Symbol::Plain('['), Some(Symbol::Plain(':' | '.' | '='))) => is_in_element = true,
+            (Symbol::Plain(']'), _) if is_in_element => is_in_element = false,
+            (Symbol::Plain(']'), _) => return,
+            _ => {}
+        }
+    }
+}
+
+fn too_many_sections() -> SqlError {
+    error!(
+        INVALID_USE_OF_ESCAPE_CHARACTER,
+        "SQL regular expression may not contain more than two escape-double-quote separators"
+    )
 }
 
 fn similar_or_null(arguments: &[Datum], default: bool) -> Result<Datum> {
@@ -225,3 +254,16 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1987, "similar_to_escape", &[Text], Text, |_, a| similar(a.text(0)?, None)),
     f(1986, "similar_to_escape", &[Text, Text], Text, |_, a| similar(a.text(0)?, Some(a.text(1)?))),
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// PostgreSQL 15.20 leaves these wildcards untranslated, although its manual specifies the brackets of POSIX.
+    #[test]
+    fn a_plain_bracket_in_a_bracket_expression_does_not_nest() {
+        for (pattern, expected) in [("[[]_", "^(?:[[].)$"), ("[^a[]%", "^(?:[^a[].*)$")] {
+            assert_eq!([similar(pattern, None).unwrap()].text(0).unwrap(), expected);
+        }
+    }
+}

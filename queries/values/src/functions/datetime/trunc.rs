@@ -29,26 +29,28 @@ fn clock_unit(unit: Unit) -> Option<i64> {
     })
 }
 
+/// Returns the first year of the decade that contains `year`, such as 2020. Year 0 is 1 BC, and begins a decade.
+fn decade_start(year: i64) -> i64 {
+    year - year.rem_euclid(10)
+}
+
 /// Returns the first year of the century or millennium that contains `year`, such as 2001.
+///
+/// These periods of `years` years are aligned to AD 1 in both directions, so the century before it begins in 100 BC.
 fn era_start(year: i64, years: i64) -> i64 {
-    if year > 0 {
-        (year + years - 1) / years * years - (years - 1)
-    } else {
-        -((years - 1 - (year - 1)) / years) * years + 1
-    }
+    year - (year - 1).rem_euclid(years)
 }
 
 /// Returns the first day of the calendar unit that contains `days`.
 fn day_start(unit: Unit, days: i64) -> Option<i64> {
     let Civil { year, month, day } = calendar::civil(days);
-    let decade = if year > 0 { year / 10 * 10 } else { -((8 - (year - 1)) / 10) * 10 };
     let (year, month, day) = match unit {
         Unit::Day => (year, month, day),
         Unit::Week => return Some(days - (calendar::weekday(days) + 6) % 7),
         Unit::Month => (year, month, 1),
         Unit::Quarter => (year, (month - 1) / 3 * 3 + 1, 1),
         Unit::Year => (year, 1, 1),
-        Unit::Decade => (decade, 1, 1),
+        Unit::Decade => (decade_start(year), 1, 1),
         Unit::Century => (era_start(year, 100), 1, 1),
         Unit::Millennium => (era_start(year, 1000), 1, 1),
         _ => return None,

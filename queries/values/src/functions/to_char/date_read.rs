@@ -1,7 +1,8 @@
 //! Reads date and time fields from text, as the usage notes in section 9.8 of PostgreSQL's manual describe.
 //!
-//! A template alternates between gaps, which are runs of literal characters, and fields. `rule` gives the notation of
-//! each field and the unit that it specifies.
+//! The template is applied from left to right until it or the input ends, and the remainder of the other is ignored.
+//! `Spacing` handles the text between the values, and `FieldReader` reads one value. Where the manual leaves a case
+//! open, the rules are those that PostgreSQL's results show.
 
 use super::date::{DAYS, MONTHS, ROMAN};
 use super::date_fields::{Fields, Reading, Unit};
@@ -9,308 +10,312 @@ use super::keyword::{Field, Node, is_separator, is_space};
 use super::tokens::take_character;
 use crate::error::{Result, SqlError, error};
 
-/// The way in which a field is written.
-#[derive(Clone, Copy)]
-enum Notation {
-    /// An integer of this width, and its meaning.
-    Integer(usize, Scale),
-    /// A sign and two digits.
-    Signed,
-    /// Thousands, a comma, and up to three digits.
-    Grouped,
-    /// One of `words`, cut to `length` bytes. The first word is the number `first`.
-    Word { words: &'static [&'static str], length: usize, first: i32, scale: Scale },
-    /// No input.
-    Empty,
-    /// A field for output only.
-    Unsupported,
-}
+const FIXED_WIDTH_HINT: &str =
+    "If your source string is not fixed-width, try using the \"FM\" modifier.";
 
-/// The relation between a number in the input and the value of its unit.
-#[derive(Clone, Copy)]
-enum Scale {
-    Same,
-    /// Decimal places, in a unit that has this many.
-    Places(usize),
-    /// A year that is completed to the one nearest to 2020, if it has fewer than four characters.
-    ShortYear,
-    /// A day of the week that counts Monday as 1, and Sunday as 0 or 7.
-    FromMonday,
-}
-
-/// The extent of an integer in the input.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Extent {
-    /// Exactly the width of its field, because more digits follow.
-    Fixed,
-    /// All adjacent digits.
-    Free,
-}
-
-/// Returns the unit that a field specifies, and its notation. `name` is the keyword as written.
-fn rule(field: Field, name: &str) -> (Option<Unit>, Notation) {
-    let digits = |width| Notation::Integer(width, Scale::Same);
-    let list =
-        |words, first| Notation::Word { words, length: usize::MAX, first, scale: Scale::Same };
-    let days = |length| Notation::Word { words: &DAYS, length, first: 0, scale: Scale::FromMonday };
-    let months = |length| Notation::Word { words: &MONTHS, length, first: 1, scale: Scale::Same };
-
-    let (unit, notation) = match field {
-        Field::Era { dots: false } => (Unit::Era, list(&["AD", "BC"], 0)),
-        Field::Era { dots: true } => (Unit::Era, list(&["A.D.", "B.C."], 0)),
-        Field::Century => (Unit::Century, digits(2)),
-        Field::Year(4..) | Field::IsoYear(4..) => (Unit::Year, digits(4)),
-        Field::Year(_) | Field::IsoYear(_) => {
-            (Unit::Year, Notation::Integer(name.len(), Scale::ShortYear))
-        }
-        Field::YearComma => (Unit::Year, Notation::Grouped),
-        Field::Month => (Unit::Month, digits(2)),
-        Field::MonthName => (Unit::Month, months(usize::MAX)),
-        Field::MonthShort => (Unit::Month, months(3)),
-        Field::Roman => (Unit::Month, list(&ROMAN, 1)),
-        Field::Week | Field::IsoWeek => (Unit::Week, digits(2)),
-        Field::WeekOfMonth => (Unit::WeekOfMonth, digits(1)),
-        Field::Julian => (Unit::Julian, digits(1)),
-        Field::DayOfYear | Field::IsoDayOfYear => (Unit::DayOfYear, digits(3)),
-        Field::DayOfMonth => (Unit::Day, digits(2)),
-        Field::DayOfWeek => (Unit::Weekday, digits(1)),
-        Field::IsoDay => (Unit::Weekday, Notation::Integer(1, Scale::FromMonday)),
-        Field::Day => (Unit::Weekday, days(usize::MAX)),
-        Field::DayShort => (Unit::Weekday, days(3)),
-        Field::Meridiem { dots: false } => (Unit::Meridiem, list(&["AM", "PM"], 0)),
-        Field::Meridiem { dots: true } => (Unit::Meridiem, list(&["A.M.", "P.M."], 0)),
-        Field::Hour12 | Field::Hour24 => (Unit::Hour, digits(2)),
-        Field::Minute => (Unit::Minute, digits(2)),
-        Field::Second => (Unit::Second, digits(2)),
-        Field::SecondOfDay => (Unit::SecondOfDay, digits(name.len())),
-        Field::Millisecond => (Unit::Millisecond, Notation::Integer(3, Scale::Places(3))),
-        Field::Microsecond => (Unit::Microsecond, Notation::Integer(6, Scale::Places(6))),
-        Field::Fraction(places) => {
-            let width = usize::try_from(places).unwrap_or(6);
-            (Unit::Microsecond, Notation::Integer(width, Scale::Places(6)))
-        }
-        Field::ZoneHour => (Unit::ZoneHour, Notation::Signed),
-        Field::ZoneMinute => (Unit::ZoneMinute, digits(2)),
-        // A quarter does not identify a day, so it is read and ignored.
-        Field::Quarter => return (None, digits(1)),
-        Field::Exact => return (None, Notation::Empty),
-        Field::Zone | Field::Offset => return (None, Notation::Unsupported),
-    };
-    (Some(unit), notation)
-}
-
-/// Reads fields until the text or the template ends.
+/// Returns the fields that `text` specifies under `template`.
 pub(super) fn read_fields(text: &str, template: &[Node<'_>]) -> Result<Fields> {
     let mut fields = Fields::default();
-    let mut input = Input { text, rest: text, exact: false, surplus: 0 };
-    let mut gap_start = 0;
+    let mut input = Spacing { text, rest: text, is_exact: false, spare_blanks: 0 };
     for (index, node) in template.iter().enumerate() {
-        let Node::Field { field, name, fill, ordinal, .. } = *node else { continue };
-        if index > 0 {
-            input.cross_gap(&template[gap_start..index]);
-        }
         if input.rest.is_empty() {
             break;
         }
 
-        gap_start = index + 1;
-        input.exact |= field == Field::Exact;
-        if !input.exact {
-            input.surplus += input.skip_spaces();
-        }
+        match *node {
+            Node::Field { field: Field::Exact, .. } => input.is_exact = true,
+            Node::Field { field, name, fill, ordinal, .. } => {
+                fields.begin(field)?;
+                input.skip_blanks();
+                if field == Field::ZoneHour {
+                    fields.is_west = input.take_offset_sign();
+                }
 
-        fields.begin(field)?;
-        let adjoins_digits = template.get(index + 1).is_some_and(Node::is_digits);
-        let extent =
-            if adjoins_digits && !fill && ordinal.is_none() { Extent::Fixed } else { Extent::Free };
-        let (unit, notation) = rule(field, name);
-        if matches!(notation, Notation::Signed) {
-            fields.is_west = input.take_sign() == '-';
-        }
-        let reading = input.take(notation, extent, name)?;
-        if let Some(unit) = unit {
-            fields.store(unit, reading, name)?;
-        }
+                let has_suffix = ordinal.is_some();
+                let touches_digits = template.get(index + 1).is_some_and(Node::is_digits);
+                let is_fixed = touches_digits && !fill && !has_suffix;
+                let mut reader = FieldReader { rest: &mut input.rest, name, is_fixed, has_suffix };
+                if let Some((unit, reading)) = reader.read(field)? {
+                    fields.store(unit, reading, name)?;
+                }
 
-        if ordinal.is_some() && !matches!(notation, Notation::Word { .. }) {
-            input.skip_characters("th".len());
+                input.spare_blanks = 0;
+                input.skip_blanks();
+            }
+            Node::Character { character, quoted } => {
+                if index == 0 {
+                    input.skip_blanks();
+                }
+                input.skip_for(!quoted && is_delimiter(character));
+            }
         }
     }
     Ok(fields)
 }
 
-/// The text being read.
-struct Input<'a> {
+fn is_delimiter(character: char) -> bool {
+    is_space(character) || is_separator(character)
+}
+
+/// The input, with the state that determines how the text between its values is skipped.
+struct Spacing<'a> {
     text: &'a str,
     /// The unread end of `text`.
     rest: &'a str,
-    /// Whether `FX` is in effect, with which each template character consumes exactly one input character.
-    exact: bool,
-    /// The number of characters by which the input of the last gap without `FX` was longer than its template.
-    surplus: isize,
+    /// Whether `FX` has occurred. Blanks are then significant.
+    is_exact: bool,
+    /// The blanks skipped since the last value that no character of the template has accounted for.
+    spare_blanks: usize,
 }
 
-impl Input<'_> {
-    /// Skips the input for the literal characters between two fields.
+impl Spacing<'_> {
+    /// Skips the blanks at the start of the input or next to a value.
+    fn skip_blanks(&mut self) {
+        if !self.is_exact {
+            let after = self.rest.trim_start_matches(is_space);
+            self.spare_blanks += self.rest.len() - after.len();
+            self.rest = after;
+        }
+    }
+
+    /// Skips the input for one character of the template. With `FX`, that is always one character.
     ///
-    /// Source: `DCH_from_char` in PostgreSQL's `formatting.c`, for the count of surplus characters here and in
-    /// `take_sign`.
-    fn cross_gap(&mut self, gap: &[Node<'_>]) {
-        if self.exact {
-            return self.skip_characters(gap.len());
-        }
-
-        let separates = |character| is_separator(character) || is_space(character);
-        self.surplus = self.skip_spaces();
-        for node in gap {
-            // A separator matches only a separator. Other text matches any character, even a space that was skipped.
-            let consumes = match *node {
-                Node::Character { character, quoted: false } if separates(character) => {
-                    self.rest.starts_with(separates)
-                }
-                _ => self.surplus <= 0,
-            };
-            if consumes {
-                self.skip_characters(1);
-            } else {
-                self.surplus -= 1;
-            }
+    /// An unquoted blank or separator is optional: it matches any blank or separator, or else a spare blank, or else
+    /// nothing. Other text matches a spare blank, or else any character. `YYYY"T"MON` thus reads `2031 MAR` and
+    /// `2031TMAR`, but not `2031 TMAR`.
+    fn skip_for(&mut self, is_optional: bool) {
+        let consumes =
+            if is_optional { self.rest.starts_with(is_delimiter) } else { self.spare_blanks == 0 };
+        if consumes || self.is_exact {
+            take_character(&mut self.rest);
+        } else {
+            self.spare_blanks = self.spare_blanks.saturating_sub(1);
         }
     }
 
-    /// Consumes the sign of a UTC offset. The gap before it may have consumed a minus sign as a separator.
-    fn take_sign(&mut self) -> char {
+    /// Consumes the sign of a UTC offset, which can be a blank, and returns whether the offset is negative.
+    ///
+    /// A minus that was just skipped as a separator is the sign if the input had more separators than the template. The
+    /// offset in `2031 -10` is thus negative for `YYYY TZH`, and positive for `YYYY - TZH`.
+    fn take_offset_sign(&mut self) -> bool {
         if self.rest.starts_with(['+', '-', ' ']) {
-            return take_character(&mut self.rest).unwrap_or('+');
+            return take_character(&mut self.rest) == Some('-');
         }
-
-        let before = &self.text[..self.text.len() - self.rest.len()];
-        if self.surplus > 0 && before.ends_with('-') { '-' } else { '+' }
+        self.spare_blanks > 0 && self.text[..self.text.len() - self.rest.len()].ends_with('-')
     }
+}
 
-    /// Consumes the value of the keyword `name`, without the sign of `Notation::Signed`.
-    fn take(&mut self, notation: Notation, extent: Extent, name: &str) -> Result<Reading> {
-        let available = self.rest.len();
-        let (written, scale) = match notation {
-            Notation::Integer(width, scale) => (self.take_integer(width, extent, name)?, scale),
-            Notation::Signed => (self.take_integer(2, extent, name)?, Scale::Same),
-            Notation::Grouped => (self.take_grouped(name)?, Scale::Same),
-            Notation::Word { words, length, first, scale } => {
-                (first + self.take_word(words, length, name)?, scale)
-            }
-            Notation::Empty => (0, Scale::Same),
-            Notation::Unsupported => {
-                let message = format!("formatting field \"{name}\" is only supported in to_char");
-                return Err(SqlError::unsupported(message));
+/// Reads the value of one keyword.
+struct FieldReader<'a, 'text> {
+    rest: &'a mut &'text str,
+    /// The keyword as written in the template.
+    name: &'a str,
+    /// Whether a number must have exactly the keyword's width, as the year in `YYYYMM` must.
+    is_fixed: bool,
+    /// Whether the keyword has the modifier `TH`.
+    has_suffix: bool,
+}
+
+impl<'text> FieldReader<'_, 'text> {
+    /// Returns the value and its unit, or `None` if the keyword does not affect the result.
+    fn read(&mut self, field: Field) -> Result<Option<(Unit, Reading)>> {
+        let found = match field {
+            Field::Era { dots: false } => (Unit::Era, self.word(["AD", "BC"], 0)?),
+            Field::Era { dots: true } => (Unit::Era, self.word(["A.D.", "B.C."], 0)?),
+            Field::Meridiem { dots: false } => (Unit::Meridiem, self.word(["AM", "PM"], 0)?),
+            Field::Meridiem { dots: true } => (Unit::Meridiem, self.word(["A.M.", "P.M."], 0)?),
+            Field::MonthName => (Unit::Month, self.word(MONTHS, 1)?),
+            Field::MonthShort => (Unit::Month, self.word(MONTHS.map(|it| &it[..3]), 1)?),
+            Field::Roman => (Unit::Month, self.word(ROMAN, 1)?),
+            Field::Day => (Unit::Weekday, self.weekday_name(DAYS)?),
+            Field::DayShort => (Unit::Weekday, self.weekday_name(DAYS.map(|it| &it[..3]))?),
+
+            Field::Century => (Unit::Century, self.plain(2)?),
+            Field::Year(digits) | Field::IsoYear(digits) => (Unit::Year, self.year(digits)?),
+            Field::YearComma => (Unit::Year, self.year_with_comma()?),
+            Field::Quarter => return self.plain(1).map(|_| None),
+            Field::Month => (Unit::Month, self.plain(2)?),
+            Field::Week | Field::IsoWeek => (Unit::Week, self.plain(2)?),
+            Field::WeekOfMonth => (Unit::WeekOfMonth, self.plain(1)?),
+            Field::Julian => (Unit::Julian, self.plain(1)?),
+            Field::DayOfYear | Field::IsoDayOfYear => (Unit::DayOfYear, self.plain(3)?),
+            Field::DayOfMonth => (Unit::Day, self.plain(2)?),
+            Field::DayOfWeek => (Unit::Weekday, self.plain(1)?),
+            Field::IsoDay => (Unit::Weekday, self.iso_weekday()?),
+
+            Field::Hour24 | Field::Hour12 => (Unit::Hour, self.plain(2)?),
+            Field::Minute => (Unit::Minute, self.plain(2)?),
+            Field::Second => (Unit::Second, self.plain(2)?),
+            Field::SecondOfDay => (Unit::SecondOfDay, self.plain(self.name.len())?),
+            Field::Millisecond => (Unit::Millisecond, self.fraction(3, 3)?),
+            Field::Microsecond => (Unit::Microsecond, self.fraction(6, 6)?),
+            Field::Fraction(digits) => (Unit::Microsecond, self.fraction(digits, 6)?),
+            Field::ZoneHour => (Unit::ZoneHour, self.offset_part()?),
+            Field::ZoneMinute => (Unit::ZoneMinute, self.offset_part()?),
+
+            Field::Exact => return Ok(None),
+            Field::Zone | Field::Offset => {
+                return Err(SqlError::unsupported(format!(
+                    "formatting field \"{}\" is only supported in to_char",
+                    self.name
+                )));
             }
         };
-        Ok(Reading { written, value: scale.apply(written, available - self.rest.len()) })
+        Ok(Some(found))
     }
 
-    fn take_integer(&mut self, width: usize, extent: Extent, name: &str) -> Result<i32> {
-        const HINT: &str =
-            "If your source string is not fixed-width, try using the \"FM\" modifier.";
-
-        let is_padded = self.skip_spaces() > 0;
-        let rest = self.rest;
-        let window = (0..=width).rev().find_map(|end| rest.get(..end)).unwrap_or("");
-        let numeral =
-            leading_integer(rest, if extent == Extent::Fixed { width } else { rest.len() });
-        self.rest = &rest[numeral.len()..];
-
-        let requires =
-            |shortfall: String| format!("Field requires {width} characters, but only {shortfall}.");
-        match (extent, numeral.len()) {
-            (Extent::Fixed, _) if rest.len() < width => Err(error!(
-                INVALID_DATETIME_FORMAT,
-                "source string too short for \"{name}\" formatting field"
-            )
-            .with_detail(requires(format!("{} remain", rest.len())))
-            .with_hint(HINT)),
-            (Extent::Fixed, 0) if is_padded => Ok(0),
-            (_, 0) => Err(invalid_value(window, name).with_detail("Value must be an integer.")),
-            (Extent::Fixed, length) if length < width => Err(invalid_value(window, name)
-                .with_detail(requires(format!("{length} could be parsed")))
-                .with_hint(HINT)),
-            _ => numeral.parse().map_err(|_| out_of_range(name)),
-        }
-    }
-
-    fn take_grouped(&mut self, name: &str) -> Result<i32> {
-        let parts = self.rest.split_once(',').and_then(|(before, after)| {
-            let thousands: i64 = before.trim_start_matches(is_space).parse().ok()?;
-            let after = after.trim_start_matches(is_space);
-            let units = leading_integer(after, 3);
-            let year = i128::from(thousands) * 1000 + units.parse::<i128>().ok()?;
-            Some((year, &after[units.len()..]))
-        });
-        let (year, rest) = parts
-            .ok_or_else(|| error!(INVALID_DATETIME_FORMAT, "invalid input string for \"Y,YYY\""))?;
-
-        self.rest = rest;
-        i32::try_from(year).map_err(|_| out_of_range(name))
-    }
-
-    /// Consumes the longest of `words` that is next, in any letter case, and returns its index.
-    fn take_word(&mut self, words: &[&str], length: usize, name: &str) -> Result<i32> {
-        let rest = self.rest;
-        let matches = words.iter().zip(0..).filter_map(|(word, index)| {
-            let word = word.get(..length).unwrap_or(word);
-            rest.get(..word.len())?.eq_ignore_ascii_case(word).then_some((word.len(), index))
-        });
-        let (end, index) = matches.max().ok_or_else(|| {
-            invalid_value(rest.split(is_space).next().unwrap_or(""), name).with_detail(
+    /// Reads the longest of `words` that begins the input, in any letter case. The words are numbered from `first`.
+    fn word<const N: usize>(&mut self, words: [&str; N], first: i32) -> Result<Reading> {
+        let text = *self.rest;
+        let found = (first..)
+            .zip(words)
+            .filter(|(_, it)| text.get(..it.len()).is_some_and(|s| s.eq_ignore_ascii_case(it)))
+            .max_by_key(|(_, it)| it.len());
+        let Some((number, word)) = found else {
+            return Err(self.invalid(text.split(is_space).next().unwrap_or("")).with_detail(
                 "The given value did not match any of the allowed values for this field.",
-            )
-        })?;
+            ));
+        };
 
-        self.rest = &rest[end..];
-        Ok(index)
+        *self.rest = &text[word.len()..];
+        Ok(literally(number))
     }
 
-    /// Skips white space, and returns its length.
-    fn skip_spaces(&mut self) -> isize {
-        let available = self.rest.len();
-        self.rest = self.rest.trim_start_matches(is_space);
-        (available - self.rest.len()).cast_signed()
+    /// Reads the name of a weekday. Its value is 1 for Sunday, but it is compared with an earlier weekday as 0.
+    fn weekday_name(&mut self, names: [&str; 7]) -> Result<Reading> {
+        self.word(names, 0).map(|it| Reading { value: it.written + 1, ..it })
     }
 
-    fn skip_characters(&mut self, count: usize) {
-        for _ in 0..count {
-            take_character(&mut self.rest);
+    fn plain(&mut self, width: usize) -> Result<Reading> {
+        self.number(width).map(|(number, _)| literally(number))
+    }
+
+    /// Reads a year. If both the keyword and the input have fewer than 4 characters, it is the nearest one to 2020.
+    fn year(&mut self, digits: u32) -> Result<Reading> {
+        let (written, length) = self.number(usize::try_from(digits).unwrap_or(0))?;
+        let omitted = match written {
+            _ if digits >= 4 || length >= 4 => 0,
+            70..100 => 1900,
+            ..520 => 2000,
+            _ => 1000,
+        };
+        Ok(Reading { written, value: written + omitted })
+    }
+
+    /// Reads thousands, a comma, and a number of up to 3 characters. `2,031` and `2,31` are the same year.
+    fn year_with_comma(&mut self) -> Result<Reading> {
+        let malformed = || error!(INVALID_DATETIME_FORMAT, "invalid input string for \"Y,YYY\"");
+        let text = self.rest.trim_start_matches(is_space);
+        let thousands = leading_integer(text).ok_or_else(malformed)?;
+        let text = text[thousands.len()..].strip_prefix(',').ok_or_else(malformed)?;
+        let text = text.trim_start_matches(is_space);
+        let units = leading_integer(prefix(text, 3)).ok_or_else(malformed)?;
+
+        let year = i64::from(self.parse(thousands)?) * 1000 + i64::from(self.parse(units)?);
+        self.resume_at(&text[units.len()..]);
+        i32::try_from(year).map(literally).map_err(|_| self.out_of_range())
+    }
+
+    /// Reads a weekday that counts from Monday, and converts it to count from Sunday. Numbers above 7 are Sundays too.
+    fn iso_weekday(&mut self) -> Result<Reading> {
+        let (written, _) = self.number(1)?;
+        Ok(Reading { written, value: if written < 7 { written + 1 } else { 1 } })
+    }
+
+    /// Reads decimal places of a second, in units of `10^-places`. For 3 places, `5` is 500, and `005` and `0005` are
+    /// 5.
+    fn fraction(&mut self, digits: u32, places: u32) -> Result<Reading> {
+        let (written, length) = self.number(usize::try_from(digits).unwrap_or(0))?;
+        let missing = places.saturating_sub(u32::try_from(length).unwrap_or(places));
+        Ok(Reading { written, value: written * 10_i32.pow(missing) })
+    }
+
+    /// Reads the hours or minutes of a UTC offset. With `TH`, they have a suffix only if a letter follows them.
+    fn offset_part(&mut self) -> Result<Reading> {
+        if self.has_suffix {
+            let after_digits = self.rest.trim_start_matches(|it: char| it.is_ascii_digit());
+            self.has_suffix = after_digits.starts_with(char::is_alphabetic);
         }
+        self.plain(2)
     }
-}
 
-impl Scale {
-    /// Converts a number that occupies `length` bytes of the input, including leading spaces.
-    fn apply(self, number: i32, length: usize) -> i32 {
-        match (self, number) {
-            (Self::Places(places), _) => {
-                (length..places).fold(number, |it, _| it.saturating_mul(10))
+    /// Reads an integer, and returns it with its length in the input, which includes a sign and leading blanks.
+    ///
+    /// The integer can have any length unless it is fixed to `width`. Errors quote `width` bytes in both cases.
+    fn number(&mut self, width: usize) -> Result<(i32, usize)> {
+        let text = self.rest.trim_start_matches(is_space);
+        if self.is_fixed && text.len() < width {
+            let error = error!(
+                INVALID_DATETIME_FORMAT,
+                "source string too short for \"{}\" formatting field", self.name
+            );
+            return Err(with_width(error, width, &format!("{} remain", text.len())));
+        }
+
+        let window = prefix(text, width);
+        let blanks = self.rest.len() - text.len();
+        let integer = match leading_integer(if self.is_fixed { window } else { text }) {
+            Some(integer) => integer,
+            // Blanks remain with `FX`, or after the sign of `TZH`. Without digits, they are a fixed-width 0.
+            None if self.is_fixed && blanks > 0 => {
+                *self.rest = text;
+                return Ok((0, blanks));
             }
-            (Self::ShortYear, 70..100) if length < 4 => number + 1900,
-            (Self::ShortYear, 520..) if length < 4 => number + 1000,
-            (Self::ShortYear, _) if length < 4 => number + 2000,
-            (Self::FromMonday, 7..) => 1,
-            (Self::FromMonday, _) => number + 1,
-            (Self::Same | Self::ShortYear, _) => number,
+            None => return Err(self.invalid(window).with_detail("Value must be an integer.")),
+        };
+        if self.is_fixed && integer.len() < width {
+            let shortfall = format!("{} could be parsed", integer.len());
+            return Err(with_width(self.invalid(window), width, &shortfall));
         }
+
+        self.resume_at(&text[integer.len()..]);
+        Ok((self.parse(integer)?, blanks + integer.len()))
+    }
+
+    /// Continues with the text after a number. An ordinal suffix is any two characters.
+    fn resume_at(&mut self, after: &'text str) {
+        *self.rest = after;
+        if self.has_suffix {
+            take_character(self.rest);
+            take_character(self.rest);
+        }
+    }
+
+    fn parse(&self, integer: &str) -> Result<i32> {
+        integer.parse().map_err(|_| self.out_of_range())
+    }
+
+    fn invalid(&self, value: &str) -> SqlError {
+        error!(INVALID_DATETIME_FORMAT, "invalid value \"{value}\" for \"{}\"", self.name)
+    }
+
+    fn out_of_range(&self) -> SqlError {
+        let name = self.name;
+        error!(DATETIME_FIELD_OVERFLOW, "value for \"{name}\" in source string is out of range")
+            .with_detail("Value must be in the range -2147483648 to 2147483647.")
     }
 }
 
-/// Returns the optional sign and the digits within the first `limit` bytes of `text`, or nothing without digits.
-fn leading_integer(text: &str, limit: usize) -> &str {
+/// Explains that a fixed-width number has fewer than `width` characters.
+fn with_width(error: SqlError, width: usize, shortfall: &str) -> SqlError {
+    error
+        .with_detail(format!("Field requires {width} characters, but only {shortfall}."))
+        .with_hint(FIXED_WIDTH_HINT)
+}
+
+/// Returns the reading of a number that needs no conversion.
+fn literally(number: i32) -> Reading {
+    Reading { written: number, value: number }
+}
+
+/// Returns the optional sign and the digits that begin `text`, or `None` if there is no digit.
+fn leading_integer(text: &str) -> Option<&str> {
     let sign = usize::from(text.starts_with(['+', '-']));
-    let digits = text.bytes().take(limit).skip(sign).take_while(u8::is_ascii_digit).count();
-    if digits == 0 { "" } else { &text[..sign + digits] }
+    let digits = text[sign..].bytes().take_while(u8::is_ascii_digit).count();
+    (digits > 0).then(|| &text[..sign + digits])
 }
 
-fn invalid_value(value: &str, name: &str) -> SqlError {
-    error!(INVALID_DATETIME_FORMAT, "invalid value \"{value}\" for \"{name}\"")
-}
-
-fn out_of_range(name: &str) -> SqlError {
-    error!(DATETIME_FIELD_OVERFLOW, "value for \"{name}\" in source string is out of range")
-        .with_detail(format!("Value must be in the range {} to {}.", i32::MIN, i32::MAX))
+/// Returns the whole characters in the first `bytes` bytes of `text`.
+fn prefix(text: &str, bytes: usize) -> &str {
+    (0..=bytes).rev().find_map(|end| text.get(..end)).unwrap_or("")
 }
