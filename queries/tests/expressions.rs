@@ -61,6 +61,9 @@ fn pathological_regexes_terminate() {
     }
     for (expression, expected) in [
         ("repeat('a', 5000) ~ '^(a|a)*b$'", "f"),
+        ("'' ~ '(?:(?:(?:(?:(?:){255}){255}){255}){255}){255}'", "t"),
+        ("'a' ~ repeat('(a)', 10000)", "f"),
+        ("'abc' ~ '^\\w{1,255}$'", "t"),
         ("length(substring(repeat('ab', 2000) from '(?:(a|b|ab)*)*'))", "2"),
         ("repeat('a', 3000) ~ '(?<=b+)a'", "f"),
         ("length(regexp_replace(repeat('a', 3000), '(a)', '\\1\\1', 'g'))", "6000"),

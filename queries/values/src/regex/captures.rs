@@ -1,212 +1,462 @@
-//! Assigns the capture groups of a match by dividing its text among the pattern's subexpressions, as in "Regular
-//! Expression Matching Rules" in PostgreSQL's manual.
+//! Decides where a match ends, and which text each group captures.
 //!
-//! Source: `regexec.c` (`cdissect`, `caltdissect`, `citerdissect`, `cbrdissect`), for `divide`, `iterate`, `verify` and
-//! `back`.
+//! The whole match is the longest or the shortest, as the pattern [prefers](super::tree). Its text is then divided
+//! from the outside in, and from left to right:
+//!
+//! - Each part of a concatenation takes the text that it prefers, among those that let the later parts match the rest.
+//! - An alternation gives its text to the first branch that matches all of it.
+//! - A repetition is divided into rounds in the same way as a concatenation. Each round takes the text that the
+//!   repeated expression prefers, regardless of the quantifier's preference. Only the last round captures.
+//! - A back reference matches the text of its group, and fails if the group has captured nothing.
+//!
+//! One backward scan finds the positions from which the later parts can match, so a pattern without back references
+//! never retries a choice. With them, the automaton only narrows the choices, and a depth-first search tries each. That
+//! search divides a given text among a subexpression in only one way: the first that satisfies the back references
+//! inside it.
 
-use rustc_hash::FxHashSet;
+use rustc_hash::FxHashMap;
 
 use super::class::same_letter;
-use super::parse::invalid;
-use super::program::Search;
-use super::tree::{Kind, Node};
+use super::limits::Memory;
+use super::parse::Quantifier;
+use super::positions::{Block, Positions};
+use super::scan::Scanner;
+use super::tree::{Node, Rounds, Shape};
 use crate::error::Result;
 
-/// The maximum number of divisions tried for one match. Only back references can need many.
-const ATTEMPTS_MAX: usize = 2_000_000;
-
 /// The byte range of each capture group. Group 0 is the whole match.
-pub(super) type Groups = Vec<Option<(usize, usize)>>;
+pub(super) type Groups = Vec<Option<Span>>;
 
-/// The state of dividing one match among subexpressions.
-pub(super) struct Division<'s, 'a> {
-    pub(super) search: &'s mut Search<'a>,
-    pub(super) groups: Groups,
-    pub(super) ignore_case: bool,
-    /// Whether the pattern has back references, which can reject a division that the NFAs accept.
-    pub(super) references: bool,
-    pub(super) attempts: usize,
+/// The start and end of a piece of the text, in bytes.
+type Span = (usize, usize);
+
+/// The ends that a part or round has yet to try.
+#[derive(Clone, Copy)]
+struct Choice {
+    /// The number of earlier parts or rounds.
+    index: usize,
+    start: usize,
+    ends: Block,
+    shorter: bool,
 }
 
-impl Division<'_, '_> {
-    /// Divides the range `from..to` among the children of `node` and records the groups. Returns whether it succeeded.
-    pub(super) fn divide(&mut self, node: &Node, from: usize, to: usize) -> Result<bool> {
-        self.attempts += 1;
-        if self.attempts > ATTEMPTS_MAX {
-            return Err(invalid("regular expression is too complex"));
-        }
-        match &node.kind {
-            Kind::Plain => Ok(true),
-            Kind::Group(number, inner) => {
-                let divided = self.divide(inner, from, to)?;
-                if divided && let Some(group) = self.groups.get_mut(*number) {
-                    *group = Some((from, to));
-                }
-                Ok(divided)
-            }
-            Kind::Concat(left, right) => self.concat(left, right, from, to),
-            Kind::Alternate(branches) => {
-                for branch in branches {
-                    if branch.forward.matches(self.search, from, to)?
-                        && self.divide(branch, from, to)?
-                    {
-                        return Ok(true);
-                    }
-                }
-                Ok(false)
-            }
-            Kind::Iterate { min, max, inner } => self.iterate(inner, *min, *max, from, to),
-            Kind::Back { number, min, max } => Ok(self.back(*number, *min, *max, from, to)),
-        }
-    }
+/// The state of a depth-first search for a division.
+#[derive(Default)]
+struct Trail {
+    /// The untried choices. The preferred one is last.
+    choices: Vec<Choice>,
+    /// The starts that each part or round has had, as the bits of a block, by index and base.
+    started: FxHashMap<(usize, usize), u64>,
+    /// The ends to offer next, in ascending order.
+    ends: Positions,
+}
 
-    /// Returns the offsets at which `left` can end and `right` can start, in the order that `left` prefers.
-    fn middles(&mut self, left: &Node, right: &Node, from: usize, to: usize) -> Result<Vec<usize>> {
-        let ends = left.forward.ends(self.search, from, to, false)?;
-        if ends.is_empty() {
-            return Ok(ends);
-        }
-        // The backward NFA returns descending offsets, so reverse them.
-        let starts = right.backward.ends(self.search, to, from, false)?;
-        let mut starts = starts.into_iter().rev().peekable();
-        let mut both = Vec::new();
-        for end in ends {
-            while starts.next_if(|start| *start < end).is_some() {}
-            if starts.peek() == Some(&end) {
-                both.push(end);
-            }
-        }
-        if !left.shorter {
-            both.reverse();
-        }
-        Ok(both)
-    }
-
-    fn concat(&mut self, left: &Node, right: &Node, from: usize, to: usize) -> Result<bool> {
-        let before = self.references.then(|| self.groups.clone());
-        for middle in self.middles(left, right, from, to)? {
-            if self.divide(left, from, middle)? && self.divide(right, middle, to)? {
-                return Ok(true);
-            }
-            if let Some(before) = &before {
-                self.groups.clone_from(before);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Divides a range among the iterations of `inner`. Each iteration takes its preferred length, and backtracks if
-    /// the remainder cannot be divided.
-    fn iterate(
+impl Trail {
+    /// Turns `self.ends` into the choices of the part or round `index`.
+    fn offer(
         &mut self,
-        inner: &Node,
-        min: usize,
-        max: Option<usize>,
-        from: usize,
-        to: usize,
-    ) -> Result<bool> {
-        if min == 0 && from == to {
-            // Prefer one empty iteration to none, unless the subexpression is non-greedy.
-            let before = self.groups.clone();
-            if inner.shorter {
-                return Ok(true);
-            }
-            if !inner.forward.matches(self.search, from, to)? || !self.divide(inner, from, to)? {
-                self.groups = before;
-            }
+        index: usize,
+        start: usize,
+        shorter: bool,
+        memory: &mut Memory,
+    ) -> Result<()> {
+        if !shorter {
+            self.ends.blocks.reverse();
+        }
+        while let Some(ends) = self.ends.blocks.pop() {
+            memory.push(&mut self.choices, Choice { index, start, ends, shorter })?;
+        }
+        Ok(())
+    }
+
+    /// Removes the preferred choice, and returns its index and text.
+    fn take(&mut self) -> Option<(usize, Span)> {
+        let choice = self.choices.last_mut()?;
+        let taken = (choice.index, (choice.start, choice.ends.take(choice.shorter)?));
+        if choice.ends.bits == 0 {
+            self.choices.pop();
+        }
+        Some(taken)
+    }
+
+    /// Records that the part or round `index` starts at a position. Returns false if it has done so before, in vain.
+    fn start(&mut self, index: usize, position: usize, memory: &mut Memory) -> Result<bool> {
+        if self.choices.is_empty() && self.started.is_empty() {
             return Ok(true);
         }
-        let least = min.max(1);
-        let most = max.unwrap_or(usize::MAX).min((to - from).max(least));
-        let before = self.groups.clone();
-        // The untried end offsets of each iteration, with the preferred one last.
-        let mut rounds: Vec<Vec<usize>> = Vec::new();
-        let mut ends = vec![from];
-        let mut failed: FxHashSet<(usize, usize)> = FxHashSet::default();
-        rounds.push(self.round_ends(inner, from, to)?);
-        while let Some(candidates) = rounds.last_mut() {
-            let round = ends.len();
-            let start = ends[round - 1];
-            let Some(end) = candidates.pop() else {
-                rounds.pop();
-                ends.pop();
-                failed.insert((round, start));
-                continue;
-            };
-            self.attempts += 1;
-            if self.attempts > ATTEMPTS_MAX {
-                return Err(invalid("regular expression is too complex"));
-            }
-            if end == to {
-                if round >= least && self.verify(inner, &ends, end, &before)? {
-                    return Ok(true);
-                }
-                continue;
-            }
-            let needless = end == start && (round >= least || least - round < to - end);
-            if round >= most || needless || failed.contains(&(round + 1, end)) {
-                continue;
-            }
-            let next = self.round_ends(inner, end, to)?;
-            ends.push(end);
-            rounds.push(next);
-        }
-        Ok(false)
+        let (block, capacity) = (Block::of(position), self.started.capacity());
+        let bits = self.started.entry((index, block.base)).or_default();
+        let is_new = *bits & block.bits == 0;
+        *bits |= block.bits;
+        memory.add((self.started.capacity() - capacity) * 2 * size_of::<(usize, Block)>())?;
+        Ok(is_new)
+    }
+}
+
+/// Finds matches and their groups in one text.
+pub(super) struct Divider<'a> {
+    pub(super) scanner: Scanner<'a>,
+    /// Whether a back reference refers to each group.
+    referenced: &'a [bool],
+    ignore_case: bool,
+    groups: Groups,
+    pub(super) memory: Memory,
+}
+
+impl<'a> Divider<'a> {
+    pub(super) fn new(scanner: Scanner<'a>, referenced: &'a [bool], ignore_case: bool) -> Self {
+        Self { scanner, referenced, ignore_case, groups: Vec::new(), memory: Memory::default() }
     }
 
-    /// Returns the possible end offsets of one iteration, with the preferred one last.
-    fn round_ends(&mut self, inner: &Node, from: usize, to: usize) -> Result<Vec<usize>> {
-        let mut ends = inner.forward.ends(self.search, from, to, false)?;
-        if inner.shorter {
-            ends.reverse();
-        }
-        Ok(ends)
+    /// Returns the groups of the match that starts exactly at `start`.
+    pub(super) fn match_at(&mut self, root: &Node, start: usize) -> Result<Option<Groups>> {
+        let memory = self.memory;
+        self.groups.resize(self.referenced.len(), None);
+        let end = if root.traits.references {
+            self.search_end(root, start)?
+        } else {
+            self.preferred_end(root, start)?
+        };
+        self.memory = memory;
+
+        let Some(end) = end else { return Ok(None) };
+        self.scanner.work.add(self.groups.len())?;
+        self.groups[0] = Some((start, end));
+        Ok(Some(std::mem::take(&mut self.groups)))
     }
 
-    fn verify(
+    /// Matches a pattern without back references, and returns its end.
+    fn preferred_end(&mut self, root: &Node, start: usize) -> Result<Option<usize>> {
+        let (mut found, longer) = (None, !root.traits.shorter());
+        self.scanner.ends(&root.fragment, start, self.scanner.text.len(), |end| {
+            found = Some(end);
+            Ok(longer)
+        })?;
+        if let Some(end) = found {
+            self.divide(root, (start, end))?;
+        }
+        Ok(found)
+    }
+
+    /// Matches a pattern with back references, and returns its end.
+    fn search_end(&mut self, root: &Node, start: usize) -> Result<Option<usize>> {
+        let mut trail = Trail::default();
+        self.scanner.ends(&root.fragment, start, self.scanner.text.len(), |end| {
+            trail.ends.insert(end, &mut self.memory).map(|()| true)
+        })?;
+        trail.offer(0, start, root.traits.shorter(), &mut self.memory)?;
+
+        while let Some((_, span)) = trail.take() {
+            if self.divide_anew(root, span)? {
+                return Ok(Some(span.1));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Sets the groups of a node whose fragment matches `span`. Returns false if its back references cannot match.
+    fn divide(&mut self, node: &Node, span: Span) -> Result<bool> {
+        self.scanner.work.add(1)?;
+        let (memory, references) = (self.memory, node.traits.references);
+        let divided = match &node.shape {
+            Shape::Plain => true,
+            Shape::Capture(number, inner) => {
+                self.groups[*number] = Some(span);
+                self.divide(inner, span)?
+            }
+            Shape::Reference(number, quantifier) => self.repeats(*number, *quantifier, span)?,
+            Shape::Branches(branches) => self.choose_branch(branches, span)?,
+            Shape::Parts(parts, states) if references => {
+                self.search_parts(node, parts, states, span)?
+            }
+            Shape::Parts(parts, states) => self.divide_parts(node, parts, states, span)?,
+            Shape::Rounds(rounds) if span.0 == span.1 => self.empty_rounds(rounds, span)?,
+            Shape::Rounds(rounds) if references => self.search_rounds(node, rounds, span)?,
+            Shape::Rounds(rounds) => self.divide_rounds(node, rounds, span)?,
+        };
+        self.memory = memory;
+        Ok(divided)
+    }
+
+    /// Like [`Self::divide`], but first discards the node's captures of an earlier attempt or round.
+    fn divide_anew(&mut self, node: &Node, span: Span) -> Result<bool> {
+        self.forget(node)?;
+        self.divide(node, span)
+    }
+
+    fn forget(&mut self, node: &Node) -> Result<()> {
+        self.groups[node.traits.groups.clone()].fill(None);
+        self.scanner.work.add(node.traits.groups.len())
+    }
+
+    /// Divides a text that the node's fragment may not match. A failure leaves no captures.
+    fn attempt(&mut self, node: &Node, span: Span) -> Result<bool> {
+        if self.scanner.matches(&node.fragment, span.0, span.1)? && self.divide(node, span)? {
+            return Ok(true);
+        }
+        self.forget(node).map(|()| false)
+    }
+
+    fn choose_branch(&mut self, branches: &[Node], span: Span) -> Result<bool> {
+        let Some((last, others)) = branches.split_last() else { return Ok(false) };
+        for branch in others {
+            if self.attempt(branch, span)? {
+                return Ok(true);
+            }
+        }
+
+        // Without back references, some branch is known to match.
+        if branches.iter().any(|branch| branch.traits.references) {
+            return self.attempt(last, span);
+        }
+        self.divide(last, span)
+    }
+
+    /// Divides a concatenation without back references. Fixed lengths determine most boundaries without a scan.
+    fn divide_parts(
         &mut self,
-        inner: &Node,
-        ends: &[usize],
-        last: usize,
-        before: &Groups,
+        node: &Node,
+        parts: &[Node],
+        states: &[usize],
+        span: Span,
     ) -> Result<bool> {
-        self.groups.clone_from(before);
-        let all: Vec<usize> = ends.iter().copied().chain([last]).collect();
-        for pair in all.windows(2) {
-            // Groups captured in an earlier iteration do not carry over.
-            self.groups.clone_from(before);
-            if !self.divide(inner, pair[0], pair[1])? {
-                self.groups.clone_from(before);
-                return Ok(false);
-            }
+        let needed = parts.iter().rposition(|part| !part.traits.is_plain()).map_or(0, |it| it + 1);
+        let last_variable = parts.iter().rposition(|part| part.traits.width.is_none());
+        let (mut at, mut viable) = (span.0, None);
+        for (index, part) in parts[..needed].iter().enumerate() {
+            let end = if let Some(width) = part.traits.width {
+                self.advance(at, width)?
+            } else if Some(index) == last_variable {
+                let later = parts[index + 1..].iter().filter_map(|part| part.traits.width);
+                self.retreat(span.1, later.sum())?
+            } else {
+                let viable = match &mut viable {
+                    Some(viable) => viable,
+                    none => none.insert(self.scanner.viable(
+                        &node.fragment,
+                        states,
+                        (at, span.1),
+                        &mut self.memory,
+                    )?),
+                };
+                self.best_end(part, at, at, viable.at(index))?
+            };
+            self.divide(part, (at, end))?;
+            at = end;
         }
         Ok(true)
     }
 
-    fn back(&self, number: usize, min: usize, max: Option<usize>, from: usize, to: usize) -> bool {
-        let Some((start, end)) = self.groups.get(number).copied().flatten() else {
-            return false;
-        };
-        let (group, text) = (&self.search.text[start..end], &self.search.text[from..to]);
-        if group.is_empty() {
-            return text.is_empty();
+    /// Divides a text that is not empty among optional rounds without back references. No round is empty.
+    fn divide_rounds(&mut self, node: &Node, rounds: &Rounds, (from, to): Span) -> Result<bool> {
+        let Rounds { body, quantifier, states } = rounds;
+        if quantifier.max == Some(1) {
+            return self.divide(body, (from, to));
         }
-        if text.is_empty() {
-            return min == 0;
+        if let Some(width) = body.traits.width {
+            let start = self.retreat(to, width)?;
+            return self.divide(body, (start, to));
         }
-        let mut rest = text.chars();
-        let mut rounds = 0;
-        while !rest.as_str().is_empty() {
-            for wanted in group.chars() {
-                let same = rest
-                    .next()
-                    .is_some_and(|it| it == wanted || self.ignore_case && same_letter(it, wanted));
-                if !same {
-                    return false;
+
+        let viable = self.scanner.viable(&node.fragment, states, (from, to), &mut self.memory)?;
+        let (mut at, mut index) = (from, 0);
+        loop {
+            let end = self.best_end(body, at, at + 1, viable.at(index))?;
+            if end >= to {
+                return self.divide(body, (at, to));
+            }
+            (at, index) = (end, (index + 1).min(states.len() - 1));
+        }
+    }
+
+    /// Divides an empty text among rounds. If none is required, a non-greedy body takes none, and any other takes one
+    /// if it can: in `b`, `(a*)*` captures the empty string, and `(a*?)*` nothing. The round that reaches the end of
+    /// the text is the last, so two required rounds fail, as `(a*)(?:\1){2}` does in PostgreSQL.
+    fn empty_rounds(&mut self, rounds: &Rounds, span: Span) -> Result<bool> {
+        let is_optional = rounds.quantifier.min == 0;
+        if is_optional && rounds.body.traits.shorter() {
+            return Ok(true);
+        }
+        Ok(rounds.quantifier.min <= 1 && self.attempt(&rounds.body, span)? || is_optional)
+    }
+
+    /// Returns the end that a node prefers among the viable ones from `least` onward. One is known to exist.
+    fn best_end(
+        &mut self,
+        node: &Node,
+        start: usize,
+        least: usize,
+        viable: &Positions,
+    ) -> Result<usize> {
+        if let Some(only) = viable.only() {
+            return Ok(only);
+        }
+        let (mut best, mut members) = (least, viable.ascending(start));
+        let longer = !node.traits.shorter();
+        self.scanner.ends(&node.fragment, start, viable.greatest().unwrap_or(start), |end| {
+            if end < least || !members.contains(end) {
+                return Ok(true);
+            }
+            best = end;
+            Ok(longer)
+        })?;
+        Ok(best)
+    }
+
+    /// Searches for a division of a concatenation with back references.
+    fn search_parts(
+        &mut self,
+        node: &Node,
+        parts: &[Node],
+        states: &[usize],
+        span: Span,
+    ) -> Result<bool> {
+        let viable = self.scanner.viable(&node.fragment, states, span, &mut self.memory)?;
+        let mut trail = Trail::default();
+        self.offer(&mut trail, &parts[0], (0, span.0), span.0, viable.at(0))?;
+
+        while let Some((index, (start, end))) = trail.take() {
+            let part = &parts[index];
+            if !self.divide_anew(part, (start, end))? {
+                continue;
+            }
+            let next = index + 1;
+            if next == parts.len() {
+                return Ok(true);
+            }
+
+            // A start that failed may succeed once a back reference has another text.
+            if !trail.started.is_empty()
+                && self.referenced[part.traits.groups.clone()].contains(&true)
+            {
+                self.scanner.work.add(trail.started.capacity() / 64)?;
+                trail.started.clear();
+            }
+            if !trail.start(next, end, &mut self.memory)? {
+                continue;
+            }
+
+            if next + 1 == parts.len() {
+                trail.ends.insert(span.1, &mut self.memory)?;
+                trail.offer(next, end, false, &mut self.memory)?;
+            } else {
+                self.offer(&mut trail, &parts[next], (next, end), end, viable.at(next))?;
+            }
+        }
+        Ok(false)
+    }
+
+    /// Searches for a division of a text that is not empty among rounds with back references. A round never sees the
+    /// captures of an earlier one. It may be empty only if the rest of the text has fewer characters than rounds are
+    /// still required. The round that reaches the end of the text is the last.
+    fn search_rounds(&mut self, node: &Node, rounds: &Rounds, (from, to): Span) -> Result<bool> {
+        let Rounds { body, quantifier, states } = rounds;
+        let viable = self.scanner.viable(&node.fragment, states, (from, to), &mut self.memory)?;
+        let mut trail = Trail::default();
+
+        let (mut index, mut at) = (0, from);
+        loop {
+            let required = quantifier.min.saturating_sub(index);
+            let may_be_empty = self.scanner.text[at..to].chars().take(required).count() < required;
+            let least = if may_be_empty { at } else { at + 1 };
+            self.offer(&mut trail, body, (index, at), least, viable.at(index))?;
+
+            (index, at) = loop {
+                let Some((index, span)) = trail.take() else { return Ok(false) };
+                if !self.divide_anew(body, span)? {
+                    continue;
+                }
+                if span.1 == to {
+                    if index + 1 >= quantifier.min {
+                        return Ok(true);
+                    }
+                    continue;
+                }
+                let next = (index + 1).min(states.len() - 1);
+                if quantifier.max != Some(index + 1)
+                    && trail.start(next, span.1, &mut self.memory)?
+                {
+                    break (next, span.1);
+                }
+            };
+        }
+    }
+
+    /// Offers the viable ends of a part or round from `least` onward as choices.
+    fn offer(
+        &mut self,
+        trail: &mut Trail,
+        node: &Node,
+        (index, start): (usize, usize),
+        least: usize,
+        viable: &Positions,
+    ) -> Result<()> {
+        let Some(limit) = viable.greatest().filter(|it| *it >= least) else { return Ok(()) };
+        let mut members = viable.ascending(start);
+        match node.shape {
+            // The length of the group's text gives the only end.
+            Shape::Reference(number, Quantifier { min: 1, max: Some(1), .. })
+                if !self.ignore_case =>
+            {
+                let end = self.groups[number].map(|(from, to)| start + to - from);
+                if let Some(end) =
+                    end.filter(|end| *end >= least && viable.ascending(*end).contains(*end))
+                {
+                    trail.ends.insert(end, &mut self.memory)?;
                 }
             }
-            rounds += 1;
+            _ => self.scanner.ends(&node.fragment, start, limit, |end| {
+                if end >= least && members.contains(end) {
+                    trail.ends.insert(end, &mut self.memory)?;
+                }
+                Ok(true)
+            })?,
         }
-        rounds >= min && max.is_none_or(|max| rounds <= max)
+        trail.offer(index, start, node.traits.shorter(), &mut self.memory)
+    }
+
+    /// Whether `span` repeats the text of a group as often as the quantifier allows. If the group has captured nothing,
+    /// even `\1*` fails, whereas `(?:\1)*` matches the empty string.
+    fn repeats(&mut self, number: usize, quantifier: Quantifier, span: Span) -> Result<bool> {
+        let Some((from, to)) = self.groups[number] else { return Ok(false) };
+        let (wanted, found) = (&self.scanner.text[from..to], &self.scanner.text[span.0..span.1]);
+        if wanted.is_empty() {
+            return Ok(found.is_empty());
+        }
+        let allows =
+            |count: usize| count >= quantifier.min && quantifier.max.is_none_or(|max| count <= max);
+
+        if !self.ignore_case {
+            if !found.len().is_multiple_of(wanted.len()) || !allows(found.len() / wanted.len()) {
+                return Ok(false);
+            }
+            self.scanner.work.add(found.len() / 16)?;
+            return Ok(found.as_bytes().chunks(wanted.len()).all(|it| it == wanted.as_bytes()));
+        }
+
+        let (mut rest, mut count) = (found.chars(), 0);
+        while !rest.as_str().is_empty() {
+            for letter in wanted.chars() {
+                self.scanner.work.add(1)?;
+                if !rest.next().is_some_and(|it| it == letter || same_letter(it, letter)) {
+                    return Ok(false);
+                }
+            }
+            count += 1;
+        }
+        Ok(allows(count))
+    }
+
+    /// Returns the position `count` characters after `at`.
+    fn advance(&mut self, at: usize, count: usize) -> Result<usize> {
+        self.scanner.work.add(count)?;
+        Ok(at + self.scanner.text[at..].chars().take(count).map(char::len_utf8).sum::<usize>())
+    }
+
+    /// Returns the position `count` characters before `at`.
+    fn retreat(&mut self, at: usize, count: usize) -> Result<usize> {
+        self.scanner.work.add(count)?;
+        Ok(at
+            - self.scanner.text[..at].chars().rev().take(count).map(char::len_utf8).sum::<usize>())
     }
 }

@@ -70,6 +70,16 @@ impl Class {
         }
     }
 
+    /// Estimates the bytes of the class once the `regex` crate has compiled it.
+    fn compiled_bytes(self) -> usize {
+        match self {
+            Self::Alpha | Self::Alnum | Self::Word | Self::Punct => 40_000,
+            Self::Upper | Self::Lower => 15_000,
+            Self::Space | Self::Cntrl | Self::Graph | Self::Print => 1_000,
+            Self::Digit | Self::Blank | Self::Xdigit | Self::Ascii => 64,
+        }
+    }
+
     /// Returns the class in the `regex` crate's syntax, for use inside brackets.
     fn syntax(self) -> &'static str {
         match self {
@@ -112,7 +122,7 @@ pub(super) fn same_letter(a: char, b: char) -> bool {
 /// A set of characters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Set {
-    /// Inclusive character ranges.
+    /// Inclusive character ranges. They are sorted and disjoint after [`Self::merge_ranges`].
     pub(super) ranges: Vec<(char, char)>,
     /// Named classes. `false` selects a class's complement.
     pub(super) classes: Vec<(Class, bool)>,
@@ -138,8 +148,49 @@ impl Set {
         Self { ranges: vec![('\n', '\n')], negated: true, ..Self::default() }
     }
 
+    /// Sorts the ranges, and merges those that overlap.
+    pub(super) fn merge_ranges(&mut self) {
+        self.ranges.sort_unstable();
+        self.ranges.dedup_by(|next, kept| {
+            let overlaps = next.0 <= kept.1;
+            if overlaps {
+                kept.1 = kept.1.max(next.1);
+            }
+            overlaps
+        });
+    }
+
+    /// Returns the members among the ASCII characters, as one bit for each code.
+    pub(super) fn ascii(&self) -> u128 {
+        let mut bits = 0_u128;
+        for (low, high) in self.ranges.iter().take_while(|(low, _)| low.is_ascii()) {
+            let (low, high) = (u32::from(*low), u32::from(*high).min(127));
+            bits |= (u128::MAX << low) & (u128::MAX >> (127 - high));
+        }
+        for (class, holds) in &self.classes {
+            let members = (0..128_u8).filter(|code| class.contains(char::from(*code)) == *holds);
+            bits = members.fold(bits, |bits, code| bits | 1 << code);
+        }
+
+        if self.ignore_case {
+            let letters = (bits >> b'A' | bits >> b'a') & ((1 << 26) - 1);
+            bits |= letters << b'A' | letters << b'a';
+        }
+        if self.negated { !bits } else { bits }
+    }
+
+    /// Estimates the bytes of the set once the `regex` crate has compiled it. A range that ignores case counts each
+    /// character, because the crate looks up the other cases of each.
+    pub(super) fn compiled_bytes(&self) -> usize {
+        let length = |(low, high): &(char, char)| (*low..=*high).size_hint().0;
+        let folded = if self.ignore_case { self.ranges.iter().map(length).sum() } else { 0 };
+        let classes = self.classes.iter().map(|(class, _)| class.compiled_bytes());
+        64 * (1 + self.ranges.len()) + 2 * folded + classes.sum::<usize>()
+    }
+
     fn plainly_contains(&self, it: char) -> bool {
-        self.ranges.iter().any(|(low, high)| (*low..=*high).contains(&it))
+        let candidate = self.ranges.partition_point(|(_, high)| *high < it);
+        self.ranges.get(candidate).is_some_and(|(low, _)| *low <= it)
             || self.classes.iter().any(|(class, holds)| class.contains(it) == *holds)
     }
 

@@ -1,42 +1,42 @@
 //! PostgreSQL's advanced regular expressions (`re_syntax`).
 //!
-//! A pattern is parsed once ([`parse`]) and cached per thread. Its translation for the `regex` crate ([`translate`])
-//! quickly finds the positions where a match may start. The extent of the match and its groups follow PostgreSQL's
-//! rules, which differ from the crate's: [`tree`] splits the pattern into subexpressions, [`program`] runs them as
-//! NFAs, and [`captures`] assigns the groups.
+//! A pattern is parsed once ([`parse`]) and cached per thread ([`cache`]). Its first search compiles it ([`tree`]) to
+//! an [`automaton`], and for the `regex` crate, which quickly finds where a match may start ([`finder`]). If the
+//! pattern is too large for the crate, the automaton does that ([`scan`]). The extent of the match and its groups
+//! follow PostgreSQL's rules ([`captures`]), which differ from the crate's.
 //!
-//! A pattern with back references or lookaround is translated to one that matches a superset, and the NFAs then confirm
-//! each match. Libraries with these features do not fit, because they backtrack like Perl and take the first matching
+//! A pattern with back references or lookaround is translated to one that matches a superset, and each match is then
+//! confirmed. Libraries with these features do not fit, because they backtrack like Perl and take the first matching
 //! alternative, whereas PostgreSQL takes the longest match.
+//!
+//! Compiling and searching poll for cancellation, and their memory is bounded ([`limits`]).
 
+mod automaton;
+mod cache;
 mod captures;
 mod class;
+mod finder;
+mod limits;
 mod parse;
-mod program;
+mod positions;
+mod scan;
+#[cfg(test)]
+mod tests;
 mod translate;
 mod tree;
 
-use std::cell::RefCell;
+use std::cell::OnceCell;
 use std::rc::Rc;
 
-use regex::{Regex, RegexBuilder};
-
-use crate::context::EvalContext;
+use crate::context::{Cancel, EvalContext};
 use crate::error::{Result, bail};
-use captures::{Division, Groups};
-use parse::{Ast, invalid};
-use program::{Search, StateBudget};
-use tree::{Kind, Node, Planner, note_groups};
-
-/// The maximum number of compiled patterns cached per thread.
-const CACHE_SIZE: usize = 64;
-
-/// The size limit of a pattern compiled by the `regex` crate, in bytes.
-const COMPILED_BYTES_MAX: usize = 10 << 20;
-
-thread_local! {
-    static CACHE: RefCell<Vec<(String, Options, Rc<Pattern>)>> = const { RefCell::new(Vec::new()) };
-}
+use automaton::Automaton;
+use captures::{Divider, Groups};
+use finder::{Finder, Start};
+use limits::Work;
+use parse::{Ast, Parsed};
+use scan::Scanner;
+use tree::Node;
 
 /// The matching options, each documented with its flag letters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -105,17 +105,19 @@ impl Options {
     }
 }
 
-/// A compiled pattern.
+/// A valid pattern.
 #[derive(Debug)]
 pub(crate) struct Pattern {
-    /// Finds where a match may begin.
-    finder: Regex,
-    /// Whether `finder` is equivalent to the pattern, and so has no false positives.
-    exact: bool,
+    parsed: Parsed,
+    /// The first search fills this, so that its statement can cancel the work.
+    compiled: OnceCell<Compiled>,
+}
+
+#[derive(Debug)]
+struct Compiled {
+    automaton: Automaton,
     root: Node,
-    groups: usize,
-    references: bool,
-    ignore_case: bool,
+    finder: Option<Finder>,
 }
 
 /// A match and its groups.
@@ -141,75 +143,32 @@ impl Match {
     }
 }
 
-/// Compiles a pattern, or returns it from the thread's cache.
-pub(crate) fn compile(pattern: &str, options: Options) -> Result<Rc<Pattern>> {
-    let found = CACHE.with_borrow(|cache| {
-        let mut entries = cache.iter().rev();
-        entries
-            .find(|(text, with, _)| text == pattern && *with == options)
-            .map(|(.., compiled)| Rc::clone(compiled))
-    });
-    if let Some(found) = found {
-        return Ok(found);
+/// Parses a pattern, or returns it from the thread's cache.
+pub(crate) fn compile(text: &str, options: Options) -> Result<Rc<Pattern>> {
+    if let Some(cached) = cache::get(text, options) {
+        return Ok(cached);
     }
-    let compiled = Rc::new(build(pattern, options)?);
-    CACHE.with_borrow_mut(|cache| {
-        if cache.len() == CACHE_SIZE {
-            cache.remove(0);
-        }
-        cache.push((pattern.to_owned(), options, Rc::clone(&compiled)));
-    });
-    Ok(compiled)
-}
-
-fn build(pattern: &str, options: Options) -> Result<Pattern> {
-    let parsed = parse::parse(pattern, options)?;
-    let too_complex = || invalid("regular expression is too complex");
-    let translation = translate::translate(&parsed.ast, parsed.groups).ok_or_else(too_complex)?;
-    let finder = RegexBuilder::new(&translation.pattern)
-        .dot_matches_new_line(true)
-        .size_limit(COMPILED_BYTES_MAX)
-        .nest_limit(1000)
-        .build()
-        .map_err(|_| too_complex())?;
-    let mut groups = vec![None; parsed.groups + 1];
-    note_groups(&parsed.ast, &mut groups);
-    let mut size = StateBudget::default();
-    let root = Planner { groups, size: &mut size }.plan(&parsed.ast)?;
-    Ok(Pattern {
-        finder,
-        exact: translation.exact,
-        root,
-        groups: parsed.groups,
-        references: has_references(&parsed.ast),
-        ignore_case: parsed.options.ignore_case,
-    })
-}
-
-fn has_references(ast: &Ast) -> bool {
-    match ast {
-        Ast::Back(_) => true,
-        Ast::Group(inner, _) | Ast::Repeat(inner, _) => has_references(inner),
-        Ast::Concat(parts) | Ast::Alternate(parts) => parts.iter().any(has_references),
-        Ast::Set(_) | Ast::Assert(_) | Ast::Look { .. } => false,
-    }
+    let parsed = parse::parse(text, options)?;
+    let pattern = Rc::new(Pattern { parsed, compiled: OnceCell::new() });
+    cache::insert(text, options, &pattern);
+    Ok(pattern)
 }
 
 impl Pattern {
     /// Returns the number of capture groups.
     pub(crate) fn groups(&self) -> usize {
-        self.groups
+        self.parsed.groups
     }
 
     /// Whether the pattern matches anywhere in `text`.
     pub(crate) fn is_match(&self, context: &EvalContext, text: &str) -> Result<bool> {
-        if !self.finder.is_match(text) {
-            return Ok(false);
+        let Compiled { root, finder, .. } = self.compiled(&context.cancel)?;
+        let exact = finder.as_ref().is_some_and(|it| it.exact);
+        match finder.as_ref().and_then(|it| it.is_match(text)) {
+            Some(found) if exact || !found => Ok(found),
+            _ if root.traits.references => Ok(self.find(context, text, 0)?.is_some()),
+            _ => self.confirm(&context.cancel, text, exact),
         }
-        if self.exact {
-            return Ok(true);
-        }
-        Ok(self.find(context, text, 0)?.is_some())
     }
 
     /// Returns the first match that starts at or after byte offset `from`.
@@ -219,46 +178,7 @@ impl Pattern {
         text: &str,
         from: usize,
     ) -> Result<Option<Match>> {
-        let mut search = Search::new(text, context);
-        let mut from = from;
-        while let Some(found) = (from <= text.len()).then(|| self.finder.find_at(text, from)) {
-            let Some(found) = found else { return Ok(None) };
-            let start = found.start();
-            if let Some(groups) = self.match_at(&mut search, start)? {
-                return Ok(Some(Match { groups }));
-            }
-            from = start + text[start..].chars().next().map_or(1, char::len_utf8);
-        }
-        Ok(None)
-    }
-
-    /// Returns the groups of the match that starts exactly at `start`.
-    fn match_at(&self, search: &mut Search<'_>, start: usize) -> Result<Option<Groups>> {
-        let shortest = self.root.shorter;
-        let end = search.text.len();
-        let first_only = shortest && !self.references;
-        let mut ends = self.root.forward.ends(search, start, end, first_only)?;
-        if !shortest {
-            ends.reverse();
-        }
-        for end in ends {
-            let mut groups = vec![None; self.groups + 1];
-            groups[0] = Some((start, end));
-            if matches!(self.root.kind, Kind::Plain) {
-                return Ok(Some(groups));
-            }
-            let mut division = Division {
-                search,
-                groups,
-                ignore_case: self.ignore_case,
-                references: self.references,
-                attempts: 0,
-            };
-            if division.divide(&self.root, start, end)? {
-                return Ok(Some(division.groups));
-            }
-        }
-        Ok(None)
+        self.next(&context.cancel, &mut None, text, from)
     }
 
     /// Calls `visit` for each match from byte offset `from`, until it returns false. After an empty match, the search
@@ -267,20 +187,118 @@ impl Pattern {
         &self,
         context: &EvalContext,
         text: &str,
-        from: usize,
+        mut from: usize,
         mut visit: impl FnMut(&Match) -> Result<bool>,
     ) -> Result<()> {
-        let mut from = from;
-        while from <= text.len() {
-            let Some(found) = self.find(context, text, from)? else { return Ok(()) };
+        let mut divider = None;
+        while let Some(found) = self.next(&context.cancel, &mut divider, text, from)? {
             if !visit(&found)? {
-                return Ok(());
+                break;
             }
-            from = found.end();
-            if found.start() == found.end() {
-                from += text[from..].chars().next().map_or(1, char::len_utf8);
-            }
+            from =
+                if found.start() == found.end() { after(text, found.end()) } else { found.end() };
         }
         Ok(())
     }
+
+    /// Returns the first match from `from` onward. It creates `divider` for the first position that may match.
+    fn next<'a>(
+        &'a self,
+        cancel: &'a Cancel,
+        divider: &mut Option<Divider<'a>>,
+        text: &'a str,
+        mut from: usize,
+    ) -> Result<Option<Match>> {
+        let root = &self.compiled(cancel)?.root;
+        while from <= text.len() {
+            let (start, is_candidate) = match self.start(cancel, text, from)? {
+                Start::Nowhere => break,
+                Start::At(start) => (start, true),
+                Start::From(start) => (start, false),
+            };
+            let divider = match &mut *divider {
+                Some(divider) => divider,
+                none => none.insert(self.divider(cancel, text)?),
+            };
+
+            let start = if is_candidate {
+                Some(start)
+            } else {
+                divider.scanner.first_start(&root.fragment, start, false)?
+            };
+            let Some(start) = start else { break };
+            if let Some(groups) = divider.match_at(root, start)? {
+                return Ok(Some(Match { groups }));
+            }
+            from = after(text, start);
+        }
+        Ok(None)
+    }
+
+    /// Whether a pattern without back references matches anywhere. An `exact` finder needs no confirmation.
+    fn confirm(&self, cancel: &Cancel, text: &str, exact: bool) -> Result<bool> {
+        let Compiled { automaton, root: Node { fragment, .. }, .. } = self.compiled(cancel)?;
+        let (mut scanner, mut from) = (Scanner::new(automaton, text, Work::new(cancel)), 0);
+        while from <= text.len() {
+            let start = match self.start(cancel, text, from)? {
+                Start::Nowhere => break,
+                Start::At(_) if exact => return Ok(true),
+                Start::At(start) => start,
+                Start::From(from) => {
+                    return Ok(scanner.first_start(fragment, from, true)?.is_some());
+                }
+            };
+            let mut found = false;
+            scanner.ends(fragment, start, text.len(), |_| {
+                found = true;
+                Ok(false)
+            })?;
+            if found {
+                return Ok(true);
+            }
+            from = after(text, start);
+        }
+        Ok(false)
+    }
+
+    /// Asks the finder, if there is one, where the next match may start.
+    fn start(&self, cancel: &Cancel, text: &str, from: usize) -> Result<Start> {
+        match &self.compiled(cancel)?.finder {
+            Some(finder) => finder.start(&self.parsed, cancel, text, from),
+            None => Ok(Start::From(from)),
+        }
+    }
+
+    fn divider<'a>(&'a self, cancel: &'a Cancel, text: &'a str) -> Result<Divider<'a>> {
+        let scanner = Scanner::new(&self.compiled(cancel)?.automaton, text, Work::new(cancel));
+        Ok(Divider::new(scanner, &self.parsed.referenced, self.parsed.options.ignore_case))
+    }
+
+    fn compiled(&self, cancel: &Cancel) -> Result<&Compiled> {
+        if let Some(compiled) = self.compiled.get() {
+            return Ok(compiled);
+        }
+        let (automaton, root) = tree::compile(&self.parsed, Work::new(cancel))?;
+        cancel.check()?;
+        let finder = Finder::new(&self.parsed, &automaton);
+
+        let compiled = self.compiled.get_or_init(|| Compiled { automaton, root, finder });
+        cache::trim();
+        Ok(compiled)
+    }
+
+    /// Returns the approximate memory in bytes.
+    fn bytes(&self) -> usize {
+        let compiled = self.compiled.get().map_or(0, |it| {
+            let tree =
+                if it.root.traits.is_plain() { 0 } else { self.parsed.items * size_of::<Node>() };
+            it.automaton.bytes() + tree + it.finder.as_ref().map_or(0, Finder::bytes)
+        });
+        self.parsed.items * 2 * size_of::<Ast>() + compiled
+    }
+}
+
+/// Returns the offset one character after `at`, which is beyond the text if `at` is its end.
+fn after(text: &str, at: usize) -> usize {
+    at + text[at..].chars().next().map_or(1, char::len_utf8)
 }

@@ -6,18 +6,11 @@ use std::str::Chars;
 
 use super::Options;
 use super::class::{Class, Set};
-use crate::error::{Result, SqlError, SqlState, error};
-
-/// The maximum nesting depth of parentheses.
-const DEPTH_MAX: usize = 100;
+use super::limits::{DEPTH_MAX, ITEMS_MAX, PATTERN_BYTES_MAX, invalid, too_complex};
+use crate::error::{Result, SqlState};
 
 /// The maximum repetition count in braces.
-const COUNT_MAX: u32 = 255;
-
-/// Returns an "invalid regular expression" error (2201B).
-pub(super) fn invalid(reason: &str) -> SqlError {
-    error!(INVALID_REGULAR_EXPRESSION, "invalid regular expression: {reason}")
-}
+const COUNT_MAX: usize = 255;
 
 /// A zero-width assertion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,8 +28,8 @@ pub(super) enum Assertion {
 /// A quantifier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Quantifier {
-    pub(super) min: u32,
-    pub(super) max: Option<u32>,
+    pub(super) min: usize,
+    pub(super) max: Option<usize>,
     /// Whether the quantifier is non-greedy, or `None` for `{m}`, which has no preference.
     pub(super) shorter: Option<bool>,
 }
@@ -60,12 +53,24 @@ pub(super) enum Ast {
     Alternate(Vec<Ast>),
 }
 
+impl Ast {
+    /// Whether this is `(?:)`.
+    fn is_empty_group(&self) -> bool {
+        let Self::Group(inner, None) = self else { return false };
+        matches!(&**inner, Self::Concat(items) if items.is_empty())
+    }
+}
+
 /// A parsed pattern.
 #[derive(Debug)]
 pub(super) struct Parsed {
     pub(super) ast: Ast,
     /// The number of capture groups.
     pub(super) groups: usize,
+    /// Whether a back reference refers to each group, including group 0.
+    pub(super) referenced: Vec<bool>,
+    /// The number of atoms, constraints, alternatives and character ranges.
+    pub(super) items: usize,
     /// The options after applying any that are embedded at the start of the pattern.
     pub(super) options: Options,
 }
@@ -76,6 +81,8 @@ struct Parser<'a> {
     groups: usize,
     /// Whether each group is closed. A back reference may refer only to a closed group.
     closed: Vec<bool>,
+    referenced: Vec<bool>,
+    items: usize,
     depth: usize,
     /// The number of enclosing lookarounds, inside which parentheses do not capture.
     looking: usize,
@@ -83,6 +90,9 @@ struct Parser<'a> {
 
 /// Parses a pattern.
 pub(super) fn parse(pattern: &str, mut options: Options) -> Result<Parsed> {
+    if pattern.len() > PATTERN_BYTES_MAX {
+        return Err(too_complex(format!("It is longer than {PATTERN_BYTES_MAX} bytes.")));
+    }
     let mut rest = pattern;
     if let Some(literal) = rest.strip_prefix("***=") {
         (options.literal, rest) = (true, literal);
@@ -95,15 +105,18 @@ pub(super) fn parse(pattern: &str, mut options: Options) -> Result<Parsed> {
         rest = embedded(rest, &mut options)?;
     }
     if options.literal {
+        let items = checked_items(rest.chars().count())?;
         let atom = |it| Ast::Set(Set::one(it, options.ignore_case));
         let ast = Ast::Concat(rest.chars().map(atom).collect());
-        return Ok(Parsed { ast, groups: 0, options });
+        return Ok(Parsed { ast, groups: 0, referenced: vec![false], items, options });
     }
     let mut parser = Parser {
         rest: rest.chars().peekable(),
         options,
         groups: 0,
         closed: vec![true],
+        referenced: vec![false],
+        items: 0,
         depth: 0,
         looking: 0,
     };
@@ -111,7 +124,16 @@ pub(super) fn parse(pattern: &str, mut options: Options) -> Result<Parsed> {
     if parser.rest.next().is_some() {
         return Err(invalid("parentheses () not balanced"));
     }
-    Ok(Parsed { ast, groups: parser.groups, options })
+    let Parser { groups, referenced, items, .. } = parser;
+    Ok(Parsed { ast, groups, referenced, items, options })
+}
+
+/// Returns a pattern's number of items, or an error if it has too many.
+fn checked_items(items: usize) -> Result<usize> {
+    if items > ITEMS_MAX {
+        return Err(too_complex(format!("It has more than {ITEMS_MAX} items.")));
+    }
+    Ok(items)
 }
 
 /// Applies leading embedded options such as `(?i)`, and returns the rest of the pattern.
@@ -163,11 +185,12 @@ impl Parser<'_> {
     fn alternatives(&mut self) -> Result<Ast> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(invalid("regular expression is too complex"));
+            return Err(too_complex(format!("It has {DEPTH_MAX} or more levels of parentheses.")));
         }
         let mut branches = vec![self.branch()?];
         while self.peek() == Some('|') {
             self.rest.next();
+            self.items = checked_items(self.items + 1)?;
             branches.push(self.branch()?);
         }
         self.depth -= 1;
@@ -193,11 +216,17 @@ impl Parser<'_> {
             let atom = self.atom(next)?;
             let constraint = matches!(atom, Ast::Assert(_) | Ast::Look { .. });
             let quantifier = if constraint { None } else { self.quantifier()? };
+            // `(?:)` has no effect, unless its quantifier has a preference.
+            if atom.is_empty_group() && quantifier.is_none_or(|it| it.shorter.is_none()) {
+                continue;
+            }
+            self.items = checked_items(self.items + 1)?;
             atoms.push(match quantifier {
                 Some(quantifier) => Ast::Repeat(Box::new(atom), quantifier),
                 None => atom,
             });
         }
+        atoms.shrink_to_fit();
         Ok(Ast::Concat(atoms))
     }
 
@@ -279,11 +308,11 @@ impl Parser<'_> {
         Ok(Quantifier { min, max, shorter: comma.then_some(shorter) })
     }
 
-    fn count(&mut self) -> Result<Option<u32>> {
+    fn count(&mut self) -> Result<Option<usize>> {
         let mut found = None;
         while let Some(digit) = self.rest.peek().and_then(|it| it.to_digit(10)) {
             self.rest.next();
-            let value = found.unwrap_or(0) * 10 + digit;
+            let value = found.unwrap_or(0) * 10 + usize::try_from(digit).unwrap_or(0);
             if value > COUNT_MAX {
                 return Err(invalid("invalid repetition count(s)"));
             }
@@ -313,6 +342,7 @@ impl Parser<'_> {
         let number = counts.then(|| {
             self.groups += 1;
             self.closed.push(false);
+            self.referenced.push(false);
             self.groups
         });
         self.looking += usize::from(look.is_some());
@@ -371,6 +401,7 @@ impl Parser<'_> {
         if self.looking > 0 || !self.closed.get(number).copied().unwrap_or(false) {
             return Err(invalid("invalid backreference number"));
         }
+        self.referenced[number] = true;
         Ok(Ast::Back(number))
     }
 
@@ -446,10 +477,11 @@ impl Parser<'_> {
         }
         let mut set = Set { ignore_case: self.options.ignore_case, ..Set::default() };
         set.negated = self.rest.next_if_eq(&'^').is_some();
-        let mut first = true;
+        let (mut first, mut merged) = (true, 0);
         loop {
             match self.element(first)? {
                 Element::End => break,
+                Element::Class(class, holds) if set.classes.contains(&(class, holds)) => {}
                 Element::Class(class, holds) => set.classes.push((class, holds)),
                 Element::Hyphen => return Err(invalid("invalid character range")),
                 Element::Character(low) => {
@@ -461,10 +493,20 @@ impl Parser<'_> {
                 }
             }
             first = false;
+
+            // Merging whenever the list has doubled keeps repeated characters from using memory.
+            if set.ranges.len() > 2 * merged + 64 {
+                set.merge_ranges();
+                merged = set.ranges.len();
+                checked_items(self.items + merged)?;
+            }
         }
         if set.negated && self.options.stop_at_newline {
             set.ranges.push(('\n', '\n'));
         }
+        set.merge_ranges();
+        set.ranges.shrink_to_fit();
+        self.items = checked_items(self.items + set.ranges.len())?;
         if set.ignore_case {
             for (class, _) in &mut set.classes {
                 if matches!(class, Class::Upper | Class::Lower) {

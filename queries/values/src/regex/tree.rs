@@ -1,239 +1,344 @@
-//! Splits a pattern into the tree of subexpressions among which a match is divided.
+//! Compiles a syntax tree to an automaton, and to the tree of subexpressions among which a match is divided.
 //!
-//! PostgreSQL takes the leftmost match, and among those the longest or shortest, depending on whether the pattern's
-//! first quantifier is greedy. Within the match, each subexpression follows its own greediness, and earlier ones have
-//! priority. Adjacent subexpressions of equal greediness without groups or back references form one node, because their
-//! division is not observable.
+//! # Greediness
 //!
-//! Source: `regcomp.c` (`parseqatom`), for the points at which `plan_repeat` and `plan_concat` split an expression.
+//! A greedy expression prefers its longest match, and a non-greedy one its shortest. As in "Regular Expression Matching
+//! Rules" in PostgreSQL's manual:
+//!
+//! - Characters, constraints and back references have no preference, and parentheses change nothing.
+//! - `x{m}` has the preference of `x`. Any other quantifier has its own, except that `x{0,0}` has none.
+//! - A concatenation has the first preference among its items.
+//! - An alternation is greedy.
+//!
+//! # The parts of a concatenation
+//!
+//! Adjacent items form one part if they have no groups or back references, and their preferences all agree. In
+//! `a?(?:ab)?(.*)`, the first two items thus take `ab` together, although `a?` alone would prefer `a`. An item that
+//! cannot join the part before it is a part of its own, and the next item starts a new one.
 
-use super::parse::{Ast, Quantifier};
-use super::program::{Program, StateBudget};
+use std::ops::Range;
+
+use super::automaton::{Automaton, Builder, Fragment, Label, Lookaround};
+use super::limits::Work;
+use super::parse::{Ast, Parsed, Quantifier};
 use crate::error::Result;
 
-/// A subexpression of a pattern.
-#[derive(Debug)]
-pub(super) struct Node {
-    pub(super) kind: Kind,
-    /// Whether the subexpression is non-greedy.
-    pub(super) shorter: bool,
-    /// The NFA that matches the subexpression, with back references approximated.
-    pub(super) forward: Program,
-    /// The same NFA for reading the text backward.
-    pub(super) backward: Program,
-}
-
-/// The structure of a subexpression.
-#[derive(Debug)]
-pub(super) enum Kind {
-    /// A leaf, whose internal division is not observable.
-    Plain,
-    Group(usize, Box<Node>),
-    Concat(Box<Node>, Box<Node>),
-    Alternate(Vec<Node>),
-    Iterate {
-        min: usize,
-        max: Option<usize>,
-        inner: Box<Node>,
-    },
-    Back {
-        number: usize,
-        min: usize,
-        max: Option<usize>,
-    },
-}
-
-/// The properties of an expression that determine whether it must be split into subexpressions.
+/// The preferences that occur anywhere in an expression.
 #[derive(Clone, Copy, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each flag is an independent property")]
-struct Traits {
-    /// Whether the expression is non-greedy, or `None` if it has no preference.
+struct Preferences {
+    /// Whether the expression as a whole is non-greedy, or `None` if it has no preference.
     shorter: Option<bool>,
-    /// Whether it contains both greedy and non-greedy parts.
-    mixed: bool,
-    groups: bool,
-    references: bool,
-    /// Whether it contains a greedy part. `shorts` is the same for non-greedy parts.
-    longs: bool,
-    shorts: bool,
+    /// Whether it has both greedy and non-greedy subexpressions.
+    conflict: bool,
+}
+
+impl Preferences {
+    fn of(shorter: Option<bool>) -> Self {
+        Self { shorter, conflict: false }
+    }
+
+    /// Combines two sets of preferences, of which `self` takes priority.
+    fn then(self, other: Self) -> Self {
+        let differ = self.shorter.zip(other.shorter).is_some_and(|(one, other)| one != other);
+        let conflict = self.conflict || other.conflict || differ;
+        Self { shorter: self.shorter.or(other.shorter), conflict }
+    }
+}
+
+/// The properties of an expression that follow from those of its subexpressions.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Traits {
+    preferences: Preferences,
+    /// The numbers of the groups that it can capture.
+    pub(super) groups: Range<usize>,
+    /// Whether it has back references. Its fragment then matches more than the expression does.
+    pub(super) references: bool,
+    /// The length of its matches in characters, if they all have the same.
+    pub(super) width: Option<usize>,
 }
 
 impl Traits {
-    fn preferring(shorter: Option<bool>) -> Self {
+    fn of_width(width: usize) -> Self {
+        Self { width: Some(width), ..Self::default() }
+    }
+
+    /// Whether the expression prefers its shortest match.
+    pub(super) fn shorter(&self) -> bool {
+        self.preferences.shorter == Some(true)
+    }
+
+    /// Whether the expression has neither groups nor back references.
+    pub(super) fn is_plain(&self) -> bool {
+        self.groups.is_empty() && !self.references
+    }
+
+    /// Returns the traits of this expression followed by `next`.
+    fn then(&self, next: &Self) -> Self {
+        let first = if self.groups.is_empty() { next } else { self };
         Self {
-            shorter,
-            longs: shorter == Some(false),
-            shorts: shorter == Some(true),
-            ..Self::default()
+            preferences: self.preferences.then(next.preferences),
+            groups: first.groups.start..self.groups.end.max(next.groups.end),
+            references: self.references || next.references,
+            width: self.width.zip(next.width).map(|(one, other)| one + other),
         }
-    }
-
-    /// Combines the properties of two expressions. The first one that has a greediness determines the result's.
-    fn with(self, other: Self) -> Self {
-        let longs = self.longs || other.longs;
-        let shorts = self.shorts || other.shorts;
-        Self {
-            shorter: self.shorter.or(other.shorter),
-            mixed: self.mixed || other.mixed || longs && shorts,
-            groups: self.groups || other.groups,
-            references: self.references || other.references,
-            longs,
-            shorts,
-        }
-    }
-
-    /// Whether the division of the match is observable, so that the expression must be split.
-    fn needs_division(self) -> bool {
-        self.mixed || self.groups || self.references
-    }
-
-    /// Returns the properties as the parent sees them, with only the expression's own greediness.
-    fn outside(self) -> Self {
-        Self { longs: self.shorter == Some(false), shorts: self.shorter == Some(true), ..self }
     }
 }
 
-fn traits(ast: &Ast) -> Traits {
-    match ast {
-        Ast::Set(_) | Ast::Assert(_) | Ast::Look { .. } => Traits::default(),
-        Ast::Back(_) => Traits { references: true, ..Traits::default() },
-        Ast::Group(inner, number) => {
-            let inner = traits(inner);
-            Traits { groups: inner.groups || number.is_some(), ..inner }.outside()
-        }
-        Ast::Repeat(_, Quantifier { max: Some(0), .. }) => Traits::default(),
-        Ast::Repeat(inner, quantifier) => {
-            Traits::preferring(quantifier.shorter).with(traits(inner)).outside()
-        }
-        Ast::Concat(parts) => {
-            parts.iter().fold(Traits::default(), |all, part| all.with(traits(part)))
-        }
-        Ast::Alternate(branches) => branches
-            .iter()
-            .fold(Traits::preferring(Some(false)), |all, branch| all.with(traits(branch).outside()))
-            .outside(),
-    }
+/// A subexpression.
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) fragment: Fragment,
+    pub(super) traits: Traits,
+    pub(super) shape: Shape,
 }
 
-/// Builds the subexpression tree of a pattern.
-pub(super) struct Planner<'a> {
-    /// The expression of each capture group.
-    pub(super) groups: Vec<Option<Ast>>,
-    pub(super) size: &'a mut StateBudget,
+/// The way in which a subexpression divides its text.
+#[derive(Debug)]
+pub(super) enum Shape {
+    /// It has neither groups nor back references, so the division has no effect.
+    Plain,
+    /// A capture group with its number.
+    Capture(usize, Box<Node>),
+    /// A back reference to a group, with the quantifier that directly follows it.
+    Reference(usize, Quantifier),
+    /// Consecutive parts, and the state after each.
+    Parts(Vec<Node>, Vec<usize>),
+    Branches(Vec<Node>),
+    Rounds(Box<Rounds>),
 }
 
-/// Records the expression of each capture group in `groups`.
-pub(super) fn note_groups(ast: &Ast, groups: &mut [Option<Ast>]) {
-    match ast {
-        Ast::Group(inner, number) => {
-            note_groups(inner, groups);
-            if let Some(group) = number.and_then(|it| groups.get_mut(it)) {
-                *group = Some((**inner).clone());
-            }
-        }
-        Ast::Repeat(inner, _) => note_groups(inner, groups),
-        Ast::Concat(parts) | Ast::Alternate(parts) => {
-            for part in parts {
-                note_groups(part, groups);
-            }
-        }
-        Ast::Set(_) | Ast::Assert(_) | Ast::Look { .. } | Ast::Back(_) => {}
-    }
+/// A repeated expression.
+#[derive(Debug)]
+pub(super) struct Rounds {
+    pub(super) body: Node,
+    pub(super) quantifier: Quantifier,
+    /// The state after each round. Without an upper bound, the last one also follows all later rounds.
+    pub(super) states: Vec<usize>,
 }
 
-impl Planner<'_> {
-    fn node(&mut self, ast: &Ast, kind: Kind, shorter: Option<bool>) -> Result<Node> {
-        let forward = Program::new(ast, false, &self.groups, self.size)?;
-        let backward = Program::new(ast, true, &self.groups, self.size)?;
-        Ok(Node { kind, shorter: shorter.unwrap_or(false), forward, backward })
+/// The quantifier `{1}`.
+const ONCE: Quantifier = Quantifier { min: 1, max: Some(1), shorter: None };
+
+/// Returns the automaton of a pattern and the root of its tree.
+pub(super) fn compile(parsed: &Parsed, work: Work<'_>) -> Result<(Automaton, Node)> {
+    let mut compiler =
+        Compiler { builder: Builder::new(work), groups: vec![None; parsed.groups + 1] };
+    let root = compiler.detached(&parsed.ast)?;
+    Ok((compiler.builder.finish(), root))
+}
+
+/// Visits each node of the syntax tree once. Bounds and back references copy edges, which the builder counts.
+struct Compiler<'a> {
+    builder: Builder<'a>,
+    /// The fragment of each group that can capture.
+    groups: Vec<Option<Fragment>>,
+}
+
+impl Compiler<'_> {
+    /// Compiles an expression from a new state.
+    fn detached(&mut self, ast: &Ast) -> Result<Node> {
+        let entry = self.builder.state();
+        self.node(ast, entry)
     }
 
-    /// Builds the subexpression tree for `ast`.
-    pub(super) fn plan(&mut self, ast: &Ast) -> Result<Node> {
-        let all = traits(ast);
-        if !all.needs_division() {
-            return self.node(ast, Kind::Plain, all.shorter);
-        }
-        match ast {
-            Ast::Group(inner, Some(number)) => {
-                let inner = self.plan(inner)?;
-                self.node(ast, Kind::Group(*number, Box::new(inner)), all.shorter)
+    fn node(&mut self, ast: &Ast, entry: usize) -> Result<Node> {
+        self.builder.work.add(1)?;
+        let opened = self.builder.open(entry);
+        let (exit, traits, shape) = match ast {
+            Ast::Set(set) => {
+                let label = self.builder.set(set);
+                self.edge(entry, label, 1)?
             }
-            Ast::Group(inner, None) => self.plan(inner),
-            Ast::Back(number) => {
-                let kind = Kind::Back { number: *number, min: 1, max: Some(1) };
-                self.node(ast, kind, all.shorter)
+            Ast::Assert(assertion) => self.edge(entry, Label::Assert(*assertion), 0)?,
+            Ast::Look { ahead, negated, inner } => {
+                let fragment = self.detached(inner)?.fragment;
+                let lookaround = Lookaround { fragment, ahead: *ahead, negated: *negated };
+                let label = self.builder.lookaround(lookaround);
+                self.edge(entry, label, 0)?
             }
-            Ast::Repeat(inner, quantifier) => self.plan_repeat(ast, inner, *quantifier),
-            Ast::Alternate(branches) => {
-                let nodes =
-                    branches.iter().map(|branch| self.plan(branch)).collect::<Result<_>>()?;
-                self.node(ast, Kind::Alternate(nodes), Some(false))
-            }
-            Ast::Concat(parts) => self.plan_concat(parts),
-            Ast::Set(_) | Ast::Assert(_) | Ast::Look { .. } => {
-                self.node(ast, Kind::Plain, all.shorter)
-            }
-        }
-    }
-
-    fn plan_repeat(&mut self, whole: &Ast, inner: &Ast, quantifier: Quantifier) -> Result<Node> {
-        let (of_inner, all) = (traits(inner), traits(whole));
-        let Quantifier { min, max, shorter } = quantifier;
-        if max == Some(0) {
-            return self.node(&Ast::Concat(vec![]), Kind::Plain, None);
-        }
-        let count = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
-        let vacuous =
-            shorter.is_none() || of_inner.shorter.is_none() || shorter == of_inner.shorter;
-        if min == 1 && max == Some(1) && vacuous {
-            return self.plan(inner);
-        }
-        if let Ast::Back(number) = inner {
-            let kind = Kind::Back { number: *number, min: count(min), max: max.map(count) };
-            return self.node(whole, kind, all.shorter);
-        }
-        if min > 0 && !of_inner.references && (min, max) != (1, Some(1)) {
-            // Groups report only the last iteration, so the earlier iterations need not be divided.
-            let fewer = Quantifier { min: min - 1, max: max.map(|max| max - 1), shorter };
-            let before = Ast::Repeat(Box::new(inner.clone()), fewer);
-            let left = self.node(&before, Kind::Plain, all.shorter)?;
-            let right = self.plan(inner)?;
-            return self.node(whole, Kind::Concat(Box::new(left), Box::new(right)), all.shorter);
-        }
-        let inner = Box::new(self.plan(inner)?);
-        self.node(whole, Kind::Iterate { min: count(min), max: max.map(count), inner }, all.shorter)
-    }
-
-    /// Splits a concatenation into the longest prefix that needs no division, the next part, and the rest.
-    fn plan_concat(&mut self, parts: &[Ast]) -> Result<Node> {
-        let mut prefix = Traits::default();
-        let messy = parts.iter().position(|part| {
-            let with = prefix.with(traits(part));
-            if !with.needs_division() {
-                prefix = with;
-            }
-            with.needs_division()
-        });
-        let whole = Ast::Concat(parts.to_vec());
-        let all = traits(&whole);
-        let Some(messy) = messy else {
-            return self.node(&whole, Kind::Plain, all.shorter);
+            Ast::Back(number) => self.reference(*number, entry)?,
+            Ast::Group(inner, None) => return self.node(inner, entry),
+            Ast::Group(inner, Some(number)) => self.capture(inner, *number, entry)?,
+            Ast::Repeat(inner, quantifier) => self.repetition(inner, *quantifier, entry)?,
+            Ast::Concat(items) => self.concatenation(items, entry)?,
+            Ast::Alternate(branches) => self.alternation(branches, entry)?,
         };
-        let mut node = self.plan(&parts[messy])?;
-        let rest = &parts[messy + 1..];
-        if !rest.is_empty() {
-            let tail = Ast::Concat(parts[messy..].to_vec());
-            let of_tail = traits(&tail);
-            let right = self.plan(&Ast::Concat(rest.to_vec()))?;
-            let kind = Kind::Concat(Box::new(node), Box::new(right));
-            node = self.node(&tail, kind, of_tail.shorter)?;
-        }
-        if messy == 0 {
-            return Ok(node);
-        }
-        let before = Ast::Concat(parts[..messy].to_vec());
-        let left = self.node(&before, Kind::Plain, prefix.shorter)?;
-        self.node(&whole, Kind::Concat(Box::new(left), Box::new(node)), all.shorter)
+
+        let shape = if traits.is_plain() { Shape::Plain } else { shape };
+        Ok(Node { fragment: self.builder.close(opened, exit), traits, shape })
     }
+
+    fn edge(&mut self, entry: usize, label: Label, width: usize) -> Result<Compiled> {
+        Ok((self.builder.extend(entry, label)?, Traits::of_width(width), Shape::Plain))
+    }
+
+    /// In the automaton, a back reference matches any text that its group could, regardless of the group's constraints.
+    fn reference(&mut self, number: usize, entry: usize) -> Result<Compiled> {
+        let exit = match &self.groups[number] {
+            Some(group) => self.builder.copy(group, entry, false)?,
+            None => entry,
+        };
+        Ok((exit, Traits { references: true, ..Traits::default() }, Shape::Reference(number, ONCE)))
+    }
+
+    fn capture(&mut self, inner: &Ast, number: usize, entry: usize) -> Result<Compiled> {
+        let inner = self.node(inner, entry)?;
+        self.groups[number] = Some(inner.fragment.clone());
+        let groups = number..inner.traits.groups.end.max(number + 1);
+        let traits = Traits { groups, ..inner.traits };
+        Ok((inner.fragment.exit, traits, Shape::Capture(number, Box::new(inner))))
+    }
+
+    fn concatenation(&mut self, items: &[Ast], entry: usize) -> Result<Compiled> {
+        let (mut exit, mut traits) = (entry, Traits::of_width(0));
+        let (mut parts, mut last_is_open) = (Vec::<Node>::new(), false);
+        for item in items {
+            let item = self.node(item, exit)?;
+            (exit, traits) = (item.fragment.exit, traits.then(&item.traits));
+
+            let open = parts.last_mut().filter(|_| last_is_open);
+            let joined =
+                open.as_ref().map_or(item.traits.clone(), |it| it.traits.then(&item.traits));
+            last_is_open = joined.is_plain() && !joined.preferences.conflict;
+            match open {
+                Some(part) if last_is_open => {
+                    part.fragment.append(&item.fragment);
+                    part.traits = joined;
+                }
+                _ => parts.push(item),
+            }
+        }
+
+        if parts.len() == 1 {
+            return Ok((exit, traits, parts.remove(0).shape));
+        }
+        Ok((exit, traits, consecutive(parts)))
+    }
+
+    fn alternation(&mut self, branches: &[Ast], entry: usize) -> Result<Compiled> {
+        let branches = branches.iter().map(|branch| self.node(branch, entry));
+        let branches = branches.collect::<Result<Vec<_>>>()?;
+
+        let exit = self.builder.state();
+        let mut traits = Traits { preferences: Preferences::of(Some(false)), ..Traits::default() };
+        for branch in &branches {
+            self.builder.connect(branch.fragment.exit, Label::Free, exit)?;
+            traits = traits.then(&branch.traits);
+        }
+
+        let width = branches.first().and_then(|first| first.traits.width);
+        traits.width = width.filter(|_| branches.iter().all(|it| it.traits.width == width));
+        Ok((exit, traits, Shape::Branches(branches)))
+    }
+
+    fn repetition(&mut self, inner: &Ast, written: Quantifier, entry: usize) -> Result<Compiled> {
+        if written.max == Some(0) {
+            return Ok((entry, Traits::of_width(0), Shape::Plain));
+        }
+        let own = Preferences::of(written.shorter);
+        if (written.min, written.max) == (1, Some(1)) {
+            let Node { fragment, mut traits, shape } = self.node(inner, entry)?;
+            traits.preferences = own.then(traits.preferences);
+            return Ok((fragment.exit, traits, shape));
+        }
+
+        // An expression that consumes nothing matches many times wherever it matches once.
+        let body = self.detached(inner)?;
+        let quantifier = match body.traits.width {
+            Some(0) => Quantifier { min: written.min.min(1), max: Some(1), ..written },
+            _ => written,
+        };
+        let preferences = own.then(body.traits.preferences);
+        let width = repeated_width(body.traits.width, quantifier);
+        let traits = Traits { preferences, width, ..body.traits.clone() };
+
+        if quantifier.min > 0 && !traits.references && !traits.groups.is_empty() {
+            let exit = body.fragment.exit;
+            let earlier = self.earlier_rounds(&body, quantifier, preferences, entry)?;
+            return Ok((exit, traits, consecutive(vec![earlier, body])));
+        }
+        let (exit, states) = self.rounds(&body.fragment, quantifier, entry, true)?;
+        let shape = match inner {
+            Ast::Back(number) => Shape::Reference(*number, quantifier),
+            _ => Shape::Rounds(Box::new(Rounds { body, quantifier, states })),
+        };
+        Ok((exit, traits, shape))
+    }
+
+    /// Returns all rounds but the last as one part, which leads to `body`.
+    ///
+    /// If a repetition needs at least one round and has no back references, the earlier rounds together take the text
+    /// that the quantifier prefers, and the last round captures the rest. In `aaa`, `(a+)+` therefore captures `a`, and
+    /// `(a*)+` the empty string.
+    fn earlier_rounds(
+        &mut self,
+        body: &Node,
+        all: Quantifier,
+        preferences: Preferences,
+        entry: usize,
+    ) -> Result<Node> {
+        let quantifier = Quantifier { min: all.min - 1, max: all.max.map(|max| max - 1), ..all };
+        let opened = self.builder.open(entry);
+        let (exit, _) = self.rounds(&body.fragment, quantifier, entry, false)?;
+        let fragment = self.builder.close(opened, exit);
+        self.builder.connect(exit, Label::Free, body.fragment.entry)?;
+
+        let width = repeated_width(body.traits.width, quantifier);
+        let traits = Traits { preferences, width, ..Traits::default() };
+        Ok(Node { fragment, traits, shape: Shape::Plain })
+    }
+
+    /// Writes out the rounds of a detached fragment, and returns the exit and the state after each round. With
+    /// `reuse`, the fragment itself is the first round.
+    fn rounds(
+        &mut self,
+        body: &Fragment,
+        Quantifier { min, max, .. }: Quantifier,
+        entry: usize,
+        reuse: bool,
+    ) -> Result<(usize, Vec<usize>)> {
+        let exit = self.builder.state();
+        let (mut at, mut states) = (entry, Vec::new());
+        for round in 0..max.unwrap_or(min + 1) {
+            self.builder.work.add(1)?;
+            let is_loop = max.is_none() && round == min;
+            let is_original = reuse && round == 0;
+
+            let start = match (is_original, is_loop) {
+                (true, _) => body.entry,
+                (false, true) => self.builder.state(),
+                (false, false) => at,
+            };
+            if start != at {
+                self.builder.connect(at, Label::Free, start)?;
+            }
+            if round >= min {
+                self.builder.connect(start, Label::Free, exit)?;
+            }
+
+            at = if is_original { body.exit } else { self.builder.copy(body, start, true)? };
+            if is_loop {
+                self.builder.connect(at, Label::Free, start)?;
+            }
+            states.push(at);
+        }
+
+        if max.is_some() {
+            self.builder.connect(at, Label::Free, exit)?;
+        }
+        Ok((exit, states))
+    }
+}
+
+/// The exit, traits and shape of a compiled expression.
+type Compiled = (usize, Traits, Shape);
+
+fn consecutive(parts: Vec<Node>) -> Shape {
+    let states = parts.iter().map(|part| part.fragment.exit).collect();
+    Shape::Parts(parts, states)
+}
+
+fn repeated_width(width: Option<usize>, quantifier: Quantifier) -> Option<usize> {
+    let is_fixed = width == Some(0) || quantifier.max == Some(quantifier.min);
+    width.filter(|_| is_fixed).map(|width| width * quantifier.min)
 }

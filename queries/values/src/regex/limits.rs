@@ -1,0 +1,92 @@
+//! The limits of patterns and matches, and the counters that enforce them. `docs/reference/limits.md` lists them.
+
+use crate::context::Cancel;
+use crate::error::{Result, SqlError, error};
+
+/// The maximum length of a pattern in bytes. It bounds the time for parsing.
+pub(super) const PATTERN_BYTES_MAX: usize = 64 << 20;
+
+/// The maximum nesting depth of parentheses. It bounds every recursion over a pattern.
+pub(super) const DEPTH_MAX: usize = 100;
+
+/// The maximum number of atoms, constraints, alternatives and character ranges. It bounds the syntax tree.
+pub(super) const ITEMS_MAX: usize = 300_000;
+
+/// The maximum number of edges in a pattern's automaton. It bounds the work of compiling.
+pub(super) const EDGES_MAX: usize = 300_000;
+
+/// The maximum memory for the tables and stacks of one match, in bytes.
+const MATCH_BYTES_MAX: usize = 64 << 20;
+
+/// The number of steps between cancellation checks.
+const STEPS_UNCHECKED: usize = 1 << 14;
+
+/// Returns an "invalid regular expression" error (2201B).
+pub(super) fn invalid(reason: &str) -> SqlError {
+    error!(INVALID_REGULAR_EXPRESSION, "invalid regular expression: {reason}")
+}
+
+/// Returns the error for a pattern that exceeds a limit (2201B).
+pub(super) fn too_complex(detail: String) -> SqlError {
+    invalid("regular expression is too complex")
+        .with_detail(detail)
+        .with_hint("Use smaller bounds, or split the pattern into several.")
+}
+
+/// Counts steps of work, and periodically checks for cancellation.
+pub(super) struct Work<'a> {
+    cancel: &'a Cancel,
+    steps: usize,
+}
+
+impl<'a> Work<'a> {
+    pub(super) fn new(cancel: &'a Cancel) -> Self {
+        Self { cancel, steps: 0 }
+    }
+
+    pub(super) fn add(&mut self, steps: usize) -> Result<()> {
+        self.steps += steps;
+        if self.steps < STEPS_UNCHECKED {
+            return Ok(());
+        }
+        self.steps = 0;
+        self.cancel.check()
+    }
+}
+
+/// The memory that a match holds. Restoring an earlier value releases everything that was counted since.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Memory {
+    bytes: usize,
+}
+
+impl Memory {
+    /// Returns a count that is `bytes` below the limit.
+    #[cfg(test)]
+    pub(super) fn with_free(bytes: usize) -> Self {
+        Self { bytes: MATCH_BYTES_MAX - bytes }
+    }
+
+    pub(super) fn add(&mut self, bytes: usize) -> Result<()> {
+        self.bytes += bytes;
+        if self.bytes <= MATCH_BYTES_MAX {
+            return Ok(());
+        }
+        Err(error!(OUT_OF_MEMORY, "out of memory")
+            .with_detail(format!(
+                "A regular expression needs more than {MATCH_BYTES_MAX} bytes for one match."
+            ))
+            .with_hint("Use fewer capture groups or back references, or a shorter text."))
+    }
+
+    /// Appends an item to a list, and counts the list's growth before it allocates.
+    pub(super) fn push<T>(&mut self, list: &mut Vec<T>, item: T) -> Result<()> {
+        if list.len() == list.capacity() {
+            let more = list.len() / 2 + 2;
+            self.add(more * size_of::<T>())?;
+            list.reserve_exact(more);
+        }
+        list.push(item);
+        Ok(())
+    }
+}
