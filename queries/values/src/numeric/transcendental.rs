@@ -38,12 +38,14 @@ fn vanishes(magnitude: i64, scale: u32) -> bool {
 }
 
 /// Rounds the result of a series, `coefficient * 10^exponent`, to a scale. The unreliable digits are rounded off first,
-/// so that an exact tie such as `0.25 ^ 11.5` rounds away from zero.
-fn round_series(coefficient: &BigInt, exponent: i64, scale: u32) -> Result<Numeric> {
-    Ok(assemble(coefficient, exponent, scale + RELIABLE_GUARD_DIGITS)?.with_scale(scale))
+/// so that an exact tie such as `0.25 ^ 11.5` rounds away from zero. The series had `extra` further guard digits.
+fn round_series(coefficient: &BigInt, exponent: i64, scale: u32, extra: u32) -> Result<Numeric> {
+    Ok(assemble(coefficient, exponent, scale + extra + RELIABLE_GUARD_DIGITS)?.with_scale(scale))
 }
 
 /// Returns `e^x`, rounded to `scale`. `estimate` is near `x`, and `x` computes it to a given number of places.
+///
+/// With a tiny `x`, the result is `1 + x + x²/2`, and `x` alone can be a tie. Further guard digits let the square decide.
 fn exponential(
     estimate: f64,
     x: impl FnOnce(u32) -> Result<BigInt>,
@@ -59,14 +61,15 @@ fn exponential(
         return Err(overflow());
     }
 
-    let places = working_places(scale, magnitude);
+    let extra = if estimate.abs() < 1e-9 { scale } else { 0 };
+    let places = working_places(scale + extra, magnitude);
     let x = x(places)?;
     if estimate > LOGARITHM_LIMIT - 1.0 && approximate(&x, places) >= LOGARITHM_LIMIT {
         return Err(overflow());
     }
 
     let (coefficient, exponent) = fixed_exp(&x, places, cancel)?;
-    round_series(&coefficient, exponent, scale)
+    round_series(&coefficient, exponent, scale, extra)
 }
 
 /// Converts a fixed-point logarithm to a float. A huge value becomes infinite, and a tiny one zero.
@@ -178,7 +181,7 @@ impl Numeric {
 
         let places = working_places(shown, 0);
         let quotient = fixed(&dividend, dividend_places, divisor_places + places) / divisor;
-        round_series(&quotient, -i64::from(places), shown)
+        round_series(&quotient, -i64::from(places), shown, 0)
     }
 
     /// Returns the value, or an error if it is zero or negative.
