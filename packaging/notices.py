@@ -32,9 +32,9 @@ The portable build also contains zlib (Zlib licence, (C) Jean-loup Gailly and Ma
 libgcc (GPL-3.0 with the GCC Runtime Library Exception 3.1). The time zone database is in the public domain."""
 
 POSTGRESQL = """\
-PostgreSQL (PostgreSQL License): the texts of many messages, the contents of the system catalog, such as the names and
-OIDs of types, functions, operators and settings, and the algorithms whose comments in queries/values name a source file
-of PostgreSQL"""
+PostgreSQL (PostgreSQL License): the texts of many messages, and the contents of the system catalog, such as the names
+and OIDs of types, functions, operators and settings. Rotabase's releases up to 0.1.6 also contain Rust ports of some of
+its functions"""
 
 SPENCER = """\
 Henry Spencer's regular expression package, as included in PostgreSQL: Rotabase's releases up to 0.1.6 contain a
