@@ -8,9 +8,23 @@ use super::{Expr, SetCall, walk};
 /// Whether two expressions over the same row are structurally equal. The types of column references are ignored,
 /// because they only relabel the same value.
 pub fn same(left: &Expr, right: &Expr) -> bool {
+    same_with_aliases(left, right, &|_, _| false)
+}
+
+/// Like [`same`], but two different columns, or two different `GROUPING` calls, are also equal if `are_aliases` accepts
+/// them.
+pub fn same_with_aliases(
+    left: &Expr,
+    right: &Expr,
+    are_aliases: &dyn Fn(&Expr, &Expr) -> bool,
+) -> bool {
+    let same = |left, right| same_with_aliases(left, right, are_aliases);
+    let same_all = |left, right| same_lists(left, right, are_aliases);
+
     match (left, right) {
-        (Expr::Column(a, _), Expr::Column(b, _))
-        | (Expr::Parameter(a, _), Expr::Parameter(b, _)) => a == b,
+        (Expr::Column(a, _), Expr::Column(b, _)) => a == b || are_aliases(left, right),
+        (Expr::Grouping(a), Expr::Grouping(b)) => a == b || are_aliases(left, right),
+        (Expr::Parameter(a, _), Expr::Parameter(b, _)) => a == b,
         (Expr::Outer { depth: a, column: b, .. }, Expr::Outer { depth: c, column: d, .. }) => {
             (a, b) == (c, d)
         }
@@ -43,7 +57,8 @@ pub fn same(left: &Expr, right: &Expr) -> bool {
 
 /// Whether two set-returning calls have the same function and the same arguments.
 pub fn same_set_call(left: &SetCall, right: &SetCall) -> bool {
-    std::ptr::eq(left.function, right.function) && same_all(&left.arguments, &right.arguments)
+    std::ptr::eq(left.function, right.function)
+        && same_lists(&left.arguments, &right.arguments, &|_, _| false)
 }
 
 /// Whether two expressions are of the same kind and have equal attributes, ignoring their children. Covers the kinds
@@ -69,7 +84,6 @@ fn same_attributes(left: &Expr, right: &Expr) -> bool {
             let given = |it: &(Option<Expr>, Option<Expr>)| (it.0.is_some(), it.1.is_some());
             a.iter().map(given).eq(b.iter().map(given))
         }
-        (E::Grouping(a), E::Grouping(b)) => a == b,
         (E::Let { .. }, E::Let { .. }) => true,
         _ => false,
     }
@@ -86,6 +100,7 @@ fn same_value(left: &Datum, right: &Datum) -> bool {
     }
 }
 
-fn same_all(left: &[Expr], right: &[Expr]) -> bool {
-    left.len() == right.len() && left.iter().zip(right).all(|(left, right)| same(left, right))
+fn same_lists(left: &[Expr], right: &[Expr], are_aliases: &dyn Fn(&Expr, &Expr) -> bool) -> bool {
+    left.len() == right.len()
+        && left.iter().zip(right).all(|(left, right)| same_with_aliases(left, right, are_aliases))
 }

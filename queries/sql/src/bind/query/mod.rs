@@ -12,6 +12,7 @@ mod null_extension;
 mod postponed;
 mod recursive_term;
 pub(crate) mod row_locking;
+mod same_calls;
 mod search_cycle;
 pub(crate) mod select;
 mod set_operation;

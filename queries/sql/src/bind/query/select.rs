@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use rotabase_executor::plan::equality::same;
 use rotabase_executor::plan::references::{column_at, set_column};
 use rotabase_executor::plan::walk::{descend, transform, window_expressions_mut};
 use rotabase_executor::plan::{
@@ -162,12 +161,7 @@ impl Binder<'_> {
         let place = if let Some(place) = found {
             place
         } else {
-            let target = self.bind_target(key, "?column?".to_owned())?;
-            let known = targets.iter().position(|it| same(&it.expr, &target.expr));
-            known.unwrap_or_else(|| {
-                targets.push(Target { hidden: true, ..target });
-                targets.len() - 1
-            })
+            self.equal_or_hidden_target(key, targets)?
         };
         check_count(targets.len())?;
         if targets[place].expr.ty() == PgType::Unknown {
@@ -175,6 +169,24 @@ impl Binder<'_> {
             targets[place].expr = self.unknown_to_text(undecided, None)?;
         }
         Ok(place)
+    }
+
+    /// Returns the target that equals `key`, or else adds a hidden one.
+    fn equal_or_hidden_target(&mut self, key: &Ast, targets: &mut Vec<Target>) -> Result<usize> {
+        let level = self.scopes.level();
+        let (aggregates, windows) = (level.aggregates.len(), level.windows.len());
+        let target = self.bind_target(key, "?column?".to_owned())?;
+
+        let level = self.scopes.level();
+        let Some(known) = targets.iter().position(|it| level.same(&it.expr, &target.expr)) else {
+            targets.push(Target { hidden: true, ..target });
+            return Ok(targets.len() - 1);
+        };
+
+        // The known target has its own calls, so those of the key need not be computed.
+        level.aggregates.truncate(aggregates);
+        level.windows.truncate(windows);
+        Ok(known)
     }
 
     /// Returns the target that `key` names, if any. Fails if different expressions have that name.
@@ -185,6 +197,8 @@ impl Binder<'_> {
         clause: &str,
     ) -> Result<Option<usize>> {
         let Ast::Identifier(ident) = strip(key) else { return Ok(None) };
+        let same = |left, right| self.scopes.enclosing(0).is_some_and(|it| it.same(left, right));
+
         let mut found: Option<usize> = None;
         for (place, target) in
             targets.iter().enumerate().filter(|(_, it)| !it.hidden && it.name == ident.value)
