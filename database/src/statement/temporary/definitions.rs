@@ -131,7 +131,7 @@ fn resolved_query(context: &mut StatementContext, query: &str) -> Result<String>
     let ((catalog, _), settings) =
         (context.names.catalog_with_temporary(), context.settings.shared());
     let sql::ResolvedQuery { mut text, inputs, warning, .. } =
-        sql::resolve_view_query(&catalog, &settings, query)?;
+        sql::resolve_view_query(&catalog, &settings, context.now(), query)?;
     for input in inputs.iter().filter(|input| !input.is_temporary()) {
         let columns = sql::view_columns(&catalog, &settings, input)?;
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();

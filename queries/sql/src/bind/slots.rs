@@ -13,7 +13,7 @@ use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{self, Value};
 
 use super::binder::Binder;
-use super::expression::coerce::is_relative;
+use super::expression::coerce::needs_clock;
 use super::expression::literal::integer;
 use super::scope::Clause;
 use crate::parse::position::Positions;
@@ -35,7 +35,7 @@ impl Slot {
         };
         match self.ty {
             PgType::Unknown => Some(Datum::text(string)),
-            ty if is_relative(&string, ty) => None,
+            ty if needs_clock(&string, ty) => None,
             ty => text::read(ty, &string, &ReadContext { settings, now: 0 }).ok(),
         }
     }

@@ -29,10 +29,12 @@ pub struct ResolvedQuery {
     pub warning: Option<SqlError>,
 }
 
-/// Rewrites the literals and relation names of `query` whose meaning depends on `settings`.
+/// Rewrites the literals and relation names of `query` whose meaning depends on `settings`. `now` is the time of the
+/// view's creation, in microseconds since 2000-01-01 UTC.
 pub fn resolve_view_query(
     catalog: &Catalog,
     settings: &Settings,
+    now: i64,
     query: &str,
 ) -> Result<ResolvedQuery> {
     let text = ViewText::parse(query)?;
@@ -43,7 +45,7 @@ pub fn resolve_view_query(
         binder.view.only_describes = true;
         binder.bind_query(&text.query, true).map(drop)
     };
-    let mut literals = ViewLiterals::new(settings);
+    let mut literals = ViewLiterals::new(settings, now);
     bind(&mut literals)?;
     if literals.begin_second_pass() {
         bind(&mut literals)?;

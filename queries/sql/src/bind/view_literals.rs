@@ -21,6 +21,8 @@ const SEPARATOR: char = '\0';
 pub(crate) struct ViewLiterals {
     /// The settings that format a value unambiguously: ISO dates, with the offset of the session's time zone.
     output: Settings,
+    /// The time of the view's creation, which determines the offset of a `timetz`.
+    now: i64,
     /// The strings that need a replacement in at least one occurrence.
     found: BTreeSet<String>,
     /// The numbered occurrences, or `None` during the first pass.
@@ -32,9 +34,10 @@ pub(crate) struct ViewLiterals {
 }
 
 impl ViewLiterals {
-    pub(super) fn new(settings: &Settings) -> Self {
+    pub(super) fn new(settings: &Settings, now: i64) -> Self {
         Self {
             output: Settings { time_zone: settings.time_zone.clone(), ..Settings::default() },
+            now,
             found: BTreeSet::new(),
             occurrences: None,
             replacements: BTreeMap::new(),
@@ -78,7 +81,7 @@ impl ViewLiterals {
         if !depends_on_session(string, ty) {
             return Ok(string);
         }
-        let value = read(string, &ReadContext { settings, now: 0 })?;
+        let value = read(string, &ReadContext { settings, now: self.now })?;
         let spelling = text::to_string(&value, ty, &self.output);
         if let Some((_, span)) = occurrence {
             // The operand of BETWEEN can get two types. The longer spelling includes the fields of the shorter.

@@ -22,6 +22,25 @@ fn compare(lines: &str) -> String {
     expected
 }
 
+/// Istanbul and Apia have no daylight saving time, and had other offsets on 1 January 2000.
+#[test]
+fn timetz_takes_the_offset_of_today_and_a_view_keeps_it() {
+    let printed = compare(
+        r"
+SET TimeZone = 'Europe/Istanbul';
+SELECT '10:00'::timetz, timetz '10:00+01', '{10:00}'::timetz[], '1999-01-01 10:00'::timetz;
+SELECT count(*) FROM (VALUES (timetz '10:00+03')) t(at) WHERE at = '10:00';
+SELECT count(*) FROM (VALUES (timetz '10:00+03')) t(at) WHERE at = '10:00';
+SELECT count(*) FROM (VALUES (timetz '10:00+03')) t(at) WHERE at = '10:00';
+CREATE VIEW opening AS SELECT '10:00'::timetz AS at, '{11:00}'::timetz[] AS later;
+CREATE TEMP VIEW closing AS SELECT '22:00'::timetz AS at;
+SET TimeZone = 'Pacific/Apia';
+SELECT '10:00'::timetz, * FROM opening, closing;
+",
+    );
+    assert!(printed.contains("10:00:00+13|10:00:00+03|{11:00:00+03}|22:00:00+03\n"), "{printed}");
+}
+
 #[test]
 fn a_view_keeps_the_settings_of_its_creator() {
     let printed = compare(

@@ -34,7 +34,7 @@ pub(crate) async fn create_view(
     let (catalog, _) = context.names.catalog();
     let settings = context.settings.shared();
     let sql::ResolvedQuery { text, inputs, warning, .. } =
-        sql::resolve_view_query(&catalog, &settings, &create.view.query)?;
+        sql::resolve_view_query(&catalog, &settings, context.now(), &create.view.query)?;
     let view = StoredView {
         query: text,
         identity: context.new_identity(),

@@ -217,7 +217,7 @@ impl Binder<'_> {
             return Ok(Expr::Literal(Datum::text(literal), PgType::Text));
         }
         let value = text::read(to, literal, &context).map_err(|error| at(error, self))?;
-        if is_relative(literal, to)
+        if needs_clock(literal, to)
             && let Some(coercion) = resolve_cast(PgType::Text, to, CoercionContext::Explicit)
         {
             let text = Expr::Literal(Datum::text(literal), PgType::Text);
@@ -296,7 +296,12 @@ impl Binder<'_> {
     }
 }
 
-/// Whether a date or time literal depends on the current time, as `'today'` does.
+/// Whether a literal must be parsed at execution. A `timetz` without an offset takes the one that its zone has today.
+pub(crate) fn needs_clock(literal: &str, ty: PgType) -> bool {
+    ty.element().unwrap_or(ty) == PgType::TimeTz || is_relative(literal, ty)
+}
+
+/// Whether a date or time literal names a point relative to the current time, as `'today'` does.
 pub(crate) fn is_relative(literal: &str, ty: PgType) -> bool {
     let base = ty.element().unwrap_or(ty);
     let timely = matches!(
