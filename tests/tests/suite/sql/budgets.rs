@@ -244,6 +244,17 @@ async fn deep_trees_are_rejected_before_the_stack_overflows() {
 }
 
 #[tokio::test]
+async fn records_that_a_set_returning_function_nests_are_limited() {
+    let capped = Capped::start().await;
+    let query = "WITH RECURSIVE r(n, x) AS (
+            SELECT 1, ROW(1) UNION ALL
+            SELECT n + 1, information_schema._pg_expandarray(ARRAY[x]) FROM r WHERE n < #
+        ) SELECT count(*) FROM r WHERE x IS NOT NULL";
+    capped.expect(&query.replace('#', "5"), "5").await;
+    capped.expect(&query.replace('#', "100"), "54000").await;
+}
+
+#[tokio::test]
 async fn texts_beyond_the_limits_are_rejected() {
     let capped = Capped::start().await;
     capped.expect(&format!("SELECT 1 IN ({}1)", "1,".repeat(8_000_000)), "54000").await;

@@ -8,7 +8,7 @@ mod array;
 pub(crate) mod comparison;
 mod compile;
 mod operands;
-mod record;
+pub(crate) mod record;
 mod repeated_array;
 pub(crate) mod subquery;
 

@@ -13,8 +13,7 @@ const TEXT_BYTES_MAX: usize = 1 << 30;
 /// The minimum number of bytes that each value adds to the estimated length of the text form.
 const VALUE_BYTES_MIN: usize = 16;
 
-/// `ROW(..)`. A nested record can be small in memory and far too large to print or compare: `ROW(x, x)` shares `x`, and
-/// the text form doubles its quotes at each level. Such a record is rejected here.
+/// `ROW(..)`.
 pub(super) fn construct(
     fields: &[(PgType, Compiled)],
     row: &[Datum],
@@ -22,7 +21,13 @@ pub(super) fn construct(
 ) -> Result<Datum> {
     check_before_list(fields, env)?;
     let values = fields.iter().map(|(ty, field)| Ok((*ty, field.eval(row, env)?.into_owned())));
-    let values = values.collect::<Result<Vec<_>>>()?;
+    of(values.collect::<Result<_>>()?)
+}
+
+/// Creates a record from computed values. A nested record can be small in memory and far too large to print or compare:
+/// `ROW(x, x)` shares `x`, and the text form doubles its quotes at each level. Such a record is rejected here, which
+/// also limits the nesting of records and arrays to 30 levels.
+pub(crate) fn of(values: Vec<(PgType, Datum)>) -> Result<Datum> {
     let is_nested = values.iter().any(|(_, it)| matches!(it, Datum::Record(_) | Datum::Array(_)));
     let record = Datum::Record(values.into());
     if is_nested && bytes_left(&record, 1, TEXT_BYTES_MAX).is_none() {

@@ -7,7 +7,7 @@ use rotabase_values::{Datum, PgType};
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
-use crate::exec::expression::{Compiled, eval_all};
+use crate::exec::expression::{Compiled, eval_all, record};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::plan::{Plan, ProjectSetItem, SetCall};
 
@@ -132,14 +132,9 @@ fn advance(
                 any |= more;
                 output.values().push(match fields.len() {
                     1 => std::mem::take(&mut fields[0]),
-                    _ if more => Datum::Record(
-                        call.columns
-                            .iter()
-                            .copied()
-                            .zip(fields.drain(..))
-                            .collect::<Vec<_>>()
-                            .into(),
-                    ),
+                    _ if more => {
+                        record::of(call.columns.iter().copied().zip(fields.drain(..)).collect())?
+                    }
                     _ => Datum::Null,
                 });
             }
