@@ -9,6 +9,7 @@ mod execution;
 mod expressions;
 mod hostile;
 mod join_work;
+mod nesting;
 mod random_select;
 mod read_ahead;
 mod rewrites;

@@ -8,7 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use rotabase_projection::memory_pool::{MemoryPool, PoolShare};
-use rotabase_values::context::Cancel;
+use rotabase_values::context::{Cancel, MemoryShare, MeteredStatement};
 use rotabase_values::error::{Result, SqlError, error};
 
 /// The most nodes that binding one statement may create, views included. Nodes measure weighted size: an expression, a
@@ -45,6 +45,19 @@ pub struct PlanningBudget {
     copied_nodes: Cell<usize>,
     view_expansions: Cell<usize>,
     view_bytes: Cell<usize>,
+}
+
+/// Lets the parser of a literal poll for cancellation and draw on the node's memory.
+impl MeteredStatement for PlanningBudget {
+    fn check(&self) -> Result<()> {
+        self.check_interrupt()
+    }
+
+    fn memory_share(&self) -> Option<Box<dyn MemoryShare>> {
+        // A brief budget has no pool, so the work must be repeated with a full one.
+        self.note_work(usize::MAX);
+        Some(Box::new(PoolShare::new(self.memory.as_ref()?.borrow().pool())))
+    }
 }
 
 impl PlanningBudget {

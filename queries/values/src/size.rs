@@ -44,18 +44,29 @@ fn bytes_behind(value: &Datum) -> usize {
     }
 }
 
+/// The estimated size of a field of a `jsonb` object in bytes, without the text of its key and without its value.
+pub(crate) const FIELD_BYTES: usize = 64;
+
 /// Estimates the size of a `jsonb` value in bytes.
 pub fn json_bytes(json: &Jsonb) -> usize {
+    let members = match json {
+        Jsonb::Array(items) => items.iter().map(json_bytes).sum(),
+        Jsonb::Object(fields) => {
+            fields.iter().map(|(key, value)| FIELD_BYTES + key.len() + json_bytes(value)).sum()
+        }
+        _ => 0,
+    };
+    json_node_bytes(json) + members
+}
+
+/// Like [`json_bytes`], without the elements or fields.
+#[inline]
+pub(crate) fn json_node_bytes(json: &Jsonb) -> usize {
     match json {
         Jsonb::Null | Jsonb::Bool(_) => 32,
         Jsonb::Number(number) => 48 + number.as_str().len(),
         Jsonb::String(text) => 56 + text.len(),
-        Jsonb::Array(items) => 56 + items.iter().map(json_bytes).sum::<usize>(),
-        Jsonb::Object(entries) => {
-            96 + entries
-                .iter()
-                .map(|(key, value)| 64 + key.len() + json_bytes(value))
-                .sum::<usize>()
-        }
+        Jsonb::Array(_) => 56,
+        Jsonb::Object(_) => 96,
     }
 }

@@ -8,9 +8,9 @@ use rotabase_engine::db::DiskReserve;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_projection::Snapshot;
 use rotabase_projection::memory::Budget;
-use rotabase_projection::memory_pool::MemoryPool;
+use rotabase_projection::memory_pool::{MemoryPool, PoolShare};
 use rotabase_values::Datum;
-use rotabase_values::context::{EvalContext, Sources};
+use rotabase_values::context::{EvalContext, MemoryShare, Sources};
 use rotabase_values::size::bytes_of;
 
 use crate::instant::{Instant, PastSnapshots};
@@ -100,6 +100,10 @@ impl Sources for Resources {
         if let Some(threads) = self.threads.filter(|_| cfg!(debug_assertions)) {
             threads.assert_may_block();
         }
+    }
+
+    fn memory_share(&self) -> Option<Box<dyn MemoryShare>> {
+        Some(Box::new(PoolShare::new(&self.memory_pool)))
     }
 
     fn now_microseconds(&self) -> i64 {

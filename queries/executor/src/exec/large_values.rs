@@ -119,6 +119,10 @@ impl LargeValues {
     }
 
     fn track(&self, value: &Datum, bytes: usize, pool: &Arc<MemoryPool>) -> Result<()> {
+        // Each level adds to the size, so only a large value can be too deep.
+        if let Datum::Jsonb(json) = value {
+            rotabase_values::json::check_depth(json)?;
+        }
         let Some(shared) = Allocation::of(value) else { return Ok(()) };
         self.is_used.store(true, Ordering::Relaxed);
         let mut held = self.held.lock();

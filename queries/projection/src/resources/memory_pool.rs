@@ -4,6 +4,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
+use rotabase_values::context::MemoryShare;
 use rotabase_values::error::{Result, SqlError, error};
 
 /// A cache that holds shares of a [`MemoryPool`] only while no statement needs the memory.
@@ -135,6 +136,12 @@ impl PoolShare {
             self.bytes = bytes;
         }
         is_resized
+    }
+}
+
+impl MemoryShare for PoolShare {
+    fn resize(&mut self, bytes: usize) -> Result<()> {
+        Self::resize(self, bytes)
     }
 }
 

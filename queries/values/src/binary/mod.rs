@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use super::text::{bytes, tid_lsn};
 use super::{Datum, Interval, PgType, json, jsonpath, network};
+use crate::context::Meter;
 use crate::error::{Result, SqlError, SqlState, bail, error};
 use reader::Reader;
 
@@ -62,7 +63,7 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
         PgType::Oid | PgType::Xid | PgType::Cid => Datum::Oid(reader.u32()?),
         PgType::Json => {
             let text = reader.text()?;
-            json::check(text)?;
+            json::check(text, &mut Meter::unlimited())?;
             Datum::Json(text.into())
         }
         PgType::Jsonb => match reader.u8()? {
@@ -70,7 +71,10 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
             version => bail!(INTERNAL_ERROR, "unsupported jsonb version number {version}"),
         },
         PgType::Jsonpath => match reader.u8()? {
-            1 => Datum::from(jsonpath::read(reader.text()?)?),
+            1 => {
+                let text = reader.text()?;
+                Datum::from(jsonpath::read(text, &mut Meter::for_input(text.len()))?)
+            }
             version => bail!(INTERNAL_ERROR, "unsupported jsonpath version number: {version}"),
         },
         PgType::Int2Vector | PgType::OidVector => nested::read_array(ty, reader)?,

@@ -1,6 +1,7 @@
 //! The session and statement state that functions can access in addition to their arguments.
 
 mod cancel;
+mod meter;
 pub mod notifications;
 mod requested;
 mod requests;
@@ -10,6 +11,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 pub use cancel::Cancel;
+pub use meter::{Meter, MeteredStatement};
 pub use notifications::Notifications;
 pub use requested::{
     REQUESTED_SETTINGS_MAX, RequestedSetting, RequestedSettings, SETTINGS_BYTES_MAX,
@@ -32,7 +34,7 @@ pub struct EvalContext {
     pub cancel: Cancel,
 }
 
-/// The clock and random number source for volatile functions.
+/// The clock and random number source for volatile functions, and the memory for large results.
 pub trait Sources: Debug + Send + Sync {
     /// Microseconds since 2000-01-01 UTC, for `clock_timestamp()`.
     fn now_microseconds(&self) -> i64;
@@ -42,6 +44,17 @@ pub trait Sources: Debug + Send + Sync {
 
     /// Announces that a function may wait. Debug builds then assert that the thread may block.
     fn before_wait(&self) {}
+
+    /// Returns an empty share of the node's memory for statements, or `None` if that memory has no limit.
+    fn memory_share(&self) -> Option<Box<dyn MemoryShare>> {
+        None
+    }
+}
+
+/// A part of the node's memory for statements, which is returned on drop.
+pub trait MemoryShare: Debug + Send {
+    /// Changes the size to `bytes`, or fails with 53200.
+    fn resize(&mut self, bytes: usize) -> crate::error::Result<()>;
 }
 
 /// The state that parsing a value from text depends on.

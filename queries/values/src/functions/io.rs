@@ -10,7 +10,7 @@ use super::define::f;
 use super::limit::{is_within_size_limit, too_long};
 use super::resolve::{CoercionContext, length_coercion, resolve_cast};
 use super::{Arguments, ScalarFunction};
-use crate::context::EvalContext;
+use crate::context::{EvalContext, Meter};
 use crate::error::{Result, SqlError};
 use crate::text::{self, ReadContext};
 use crate::{ArrayValue, Datum, PgType};
@@ -63,7 +63,7 @@ fn output<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<
 
 fn input<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     let ty = PgType::from_oid(OID).ok_or_else(|| SqlError::internal("no such type"))?;
-    text::read(ty, arguments.text(0)?, &ReadContext::of(context))
+    text::read_metered(ty, arguments.text(0)?, &ReadContext::of(context), &mut Meter::new(context))
 }
 
 macro_rules! conversions {

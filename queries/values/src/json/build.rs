@@ -1,16 +1,12 @@
 //! Converts SQL values to JSON, for functions such as `to_json` and `json_agg`.
 
-use super::{DEPTH_MAX, number, object, read, write as write_jsonb, write_string};
-use crate::context::Settings;
+use super::{number, object, read_metered, write as write_jsonb, write_string};
+use crate::context::{EvalContext, Meter, Settings};
 use crate::datetime::write_iso;
-use crate::error::{Result, SqlError, bail, error};
+use crate::error::{Result, bail};
 use crate::functions::row_fields::keyed_fields;
 use crate::text::{self, number::read_float8};
 use crate::{ArrayValue, Datum, Jsonb, PgType, numeric};
-
-fn too_deep() -> SqlError {
-    error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
-}
 
 /// Writes a value as JSON text.
 pub(crate) fn write_json(
@@ -19,19 +15,6 @@ pub(crate) fn write_json(
     settings: &Settings,
     out: &mut Vec<u8>,
 ) -> Result<()> {
-    write_at(value, ty, settings, 0, out)
-}
-
-fn write_at(
-    value: &Datum,
-    ty: PgType,
-    settings: &Settings,
-    depth: usize,
-    out: &mut Vec<u8>,
-) -> Result<()> {
-    if depth > DEPTH_MAX {
-        return Err(too_deep());
-    }
     match value {
         Datum::Null => out.extend_from_slice(b"null"),
         Datum::Int8(_) if !is_number(ty) => {
@@ -62,7 +45,7 @@ fn write_at(
         }
         Datum::Array(array) if !ty.is_vector() => {
             let mut elements = array.elements.iter();
-            write_level(array, &array.dimensions, &mut elements, settings, depth, out)?;
+            write_level(array, &array.dimensions, &mut elements, settings, out)?;
         }
         Datum::Record(fields) => {
             out.push(b'{');
@@ -72,7 +55,7 @@ fn write_at(
                 }
                 write_string(&key, out);
                 out.push(b':');
-                write_at(field, *ty, settings, depth + 1, out)?;
+                write_json(field, *ty, settings, out)?;
             }
             out.push(b'}');
         }
@@ -91,7 +74,6 @@ fn write_level<'a>(
     dimensions: &[(usize, i32)],
     elements: &mut impl Iterator<Item = &'a Datum>,
     settings: &Settings,
-    depth: usize,
     out: &mut Vec<u8>,
 ) -> Result<()> {
     out.push(b'[');
@@ -102,9 +84,9 @@ fn write_level<'a>(
             }
             if inner.is_empty() {
                 let element = elements.next().unwrap_or(&Datum::Null);
-                write_at(element, array.element, settings, depth + 1, out)?;
+                write_json(element, array.element, settings, out)?;
             } else {
-                write_level(array, inner, elements, settings, depth, out)?;
+                write_level(array, inner, elements, settings, out)?;
             }
         }
     }
@@ -120,7 +102,8 @@ pub(crate) fn to_json(value: &Datum, ty: PgType, settings: &Settings) -> Result<
 }
 
 /// Converts a value to a `jsonb` tree.
-pub(crate) fn to_jsonb(value: &Datum, ty: PgType, settings: &Settings) -> Result<Jsonb> {
+pub(crate) fn to_jsonb(value: &Datum, ty: PgType, context: &EvalContext) -> Result<Jsonb> {
+    let settings = &context.settings;
     Ok(match value {
         Datum::Null => Jsonb::Null,
         Datum::Bool(it) => Jsonb::Bool(*it),
@@ -135,14 +118,14 @@ pub(crate) fn to_jsonb(value: &Datum, ty: PgType, settings: &Settings) -> Result
                 _ => Jsonb::String(shown),
             }
         }
-        Datum::Json(it) => read(it)?,
+        Datum::Json(it) => read_metered(it, &mut Meter::new(context))?,
         Datum::Jsonb(it) => (**it).clone(),
         Datum::Array(array) if !ty.is_vector() => {
-            level_to_jsonb(array, &array.dimensions, &mut array.elements.iter(), settings)?
+            level_to_jsonb(array, &array.dimensions, &mut array.elements.iter(), context)?
         }
         Datum::Record(fields) => {
             let convert = |(key, (ty, field)): (String, &(PgType, Datum))| {
-                Ok((key, to_jsonb(field, *ty, settings)?))
+                Ok((key, to_jsonb(field, *ty, context)?))
             };
             object(keyed_fields(fields).map(convert).collect::<Result<_>>()?)
         }
@@ -159,15 +142,15 @@ fn level_to_jsonb<'a>(
     array: &ArrayValue,
     dimensions: &[(usize, i32)],
     elements: &mut impl Iterator<Item = &'a Datum>,
-    settings: &Settings,
+    context: &EvalContext,
 ) -> Result<Jsonb> {
     let [(length, _), inner @ ..] = dimensions else { return Ok(Jsonb::Array(vec![])) };
     let mut items = Vec::with_capacity(*length);
     for _ in 0..*length {
         items.push(if inner.is_empty() {
-            to_jsonb(elements.next().unwrap_or(&Datum::Null), array.element, settings)?
+            to_jsonb(elements.next().unwrap_or(&Datum::Null), array.element, context)?
         } else {
-            level_to_jsonb(array, inner, elements, settings)?
+            level_to_jsonb(array, inner, elements, context)?
         });
     }
     Ok(Jsonb::Array(items))

@@ -10,9 +10,14 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 use smol_str::ToSmolStr as _;
 
-use super::{Jsonb, Number, number, object, read};
+use super::parse::read_to_depth;
+use super::{Jsonb, Number, number, object};
+use crate::context::Meter;
 use crate::error::SqlError;
 use crate::numeric;
+
+/// The maximum nesting of a value that a program parses. Its threads have smaller stacks than those of statements.
+const PROGRAM_DEPTH_MAX: usize = 1000;
 
 macro_rules! integers {
     ($($integer:ty)*) => {$(
@@ -108,12 +113,12 @@ impl From<Value> for Jsonb {
     }
 }
 
-/// Parses JSON text as the cast to `jsonb` does, keeping every digit.
+/// Parses JSON text as the cast to `jsonb` does, keeping every digit. The text may be nested 1,000 levels deep.
 impl FromStr for Jsonb {
     type Err = SqlError;
 
     fn from_str(text: &str) -> Result<Self, SqlError> {
-        read(text)
+        read_to_depth(text, PROGRAM_DEPTH_MAX, &mut Meter::for_input(text.len()))
     }
 }
 

@@ -182,8 +182,8 @@ impl<'a> Lexer<'a> {
         let high_end = self.end;
         match self.element()? {
             Element::CodeUnit(low) if LOW_SURROGATES.contains(&low) => {
-                let offset = (unit - HIGH_SURROGATES.start) * 0x400 + (low - LOW_SURROGATES.start);
-                Ok(char::from_u32(0x10000 + offset).unwrap_or(char::REPLACEMENT_CHARACTER))
+                Ok(char::from_u32(join_surrogates(unit, low))
+                    .unwrap_or(char::REPLACEMENT_CHARACTER))
             }
             Element::CodeUnit(other) if HIGH_SURROGATES.contains(&other) => {
                 Err(self.error("Unicode high surrogate must not follow a high surrogate."))
@@ -200,7 +200,7 @@ impl<'a> Lexer<'a> {
     }
 
     fn unpaired_surrogate(&self) -> SqlError {
-        self.error("Unicode low surrogate must follow a high surrogate.")
+        self.error(UNPAIRED_SURROGATE)
     }
 
     /// Returns the source text of the current token.
@@ -266,8 +266,16 @@ const ESCAPES: [(char, char); 8] = [
     ('f', '\u{c}'),
 ];
 
-const HIGH_SURROGATES: Range<u32> = 0xd800..0xdc00;
-const LOW_SURROGATES: Range<u32> = 0xdc00..0xe000;
+pub(crate) const HIGH_SURROGATES: Range<u32> = 0xd800..0xdc00;
+pub(crate) const LOW_SURROGATES: Range<u32> = 0xdc00..0xe000;
+
+/// The detail of the error for half of a surrogate pair.
+pub(crate) const UNPAIRED_SURROGATE: &str = "Unicode low surrogate must follow a high surrogate.";
+
+/// Returns the code point that a high and a low surrogate encode.
+pub(crate) fn join_surrogates(high: u32, low: u32) -> u32 {
+    0x10000 + (high - HIGH_SURROGATES.start) * 0x400 + (low - LOW_SURROGATES.start)
+}
 
 /// A state of the automaton for `-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?`, named after the last part read.
 #[derive(Clone, Copy)]

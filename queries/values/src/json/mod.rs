@@ -6,7 +6,9 @@
 
 pub(crate) mod build;
 mod convert;
-mod lex;
+mod depth;
+pub(crate) mod lex;
+mod numbers;
 mod parse;
 mod value;
 
@@ -19,12 +21,11 @@ use smol_str::ToSmolStr as _;
 use super::{Numeric, numeric};
 use crate::error::Result;
 
-pub(crate) use parse::{Event, events};
-pub use parse::{check, read, read_stored};
+pub(crate) use depth::check_member_depth;
+pub use depth::{DEPTH_MAX, check_depth};
+pub(crate) use parse::{Event, check, events, read_metered};
+pub use parse::{read, read_stored};
 pub use value::{Fields, Jsonb, JsonbIndex, Number, Object};
-
-/// The maximum nesting depth. PostgreSQL is limited by its stack size instead.
-pub const DEPTH_MAX: usize = 1000;
 
 /// Compares object keys as PostgreSQL does: by length, then bytewise.
 pub(crate) fn compare_keys(left: &str, right: &str) -> Ordering {

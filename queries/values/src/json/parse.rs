@@ -1,10 +1,19 @@
 //! The JSON parser. It validates text, builds a tree, or produces a sequence of [`Event`]s.
+//!
+//! It does not recurse, so the depth of a document does not affect the stack.
 
+use std::mem::take;
+
+use smallvec::SmallVec;
+
+use super::depth::too_deep;
 use super::lex::{Lexer, Token};
-use super::{DEPTH_MAX, Number, number, object};
-use crate::error::{Result, SqlError, error};
+use super::{DEPTH_MAX, Number, object};
+use crate::Jsonb;
+use crate::context::Meter;
+use crate::error::{Result, SqlError};
 use crate::functions::limit::too_long;
-use crate::{Jsonb, numeric};
+use crate::size::{FIELD_BYTES, json_node_bytes};
 
 /// A syntactic element of JSON text. Positions are byte offsets.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,9 +39,8 @@ pub(crate) enum Event {
 }
 
 /// Validates JSON text without building a tree.
-pub fn check(text: &str) -> Result<()> {
-    let mut parser = Parser { lexer: Lexer::new(text, false), depth: 0 };
-    parser.whole(&mut |_| {})
+pub(crate) fn check(text: &str, meter: &mut Meter<'_>) -> Result<()> {
+    Parser { lexer: Lexer::new(text, false), depth_max: DEPTH_MAX }.run(meter, |_, _, _| Ok(()))
 }
 
 /// The maximum number of values in a parsed document. A value can take as little as two bytes of text, but needs far
@@ -48,56 +56,149 @@ fn check_parts(text: &str) -> Result<()> {
     Err(too_long().with_detail(format!("JSON may have {PARTS_MAX} values.")))
 }
 
-/// Parses text into a `jsonb` value.
+/// Parses text into a `jsonb` value, outside a statement.
 pub fn read(text: &str) -> Result<Jsonb> {
+    read_metered(text, &mut Meter::for_input(text.len()))
+}
+
+/// Parses text into a `jsonb` value, whose size `meter` counts.
+pub(crate) fn read_metered(text: &str, meter: &mut Meter<'_>) -> Result<Jsonb> {
+    read_to_depth(text, DEPTH_MAX, meter)
+}
+
+/// Like [`read_metered`], with another limit on the nesting.
+pub(super) fn read_to_depth(text: &str, depth_max: usize, meter: &mut Meter<'_>) -> Result<Jsonb> {
     check_parts(text)?;
-    read_tree(Lexer::new(text, true))
+    Parser { lexer: Lexer::new(text, true), depth_max }.tree(meter)
 }
 
 /// Parses JSON that Rotabase wrote, such as an event payload or a spilled value. It accepts NUL characters and any number
 /// of values, because the limits on input must not make existing data unreadable.
 pub fn read_stored(text: &str) -> Result<Jsonb> {
-    read_tree(Lexer { allows_nul: true, ..Lexer::new(text, true) })
+    let lexer = Lexer { allows_nul: true, ..Lexer::new(text, true) };
+    Parser { lexer, depth_max: DEPTH_MAX }.tree(&mut Meter::unlimited())
 }
 
-fn read_tree(lexer: Lexer<'_>) -> Result<Jsonb> {
-    let mut parser = Parser { lexer, depth: 0 };
-    parser.lexer.advance()?;
-    let value = parser.tree()?;
-    parser.finish()?;
-    Ok(value)
-}
-
-/// The longest number token that skips the range check of `numeric`.
-const PLAIN_NUMBER_BYTES_MAX: usize = 64;
-
-/// Converts a valid number token. Without an exponent, and except for negative zero, it is already in `numeric`'s format.
-fn read_number(token: &str) -> Result<Jsonb> {
-    let is_plain = token.len() <= PLAIN_NUMBER_BYTES_MAX
-        && !token.starts_with("-0")
-        && !token.bytes().any(|byte| matches!(byte, b'e' | b'E'));
-    Ok(if is_plain { Jsonb::Number(Number(token.into())) } else { number(&numeric::read(token)?) })
-}
-
-/// Parses text into its events, in document order.
-pub(crate) fn events(text: &str) -> Result<Vec<Event>> {
+/// Parses text, and passes its events to `emit` in document order. `emit` counts the memory that it keeps.
+pub(crate) fn events(
+    text: &str,
+    meter: &mut Meter<'_>,
+    mut emit: impl FnMut(Event, &mut Meter<'_>) -> Result<()>,
+) -> Result<()> {
     check_parts(text)?;
-    let mut found = Vec::new();
-    let mut parser = Parser { lexer: Lexer::new(text, true), depth: 0 };
-    parser.whole(&mut |event| found.push(event))?;
-    Ok(found)
+    let parser = Parser { lexer: Lexer::new(text, true), depth_max: DEPTH_MAX };
+    parser.run(meter, |event, _, meter| emit(event, meter))
+}
+
+/// An array or object of a tree whose end is not yet parsed.
+enum Container {
+    Array(Vec<Jsonb>),
+    /// The last field has a placeholder until its value is complete.
+    Object(Vec<(String, Jsonb)>),
+}
+
+/// Converts the lexer's current token, which must be a scalar.
+fn scalar(lexer: &mut Lexer<'_>) -> Result<Jsonb> {
+    Ok(match lexer.token {
+        Token::String => Jsonb::String(take(&mut lexer.string)),
+        Token::Number => Jsonb::Number(Number::read_json(lexer.token_text())?),
+        Token::True => Jsonb::Bool(true),
+        Token::False => Jsonb::Bool(false),
+        _ => Jsonb::Null,
+    })
 }
 
 struct Parser<'a> {
     lexer: Lexer<'a>,
-    depth: usize,
+    depth_max: usize,
 }
 
 impl Parser<'_> {
-    fn whole(&mut self, emit: &mut dyn FnMut(Event)) -> Result<()> {
+    fn tree(self, meter: &mut Meter<'_>) -> Result<Jsonb> {
+        let mut open: SmallVec<[Container; 8]> = SmallVec::new();
+        let mut root = Jsonb::Null;
+
+        self.run(meter, |event, lexer, meter| {
+            let value = match event {
+                Event::Start { object, .. } => {
+                    open.push(if object {
+                        Container::Object(Vec::new())
+                    } else {
+                        Container::Array(Vec::new())
+                    });
+                    return Ok(());
+                }
+                Event::Key(key) => {
+                    meter.count(FIELD_BYTES + key.len())?;
+                    if let Some(Container::Object(fields)) = open.last_mut() {
+                        fields.push((key, Jsonb::Null));
+                    }
+                    return Ok(());
+                }
+                Event::Scalar { .. } => scalar(lexer)?,
+                Event::End(_) => match open.pop() {
+                    Some(Container::Array(items)) => Jsonb::Array(items),
+                    Some(Container::Object(fields)) => object(fields),
+                    None => return Ok(()),
+                },
+            };
+
+            meter.count(json_node_bytes(&value))?;
+            match open.last_mut() {
+                Some(Container::Array(items)) => items.push(value),
+                Some(Container::Object(fields)) => {
+                    if let Some((_, placeholder)) = fields.last_mut() {
+                        *placeholder = value;
+                    }
+                }
+                None => root = value,
+            }
+            Ok(())
+        })?;
+        Ok(root)
+    }
+
+    /// Parses the whole text. For a scalar, `emit` receives the lexer at its token.
+    fn run(
+        mut self,
+        meter: &mut Meter<'_>,
+        mut emit: impl FnMut(Event, &mut Lexer<'_>, &mut Meter<'_>) -> Result<()>,
+    ) -> Result<()> {
+        // Whether each enclosing container is an object.
+        let mut open: SmallVec<[bool; 16]> = SmallVec::new();
         self.lexer.advance()?;
-        self.value(emit)?;
-        self.finish()
+
+        loop {
+            meter.step()?;
+            let event = self.start_of_value()?;
+            let mut is_first = false;
+            if let Event::Start { object, .. } = event {
+                if open.len() == self.depth_max {
+                    return Err(too_deep(self.depth_max));
+                }
+                open.push(object);
+                is_first = true;
+            }
+            emit(event, &mut self.lexer, meter)?;
+            self.lexer.advance()?;
+
+            // Close the containers that end before the next value.
+            loop {
+                let Some(&is_object) = open.last() else { return self.finish() };
+                if is_object && self.member(is_first)? {
+                    emit(Event::Key(self.key()?), &mut self.lexer, meter)?;
+                    break;
+                }
+                if !is_object && self.item(is_first)? {
+                    break;
+                }
+
+                open.pop();
+                is_first = false;
+                emit(Event::End(self.lexer.end), &mut self.lexer, meter)?;
+                self.lexer.advance()?;
+            }
+        }
     }
 
     fn finish(&mut self) -> Result<()> {
@@ -111,53 +212,18 @@ impl Parser<'_> {
         self.lexer.error(format!("Expected {what}, but found \"{}\".", self.lexer.token_text()))
     }
 
-    fn enter(&mut self) -> Result<()> {
-        self.depth += 1;
-        if self.depth <= DEPTH_MAX {
-            return Ok(());
-        }
-        Err(error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
-            .with_detail(format!("JSON may be nested {DEPTH_MAX} levels deep.")))
-    }
-
-    fn value(&mut self, emit: &mut dyn FnMut(Event)) -> Result<()> {
-        let (start, end) = (self.lexer.start, self.lexer.end);
-        match self.lexer.token {
-            Token::ObjectStart => {
-                self.enter()?;
-                emit(Event::Start { object: true, at: start });
-                self.lexer.advance()?;
-                let mut first = true;
-                while self.member(first)? {
-                    emit(Event::Key(self.key()?));
-                    self.value(emit)?;
-                    first = false;
-                }
-                self.leave(emit)
-            }
-            Token::ArrayStart => {
-                self.enter()?;
-                emit(Event::Start { object: false, at: start });
-                self.lexer.advance()?;
-                let mut first = true;
-                while self.item(first)? {
-                    self.value(emit)?;
-                    first = false;
-                }
-                self.leave(emit)
-            }
+    /// Returns the event of the current token, which must be the first of a value.
+    #[inline]
+    fn start_of_value(&self) -> Result<Event> {
+        let Lexer { token, start, end, .. } = self.lexer;
+        match token {
+            Token::ObjectStart => Ok(Event::Start { object: true, at: start }),
+            Token::ArrayStart => Ok(Event::Start { object: false, at: start }),
             Token::String | Token::Number | Token::True | Token::False | Token::Null => {
-                emit(Event::Scalar { start, end });
-                self.lexer.advance()
+                Ok(Event::Scalar { start, end })
             }
             _ => Err(self.expected("JSON value")),
         }
-    }
-
-    fn leave(&mut self, emit: &mut dyn FnMut(Event)) -> Result<()> {
-        emit(Event::End(self.lexer.end));
-        self.depth -= 1;
-        self.lexer.advance()
     }
 
     /// Advances to the next key and returns true, or stops at the `}` and returns false.
@@ -180,7 +246,7 @@ impl Parser<'_> {
 
     /// Consumes a key and its colon, and returns the key.
     fn key(&mut self) -> Result<String> {
-        let key = std::mem::take(&mut self.lexer.string);
+        let key = take(&mut self.lexer.string);
         self.lexer.advance()?;
         if self.lexer.token != Token::Colon {
             return Err(self.expected("\":\""));
@@ -197,39 +263,5 @@ impl Parser<'_> {
             (Token::Comma, false) => self.lexer.advance().map(|()| true),
             (_, false) => Err(self.expected("\",\" or \"]\"")),
         }
-    }
-
-    fn tree(&mut self) -> Result<Jsonb> {
-        let value = match self.lexer.token {
-            Token::ObjectStart => {
-                self.enter()?;
-                self.lexer.advance()?;
-                let mut fields = Vec::new();
-                while self.member(fields.is_empty())? {
-                    let key = self.key()?;
-                    fields.push((key, self.tree()?));
-                }
-                self.depth -= 1;
-                object(fields)
-            }
-            Token::ArrayStart => {
-                self.enter()?;
-                self.lexer.advance()?;
-                let mut items = Vec::new();
-                while self.item(items.is_empty())? {
-                    items.push(self.tree()?);
-                }
-                self.depth -= 1;
-                Jsonb::Array(items)
-            }
-            Token::String => Jsonb::String(std::mem::take(&mut self.lexer.string)),
-            Token::Number => read_number(self.lexer.token_text())?,
-            Token::True => Jsonb::Bool(true),
-            Token::False => Jsonb::Bool(false),
-            Token::Null => Jsonb::Null,
-            _ => return Err(self.expected("JSON value")),
-        };
-        self.lexer.advance()?;
-        Ok(value)
     }
 }

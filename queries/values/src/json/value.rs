@@ -229,8 +229,31 @@ pub type Fields<'a> = std::iter::Map<
 impl Object {
     /// Returns the value of a field.
     pub fn get(&self, key: &str) -> Option<&Jsonb> {
-        let found = self.0.binary_search_by(|(other, _)| compare_keys(other, key));
-        found.ok().map(|index| &self.0[index].1)
+        self.search(key).ok().map(|index| &self.0[index].1)
+    }
+
+    pub(crate) fn get_mut(&mut self, key: &str) -> Option<&mut Jsonb> {
+        self.search(key).ok().map(|index| &mut self.0[index].1)
+    }
+
+    /// Adds a field, or replaces its value.
+    pub(crate) fn insert(&mut self, key: &str, value: Jsonb) {
+        match self.search(key) {
+            Ok(index) => self.0[index].1 = value,
+            Err(index) => self.0.insert(index, (key.to_owned(), value)),
+        }
+    }
+
+    /// Removes a field if it exists.
+    pub(crate) fn remove(&mut self, key: &str) {
+        if let Ok(index) = self.search(key) {
+            self.0.remove(index);
+        }
+    }
+
+    /// Returns the position of a field, or else the position at which it belongs.
+    fn search(&self, key: &str) -> Result<usize, usize> {
+        self.0.binary_search_by(|(other, _)| compare_keys(other, key))
     }
 
     /// Whether the object has a field with this key.

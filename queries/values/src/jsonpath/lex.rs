@@ -1,6 +1,9 @@
 //! The `jsonpath` lexer.
 
+use super::Node;
+use crate::context::Meter;
 use crate::error::{Result, SqlError, error, syntax};
+use crate::json::lex::{HIGH_SURROGATES, LOW_SURROGATES, UNPAIRED_SURROGATE, join_surrogates};
 
 /// A token of a path.
 #[derive(Clone, Debug, PartialEq)]
@@ -27,13 +30,15 @@ fn ends_name(it: char) -> bool {
     it.is_whitespace() || "?%$.[]{}()|&!=<>@#,*:-+/\"".contains(it)
 }
 
-/// Splits a path into tokens, each with its starting byte offset.
-pub(super) fn tokens(text: &str) -> Result<Vec<(Token, usize)>> {
+/// Splits a path into tokens, each with its starting byte offset. `meter` counts each token together with the
+/// node that the parser may build from it.
+pub(super) fn tokens(text: &str, meter: &mut Meter<'_>) -> Result<Vec<(Token, usize)>> {
     let mut lexer = Lexer { text, at: 0 };
     let mut found = Vec::new();
     while lexer.skip()? {
         let start = lexer.at;
         found.push((lexer.token()?, start));
+        meter.count(size_of::<(Token, usize)>() + size_of::<Node>() + lexer.at - start)?;
     }
     Ok(found)
 }
@@ -177,12 +182,7 @@ impl Lexer<'_> {
                 self.character(code)?
             }
             'u' => {
-                let mut code = self.unicode()?;
-                if (0xd800..0xdc00).contains(&code) && self.rest().starts_with("\\u") {
-                    self.at += 2;
-                    let low = self.unicode()?;
-                    code = 0x10000 + ((code - 0xd800) << 10) + (low.wrapping_sub(0xdc00) & 0x3ff);
-                }
+                let code = self.code_point()?;
                 self.character(code)?
             }
             other => other,
@@ -190,12 +190,33 @@ impl Lexer<'_> {
         Ok(())
     }
 
+    /// Reads the digits of a `\u` escape. After a high surrogate, also reads the escape of the low surrogate.
+    fn code_point(&mut self) -> Result<u32> {
+        let high = self.unicode()?;
+        if !HIGH_SURROGATES.contains(&high) || !self.rest().starts_with("\\u") {
+            return Ok(high);
+        }
+
+        self.at += 2;
+        match self.unicode()? {
+            low if LOW_SURROGATES.contains(&low) => Ok(join_surrogates(high, low)),
+            other if HIGH_SURROGATES.contains(&other) => {
+                Err(invalid_surrogate("Unicode high surrogate must not follow a high surrogate."))
+            }
+            _ => Err(invalid_surrogate(UNPAIRED_SURROGATE)),
+        }
+    }
+
     fn character(&self, code: u32) -> Result<char> {
-        let found = char::from_u32(code).filter(|it| *it != '\0');
-        found.ok_or_else(|| {
-            let error = error!(UNTRANSLATABLE_CHARACTER, "unsupported Unicode escape sequence");
-            error.with_detail("\\u0000 cannot be converted to text.")
-        })
+        match char::from_u32(code) {
+            Some('\0') => {
+                Err(error!(UNTRANSLATABLE_CHARACTER, "unsupported Unicode escape sequence")
+                    .with_detail("\\u0000 cannot be converted to text."))
+            }
+            Some(character) => Ok(character),
+            None if code > u32::from(char::MAX) => Err(syntax("invalid Unicode code point")),
+            None => Err(invalid_surrogate(UNPAIRED_SURROGATE)),
+        }
     }
 
     fn unicode(&mut self) -> Result<u32> {
@@ -213,6 +234,11 @@ impl Lexer<'_> {
         self.at += digits;
         Ok(code)
     }
+}
+
+fn invalid_surrogate(detail: &str) -> SqlError {
+    error!(INVALID_TEXT_REPRESENTATION, "invalid input syntax for type jsonpath")
+        .with_detail(detail)
 }
 
 fn invalid_escape() -> SqlError {

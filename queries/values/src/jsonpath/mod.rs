@@ -11,12 +11,16 @@ mod write;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use super::Numeric;
 use super::regex::Options;
+use crate::context::Meter;
 use crate::error::Result;
+use crate::json::Number;
 
 /// The maximum number of parsed paths cached per thread.
 const CACHE_SIZE: usize = 32;
+
+/// The maximum total length of the paths cached per thread, in bytes. A parsed path is dozens of times larger.
+const CACHE_TEXT_BYTES_MAX: usize = 64 << 10;
 
 thread_local! {
     static CACHE: RefCell<Vec<(String, Rc<Path>)>> = const { RefCell::new(Vec::new()) };
@@ -38,7 +42,7 @@ enum Node {
     Last,
     Null,
     Boolean(bool),
-    Number(Numeric),
+    Number(Number),
     Text(String),
     Variable(String),
     Steps(Box<Node>, Vec<Accessor>),
@@ -168,20 +172,25 @@ impl Binary {
 }
 
 /// Validates a path and returns its canonical text.
-pub(crate) fn read(text: &str) -> Result<String> {
-    Ok(write::write(&parse::parse(text)?))
+pub(crate) fn read(text: &str, meter: &mut Meter<'_>) -> Result<String> {
+    Ok(write::write(&parse::parse(text, meter)?))
 }
 
 /// Parses a path's canonical text, or returns it from the thread's cache.
-pub(crate) fn path(text: &str) -> Result<Rc<Path>> {
+pub(crate) fn path(text: &str, meter: &mut Meter<'_>) -> Result<Rc<Path>> {
     let found = CACHE
         .with_borrow(|cache| cache.iter().rev().find(|it| it.0 == text).map(|it| Rc::clone(&it.1)));
     if let Some(found) = found {
         return Ok(found);
     }
-    let parsed = Rc::new(parse::parse(text)?);
+
+    let parsed = Rc::new(parse::parse(text, meter)?);
+    let Some(free_bytes) = CACHE_TEXT_BYTES_MAX.checked_sub(text.len()) else { return Ok(parsed) };
+
     CACHE.with_borrow_mut(|cache| {
-        if cache.len() == CACHE_SIZE {
+        while cache.len() == CACHE_SIZE
+            || cache.iter().map(|it| it.0.len()).sum::<usize>() > free_bytes
+        {
             cache.remove(0);
         }
         cache.push((text.to_owned(), Rc::clone(&parsed)));

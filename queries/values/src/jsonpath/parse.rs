@@ -3,18 +3,50 @@
 
 use super::lex::{Token, tokens};
 use super::{Accessor, Binary, Method, Node, Path};
-use crate::error::{Result, SqlError, syntax};
+use crate::PgType;
+use crate::context::Meter;
+use crate::error::{Result, SqlError, error, syntax};
+use crate::json::Number;
 use crate::regex::{self, Options};
 use crate::text::invalid_syntax;
-use crate::{Numeric, PgType, numeric};
 
-/// The maximum nesting depth of a path.
-const DEPTH_MAX: usize = 100;
+/// The maximum nesting of filters, subscripts and operands that follow their operator. It limits the parser's recursion.
+/// Parentheses do not count, because the canonical text of `a || b || c` has a pair for each operator.
+const DEPTH_MAX: usize = 1000;
 
-/// The maximum length of a chain of accessors or binary operators.
-const STEPS_MAX: usize = 500;
+/// The maximum height of a path's tree, in which each operator and accessor of a chain adds a level. It limits the
+/// recursion of evaluating and dropping the tree.
+const HEIGHT_MAX: usize = 5000;
 
-struct Parser<'a> {
+/// A parsed expression or predicate.
+struct Tree {
+    node: Node,
+    /// The greatest number of operators and accessors above any operand.
+    height: usize,
+}
+
+impl Tree {
+    /// Creates a tree whose root is `node`. `below` is the height of its highest operand.
+    fn above(below: usize, node: Node) -> Result<Self> {
+        Ok(Self { node, height: raised(below)? })
+    }
+
+    /// Makes the tree the only operand of a new root.
+    fn wrap(self, root: impl FnOnce(Box<Node>) -> Node) -> Result<Self> {
+        Self::above(self.height, root(Box::new(self.node)))
+    }
+}
+
+/// Adds a level to a height.
+fn raised(height: usize) -> Result<usize> {
+    if height < HEIGHT_MAX {
+        return Ok(height + 1);
+    }
+    Err(too_complex(format!("A JSON path may chain {HEIGHT_MAX} operators and accessors.")))
+}
+
+struct Parser<'a, 'm> {
+    meter: &'a mut Meter<'m>,
     text: &'a str,
     tokens: Vec<(Token, usize)>,
     at: usize,
@@ -26,17 +58,17 @@ struct Parser<'a> {
 }
 
 /// Parses a jsonpath.
-pub(super) fn parse(text: &str) -> Result<Path> {
-    let tokens = tokens(text)?;
+pub(super) fn parse(text: &str, meter: &mut Meter<'_>) -> Result<Path> {
+    let tokens = tokens(text, meter)?;
     if tokens.is_empty() {
         return Err(invalid_syntax(PgType::Jsonpath, text));
     }
-    let mut parser = Parser { text, tokens, at: 0, depth: 0, filters: 0, subscripts: 0 };
+    let mut parser = Parser { meter, text, tokens, at: 0, depth: 0, filters: 0, subscripts: 0 };
     let strict = parser.take_word("strict");
     if !strict {
         parser.take_word("lax");
     }
-    let root = parser.expression(0)?;
+    let root = parser.expression(0)?.node;
     if parser.at < parser.tokens.len() {
         return Err(parser.unexpected());
     }
@@ -55,7 +87,7 @@ fn is_predicate(node: &Node) -> bool {
     }
 }
 
-impl Parser<'_> {
+impl Parser<'_, '_> {
     fn peek(&self) -> Option<&Token> {
         self.tokens.get(self.at).map(|it| &it.0)
     }
@@ -114,73 +146,81 @@ impl Parser<'_> {
     }
 
     /// Parses an expression or predicate whose operators have a precedence of at least `least`.
-    fn expression(&mut self, least: u8) -> Result<Node> {
+    fn expression(&mut self, least: u8) -> Result<Tree> {
+        self.meter.step()?;
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(too_complex());
+            return Err(too_complex(format!("A JSON path may be nested {DEPTH_MAX} levels deep.")));
+        }
+
+        // The contents of each leading parenthesis start with those of the next one, so they need no recursion.
+        let mut parentheses = 0;
+        while self.take("(") {
+            parentheses += 1;
         }
         let mut left = self.operand()?;
-        let mut steps = 0;
-        while let Some(op) = self.operator().filter(|op| op.priority() >= least) {
-            // `&&` and `||` take predicates. All other operators take values, so comparisons do not chain.
-            let logic = matches!(op, Binary::And | Binary::Or);
-            if logic != is_predicate(&left) {
-                return Err(self.unexpected());
-            }
-            steps += 1;
-            if steps > STEPS_MAX {
-                return Err(too_complex());
-            }
-            self.at += 1;
-            let right = self.expression(op.priority() + 1)?;
-            if logic != is_predicate(&right) {
-                return Err(self.unexpected());
-            }
-            left = Node::Binary(op, Box::new(left), Box::new(right));
+        for _ in 0..parentheses {
+            self.meter.step()?;
+            left = self.operators(left, 0)?;
+            self.expect(")")?;
+            left = self.suffixes(left)?;
         }
+
+        left = self.operators(left, least)?;
         self.depth -= 1;
-        if !is_predicate(&left) && least <= Binary::Equal.priority() {
-            left = self.word_predicate(left)?;
-            if is_predicate(&left) && least <= Binary::And.priority() && self.operator().is_some() {
-                return self.more_logic(left, least);
-            }
-        }
         Ok(left)
     }
 
-    /// Parses the `&&` and `||` operators that follow a `starts with` or `like_regex` predicate.
-    fn more_logic(&mut self, mut left: Node, least: u8) -> Result<Node> {
-        while let Some(op) = self.operator().filter(|op| op.priority() >= least) {
-            if !matches!(op, Binary::And | Binary::Or) {
-                return Err(self.unexpected());
-            }
-            self.at += 1;
-            let right = self.expression(op.priority() + 1)?;
-            if !is_predicate(&right) {
-                return Err(self.unexpected());
-            }
-            left = Node::Binary(op, Box::new(left), Box::new(right));
-        }
-        Ok(left)
-    }
-
-    /// Parses a `starts with` or `like_regex` predicate on `left`, if one follows.
-    fn word_predicate(&mut self, left: Node) -> Result<Node> {
-        if self.take_word("starts") {
-            if !self.take_word("with") {
-                return Err(self.unexpected());
-            }
-            let initial = match self.peek().cloned() {
-                Some(Token::Text(text)) => Node::Text(text),
-                Some(Token::Variable(name)) => Node::Variable(name),
-                _ => return Err(self.unexpected()),
+    /// Parses the operators after `left` that have a precedence of at least `least`, with their right operands.
+    fn operators(&mut self, mut left: Tree, least: u8) -> Result<Tree> {
+        loop {
+            let takes_word = !is_predicate(&left.node) && least <= Binary::Equal.priority();
+            left = if let Some(op) = self.operator().filter(|op| op.priority() >= least) {
+                self.binary(left, op)?
+            } else if takes_word && self.take_word("starts") {
+                self.starts_with(left)?
+            } else if takes_word && self.take_word("like_regex") {
+                self.like_regex(left)?
+            } else {
+                return Ok(left);
             };
-            self.at += 1;
-            return Ok(Node::StartsWith(Box::new(left), Box::new(initial)));
         }
-        if !self.take_word("like_regex") {
-            return Ok(left);
+    }
+
+    /// Parses the operator `op` and its right operand.
+    fn binary(&mut self, left: Tree, op: Binary) -> Result<Tree> {
+        // `&&` and `||` take predicates. All other operators take values, so comparisons do not chain.
+        let is_logic = matches!(op, Binary::And | Binary::Or);
+        if is_logic != is_predicate(&left.node) {
+            return Err(self.unexpected());
         }
+
+        self.at += 1;
+        let right = self.expression(op.priority() + 1)?;
+        if is_logic != is_predicate(&right.node) {
+            return Err(self.unexpected());
+        }
+
+        let node = Node::Binary(op, Box::new(left.node), Box::new(right.node));
+        Tree::above(left.height.max(right.height), node)
+    }
+
+    /// Parses the rest of a predicate after `starts`.
+    fn starts_with(&mut self, left: Tree) -> Result<Tree> {
+        if !self.take_word("with") {
+            return Err(self.unexpected());
+        }
+        let initial = match self.peek().cloned() {
+            Some(Token::Text(text)) => Node::Text(text),
+            Some(Token::Variable(name)) => Node::Variable(name),
+            _ => return Err(self.unexpected()),
+        };
+        self.at += 1;
+        left.wrap(|value| Node::StartsWith(value, Box::new(initial)))
+    }
+
+    /// Parses the rest of a predicate after `like_regex`.
+    fn like_regex(&mut self, left: Tree) -> Result<Tree> {
         let Some(Token::Text(pattern)) = self.peek().cloned() else {
             return Err(self.unexpected());
         };
@@ -193,63 +233,70 @@ impl Parser<'_> {
             self.at += 1;
             flags = text;
         }
+
+        self.meter.check()?;
         let options = options(&flags)?;
         regex::compile(&pattern, options)?;
-        Ok(Node::LikeRegex { value: Box::new(left), pattern, flags, options })
+        left.wrap(|value| Node::LikeRegex { value, pattern, flags, options })
     }
 
-    fn operand(&mut self) -> Result<Node> {
+    /// Parses an operand that does not start with a parenthesis.
+    fn operand(&mut self) -> Result<Tree> {
         if self.take("!") {
-            let delimited = matches!(self.peek(), Some(Token::Sign("("))) || self.is_word("exists");
-            if !delimited {
-                return Err(self.unexpected());
-            }
-            let inner = self.operand()?;
-            if !is_predicate(&inner) {
-                return Err(self.unexpected());
-            }
-            return Ok(Node::Not(Box::new(inner)));
+            self.negation()
+        } else if self.take("+") {
+            self.signed(false)
+        } else if self.take("-") {
+            self.signed(true)
+        } else {
+            let primary = if self.take_word("exists") { self.exists() } else { self.leaf() };
+            self.suffixes(primary?)
         }
-        for sign in ["+", "-"] {
-            if self.take(sign) {
-                let inner = self.expression(Binary::UNARY)?;
-                let negative = sign == "-";
-                if let Node::Number(value) = inner {
-                    return Ok(Node::Number(if negative { value.neg() } else { value }));
-                }
-                return Ok(Node::Sign { negative, inner: Box::new(inner) });
-            }
-        }
-        let primary = self.primary()?;
-        if is_predicate(&primary) && self.take_word("is") {
-            if !self.take_word("unknown") {
-                return Err(self.unexpected());
-            }
-            return Ok(Node::IsUnknown(Box::new(primary)));
-        }
-        self.steps(primary)
     }
 
-    fn primary(&mut self) -> Result<Node> {
-        let Some(token) = self.peek().cloned() else { return Err(self.unexpected()) };
-        self.at += 1;
-        Ok(match token {
-            Token::Sign("$") => Node::Root,
-            Token::Sign("@") => {
+    fn negation(&mut self) -> Result<Tree> {
+        let is_delimited = matches!(self.peek(), Some(Token::Sign("("))) || self.is_word("exists");
+        if !is_delimited {
+            return Err(self.unexpected());
+        }
+        let inner = self.expression(Binary::NONE)?;
+        if is_predicate(&inner.node) { inner.wrap(Node::Not) } else { Err(self.unexpected()) }
+    }
+
+    fn signed(&mut self, negative: bool) -> Result<Tree> {
+        let mut inner = self.expression(Binary::UNARY)?;
+        let Node::Number(value) = inner.node else {
+            return inner.wrap(|inner| Node::Sign { negative, inner });
+        };
+        inner.node = Node::Number(if negative { value.negated() } else { value });
+        Ok(inner)
+    }
+
+    fn exists(&mut self) -> Result<Tree> {
+        self.expect("(")?;
+        let inner = self.expression(0)?;
+        self.expect(")")?;
+        inner.wrap(Node::Exists)
+    }
+
+    /// Parses an operand of one token.
+    fn leaf(&mut self) -> Result<Tree> {
+        let node = match self.peek().cloned() {
+            Some(Token::Sign("$")) => Node::Root,
+            Some(Token::Sign("@")) => {
                 if self.filters == 0 {
                     return Err(syntax("@ is not allowed in root expressions"));
                 }
                 Node::Current
             }
-            Token::Sign("(") => {
-                let inner = self.expression(0)?;
-                self.expect(")")?;
-                inner
+            Some(Token::Text(text)) => Node::Text(text),
+            Some(Token::Variable(name)) => Node::Variable(name),
+            Some(Token::Number(digits)) => {
+                let number = Number::read(&digits)?;
+                self.meter.count(number.as_str().len())?;
+                Node::Number(number)
             }
-            Token::Text(text) => Node::Text(text),
-            Token::Variable(name) => Node::Variable(name),
-            Token::Number(digits) => Node::Number(number(&digits)?),
-            Token::Word(word) => match word.as_str() {
+            Some(Token::Word(word)) => match word.as_str() {
                 "true" => Node::Boolean(true),
                 "false" => Node::Boolean(false),
                 "null" => Node::Null,
@@ -259,51 +306,56 @@ impl Parser<'_> {
                     }
                     Node::Last
                 }
-                _ if word.eq_ignore_ascii_case("exists") => {
-                    self.expect("(")?;
-                    let inner = self.expression(0)?;
-                    self.expect(")")?;
-                    Node::Exists(Box::new(inner))
-                }
-                _ => {
-                    self.at -= 1;
-                    return Err(self.unexpected());
-                }
+                _ => return Err(self.unexpected()),
             },
-            Token::Sign(_) => {
-                self.at -= 1;
-                return Err(self.unexpected());
-            }
-        })
+            Some(Token::Sign(_)) | None => return Err(self.unexpected()),
+        };
+        self.at += 1;
+        Ok(Tree { node, height: 0 })
     }
 
-    /// Parses the accessors after an operand, such as `.key`, `[0]`, `?(..)` and `.size()`.
-    fn steps(&mut self, first: Node) -> Result<Node> {
-        let mut steps = Vec::new();
-        loop {
-            let step = if self.take(".") {
-                self.member()?
-            } else if self.take("[") {
-                self.subscript()?
-            } else if self.take("?") {
-                self.expect("(")?;
-                self.filters += 1;
-                let condition = self.expression(0)?;
-                self.filters -= 1;
-                if !is_predicate(&condition) {
-                    return Err(self.unexpected());
-                }
-                self.expect(")")?;
-                Accessor::Filter(Box::new(condition))
-            } else {
-                break;
-            };
-            steps.push(step);
-            if steps.len() > STEPS_MAX {
-                return Err(too_complex());
+    /// Parses `is unknown` or the accessors after an operand, such as `.key`, `[0]`, `?(..)` and `.size()`.
+    fn suffixes(&mut self, head: Tree) -> Result<Tree> {
+        if is_predicate(&head.node) && self.take_word("is") {
+            if !self.take_word("unknown") {
+                return Err(self.unexpected());
             }
+            return head.wrap(Node::IsUnknown);
         }
-        Ok(if steps.is_empty() { first } else { Node::Steps(Box::new(first), steps) })
+
+        let Tree { node, mut height } = head;
+        let mut steps = Vec::new();
+        while let Some((step, inner_height)) = self.accessor()? {
+            height = raised(height.max(inner_height))?;
+            steps.push(step);
+        }
+        let node = if steps.is_empty() { node } else { Node::Steps(Box::new(node), steps) };
+        Ok(Tree { node, height })
+    }
+
+    /// Parses an accessor, if one follows. Also returns the height of the expressions in it.
+    fn accessor(&mut self) -> Result<Option<(Accessor, usize)>> {
+        if self.take(".") {
+            self.member().map(|member| Some((member, 0)))
+        } else if self.take("[") {
+            self.subscript().map(Some)
+        } else if self.take("?") {
+            self.filter().map(Some)
+        } else {
+            Ok(None)
+        }
+    }
+
+    fn filter(&mut self) -> Result<(Accessor, usize)> {
+        self.expect("(")?;
+        self.filters += 1;
+        let condition = self.expression(0)?;
+        self.filters -= 1;
+        if !is_predicate(&condition.node) {
+            return Err(self.unexpected());
+        }
+        self.expect(")")?;
+        Ok((Accessor::Filter(Box::new(condition.node)), condition.height))
     }
 
     fn member(&mut self) -> Result<Accessor> {
@@ -365,16 +417,16 @@ impl Parser<'_> {
         }
     }
 
-    fn subscript(&mut self) -> Result<Accessor> {
+    fn subscript(&mut self) -> Result<(Accessor, usize)> {
         if self.take("*") {
             self.expect("]")?;
-            return Ok(Accessor::AnyElement);
+            return Ok((Accessor::AnyElement, 0));
         }
-        let mut ranges = Vec::new();
+        let (mut ranges, mut height) = (Vec::new(), 0);
         self.subscripts += 1;
         loop {
-            let from = self.value()?;
-            let to = if self.take_word("to") { Some(self.value()?) } else { None };
+            let from = self.index(&mut height)?;
+            let to = if self.take_word("to") { Some(self.index(&mut height)?) } else { None };
             ranges.push((from, to));
             if !self.take(",") {
                 break;
@@ -382,21 +434,21 @@ impl Parser<'_> {
         }
         self.subscripts -= 1;
         self.expect("]")?;
-        Ok(Accessor::Subscript(ranges))
+        Ok((Accessor::Subscript(ranges), height))
     }
 
-    fn value(&mut self) -> Result<Node> {
-        let node = self.expression(Binary::Add.priority())?;
-        if is_predicate(&node) { Err(self.unexpected()) } else { Ok(node) }
+    /// Parses one end of a subscript's range, and raises `height` to at least its own.
+    fn index(&mut self, height: &mut usize) -> Result<Node> {
+        let index = self.expression(Binary::Add.priority())?;
+        *height = index.height.max(*height);
+        if is_predicate(&index.node) { Err(self.unexpected()) } else { Ok(index.node) }
     }
 }
 
-fn too_complex() -> SqlError {
-    SqlError::new(crate::error::SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
-}
-
-fn number(digits: &str) -> Result<Numeric> {
-    numeric::read(digits)
+fn too_complex(detail: String) -> SqlError {
+    error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+        .with_detail(detail)
+        .with_hint("Pass a long list of alternatives as a variable, as in `$ ? (@ == $list[*])`.")
 }
 
 /// Converts the flags of `like_regex` to regular expression options.

@@ -69,7 +69,7 @@ fn expression_template<'a>(node: &'a Node, pieces: &mut Vec<Piece<'a>>) {
         Node::Last => pieces.push(Text("last")),
         Node::Null => pieces.push(Text("null")),
         Node::Boolean(value) => pieces.push(Text(if *value { "true" } else { "false" })),
-        Node::Number(value) => pieces.push(Formatted(value.to_string())),
+        Node::Number(value) => pieces.push(Text(value.as_str())),
         Node::Text(text) => pieces.push(Quoted(text)),
         Node::Variable(name) => pieces.extend([Text("$"), Quoted(name)]),
         Node::Not(inner) => pieces.extend([Text("!("), Bare(inner), Text(")")]),

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use super::{ReadContext, is_space, number, read as read_value, write as write_value};
-use crate::context::Settings;
+use super::{ReadContext, is_space, number, read_metered, write as write_value};
+use crate::context::{Meter, Settings};
 use crate::error::{Result, SqlError, bail, error};
 use crate::functions::limit::VALUE_BYTES_MAX;
 use crate::{ArrayValue, Datum, PgType};
@@ -18,10 +18,15 @@ pub(crate) const DIMENSIONS_MAX: usize = 6;
 pub const ELEMENTS_MAX: usize = VALUE_BYTES_MAX / size_of::<Datum>();
 
 /// Parses an array literal.
-pub(super) fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> {
+pub(super) fn read(
+    ty: PgType,
+    text: &str,
+    context: &ReadContext<'_>,
+    meter: &mut Meter<'_>,
+) -> Result<Datum> {
     let element =
         ty.element().ok_or_else(|| SqlError::internal(format!("{ty} is not an array type")))?;
-    let mut reader = Reader { text, bytes: text.as_bytes(), at: 0, element, context };
+    let mut reader = Reader { text, bytes: text.as_bytes(), at: 0, element, context, meter };
     let bounds = reader.bounds()?;
     let mut shape = Shape::default();
     reader.skip_spaces();
@@ -54,15 +59,16 @@ struct Shape {
     elements: Vec<Datum>,
 }
 
-struct Reader<'a> {
+struct Reader<'a, 'm> {
     text: &'a str,
     bytes: &'a [u8],
     at: usize,
     element: PgType,
     context: &'a ReadContext<'a>,
+    meter: &'a mut Meter<'m>,
 }
 
-impl Reader<'_> {
+impl Reader<'_, '_> {
     fn peek(&self) -> Option<u8> {
         self.bytes.get(self.at).copied()
     }
@@ -207,7 +213,7 @@ impl Reader<'_> {
         if self.peek() == Some(b'"') {
             self.at += 1;
             let text = self.quoted()?;
-            return read_value(self.element, &text, self.context);
+            return read_metered(self.element, &text, self.context, self.meter);
         }
         let mut text = Vec::new();
         let mut kept = 0;
@@ -243,7 +249,7 @@ impl Reader<'_> {
         }
         let text =
             String::from_utf8(text).map_err(|_| malformed(self.text, "Invalid character."))?;
-        read_value(self.element, &text, self.context)
+        read_metered(self.element, &text, self.context, self.meter)
     }
 
     fn quoted(&mut self) -> Result<String> {

@@ -15,7 +15,7 @@ mod syntax;
 pub(crate) mod tid_lsn;
 mod zero_byte;
 
-use crate::context::Settings;
+use crate::context::{Meter, Settings};
 use crate::error::{Result, SqlError};
 use crate::{Datum, PgType, datetime, json, jsonpath, network, numeric};
 
@@ -31,6 +31,16 @@ pub use zero_byte::{reject_zero_byte, reject_zero_byte_in};
 
 /// Parses a value of type `ty`. The caller applies any type modifier afterwards with the type's length coercion.
 pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> {
+    read_metered(ty, text, context, &mut Meter::for_input(text.len()))
+}
+
+/// Like [`read`], for a statement. `meter` counts the memory of parsed JSON and JSON paths, and interrupts their parsers.
+pub fn read_metered(
+    ty: PgType,
+    text: &str,
+    context: &ReadContext<'_>,
+    meter: &mut Meter<'_>,
+) -> Result<Datum> {
     reject_zero_byte(text)?;
 
     Ok(match ty {
@@ -56,9 +66,9 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
         | PgType::Timestamp
         | PgType::TimestampTz
         | PgType::Interval => datetime::read(ty, text, context)?,
-        PgType::Json => json::check(text).map(|()| Datum::Json(text.into()))?,
-        PgType::Jsonb => Datum::Jsonb(json::read(text)?.into()),
-        PgType::Jsonpath => Datum::from(jsonpath::read(text)?),
+        PgType::Json => json::check(text, meter).map(|()| Datum::Json(text.into()))?,
+        PgType::Jsonb => Datum::Jsonb(json::read_metered(text, meter)?.into()),
+        PgType::Jsonpath => Datum::from(jsonpath::read(text, meter)?),
         PgType::Int2Vector | PgType::OidVector => array::read_vector(ty, text)?,
         PgType::Record => {
             return Err(SqlError::unsupported(
@@ -73,7 +83,7 @@ pub fn read(ty: PgType, text: &str, context: &ReadContext<'_>) -> Result<Datum> 
         | PgType::Cstring
         | PgType::AclItem
         | PgType::PgNodeTree => Datum::text(text),
-        _ if ty.is_array() => array::read(ty, text, context)?,
+        _ if ty.is_array() => array::read(ty, text, context, meter)?,
         _ if ty.is_reg() => Datum::Oid(reg::read(ty, text, context)?),
         _ => return Err(SqlError::unsupported(format!("cannot accept a value of type {ty}"))),
     })

@@ -2,6 +2,7 @@
 
 use rotabase_executor::plan::{Call, Expr, size};
 use rotabase_executor::relation::Column;
+use rotabase_values::context::Meter;
 use rotabase_values::datetime::interval;
 use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::define::f;
@@ -216,7 +217,8 @@ impl Binder<'_> {
         if to == PgType::Any || to == PgType::Unknown {
             return Ok(Expr::Literal(Datum::text(literal), PgType::Text));
         }
-        let value = text::read(to, literal, &context).map_err(|error| at(error, self))?;
+        let value = text::read_metered(to, literal, &context, &mut Meter::new(self.budget))
+            .map_err(|error| at(error, self))?;
         if needs_clock(literal, to)
             && let Some(coercion) = resolve_cast(PgType::Text, to, CoercionContext::Explicit)
         {

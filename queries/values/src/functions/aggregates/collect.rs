@@ -214,7 +214,8 @@ struct JsonbArray {
 impl Accumulator for JsonbArray {
     fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
         let value = arguments.first().unwrap_or(&Datum::Null);
-        let item = build::to_jsonb(value, self.ty, &context.settings)?;
+        let item = build::to_jsonb(value, self.ty, context)?;
+        json::check_member_depth(&item)?;
         self.items.get_or_insert_default().push(item);
         Ok(())
     }
@@ -283,7 +284,8 @@ impl Accumulator for JsonbObject {
         let settings = &context.settings;
         let key = build::key(&arguments[0], self.types[0], settings)?;
         let value =
-            build::to_jsonb(arguments.get(1).unwrap_or(&Datum::Null), self.types[1], settings)?;
+            build::to_jsonb(arguments.get(1).unwrap_or(&Datum::Null), self.types[1], context)?;
+        json::check_member_depth(&value)?;
         self.fields.get_or_insert_default().push((key, value));
         Ok(())
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::{children, part, place, unquoted, unquoted_jsonb};
 use crate::PgType::{self, *};
+use crate::context::EvalContext;
 use crate::error::{Result, invalid};
 use crate::functions::define::f;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
@@ -38,8 +39,8 @@ fn in_jsonb<'a>(value: &'a Jsonb, step: &JsonAccessor<'_>) -> Option<&'a Jsonb> 
     }
 }
 
-fn in_json<'a>(text: &'a str, step: &JsonAccessor<'_>) -> Result<Option<&'a str>> {
-    let Some(found) = children(text)? else { return Ok(None) };
+fn in_json<'a>(c: &EvalContext, text: &'a str, step: &JsonAccessor<'_>) -> Result<Option<&'a str>> {
+    let Some(found) = children(c, text)? else { return Ok(None) };
     let at = match step {
         // With duplicate keys, the last one wins.
         JsonAccessor::Key(key) | JsonAccessor::Either(key) if found.object => {
@@ -67,12 +68,12 @@ fn jsonb_step_text(value: &Jsonb, step: &JsonAccessor<'_>) -> Datum {
     in_jsonb(value, step).and_then(unquoted_jsonb).map_or(Datum::Null, Datum::from)
 }
 
-fn json_step(text: &str, step: &JsonAccessor<'_>) -> Result<Datum> {
-    Ok(in_json(text, step)?.map_or(Datum::Null, |found| Datum::Json(found.into())))
+fn json_step(c: &EvalContext, text: &str, step: &JsonAccessor<'_>) -> Result<Datum> {
+    Ok(in_json(c, text, step)?.map_or(Datum::Null, |found| Datum::Json(found.into())))
 }
 
-fn json_step_text(text: &str, step: &JsonAccessor<'_>) -> Result<Datum> {
-    Ok(match in_json(text, step)? {
+fn json_step_text(c: &EvalContext, text: &str, step: &JsonAccessor<'_>) -> Result<Datum> {
+    Ok(match in_json(c, text, step)? {
         Some(found) => unquoted(found)?.map_or(Datum::Null, Datum::from),
         None => Datum::Null,
     })
@@ -96,11 +97,11 @@ fn jsonb_path<'a>(value: &'a Jsonb, array: &ArrayValue) -> Option<&'a Jsonb> {
         .try_fold(value, |value, step| in_jsonb(value, &JsonAccessor::Either(step)))
 }
 
-fn json_path<'a>(text: &'a str, array: &ArrayValue) -> Result<Option<&'a str>> {
+fn json_path<'a>(c: &EvalContext, text: &'a str, array: &ArrayValue) -> Result<Option<&'a str>> {
     let Some(steps) = path(array) else { return Ok(None) };
     let mut found = text.trim_matches([' ', '\t', '\n', '\r']);
     for step in steps {
-        match in_json(found, &JsonAccessor::Either(step))? {
+        match in_json(c, found, &JsonAccessor::Either(step))? {
             Some(inner) => found = inner,
             None => return Ok(None),
         }
@@ -117,8 +118,8 @@ fn jsonb_extract(a: &[Datum], as_text: bool) -> Result<Datum> {
     })
 }
 
-fn json_extract(a: &[Datum], as_text: bool) -> Result<Datum> {
-    let Some(found) = json_path(a.json(0)?, a.array(1)?)? else { return Ok(Datum::Null) };
+fn json_extract(c: &EvalContext, a: &[Datum], as_text: bool) -> Result<Datum> {
+    let Some(found) = json_path(c, a.json(0)?, a.array(1)?)? else { return Ok(Datum::Null) };
     if as_text {
         Ok(unquoted(found)?.map_or(Datum::Null, Datum::from))
     } else {
@@ -160,8 +161,8 @@ fn jsonb_array_length(value: &Jsonb) -> Result<Datum> {
     }
 }
 
-fn json_array_length(text: &str) -> Result<Datum> {
-    match children(text)? {
+fn json_array_length(c: &EvalContext, text: &str) -> Result<Datum> {
+    match children(c, text)? {
         Some(found) if !found.object => Ok(count(found.items.len())),
         Some(_) => Err(invalid("cannot get array length of a non-array")),
         None => Err(invalid("cannot get array length of a scalar")),
@@ -205,16 +206,16 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3216, "jsonb_array_element_text", &[Jsonb, Int4], Text, |_, a| Ok(jsonb_step_text(a.jsonb(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?))))),
     f(3217, "jsonb_extract_path", &[Jsonb, TextArray], Jsonb, |_, a| jsonb_extract(&gathered(a), false)).variadic(),
     f(3940, "jsonb_extract_path_text", &[Jsonb, TextArray], Text, |_, a| jsonb_extract(&gathered(a), true)).variadic(),
-    f(3947, "json_object_field", &[Json, Text], Json, |_, a| json_step(a.json(0)?, &JsonAccessor::Key(a.text(1)?))),
-    f(3948, "json_object_field_text", &[Json, Text], Text, |_, a| json_step_text(a.json(0)?, &JsonAccessor::Key(a.text(1)?))),
-    f(3949, "json_array_element", &[Json, Int4], Json, |_, a| json_step(a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
-    f(3950, "json_array_element_text", &[Json, Int4], Text, |_, a| json_step_text(a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
-    f(3951, "json_extract_path", &[Json, TextArray], Json, |_, a| json_extract(&gathered(a), false)).variadic(),
-    f(3953, "json_extract_path_text", &[Json, TextArray], Text, |_, a| json_extract(&gathered(a), true)).variadic(),
+    f(3947, "json_object_field", &[Json, Text], Json, |c, a| json_step(c, a.json(0)?, &JsonAccessor::Key(a.text(1)?))),
+    f(3948, "json_object_field_text", &[Json, Text], Text, |c, a| json_step_text(c, a.json(0)?, &JsonAccessor::Key(a.text(1)?))),
+    f(3949, "json_array_element", &[Json, Int4], Json, |c, a| json_step(c, a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
+    f(3950, "json_array_element_text", &[Json, Int4], Text, |c, a| json_step_text(c, a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
+    f(3951, "json_extract_path", &[Json, TextArray], Json, |c, a| json_extract(c, &gathered(a), false)).variadic(),
+    f(3953, "json_extract_path_text", &[Json, TextArray], Text, |c, a| json_extract(c, &gathered(a), true)).variadic(),
     f(3210, "jsonb_typeof", &[Jsonb], Text, |_, a| Ok(Datum::text(Jsonb::type_name(a.jsonb(0)?)))),
     f(3968, "json_typeof", &[Json], Text, |_, a| Ok(Datum::text(json_typeof(a.json(0)?)))),
     f(3207, "jsonb_array_length", &[Jsonb], Int4, |_, a| jsonb_array_length(a.jsonb(0)?)),
-    f(3956, "json_array_length", &[Json], Int4, |_, a| json_array_length(a.json(0)?)),
+    f(3956, "json_array_length", &[Json], Int4, |c, a| json_array_length(c, a.json(0)?)),
     f(3556, "bool", &[Jsonb], Bool, |_, a| cast(a.jsonb(0)?, Bool)),
     f(3450, "int2", &[Jsonb], Int2, |_, a| cast(a.jsonb(0)?, Int2)),
     f(3451, "int4", &[Jsonb], Int4, |_, a| cast(a.jsonb(0)?, Int4)),

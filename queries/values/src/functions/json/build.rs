@@ -23,7 +23,7 @@ fn to_jsonb(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let Typed { values, types, .. } = typed(a)?;
     let ty = types.first().copied().unwrap_or(Text);
     let value = values.first().unwrap_or(&Datum::Null);
-    Ok(Datum::Jsonb(build::to_jsonb(value, ty, &context.settings)?.into()))
+    Ok(Datum::Jsonb(build::to_jsonb(value, ty, context)?.into()))
 }
 
 /// Implements `array_to_json` and `row_to_json`. Pretty output has line feeds between top-level elements.
@@ -34,12 +34,14 @@ fn top_to_json(context: &EvalContext, a: &[Datum], is_pretty: bool) -> Result<Da
         _ => Text,
     };
     let plain = build::to_json(&a[0], ty, &context.settings)?;
-    if is_pretty { pretty(plain) } else { Ok(Datum::Json(plain.into())) }
+    if is_pretty { pretty(context, plain) } else { Ok(Datum::Json(plain.into())) }
 }
 
 /// Inserts line feeds between the top-level elements.
-fn pretty(plain: String) -> Result<Datum> {
-    let Some(children) = super::children(&plain)? else { return Ok(Datum::Json(plain.into())) };
+fn pretty(context: &EvalContext, plain: String) -> Result<Datum> {
+    let Some(children) = super::children(context, &plain)? else {
+        return Ok(Datum::Json(plain.into()));
+    };
     let mut parts = Vec::new();
     for (key, (start, end)) in &children.items {
         let mut out = Vec::new();
@@ -121,8 +123,7 @@ fn jsonb_build_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
         if key.is_null() {
             return Err(invalid(format!("argument {}: key must not be null", place * 2 + 1)));
         }
-        fields
-            .push((build::key(key, *key_type, settings)?, build::to_jsonb(value, *ty, settings)?));
+        fields.push((build::key(key, *key_type, settings)?, build::to_jsonb(value, *ty, context)?));
     }
     Ok(Datum::Jsonb(json::object(fields).into()))
 }
@@ -142,7 +143,7 @@ fn json_build_array(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 
 fn jsonb_build_array(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let Some(all) = typed(a)?.spread(0) else { return Ok(Datum::Null) };
-    let convert = |(ty, value): &(PgType, Datum)| build::to_jsonb(value, *ty, &context.settings);
+    let convert = |(ty, value): &(PgType, Datum)| build::to_jsonb(value, *ty, context);
     Ok(Datum::Jsonb(Jsonb::Array(all.iter().map(convert).collect::<Result<_>>()?).into()))
 }
 

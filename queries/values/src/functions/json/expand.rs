@@ -2,6 +2,7 @@
 
 use super::{children, unquoted, unquoted_jsonb};
 use crate::PgType::{Json, Jsonb as JsonbType, Text};
+use crate::context::EvalContext;
 use crate::error::{Result, invalid};
 use crate::functions::define::{RowIterator, rows};
 use crate::functions::{Arguments, FunctionTable, SetFunction};
@@ -42,8 +43,8 @@ fn jsonb_each(value: &Jsonb, form: Form, function: &str) -> Result<RowIterator> 
     Ok(stream(fields.iter().map(row).collect()))
 }
 
-fn json_each(text: &str, form: Form) -> Result<RowIterator> {
-    let found = match children(text)? {
+fn json_each(c: &EvalContext, text: &str, form: Form) -> Result<RowIterator> {
+    let found = match children(c, text)? {
         Some(found) if found.object => found,
         Some(_) => return Err(invalid("cannot deconstruct an array as an object".to_owned())),
         None => return Err(invalid("cannot deconstruct a scalar".to_owned())),
@@ -64,8 +65,8 @@ fn jsonb_elements(value: &Jsonb, form: Form) -> Result<RowIterator> {
     }
 }
 
-fn json_elements(text: &str, form: Form, function: &str) -> Result<RowIterator> {
-    let found = match children(text)? {
+fn json_elements(c: &EvalContext, text: &str, form: Form, function: &str) -> Result<RowIterator> {
+    let found = match children(c, text)? {
         Some(found) if !found.object => found,
         Some(_) => return Err(invalid(format!("cannot call {function} on a non-array"))),
         None => return Err(invalid(format!("cannot call {function} on a scalar"))),
@@ -86,8 +87,8 @@ fn jsonb_keys(value: &Jsonb) -> Result<RowIterator> {
     }
 }
 
-fn json_keys(text: &str) -> Result<RowIterator> {
-    match children(text)? {
+fn json_keys(c: &EvalContext, text: &str) -> Result<RowIterator> {
+    match children(c, text)? {
         Some(found) if found.object => {
             Ok(stream(found.items.into_iter().map(|(key, _)| vec![Datum::from(key)]).collect()))
         }
@@ -100,12 +101,12 @@ fn json_keys(text: &str) -> Result<RowIterator> {
 static FUNCTIONS: &[SetFunction] = &[
     rows(3208, "jsonb_each", &[JsonbType], &[("key", Text), ("value", JsonbType)], |_, a| jsonb_each(a.jsonb(0)?, Form::Json, "jsonb_each")),
     rows(3932, "jsonb_each_text", &[JsonbType], &[("key", Text), ("value", Text)], |_, a| jsonb_each(a.jsonb(0)?, Form::Text, "jsonb_each_text")),
-    rows(3958, "json_each", &[Json], &[("key", Text), ("value", Json)], |_, a| json_each(a.json(0)?, Form::Json)),
-    rows(3959, "json_each_text", &[Json], &[("key", Text), ("value", Text)], |_, a| json_each(a.json(0)?, Form::Text)),
+    rows(3958, "json_each", &[Json], &[("key", Text), ("value", Json)], |c, a| json_each(c, a.json(0)?, Form::Json)),
+    rows(3959, "json_each_text", &[Json], &[("key", Text), ("value", Text)], |c, a| json_each(c, a.json(0)?, Form::Text)),
     rows(3219, "jsonb_array_elements", &[JsonbType], &[("value", JsonbType)], |_, a| jsonb_elements(a.jsonb(0)?, Form::Json)),
     rows(3465, "jsonb_array_elements_text", &[JsonbType], &[("value", Text)], |_, a| jsonb_elements(a.jsonb(0)?, Form::Text)),
-    rows(3955, "json_array_elements", &[Json], &[("value", Json)], |_, a| json_elements(a.json(0)?, Form::Json, "json_array_elements")),
-    rows(3969, "json_array_elements_text", &[Json], &[("value", Text)], |_, a| json_elements(a.json(0)?, Form::Text, "json_array_elements_text")),
+    rows(3955, "json_array_elements", &[Json], &[("value", Json)], |c, a| json_elements(c, a.json(0)?, Form::Json, "json_array_elements")),
+    rows(3969, "json_array_elements_text", &[Json], &[("value", Text)], |c, a| json_elements(c, a.json(0)?, Form::Text, "json_array_elements_text")),
     rows(3931, "jsonb_object_keys", &[JsonbType], &[("", Text)], |_, a| jsonb_keys(a.jsonb(0)?)),
-    rows(3957, "json_object_keys", &[Json], &[("", Text)], |_, a| json_keys(a.json(0)?)),
+    rows(3957, "json_object_keys", &[Json], &[("", Text)], |c, a| json_keys(c, a.json(0)?)),
 ];

@@ -9,6 +9,7 @@ pub(super) mod path;
 pub(super) mod record;
 
 use crate::Jsonb;
+use crate::context::{EvalContext, Meter};
 use crate::error::Result;
 use crate::json::{self, Event};
 
@@ -27,33 +28,36 @@ pub(super) struct Children {
 }
 
 /// Splits `json` text into its top-level children. Returns `None` for a scalar.
-pub(super) fn children(text: &str) -> Result<Option<Children>> {
-    let events = json::events(text)?;
-    let Some(Event::Start { object, .. }) = events.first() else { return Ok(None) };
-    let mut items: Vec<(String, (usize, usize))> = Vec::new();
+pub(super) fn children(context: &EvalContext, text: &str) -> Result<Option<Children>> {
+    let (mut is_object, mut items) = (None, Vec::new());
     let (mut depth, mut key, mut from) = (0, String::new(), 0);
-    for event in &events {
+
+    json::events(text, &mut Meter::new(context), |event, meter| {
+        let mut range = None;
         match event {
-            Event::Start { at, .. } => {
+            Event::Start { object, at } => {
+                is_object.get_or_insert(object);
                 if depth == 1 {
-                    from = *at;
+                    from = at;
                 }
                 depth += 1;
             }
             Event::End(at) => {
                 depth -= 1;
-                if depth == 1 {
-                    items.push((std::mem::take(&mut key), (from, *at)));
-                }
+                range = Some((from, at));
             }
-            Event::Key(name) if depth == 1 => key.clone_from(name),
-            Event::Scalar { start, end } if depth == 1 => {
-                items.push((std::mem::take(&mut key), (*start, *end)));
-            }
-            Event::Key(_) | Event::Scalar { .. } => {}
+            Event::Key(name) if depth == 1 => key = name,
+            Event::Key(_) => {}
+            Event::Scalar { start, end } => range = Some((start, end)),
         }
-    }
-    Ok(Some(Children { object: *object, items }))
+
+        if let Some(range) = range.filter(|_| depth == 1) {
+            meter.count(size_of::<(String, (usize, usize))>() + key.len())?;
+            items.push((std::mem::take(&mut key), range));
+        }
+        Ok(())
+    })?;
+    Ok(is_object.map(|object| Children { object, items }))
 }
 
 /// Converts a `json` value to text as `->>` does: a string is unquoted, and JSON null gives `None`.

@@ -3,10 +3,13 @@
 
 use super::place;
 use crate::PgType::{Bool, Int4, Json, Jsonb as JsonbType, Text, TextArray};
+use crate::context::{EvalContext, Meter};
 use crate::error::{Result, SqlError, SqlState, error, invalid};
 use crate::functions::define::f;
 use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
+use crate::json::Event;
+use crate::text::into_string;
 use crate::{ArrayValue, Datum, Jsonb, json};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -92,70 +95,56 @@ fn steps(array: &ArrayValue) -> Result<Vec<&str>> {
     Ok(texts(&array.elements))
 }
 
-fn change(value: &Jsonb, path: &[&str], depth: usize, what: PathEdit<'_>) -> Result<Jsonb> {
-    let [step, rest @ ..] = path else { return Ok(value.clone()) };
-    match value {
-        Jsonb::Object(fields) => {
-            let mut fields: Vec<(String, Jsonb)> =
-                fields.iter().map(|(key, value)| (key.clone(), value.clone())).collect();
-            let at = fields.iter().position(|(key, _)| key == step);
-            change_field(&mut fields, at, step, rest, depth, what)?;
-            Ok(json::object(fields))
-        }
-        Jsonb::Array(items) => {
-            let index: i32 = step.trim_start().parse().map_err(|_| {
-                let message =
-                    format!("path element at position {} is not an integer: \"{step}\"", depth + 1);
-                SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
-            })?;
-            let mut items = items.clone();
-            change_item(&mut items, index, rest, depth, what)?;
-            Ok(Jsonb::Array(items))
-        }
-        scalar => Ok(scalar.clone()),
+/// Returns a copy of `value` with an edit at the end of `path`. A path that leads nowhere changes nothing.
+fn change(value: &Jsonb, path: &[&str], what: PathEdit<'_>) -> Result<Jsonb> {
+    let mut changed = value.clone();
+    let [parents @ .., last] = path else { return Ok(changed) };
+
+    let mut container = &mut changed;
+    for (depth, step) in parents.iter().enumerate() {
+        let child = match container {
+            Jsonb::Object(fields) => fields.get_mut(step),
+            Jsonb::Array(items) => place(index(step, depth)?, items.len()).map(|at| &mut items[at]),
+            _ => None,
+        };
+        let Some(child) = child else { return Ok(changed) };
+        container = child;
     }
+
+    match container {
+        Jsonb::Object(fields) => change_field(fields, last, what)?,
+        Jsonb::Array(items) => change_item(items, index(last, parents.len())?, what),
+        _ => {}
+    }
+    Ok(changed)
 }
 
-fn change_field(
-    fields: &mut Vec<(String, Jsonb)>,
-    at: Option<usize>,
-    key: &str,
-    rest: &[&str],
-    depth: usize,
-    what: PathEdit<'_>,
-) -> Result<()> {
-    match (at, what) {
-        (Some(at), _) if !rest.is_empty() => {
-            fields[at].1 = change(&fields[at].1, rest, depth + 1, what)?;
-        }
-        (None, _) if !rest.is_empty() => {}
-        (Some(at), PathEdit::Delete) => {
-            fields.remove(at);
-        }
-        (Some(at), PathEdit::Set { value, .. }) => fields[at].1 = value.clone(),
-        (Some(_), PathEdit::Insert { .. }) => {
+/// Reads the step at the 0-based position `depth` of a path as an array index.
+fn index(step: &str, depth: usize) -> Result<i64> {
+    step.trim_start().parse::<i32>().map(i64::from).map_err(|_| {
+        let message =
+            format!("path element at position {} is not an integer: \"{step}\"", depth + 1);
+        SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)
+    })
+}
+
+fn change_field(fields: &mut json::Object, key: &str, what: PathEdit<'_>) -> Result<()> {
+    match (fields.contains_key(key), what) {
+        (_, PathEdit::Delete) => fields.remove(key),
+        (true, PathEdit::Insert { .. }) => {
             return Err(invalid("cannot replace existing key")
                 .with_hint("Try using the function jsonb_set to replace key value."));
         }
-        (None, PathEdit::Set { value, create: true } | PathEdit::Insert { value, .. }) => {
-            fields.push((key.to_owned(), value.clone()));
+        (false, PathEdit::Set { create: false, .. }) => {}
+        (_, PathEdit::Set { value, .. } | PathEdit::Insert { value, .. }) => {
+            fields.insert(key, value.clone());
         }
-        (None, _) => {}
     }
     Ok(())
 }
 
-fn change_item(
-    items: &mut Vec<Jsonb>,
-    index: i32,
-    rest: &[&str],
-    depth: usize,
-    what: PathEdit<'_>,
-) -> Result<()> {
-    let at = place(i64::from(index), items.len());
-    match (at, what) {
-        (Some(at), _) if !rest.is_empty() => items[at] = change(&items[at], rest, depth + 1, what)?,
-        (None, _) if !rest.is_empty() => {}
+fn change_item(items: &mut Vec<Jsonb>, index: i64, what: PathEdit<'_>) {
+    match (place(index, items.len()), what) {
         (Some(at), PathEdit::Delete) => {
             items.remove(at);
         }
@@ -170,7 +159,6 @@ fn change_item(
         }
         (None, _) => {}
     }
-    Ok(())
 }
 
 fn is_scalar(value: &Jsonb) -> bool {
@@ -194,7 +182,7 @@ fn delete_path(value: &Jsonb, path: &ArrayValue) -> Result<Datum> {
     if is_empty(value) {
         return Ok(b(value.clone()));
     }
-    Ok(b(change(value, &steps(path)?, 0, PathEdit::Delete)?))
+    Ok(b(change(value, &steps(path)?, PathEdit::Delete)?))
 }
 
 fn set(a: &[Datum], create: bool) -> Result<Datum> {
@@ -206,7 +194,7 @@ fn set(a: &[Datum], create: bool) -> Result<Datum> {
     if is_empty(target) && !create {
         return Ok(a[0].clone());
     }
-    Ok(b(change(target, &steps(a.array(1)?)?, 0, PathEdit::Set { value: a.jsonb(2)?, create })?))
+    Ok(b(change(target, &steps(a.array(1)?)?, PathEdit::Set { value: a.jsonb(2)?, create })?))
 }
 
 /// Implements `jsonb_set_lax`. The fifth argument selects how a null replacement value is treated.
@@ -252,7 +240,7 @@ fn insert(a: &[Datum], after: bool) -> Result<Datum> {
     if is_scalar(target) {
         return Err(invalid("cannot set path in scalar"));
     }
-    Ok(b(change(target, &steps(a.array(1)?)?, 0, PathEdit::Insert { value: a.jsonb(2)?, after })?))
+    Ok(b(change(target, &steps(a.array(1)?)?, PathEdit::Insert { value: a.jsonb(2)?, after })?))
 }
 
 fn strip(value: &Jsonb) -> Jsonb {
@@ -267,24 +255,39 @@ fn strip(value: &Jsonb) -> Jsonb {
 }
 
 /// Implements `json_strip_nulls`, which removes whitespace and object fields whose value is null.
-fn strip_text(text: &str) -> Result<String> {
-    let Some(children) = super::children(text)? else { return Ok(text.trim().to_owned()) };
-    let mut parts = Vec::new();
-    for (key, (start, end)) in &children.items {
-        let value = &text[*start..*end];
-        if children.object && value == "null" {
-            continue;
+fn strip_text(context: &EvalContext, text: &str) -> Result<String> {
+    let mut out = Vec::new();
+    let mut key: Option<String> = None;
+
+    json::events(text, &mut Meter::new(context), |event, _| {
+        let token = match event {
+            Event::Key(name) => {
+                key = Some(name);
+                return Ok(());
+            }
+            Event::End(end) => {
+                out.push(text.as_bytes()[end - 1]);
+                return Ok(());
+            }
+            Event::Start { at, .. } => &text[at..=at],
+            Event::Scalar { start, end } => &text[start..end],
+        };
+
+        let key = key.take();
+        if key.is_some() && token == "null" {
+            return Ok(());
         }
-        let mut out = Vec::new();
-        if children.object {
-            json::write_string(key, &mut out);
+        if !matches!(out.last(), None | Some(b'[' | b'{')) {
+            out.push(b',');
+        }
+        if let Some(key) = key {
+            json::write_string(&key, &mut out);
             out.push(b':');
         }
-        out.extend_from_slice(strip_text(value)?.as_bytes());
-        parts.push(String::from_utf8_lossy(&out).into_owned());
-    }
-    let (open, close) = if children.object { ('{', '}') } else { ('[', ']') };
-    Ok(format!("{open}{}{close}", parts.join(",")))
+        out.extend_from_slice(token.as_bytes());
+        Ok(())
+    })?;
+    Ok(into_string(out))
 }
 
 /// Writes one field or element per line, indented by four spaces per level.
@@ -362,6 +365,6 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3579, "jsonb_insert", &[JsonbType, TextArray, JsonbType, Bool], JsonbType, |_, a| insert(a, a.bool(3)?)),
     f(0, "jsonb_insert", &[JsonbType, TextArray, JsonbType], JsonbType, |_, a| insert(a, false)),
     f(3262, "jsonb_strip_nulls", &[JsonbType], JsonbType, |_, a| Ok(b(strip(a.jsonb(0)?)))),
-    f(3261, "json_strip_nulls", &[Json], Json, |_, a| Ok(Datum::Json(strip_text(a.json(0)?)?.into()))),
+    f(3261, "json_strip_nulls", &[Json], Json, |c, a| Ok(Datum::Json(strip_text(c, a.json(0)?)?.into()))),
     f(3306, "jsonb_pretty", &[JsonbType], Text, |_, a| pretty_text(a.jsonb(0)?)),
 ];

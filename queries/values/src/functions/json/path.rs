@@ -1,7 +1,7 @@
 //! The SQL/JSON path functions, such as `jsonb_path_query`, and the operators `@?` and `@@`.
 
 use crate::PgType::{Bool, Jsonb as JsonbType, Jsonpath};
-use crate::context::EvalContext;
+use crate::context::{EvalContext, Meter};
 use crate::error::{Result, error};
 use crate::functions::define::{RowIterator, f, rows};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
@@ -34,7 +34,8 @@ fn walk_with(c: &EvalContext, a: &[Datum], silent: bool, first_only: bool) -> Re
             "Jsonpath parameters should be encoded as key-value pairs of \"vars\" object.",
         ));
     }
-    let path = path(a.text(1)?)?;
+    let mut meter = Meter::new(c);
+    let path = path(a.text(1)?, &mut meter)?;
     let (items, failure) = query(c, &path, a.jsonb(0)?, variables, first_only);
     match failure {
         Some(Failure::Soft(_)) if silent => Ok(PathResult { items, failed: true, silent }),

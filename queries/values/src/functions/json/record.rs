@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use super::{children, unquoted, unquoted_jsonb};
 use crate::PgType::{self, Bool, Json, Jsonb as JsonbType, Record};
-use crate::context::EvalContext;
+use crate::context::{EvalContext, Meter};
 use crate::error::{Result, SqlError, bail, error};
 use crate::functions::define::{RowIterator, rows};
 use crate::functions::{CoercionContext, FunctionTable, SetFunction, apply, length_coercion};
-use crate::text::{ReadContext, read};
+use crate::text::{DIMENSIONS_MAX, ReadContext, read_metered, too_many_dimensions};
 use crate::{ArrayValue, Datum, Jsonb, json};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::sets(FUNCTIONS);
@@ -52,11 +52,11 @@ enum JsonPart<'a> {
 
 impl<'a> JsonPart<'a> {
     /// Returns the elements, or `None` if the value is not an array.
-    fn elements(self) -> Result<Option<Vec<JsonPart<'a>>>> {
+    fn elements(self, c: &EvalContext) -> Result<Option<Vec<JsonPart<'a>>>> {
         Ok(match self {
             Self::Jsonb(Jsonb::Array(items)) => Some(items.iter().map(JsonPart::Jsonb).collect()),
             Self::Jsonb(_) => None,
-            Self::Json(text) => children(text)?.filter(|it| !it.object).map(|found| {
+            Self::Json(text) => children(c, text)?.filter(|it| !it.object).map(|found| {
                 let part = |(_, (start, end)): &(String, (usize, usize))| {
                     JsonPart::Json(&text[*start..*end])
                 };
@@ -66,13 +66,13 @@ impl<'a> JsonPart<'a> {
     }
 
     /// Returns the fields, or `None` if the value is not an object. Among duplicate keys, the last one is listed first.
-    fn fields(self) -> Result<Option<Vec<(String, JsonPart<'a>)>>> {
+    fn fields(self, c: &EvalContext) -> Result<Option<Vec<(String, JsonPart<'a>)>>> {
         Ok(match self {
             Self::Jsonb(Jsonb::Object(fields)) => Some(
                 fields.iter().map(|(key, value)| (key.clone(), JsonPart::Jsonb(value))).collect(),
             ),
             Self::Jsonb(_) => None,
-            Self::Json(text) => children(text)?.filter(|it| it.object).map(|found| {
+            Self::Json(text) => children(c, text)?.filter(|it| it.object).map(|found| {
                 let field = |(key, (start, end)): (String, (usize, usize))| {
                     (key, JsonPart::Json(&text[start..end]))
                 };
@@ -89,8 +89,8 @@ impl<'a> JsonPart<'a> {
         }
     }
 
-    fn is_array(self) -> Result<bool> {
-        Ok(self.elements()?.is_some())
+    fn is_array(self, c: &EvalContext) -> Result<bool> {
+        Ok(self.elements(c)?.is_some())
     }
 
     fn is_string(self) -> bool {
@@ -109,14 +109,16 @@ fn value(c: &EvalContext, part: JsonPart<'_>, ty: PgType, typmod: i32, key: &str
         (PgType::Json, JsonPart::Jsonb(value)) => {
             return Ok(Datum::Json(json::to_text(value).into()));
         }
-        (PgType::Jsonb, JsonPart::Json(text)) => return Ok(Datum::Jsonb(json::read(text)?.into())),
+        (PgType::Jsonb, JsonPart::Json(text)) => {
+            return Ok(Datum::Jsonb(json::read_metered(text, &mut Meter::new(c))?.into()));
+        }
         (PgType::Jsonb, JsonPart::Jsonb(value)) => return Ok(Datum::Jsonb(value.clone().into())),
         _ => {}
     }
     if let Some(element) = ty.element().filter(|_| ty.is_array() && !part.is_string()) {
         return array(c, part, element, typmod, key);
     }
-    let found = read(ty, &text, &ReadContext::of(c))?;
+    let found = read_metered(ty, &text, &ReadContext::of(c), &mut Meter::new(c))?;
     match length_coercion(ty, typmod, CoercionContext::Assignment) {
         Some(step) => apply(c, &step, found),
         None => Ok(found),
@@ -133,8 +135,11 @@ fn array(
 ) -> Result<Datum> {
     let mut depth = 0;
     let mut first = Some(part);
-    while let Some(elements) = first.map(JsonPart::elements).transpose()?.flatten() {
+    while let Some(elements) = first.map(|it| it.elements(c)).transpose()?.flatten() {
         depth += 1;
+        if depth > DIMENSIONS_MAX {
+            return Err(too_many_dimensions(depth));
+        }
         first = elements.first().copied();
     }
     let expected = |place: &[usize]| {
@@ -158,7 +163,7 @@ fn array(
             values.push(value(c, part, element, typmod, key)?);
             continue;
         }
-        let elements = part.elements()?.ok_or_else(|| expected(&place))?;
+        let elements = part.elements(c)?.ok_or_else(|| expected(&place))?;
         let length = lengths[place.len()].get_or_insert(elements.len());
         if *length != elements.len() {
             return Err(error!(INVALID_TEXT_REPRESENTATION, "malformed JSON array").with_detail(
@@ -181,7 +186,7 @@ fn array(
 
 /// Converts an object to a row. Returns `None` if the value is not an object.
 fn row(c: &EvalContext, part: JsonPart<'_>, columns: &[Column]) -> Result<Option<Vec<Datum>>> {
-    let Some(fields) = part.fields()? else { return Ok(None) };
+    let Some(fields) = part.fields(c)? else { return Ok(None) };
     let cell = |column: &Column| match fields.iter().find(|(key, _)| *key == column.name) {
         Some((key, part)) => value(c, *part, column.ty, column.typmod, key),
         None => Ok(Datum::Null),
@@ -207,7 +212,7 @@ fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<RowIterator> {
     let found = row(c, part, &columns)?;
     let found = match found {
         Some(found) => found,
-        None if part.is_array()? => {
+        None if part.is_array(c)? => {
             bail!(INVALID_PARAMETER_VALUE, "cannot call populate_composite on an array");
         }
         None => bail!(INVALID_PARAMETER_VALUE, "cannot call populate_composite on a scalar"),
@@ -221,10 +226,10 @@ fn several(c: &EvalContext, a: &[Datum], place: usize, function: &str) -> Result
     let Some(part) = arguments.get(place).and_then(document) else {
         return Ok(Box::new(std::iter::empty()));
     };
-    let Some(elements) = part.elements()? else {
+    let Some(elements) = part.elements(c)? else {
         let what = match part {
             JsonPart::Jsonb(_) => "a non-array",
-            JsonPart::Json(_) if part.fields()?.is_some() => "an object",
+            JsonPart::Json(_) if part.fields(c)?.is_some() => "an object",
             JsonPart::Json(_) => "a scalar",
         };
         bail!(INVALID_PARAMETER_VALUE, "cannot call {function} on {what}");

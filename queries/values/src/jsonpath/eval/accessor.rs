@@ -7,7 +7,9 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use super::predicate::Truth;
-use super::{Failure, Item, Mode, Outcome, Scope, Sequence, integer, method, single_number, soft};
+use super::{
+    Failure, Item, Items, Mode, Outcome, Scope, Sequence, integer, method, single_number, soft,
+};
 use crate::error::SqlState;
 use crate::jsonpath::{Accessor, Method, Node};
 use crate::{Jsonb, Numeric, PgType};
@@ -151,7 +153,7 @@ impl<'a> Scope<'a> {
     }
 
     fn index(&self, node: &'a Node) -> Outcome<i64> {
-        let items = self.evaluate(node).collect::<Outcome<Vec<_>>>()?;
+        let items = Items::collect(self.context, self.evaluate(node))?;
         let value = single_number(&items)?
             .ok_or_else(|| invalid_subscript("not a single numeric value"))?;
         value
@@ -199,11 +201,17 @@ fn descendants(item: Item<'_>, first: Option<u32>, last: Option<u32>) -> Sequenc
 
             let depth = u32::try_from(unread.len() - 1).unwrap_or(u32::MAX);
             let is_scalar = !item.is_array() && !item.is_object();
-            if !is_scalar && last.is_none_or(|last| depth < last) {
-                unread.push(Sequence::children(item.clone()));
-            }
+            let descends = !is_scalar && last.is_none_or(|last| depth < last);
             if first.map_or(is_scalar && depth > 0, |first| depth >= first) {
+                if descends {
+                    unread.push(Sequence::children(item.clone()));
+                }
                 return Some(Ok(item));
+            }
+
+            // Copying a computed item at each skipped level would take quadratic time.
+            if descends {
+                unread.push(Sequence::children(item));
             }
         }
     })))

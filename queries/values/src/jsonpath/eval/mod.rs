@@ -5,6 +5,7 @@
 //! new items, and [`predicate`] decides conditions.
 
 mod accessor;
+mod items;
 mod method;
 mod predicate;
 mod sequence;
@@ -12,12 +13,12 @@ mod sequence;
 use std::borrow::Cow;
 
 use super::{Accessor, Binary, Node, Path};
-use crate::context::EvalContext;
+use crate::context::{EvalContext, Meter};
 use crate::error::{SqlError, SqlState, error};
-use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
 use crate::json::{number, to_numeric};
 use crate::size::json_bytes;
 use crate::{Jsonb, Numeric};
+use items::Items;
 use sequence::{Item, Sequence};
 
 /// An error during path evaluation.
@@ -55,15 +56,15 @@ pub(crate) fn query(
     let mut sequence =
         if first_only { scope.evidence(&path.root) } else { scope.evaluate(&path.root) };
 
-    // Limit the total size of the returned items. Items can contain each other, so their copies can be far larger than
+    // Count the total size of the returned items. Items can contain each other, so their copies can be far larger than
     // the document.
-    let mut room = VALUE_BYTES_MAX;
+    let mut meter = Meter::new(context);
     let mut items = Vec::new();
     let result: Outcome<()> = sequence.try_for_each(|item| {
         let item = item?;
         scope.check_cancellation()?;
         if !items.is_empty() {
-            room = room.checked_sub(json_bytes(&item)).ok_or_else(|| hard(too_long()))?;
+            meter.count(json_bytes(&item)).map_err(hard)?;
         }
         items.push(item.into_owned());
         Ok(())
@@ -117,7 +118,7 @@ impl<'a> Scope<'a> {
             Node::Last => Cow::Owned(integer(self.last)),
             Node::Null => Cow::Owned(Jsonb::Null),
             Node::Boolean(it) => Cow::Owned(Jsonb::Bool(*it)),
-            Node::Number(it) => Cow::Owned(number(it)),
+            Node::Number(it) => Cow::Owned(Jsonb::Number(it.clone())),
             Node::Text(it) => Cow::Owned(Jsonb::String(it.clone())),
             Node::Binary(op, left, right) if !op.is_predicate() => {
                 Cow::Owned(self.arithmetic(*op, left, right)?)
@@ -138,7 +139,7 @@ impl<'a> Scope<'a> {
             // `-$[*]` exists if any element is a number, even if the others are not.
             Node::Sign { negative, inner } => {
                 self.operand(inner).map_or_else(Sequence::failed, |mut items| {
-                    items.retain(|item| item.is_number());
+                    items.retain(Jsonb::is_number);
                     signed(*negative, items)
                 })
             }
@@ -149,7 +150,7 @@ impl<'a> Scope<'a> {
 
     /// Passes the items of `head` through each accessor in turn.
     fn pipeline(&self, head: &'a Node, accessors: &'a [Accessor]) -> Outcome<Sequence<'a>> {
-        let mut sequence = self.try_evaluate(head)?.completed()?;
+        let mut sequence = self.try_evaluate(head)?.completed(self.context)?;
         let mut scope = *self;
         for accessor in accessors {
             sequence = sequence.then(move |item| scope.apply(accessor, item));
@@ -161,17 +162,17 @@ impl<'a> Scope<'a> {
     }
 
     /// Returns all items of an operator's operand. In lax mode, an array is replaced by its elements.
-    fn operand(&self, node: &'a Node) -> Outcome<Vec<Item<'a>>> {
-        let mut items = Vec::new();
+    fn operand(&self, node: &'a Node) -> Outcome<Items<'a>> {
+        let mut items = Items::new(self.context);
         for item in self.try_evaluate(node)? {
             match item? {
                 Cow::Borrowed(Jsonb::Array(elements)) if self.mode == Mode::Lax => {
-                    items.extend(elements.iter().map(Cow::Borrowed));
+                    elements.iter().try_for_each(|it| items.push(Cow::Borrowed(it)))?;
                 }
                 Cow::Owned(Jsonb::Array(elements)) if self.mode == Mode::Lax => {
-                    items.extend(elements.into_iter().map(Cow::Owned));
+                    elements.into_iter().try_for_each(|it| items.push(Cow::Owned(it)))?;
                 }
-                item => items.push(item),
+                item => items.push(item)?,
             }
         }
         Ok(items)
@@ -213,8 +214,8 @@ impl<'a> Scope<'a> {
 }
 
 /// Applies unary plus or minus to each item.
-fn signed(negative: bool, items: Vec<Item<'_>>) -> Sequence<'_> {
-    Sequence::of(items.into_iter()).then(move |item| {
+fn signed(negative: bool, items: Items<'_>) -> Sequence<'_> {
+    items.into_sequence().then(move |item| {
         let Some(value) = as_numeric(&item)? else {
             let sign = if negative { '-' } else { '+' };
             let message =

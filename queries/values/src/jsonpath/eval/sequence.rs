@@ -2,8 +2,9 @@
 
 use std::borrow::Cow;
 
-use super::{Failure, Outcome};
+use super::{Failure, Items, Outcome};
 use crate::Jsonb;
+use crate::context::EvalContext;
 
 /// An item: borrowed from the document, or owned if it was computed.
 pub(super) type Item<'a> = Cow<'a, Jsonb>;
@@ -66,10 +67,10 @@ impl<'a> Sequence<'a> {
     }
 
     /// Computes all items now, so that an error anywhere in the sequence discards them all.
-    pub(super) fn completed(self) -> Outcome<Self> {
+    pub(super) fn completed(self, context: &'a EvalContext) -> Outcome<Self> {
         match self {
             Self::Short(_) => Ok(self),
-            Self::Lazy(entries) => Ok(Self::of(entries.collect::<Outcome<Vec<_>>>()?.into_iter())),
+            Self::Lazy(_) => Items::collect(context, self).map(Items::into_sequence),
         }
     }
 }

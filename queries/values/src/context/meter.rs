@@ -1,0 +1,109 @@
+//! Counts the memory that a parser builds, and polls for cancellation meanwhile.
+
+use super::{EvalContext, MemoryShare};
+use crate::error::Result;
+use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
+
+/// The number of counted bytes between two reservations. Work that stays below it reserves nothing.
+const RESERVATION_BYTES: usize = 128 << 10;
+
+/// The number of steps between two polls for cancellation.
+const STEPS_PER_POLL: usize = 1024;
+
+/// The size in bytes that input outside a statement may reach when parsed, plus [`INPUT_GROWTH_MAX`] times its length.
+const INPUT_BYTES_MAX: usize = 64 << 20;
+
+/// Only numbers with large exponents grow by more than this factor when they are parsed.
+const INPUT_GROWTH_MAX: usize = 256;
+
+/// The statement on whose behalf a [`Meter`] counts.
+pub trait MeteredStatement {
+    /// Fails if the statement must stop.
+    fn check(&self) -> Result<()>;
+
+    /// Returns an empty share of the node's memory, or `None` if that memory has no limit.
+    fn memory_share(&self) -> Option<Box<dyn MemoryShare>>;
+}
+
+impl MeteredStatement for EvalContext {
+    fn check(&self) -> Result<()> {
+        self.cancel.check()
+    }
+
+    fn memory_share(&self) -> Option<Box<dyn MemoryShare>> {
+        self.sources.memory_share()
+    }
+}
+
+/// The count of one piece of work, such as parsing a document. Its memory stays reserved until it is dropped.
+pub struct Meter<'a> {
+    statement: Option<&'a dyn MeteredStatement>,
+    bytes: usize,
+    bytes_max: usize,
+    /// The count up to which no further reservation is needed.
+    covered_bytes: usize,
+    share: Option<Box<dyn MemoryShare>>,
+    steps: usize,
+}
+
+impl<'a> Meter<'a> {
+    /// Creates a meter for work of a statement.
+    pub fn new(statement: &'a dyn MeteredStatement) -> Self {
+        Self { statement: Some(statement), bytes_max: VALUE_BYTES_MAX, ..Self::unlimited() }
+    }
+
+    /// Creates a meter for `length` bytes of input outside a statement, such as a parameter. It cannot reserve memory,
+    /// so it limits the growth of the input instead.
+    pub(crate) fn for_input(length: usize) -> Self {
+        let bytes_max = length.saturating_mul(INPUT_GROWTH_MAX).saturating_add(INPUT_BYTES_MAX);
+        Self { bytes_max: bytes_max.min(VALUE_BYTES_MAX), ..Self::unlimited() }
+    }
+
+    /// Creates a meter that never fails.
+    pub(crate) fn unlimited() -> Self {
+        Self {
+            statement: None,
+            bytes: 0,
+            bytes_max: usize::MAX,
+            covered_bytes: RESERVATION_BYTES,
+            share: None,
+            steps: 0,
+        }
+    }
+
+    /// Fails if the statement must stop.
+    pub(crate) fn check(&self) -> Result<()> {
+        self.statement.map_or(Ok(()), MeteredStatement::check)
+    }
+
+    /// Notes a short step that allocates nothing, and polls after some of them.
+    #[inline]
+    pub(crate) fn step(&mut self) -> Result<()> {
+        self.steps += 1;
+        if self.steps.is_multiple_of(STEPS_PER_POLL) { self.check() } else { Ok(()) }
+    }
+
+    /// Counts allocated bytes. Fails with 54000 beyond the size limit, with 53200 if the node's memory is exhausted, and
+    /// with 57014 after a cancellation.
+    #[inline]
+    pub(crate) fn count(&mut self, bytes: usize) -> Result<()> {
+        self.bytes = self.bytes.saturating_add(bytes);
+        if self.bytes <= self.covered_bytes { Ok(()) } else { self.cover() }
+    }
+
+    #[cold]
+    fn cover(&mut self) -> Result<()> {
+        if self.bytes > self.bytes_max {
+            let detail = format!("The value may take {} MB in memory.", self.bytes_max >> 20);
+            return Err(too_long().with_detail(detail));
+        }
+
+        self.covered_bytes = self.bytes.saturating_add(RESERVATION_BYTES);
+        self.share = self.share.take().or_else(|| self.statement?.memory_share());
+        if let Some(share) = &mut self.share {
+            // A growing vector has up to twice the capacity that it uses.
+            share.resize(2 * self.covered_bytes)?;
+        }
+        self.check()
+    }
+}
