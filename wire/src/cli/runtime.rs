@@ -1,5 +1,9 @@
 //! Builds the Tokio runtime for the server and the other subcommands.
 
+use std::panic::resume_unwind;
+use std::thread;
+
+use rotabase_queries::exec::EXEC_STACK_BYTES;
 use tokio::runtime::Runtime;
 
 use super::error::CliError;
@@ -18,6 +22,19 @@ pub(crate) fn new() -> Result<Runtime, CliError> {
     let runtime = new_runtime_with_workers(requested).map_err(failed)?;
     tracing::info!(workers = runtime.metrics().num_workers(), "applied {WORKERS_VARIABLE}");
     Ok(runtime)
+}
+
+/// Runs a future that executes a user's statements, for which the stack of the main thread is too small.
+pub(crate) fn block_on_statements<F: Future<Output = Result<(), CliError>>>(
+    runtime: &Runtime,
+    work: impl FnOnce() -> F + Send,
+) -> Result<(), CliError> {
+    thread::scope(|scope| {
+        let builder = thread::Builder::new().stack_size(EXEC_STACK_BYTES);
+        let running = builder.spawn_scoped(scope, || runtime.block_on(work()));
+        let running = running.map_err(|error| CliError::io("start threads", error))?;
+        running.join().unwrap_or_else(|panic| resume_unwind(panic))
+    })
 }
 
 /// Reads [`WORKERS_VARIABLE`]. Other programs share the variable, so an invalid value does not prevent a start.

@@ -135,7 +135,7 @@ impl Check {
         let config = Source { data: directory.path().to_owned(), file: None, flags }.load()?;
         logging::start_for_errors(&config);
         directory::prepare(directory.path(), Some(&config))?;
-        let result = runtime.block_on(async {
+        let result = runtime::block_on_statements(&runtime, || async {
             let database = database_config(directory.path(), &config, &random);
             let database = Database::open_for_server(database).await?;
             let result = self.check_and_serve(arguments, &database, &config, random, stop).await;

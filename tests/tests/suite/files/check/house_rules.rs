@@ -54,6 +54,16 @@ fn other_statements_and_unusable_rules_fail_the_check() {
 }
 
 #[test]
+fn a_rule_can_use_json_and_paths_of_the_maximum_depth() {
+    let folder = Folder::new();
+    let rule = "CREATE VIEW house_rule_deep AS SELECT NULL::uuid AS leg_id, 'is deep' AS message
+        WHERE jsonb_strip_nulls((repeat('{\"a\":', 10000) || 1 || repeat('}', 10000))::jsonb)
+            @@ ('$.size()' || repeat(' + 1', 4000) || ' == 4001')::jsonpath";
+    folder.write("rules.sql", rule);
+    assert!(folder.check(ARGUMENTS, 0).out.contains("House rule deep: is deep"));
+}
+
+#[test]
 fn control_characters_are_escaped() {
     let folder = Folder::new();
     let rule = r"CREATE VIEW house_rule_note AS
