@@ -25,7 +25,7 @@ fi
 cd "$(dirname "$0")/.."
 . scripts/common.sh
 seconds=${1:-300} names=("${@:2}")
-[ $# -gt 1 ] || names=(ssim messages sheets copy protocol peer log)
+[ $# -gt 1 ] || names=(ssim messages sheets copy protocol parsers peer log)
 
 if [ -z "${FUZZER:-}" ]; then
     FUZZ_WRAPS_RUSTC=yes RUSTC_WORKSPACE_WRAPPER=$PWD/scripts/fuzz.sh \

@@ -11,6 +11,7 @@ mod log;
 #[path = "../../../engine/ssim/tests/ssim/message_samples.rs"]
 mod message_samples;
 mod messages;
+mod parsers;
 mod peer;
 mod protocol;
 mod sheets;
@@ -38,6 +39,7 @@ static TARGET: LazyLock<Target> = LazyLock::new(|| {
         Some("sheets") => Target { directory, check: sheets::check, seeds: sheets::seeds },
         Some("copy") => Target { directory, check: copy::check, seeds: copy::seeds },
         Some("protocol") => Target { directory, check: protocol::check, seeds: protocol::seeds },
+        Some("parsers") => Target { directory, check: parsers::check, seeds: parsers::seeds },
         Some("peer") => Target { directory, check: peer::check, seeds: peer::seeds },
         Some("log") => Target { directory, check: log::check, seeds: log::seeds },
         name => panic!("unknown fuzz target {name:?}"),
