@@ -65,7 +65,7 @@ fn is_ingesting(server: &Server) -> bool {
 }
 
 /// Looks up an id that no cache has, so that the read reaches RocksDB.
-fn read_missing_leg(server: &Server, id: u64) {
+fn read_missing_leg(server: &Server, id: usize) {
     let id = format!("00000000-0000-4000-8000-{id:012}");
     assert_eq!(server.rows(&format!("SELECT carrier FROM legs WHERE id = '{id}'")), "");
 }
@@ -97,7 +97,7 @@ fn a_slow_sync_of_the_projections_stops_no_session_health_check_or_timeout() {
         let (status, body) = server.http("/readyz");
         (status.contains("200") && !is_ingesting(server)).then_some(()).ok_or(body)
     });
-    let readers = 2 * thread::available_parallelism().unwrap().get().clamp(2, 16);
+    let more_than_workers = 2 * thread::available_parallelism().unwrap().get().clamp(2, 16);
 
     thread::scope(|scope| {
         fs::create_dir(&hold).unwrap();
@@ -105,17 +105,19 @@ fn a_slow_sync_of_the_projections_stops_no_session_health_check_or_timeout() {
         server.run(LEGS);
         eventually("a sync waits", || held.exists().then_some(()).ok_or_else(|| server.log()));
 
-        // The library's version determines which of the ingestion's syncs holds RocksDB's mutex, if any.
-        let mut ids = 1..;
+        // RocksDB before 8.0 holds its mutex during the second sync. Only a thread's first read needs that mutex, so no
+        // reader runs during the first sync.
+        let mut readers = 0;
         while held.exists() {
             let read = |id| scope.spawn(move || read_missing_leg(server, id));
-            let readers: Vec<_> = ids.by_ref().take(readers).map(read).collect();
-            let probe = scope.spawn(move || probe(server, &readers));
+            let started: Vec<_> = (0..readers).map(read).collect();
+            let probe = scope.spawn(move || probe(server, &started));
             eventually("it responds", || {
                 probe.is_finished().then_some(()).ok_or_else(|| server.log())
             });
             probe.join().unwrap();
 
+            readers = more_than_workers;
             fs::remove_file(&held).unwrap();
             eventually("the next sync waits, or the ingestion ends", || {
                 (held.exists() || !is_ingesting(server)).then_some(()).ok_or_else(|| server.log())
