@@ -6,7 +6,7 @@ use rotabase_queries::exec::{EXEC_STACK_BYTES, ExecContext};
 use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::optimize::optimize;
 use rotabase_queries::types::context::{Meter, ReadContext};
-use rotabase_queries::types::{Jsonb, PgType, text};
+use rotabase_queries::types::{Jsonb, PgType, binary, text};
 
 use crate::common;
 
@@ -179,6 +179,15 @@ fn growth_of_a_parameter_is_limited() {
     let read = |count| {
         let written = format!("[{}1]", "1e131071,".repeat(count));
         text::read(PgType::Jsonb, &written, &ReadContext::of(&context))
+    };
+    assert!(read(10).is_ok());
+    assert_eq!(read(1000).unwrap_err().state.0, "54000");
+
+    // The elements of a binary array share the limit. Each has a length, a version and its text.
+    let read = |count: u16| {
+        let header = [1, 0, PgType::Jsonb.oid(), count.into(), 1].map(u32::to_be_bytes).concat();
+        let elements = b"\0\0\0\x09\x011e131071".repeat(count.into());
+        binary::read(PgType::JsonbArray, &[header, elements].concat())
     };
     assert!(read(10).is_ok());
     assert_eq!(read(1000).unwrap_err().state.0, "54000");

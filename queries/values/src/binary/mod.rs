@@ -21,7 +21,7 @@ pub(crate) use reader::invalid_utf8;
 /// Decodes a value of type `ty`. Fails if any bytes remain after it.
 pub fn read(ty: PgType, bytes: &[u8]) -> Result<Datum> {
     let mut reader = Reader::new(bytes);
-    let value = read_value(ty, &mut reader)?;
+    let value = read_value(ty, &mut reader, &mut Meter::for_input(bytes.len()))?;
     if !reader.is_empty() {
         return Err(invalid("incorrect binary data format"));
     }
@@ -37,7 +37,7 @@ fn out_of_range(ty: PgType) -> SqlError {
     error!(DATETIME_FIELD_OVERFLOW, "{ty} out of range")
 }
 
-fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
+fn read_value(ty: PgType, reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Result<Datum> {
     Ok(match ty {
         PgType::Bool => Datum::Bool(reader.u8()? != 0),
         PgType::Int2 => Datum::Int2(reader.i16()?),
@@ -63,22 +63,19 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
         PgType::Oid | PgType::Xid | PgType::Cid => Datum::Oid(reader.u32()?),
         PgType::Json => {
             let text = reader.text()?;
-            json::check(text, &mut Meter::unlimited())?;
+            json::check(text, meter)?;
             Datum::Json(text.into())
         }
         PgType::Jsonb => match reader.u8()? {
-            1 => Datum::Jsonb(Arc::new(json::read(reader.text()?)?)),
+            1 => Datum::Jsonb(Arc::new(json::read_metered(reader.text()?, meter)?)),
             version => bail!(INTERNAL_ERROR, "unsupported jsonb version number {version}"),
         },
         PgType::Jsonpath => match reader.u8()? {
-            1 => {
-                let text = reader.text()?;
-                Datum::from(jsonpath::read(text, &mut Meter::for_input(text.len()))?)
-            }
+            1 => Datum::from(jsonpath::read(reader.text()?, meter)?),
             version => bail!(INTERNAL_ERROR, "unsupported jsonpath version number: {version}"),
         },
-        PgType::Int2Vector | PgType::OidVector => nested::read_array(ty, reader)?,
-        PgType::Record => nested::read_record(reader)?,
+        PgType::Int2Vector | PgType::OidVector => nested::read_array(ty, reader, meter)?,
+        PgType::Record => nested::read_record(reader, meter)?,
         PgType::Name => {
             let text = reader.text()?;
             if text.len() > crate::text::NAME_BYTES_MAX {
@@ -88,7 +85,7 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
             Datum::text(text)
         }
         PgType::Void => Datum::Null,
-        _ if ty.is_array() => nested::read_array(ty, reader)?,
+        _ if ty.is_array() => nested::read_array(ty, reader, meter)?,
         _ if ty.is_reg() => Datum::Oid(reader.u32()?),
         PgType::Text | PgType::Varchar | PgType::Bpchar | PgType::Unknown | PgType::Cstring => {
             Datum::text(reader.text()?)

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::reader::Reader;
 use super::{invalid, read_value, write};
+use crate::context::Meter;
 use crate::error::{Result, bail, error};
 use crate::text::{DIMENSIONS_MAX, ELEMENTS_MAX, check_bounds, too_large, too_many_dimensions};
 use crate::{ArrayValue, Datum, PgType};
@@ -12,7 +13,11 @@ use crate::{ArrayValue, Datum, PgType};
 pub(super) const DEPTH_MAX: usize = 64;
 
 /// Reads an array or a vector.
-pub(super) fn read_array(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
+pub(super) fn read_array(
+    ty: PgType,
+    reader: &mut Reader<'_>,
+    meter: &mut Meter<'_>,
+) -> Result<Datum> {
     let element = ty.element().ok_or_else(|| invalid("wrong element type"))?;
     let count = reader.i32()?;
     let Ok(count) = usize::try_from(count) else {
@@ -57,7 +62,7 @@ pub(super) fn read_array(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
     // Each element needs at least a 4-byte length, so a short message cannot force a large allocation.
     let mut elements = Vec::with_capacity(elements_count.min(reader.len() / 4));
     for _ in 0..elements_count {
-        elements.push(read_sized(element, reader)?);
+        elements.push(read_sized(element, reader, meter)?);
     }
     if ty.is_vector() && (dimensions.len() > 1 || elements.iter().any(Datum::is_null)) {
         return Err(invalid(format!("invalid {} data", ty.typname())));
@@ -67,7 +72,7 @@ pub(super) fn read_array(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
 }
 
 /// Reads a length-prefixed value. A length of -1 means null.
-fn read_sized(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
+fn read_sized(ty: PgType, reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Result<Datum> {
     let length = reader.i32()?;
     if length == -1 {
         return Ok(Datum::Null);
@@ -76,7 +81,7 @@ fn read_sized(ty: PgType, reader: &mut Reader<'_>) -> Result<Datum> {
         usize::try_from(length).map_err(|_| invalid("insufficient data left in message"))?;
     let mut inner = Reader::new(reader.take(length)?);
     inner.depth = reader.depth;
-    let value = read_value(ty, &mut inner)?;
+    let value = read_value(ty, &mut inner, meter)?;
     if inner.is_empty() {
         Ok(value)
     } else {
@@ -114,7 +119,7 @@ fn write_sized(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
 }
 
 /// Reads a record, in which each field is preceded by its type OID.
-pub(super) fn read_record(reader: &mut Reader<'_>) -> Result<Datum> {
+pub(super) fn read_record(reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Result<Datum> {
     let count = reader.i32()?;
     let count =
         usize::try_from(count).map_err(|_| invalid(format!("wrong number of columns: {count}")))?;
@@ -129,7 +134,7 @@ pub(super) fn read_record(reader: &mut Reader<'_>) -> Result<Datum> {
         let oid = reader.u32()?;
         let ty = PgType::from_oid(oid)
             .ok_or_else(|| invalid(format!("unknown type {oid} in a record")))?;
-        fields.push((ty, read_sized(ty, reader)?));
+        fields.push((ty, read_sized(ty, reader, meter)?));
     }
     Ok(Datum::Record(fields.into()))
 }
