@@ -93,6 +93,11 @@ impl Trail {
     }
 }
 
+/// Whether a text can be divided among the parts in more than one way.
+fn has_choices(parts: &[Node]) -> bool {
+    parts.iter().filter(|part| part.traits.width.is_none()).nth(1).is_some()
+}
+
 /// Finds matches and their groups in one text.
 pub(super) struct Divider<'a> {
     pub(super) scanner: Scanner<'a>,
@@ -166,7 +171,7 @@ impl<'a> Divider<'a> {
             }
             Shape::Reference(number, quantifier) => self.repeats(*number, *quantifier, span)?,
             Shape::Branches(branches) => self.choose_branch(branches, span)?,
-            Shape::Parts(parts, states) if references => {
+            Shape::Parts(parts, states) if references && has_choices(parts) => {
                 self.search_parts(node, parts, states, span)?
             }
             Shape::Parts(parts, states) => self.divide_parts(node, parts, states, span)?,
@@ -212,7 +217,7 @@ impl<'a> Divider<'a> {
         self.divide(last, span)
     }
 
-    /// Divides a concatenation without back references. Fixed lengths determine most boundaries without a scan.
+    /// Divides a concatenation that has no choice to retry. Fixed lengths determine most boundaries without a scan.
     fn divide_parts(
         &mut self,
         node: &Node,
@@ -241,7 +246,9 @@ impl<'a> Divider<'a> {
                 };
                 self.best_end(part, at, at, viable.at(index))?
             };
-            self.divide(part, (at, end))?;
+            if !self.divide(part, (at, end))? {
+                return Ok(false);
+            }
             at = end;
         }
         Ok(true)

@@ -15,7 +15,12 @@ use crate::error::Result;
 
 /// The maximum product of the bytes that one call searches and the character sets of the pattern. The crate needs that
 /// many steps in the worst case, and usually one per byte.
-const CALL_STEPS_MAX: usize = 1 << 26;
+const CALL_STEPS_MAX: usize = 1 << 23;
+
+/// The window of a pattern with at most [`SMALL_SETS_MAX`] character sets, in bytes. The crate's lazy automaton has few
+/// states for such a pattern, so a search hardly ever needs more than one step per byte.
+const SMALL_WINDOW_BYTES: usize = 8 << 20;
+const SMALL_SETS_MAX: usize = 12;
 
 /// The bytes by which windows overlap. They hold the characters that a match needs before a window may cut it short.
 const OVERLAP_BYTES: usize = 4 * (LEAD_CHARACTERS + 1);
@@ -52,7 +57,9 @@ impl Finder {
     pub(super) fn new(parsed: &Parsed, automaton: &Automaton) -> Option<Self> {
         let compiled_bytes = automaton.consumed().map(|set| set.compiled_bytes).sum::<usize>();
         let compiled_bytes = compiled_bytes.min(COMPILED_BYTES_MAX);
-        let window_bytes = CALL_STEPS_MAX / automaton.consumed().count().max(2);
+        let sets = automaton.consumed().count();
+        let window_bytes =
+            if sets <= SMALL_SETS_MAX { SMALL_WINDOW_BYTES } else { CALL_STEPS_MAX / sets };
 
         let translation = translate(parsed, false)?;
         Some(Self {

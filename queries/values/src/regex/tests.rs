@@ -126,7 +126,7 @@ fn deepest_patterns_fit_a_quarter_of_the_stack_of_a_statement() {
 #[test]
 fn many_rounds_and_parts_need_no_stack() {
     assert_eq!(groups(&"a".repeat(20_000), r"^(?:(a)\1)*$")[1], Some((19_998, 19_999)));
-    assert!(is_match(&"a".repeat(5_001), &format!("^(a){}", r"\1".repeat(5_000))).unwrap());
+    assert!(is_match(&"a".repeat(5_001), &format!("^(a?){}", r"\1".repeat(5_000))).unwrap());
 }
 
 #[test]

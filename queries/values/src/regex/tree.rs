@@ -130,8 +130,8 @@ pub(super) fn compile(parsed: &Parsed, work: Work<'_>) -> Result<(Automaton, Nod
 /// Visits each node of the syntax tree once. Bounds and back references copy edges, which the builder counts.
 struct Compiler<'a> {
     builder: Builder<'a>,
-    /// The fragment of each group that can capture.
-    groups: Vec<Option<Fragment>>,
+    /// The fragment and the width of each group that can capture.
+    groups: Vec<Option<(Fragment, Option<usize>)>>,
 }
 
 impl Compiler<'_> {
@@ -174,16 +174,17 @@ impl Compiler<'_> {
 
     /// In the automaton, a back reference matches any text that its group could, regardless of the group's constraints.
     fn reference(&mut self, number: usize, entry: usize) -> Result<Compiled> {
-        let exit = match &self.groups[number] {
-            Some(group) => self.builder.copy(group, entry, false)?,
-            None => entry,
+        let (exit, width) = match &self.groups[number] {
+            Some((group, width)) => (self.builder.copy(group, entry, false)?, *width),
+            None => (entry, None),
         };
-        Ok((exit, Traits { references: true, ..Traits::default() }, Shape::Reference(number, ONCE)))
+        let traits = Traits { references: true, width, ..Traits::default() };
+        Ok((exit, traits, Shape::Reference(number, ONCE)))
     }
 
     fn capture(&mut self, inner: &Ast, number: usize, entry: usize) -> Result<Compiled> {
         let inner = self.node(inner, entry)?;
-        self.groups[number] = Some(inner.fragment.clone());
+        self.groups[number] = Some((inner.fragment.clone(), inner.traits.width));
         let groups = number..inner.traits.groups.end.max(number + 1);
         let traits = Traits { groups, ..inner.traits };
         Ok((inner.fragment.exit, traits, Shape::Capture(number, Box::new(inner))))
@@ -245,7 +246,9 @@ impl Compiler<'_> {
         // An expression that consumes nothing matches many times wherever it matches once.
         let body = self.detached(inner)?;
         let quantifier = match body.traits.width {
-            Some(0) => Quantifier { min: written.min.min(1), max: Some(1), ..written },
+            Some(0) if !body.traits.references => {
+                Quantifier { min: written.min.min(1), max: Some(1), ..written }
+            }
             _ => written,
         };
         let preferences = own.then(body.traits.preferences);
