@@ -2,7 +2,7 @@
 
 use rotabase_values::Datum;
 use rotabase_values::PgType::{self, *};
-use rotabase_values::error::Result;
+use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::define::{RowIterator, f, rows};
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 
@@ -25,11 +25,11 @@ static FUNCTIONS: &[ScalarFunction] = &[
         Ok(place.map_or(Datum::Null, |place| crate::catalog::cell::int4(place + 1)))
     }).stable(),
     f(13212, "_pg_char_max_length", &[Oid, Int4], Int4, |_, a| Ok(match (of(a)?, a.int4(1)?) {
-        (Some(Bpchar | Varchar), typmod) if typmod != -1 => Datum::Int4(typmod - 4),
+        (Some(Bpchar | Varchar), typmod) if typmod != -1 => Datum::Int4(unpacked(typmod)?),
         _ => Datum::Null,
     })),
     f(13213, "_pg_char_octet_length", &[Oid, Int4], Int4, |_, a| Ok(match (of(a)?, a.int4(1)?) {
-        (Some(Bpchar | Varchar), typmod) if typmod != -1 => Datum::Int4((typmod - 4).saturating_mul(4)),
+        (Some(Bpchar | Varchar), typmod) if typmod != -1 => Datum::Int4(unpacked(typmod)?.checked_mul(4).ok_or_else(out_of_range)?),
         (Some(Text | Bpchar | Varchar), _) => Datum::Int4(1 << 30),
         _ => Datum::Null,
     })),
@@ -39,7 +39,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
         Some(Int8) => Datum::Int4(64),
         Some(Float4) => Datum::Int4(24),
         Some(Float8) => Datum::Int4(53),
-        Some(Numeric) if a.int4(1)? != -1 => Datum::Int4(((a.int4(1)? - 4) >> 16) & 0xffff),
+        Some(Numeric) if a.int4(1)? != -1 => Datum::Int4((unpacked(a.int4(1)?)? >> 16) & 0xffff),
         _ => Datum::Null,
     })),
     f(13216, "_pg_numeric_precision_radix", &[Oid, Int4], Int4, |_, a| Ok(match of(a)? {
@@ -49,7 +49,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     })),
     f(13217, "_pg_numeric_scale", &[Oid, Int4], Int4, |_, a| Ok(match of(a)? {
         Some(Int2 | Int4 | Int8) => Datum::Int4(0),
-        Some(Numeric) if a.int4(1)? != -1 => Datum::Int4((a.int4(1)? - 4) & 0xffff),
+        Some(Numeric) if a.int4(1)? != -1 => Datum::Int4(unpacked(a.int4(1)?)? & 0xffff),
         _ => Datum::Null,
     })),
     f(13218, "_pg_datetime_precision", &[Oid, Int4], Int4, |_, a| Ok(match (of(a)?, a.int4(1)?) {
@@ -68,6 +68,15 @@ static SETS: &[SetFunction] =
 
 fn of(a: &[Datum]) -> Result<Option<PgType>> {
     Ok(PgType::from_oid(a.oid(0)?))
+}
+
+/// Removes the offset that a type modifier includes.
+fn unpacked(typmod: i32) -> Result<i32> {
+    typmod.checked_sub(4).ok_or_else(out_of_range)
+}
+
+fn out_of_range() -> SqlError {
+    error!(NUMERIC_VALUE_OUT_OF_RANGE, "integer out of range")
 }
 
 /// Returns each array element with its 1-based position.
