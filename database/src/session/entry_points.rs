@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use rotabase_queries::catalog::quote;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Settings;
+use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::sql::{self, Effect};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::text::reject_zero_byte;
@@ -257,6 +258,10 @@ impl SessionApi for Session {
             Status::Open => b'T',
             Status::Failed => b'E',
         }
+    }
+
+    fn memory_share(&self) -> Option<PoolShare> {
+        Some(PoolShare::new(&self.context.resources.memory_pool))
     }
 
     fn transaction_time(&self) -> i64 {

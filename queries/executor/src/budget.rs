@@ -8,8 +8,10 @@ use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use rotabase_projection::memory_pool::{MemoryPool, PoolShare};
+use rotabase_values::PgType;
 use rotabase_values::context::{Cancel, MemoryShare, MeteredStatement};
 use rotabase_values::error::{Result, SqlError, error};
+use rotabase_values::text::Expansion;
 
 /// The most nodes that binding one statement may create, views included. Nodes measure weighted size: an expression, a
 /// column of a `FROM` item and a column of a join are one node each, and queries and grouping sets cost extra.
@@ -45,6 +47,7 @@ pub struct PlanningBudget {
     copied_nodes: Cell<usize>,
     view_expansions: Cell<usize>,
     view_bytes: Cell<usize>,
+    literal_steps: Cell<usize>,
 }
 
 /// Lets the parser of a literal poll for cancellation and draw on the node's memory.
@@ -157,6 +160,13 @@ impl PlanningBudget {
         }
         self.reserve(self.nodes.get() * NODE_BYTES)?;
         self.check_interrupt()
+    }
+
+    /// Counts the memory and the work for parsing a literal as a value of type `ty`. Fails like [`Self::charge`].
+    pub fn charge_literal(&self, ty: PgType, text: &str) -> Result<()> {
+        let Expansion { bytes, steps } = Expansion::of(ty, text);
+        self.note_work(add(&self.literal_steps, steps));
+        self.charge(bytes / NODE_BYTES)
     }
 
     /// Counts one expansion of a view whose definition has `bytes` bytes. Fails beyond [`VIEW_EXPANSIONS_MAX`] or

@@ -35,19 +35,21 @@ pub static CTID: ScalarFunction = f(0, "ctid", &[Oid, Record], Tid, |c, a| {
     }
     Ok(place(Row { table, key: Arc::clone(key) }, || c.sources.random()))
 })
-.stable();
+.stable()
+.cheap();
 
 /// Returns the primary key that a `ctid` identifies in a table, or null if there is none. Fails if the `ctid` has
 /// expired.
 pub(crate) static ROW_KEY: ScalarFunction = f(0, "row_key", &[Oid, Tid], Record, |_, a| {
     Ok(key(a.oid(0)?, a.int8(1)?)?.map_or(Datum::Null, Datum::Record))
 })
-.stable();
+.stable()
+.cheap();
 
 /// Returns the keys for an array of `ctid` values, in a table with a single-column key. Unknown `ctid` values are
 /// skipped, and an expired one is an error. The third argument is the OID of the key's type.
 pub(crate) static ROW_KEYS: ScalarFunction =
-    f(0, "row_keys", &[Oid, TidArray, Oid], AnyArray, |_, a| keys(a)).stable();
+    f(0, "row_keys", &[Oid, TidArray, Oid], AnyArray, |_, a| keys(a)).stable().cheap();
 
 fn keys(a: &[Datum]) -> Result<Datum> {
     let (table, element) = (a.oid(0)?, PgType::from_oid(a.oid(2)?).unwrap_or(Text));

@@ -220,12 +220,23 @@ pub struct SqlError {
     pub constraint: Option<String>,
 }
 
+/// The maximum length of an error's message or detail, in bytes. They quote their input, and are copied for the log and
+/// for the client.
+const MESSAGE_BYTES_MAX: usize = 1 << 20;
+
+fn clipped(text: String) -> String {
+    if text.len() <= MESSAGE_BYTES_MAX {
+        return text;
+    }
+    format!("{}...", &text[..text.floor_char_boundary(MESSAGE_BYTES_MAX)])
+}
+
 impl SqlError {
     /// Creates an error from a code and a primary message.
     pub fn new(state: SqlState, message: impl Into<String>) -> Self {
         Self {
             state,
-            message: message.into(),
+            message: clipped(message.into()),
             detail: None,
             hint: None,
             position: None,
@@ -264,7 +275,7 @@ impl SqlError {
     /// Adds the detail.
     #[must_use]
     pub fn with_detail(mut self, detail: impl Into<String>) -> Self {
-        self.detail = Some(detail.into());
+        self.detail = Some(clipped(detail.into()));
         self
     }
 

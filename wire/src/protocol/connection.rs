@@ -11,11 +11,12 @@ use std::sync::Arc;
 use rotabase_database::unstable::logged_reason;
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::exec::Settings;
+use rotabase_queries::types::size::heap_bytes;
 use rotabase_raft::offload;
 
 use super::failure::{Failure, Outcome};
 use super::input::{Body, Frame};
-use super::limits::INLINE_MESSAGE_BYTES_MAX;
+use super::limits::{INLINE_MESSAGE_BYTES_MAX, INLINE_VALUE_BYTES_MAX};
 use super::link::{Link, Wake};
 use super::metrics::ProtocolMetrics;
 use super::timeouts::Timeouts;
@@ -311,6 +312,9 @@ pub(crate) async fn send_rows(
             }
 
             let row = &cursor.batch.values[cursor.next * width..(cursor.next + 1) * width];
+            if row.iter().any(|value| heap_bytes(value) > INLINE_VALUE_BYTES_MAX) {
+                offload::rest().await;
+            }
             put_row(&mut link.output, row, &cursor.rows.columns, formats, settings)?;
             cursor.next += 1;
             sent += 1;

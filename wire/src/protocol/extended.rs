@@ -4,6 +4,8 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::types::functions::limit::LARGE_BYTES_MIN;
 use rotabase_queries::types::text::ReadContext;
 use rotabase_queries::types::{Datum, PgType};
 
@@ -61,7 +63,8 @@ impl<S: SessionApi> Connection<S> {
         let now = if timeless { 0 } else { self.session.transaction_time() };
         let context = ReadContext { settings: &settings, now };
         let names = BindNames { portal, statement };
-        let (parameters, formats) = read_bind(body, names, &prepared, &context)
+        let memory = || self.session.memory_share();
+        let (parameters, formats) = read_bind(body, names, &prepared, &context, memory)
             .inspect_err(|error| self.session.log_rejected(&prepared, error))?;
         let hidden = HiddenAtBind(self.session.hidden_tables()?);
         let bound = Portal { prepared, parameters, formats, state: PortalState::Ready };
@@ -344,6 +347,7 @@ pub(super) fn read_bind<S>(
     names: BindNames<'_>,
     prepared: &Prepared<S>,
     context: &ReadContext<'_>,
+    memory: impl Fn() -> Option<PoolShare>,
 ) -> Result<(Vec<Datum>, Formats)> {
     let violation = |message| SqlError::new(SqlState::PROTOCOL_VIOLATION, message);
 
@@ -364,13 +368,23 @@ pub(super) fn read_bind<S>(
         return Err(violation(message));
     }
 
+    let (mut total_bytes, mut share) = (0_usize, None::<PoolShare>);
+    let mut reserve = |bytes: usize| -> Result<()> {
+        total_bytes += bytes;
+        if total_bytes < LARGE_BYTES_MIN {
+            return Ok(());
+        }
+        share = share.take().or_else(&memory);
+        share.as_mut().map_or(Ok(()), |share| share.resize(total_bytes))
+    };
+
     let mut parameters = Vec::with_capacity(required);
     for (index, ty) in prepared.parameters.iter().enumerate() {
         let value = match usize::try_from(body.int32()?) {
             Ok(length) => {
                 let is_binary = parameter_formats.formats.is_binary(index);
                 body.take(length)
-                    .and_then(|bytes| read_parameter(*ty, is_binary, bytes, context))
+                    .and_then(|bytes| read_parameter(*ty, is_binary, bytes, context, &mut reserve))
                     .map_err(|error| at_parameter(error, names.portal, index, is_binary))?
             }
             // A negative length means NULL.

@@ -621,6 +621,11 @@ pub trait SessionApi: Send + 'static {
     /// transaction. The parameter value `now` resolves to this time.
     fn transaction_time(&self) -> i64;
 
+    /// Returns an empty share of the node's memory for statements, or `None` if that memory has no limit.
+    fn memory_share(&self) -> Option<PoolShare> {
+        None
+    }
+
     /// Returns the session's current settings.
     fn settings(&self) -> Arc<Settings>;
 

@@ -173,7 +173,8 @@ pub(crate) async fn collect(
 
     let plan = Arc::clone(&planned.plan);
     let rows = if planned.inline && planned.direct.is_none() {
-        gather(Cursor::open(plan, exec.clone())?).map_err(|error| statement.explain(error))?
+        gather(Cursor::open_on_worker(plan, exec.clone())?)
+            .map_err(|error| statement.explain(error))?
     } else if let Some(batch) = run_inline(planned, &exec) {
         batch.into_rows()
     } else {

@@ -7,9 +7,9 @@ use rotabase_projection::readers::without_readers;
 use rotabase_values::error::Result;
 
 use super::build::builder;
+use crate::exec::calls::Placement;
 use crate::exec::environment::{Env, ExecState};
 use crate::exec::explain::Analysis;
-use crate::exec::large_values::LargeValues;
 use crate::exec::operators::BoxOperator;
 use crate::exec::{Batch, ExecContext, Reservation};
 use crate::plan::{Plan, PlanNode, references, size, walk};
@@ -31,6 +31,12 @@ impl Cursor {
         Self::open_with(plan, ExecState::new(context), None)
     }
 
+    /// Like [`Cursor::open`], for a [quick](crate::plan::is_quick_to_compute) plan on a thread that serves other
+    /// sessions. They move to another thread before a costly call.
+    pub fn open_on_worker(plan: Arc<Plan>, context: ExecContext) -> Result<Self> {
+        Self::open_with(plan, Arc::new(ExecState::unshared(context, Placement::Shared)), None)
+    }
+
     /// Returns whether a plan may be passed to [`Cursor::run_briefly`]: it is shallow, has no side effects, and reads
     /// only [stored relations](crate::relation::Relation::is_stored).
     pub fn can_run_briefly(plan: &Plan) -> bool {
@@ -46,7 +52,7 @@ impl Cursor {
     }
 
     /// Opens a cursor and passes it to `read`, on a thread that must not block. The operators call `is_late` whenever
-    /// they check for cancellation. Returns `None` once it returns `true`, or if a function receives long arguments.
+    /// they check for cancellation. Returns `None` once it returns `true`, or if the calls are too costly.
     /// The caller must then run the plan again on another thread.
     pub fn run_briefly<T>(
         plan: Arc<Plan>,
@@ -55,12 +61,10 @@ impl Cursor {
         read: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Option<Result<T>> {
         let cancel = context.eval.cancel.clone();
-        let mut statement = ExecState::unshared(context);
-        statement.large_values = LargeValues::brief();
-        let statement = Arc::new(statement);
+        let statement = Arc::new(ExecState::unshared(context, Placement::Brief));
         let run = || read(&mut Self::open_with(plan, Arc::clone(&statement), None)?);
         let result = cancel.within(is_late, || without_readers(run));
-        result.filter(|_| !statement.large_values.is_outgrown())
+        result.filter(|_| !statement.worker.is_exceeded())
     }
 
     /// Like [`Cursor::open`], but records each operator's rows, loops and time for `EXPLAIN ANALYZE`.

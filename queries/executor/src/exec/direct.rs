@@ -3,16 +3,16 @@
 //!
 //! A [`DirectPlan`] is compiled once at planning time and runs on the caller's thread for each set of parameters. It
 //! bails out without side effects if a range exceeds [`DIRECT_ROWS_MAX`] rows, the result exceeds [`BATCH_BYTES_MAX`],
-//! or a function receives long arguments. The caller then opens a cursor.
+//! or its calls are too costly. The caller then opens a cursor.
 
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::size::heap_bytes;
 use smallvec::SmallVec;
 
+use crate::exec::calls::Placement;
 use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, eval_all};
-use crate::exec::large_values::LargeValues;
 use crate::exec::operators::limit::count;
 use crate::exec::operators::scan::{CompiledAccess, Source};
 use crate::exec::search::{DirectRead, DirectSearch};
@@ -153,10 +153,9 @@ impl DirectPlan {
     /// Returns `false` with an empty batch if the plan bailed out, for example on a long range. The caller must then
     /// open a cursor.
     pub fn run(&self, context: ExecContext, batch: &mut Batch) -> Result<(bool, ExecContext)> {
-        let mut statement = ExecState::unshared(context);
-        statement.large_values = LargeValues::brief();
+        let statement = ExecState::unshared(context, Placement::Brief);
         let done = match self.run_in(&Env::new(&statement), batch) {
-            Err(_) if statement.large_values.is_outgrown() => {
+            Err(_) if statement.worker.is_exceeded() => {
                 *batch = Batch::of_width(self.width);
                 false
             }

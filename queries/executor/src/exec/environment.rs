@@ -8,6 +8,7 @@ use rotabase_values::Datum;
 use rotabase_values::context::EvalContext;
 use rotabase_values::error::{Result, SqlError};
 
+use crate::exec::calls::{Placement, WorkerBudget};
 use crate::exec::large_values::LargeValues;
 use crate::exec::{BATCH_ROWS, ExecContext};
 
@@ -22,6 +23,8 @@ pub(crate) struct ExecState {
     disk: OnceLock<Arc<DiskBudget>>,
     /// Tracks the large values that the statement's expressions have computed.
     pub(crate) large_values: LargeValues,
+    /// Limits the calls on a thread that serves other sessions.
+    pub(crate) worker: WorkerBudget,
     /// A counter that advances with each iteration of a recursive CTE, and whenever a CTE that depends on outer rows or
     /// on a working table is reset. Cached results of subqueries that read such a CTE expire when it changes.
     pub(crate) round: AtomicU64,
@@ -29,19 +32,20 @@ pub(crate) struct ExecState {
 }
 
 impl ExecState {
-    /// Creates the shared state for a new statement.
+    /// Creates the shared state for a new statement on a thread that may block.
     pub(crate) fn new(context: ExecContext) -> Arc<Self> {
-        Arc::new(Self::unshared(context))
+        Arc::new(Self::unshared(context, Placement::Blocking))
     }
 
     /// Creates the state without an `Arc`, for execution without an operator tree.
-    pub(crate) fn unshared(context: ExecContext) -> Self {
+    pub(crate) fn unshared(context: ExecContext, placement: Placement) -> Self {
         let (budget, disk) = (OnceLock::new(), OnceLock::new());
         Self {
             context,
             budget,
             disk,
             large_values: LargeValues::default(),
+            worker: WorkerBudget::new(placement),
             round: AtomicU64::new(0),
             rows_read: AtomicUsize::new(0),
         }

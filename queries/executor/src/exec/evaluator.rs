@@ -7,6 +7,7 @@ use rotabase_values::error::Result;
 
 use crate::exec::ExecContext;
 use crate::exec::build::builder;
+use crate::exec::calls::Placement;
 use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, eval_all};
 use crate::plan::{Expr, Plan, is_quick_expression};
@@ -31,10 +32,11 @@ impl Evaluator {
         ctes: &[(usize, Arc<Plan>)],
         context: &ExecContext,
     ) -> Result<Self> {
-        let statement = ExecState::new(context.clone());
+        let is_quick = expressions.iter().all(is_quick_expression);
+        let placement = if is_quick { Placement::Shared } else { Placement::Blocking };
+        let statement = Arc::new(ExecState::unshared(context.clone(), placement));
         let mut builder = builder(&statement, None);
         crate::exec::operators::cte::bring_into_scope(&mut builder, ctes)?;
-        let is_quick = expressions.iter().all(is_quick_expression);
         let expressions = builder.expressions(expressions)?;
         Ok(Self { statement, expressions, is_quick })
     }

@@ -12,11 +12,8 @@ use rotabase_projection::memory_pool::{MemoryPool, PoolShare};
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::ScalarFunction;
-use rotabase_values::functions::limit::{VALUE_BYTES_MAX, too_long};
+use rotabase_values::functions::limit::{LARGE_BYTES_MIN, VALUE_BYTES_MAX, too_long};
 use rotabase_values::size::heap_bytes;
-
-/// The minimum size in bytes of a value that is tracked as large.
-const LARGE_BYTES_MIN: usize = 256 << 10;
 
 /// The maximum total size of a statement's large values, in bytes. It allows one value of the maximum size plus some
 /// smaller ones.
@@ -24,10 +21,6 @@ const HELD_BYTES_MAX: usize = VALUE_BYTES_MAX + (128 << 20);
 
 /// The maximum total size of a call's arguments, in bytes. A function may need twice that size to build its result.
 const ARGUMENT_BYTES_MAX: usize = VALUE_BYTES_MAX / 2;
-
-/// The maximum total size of a call's arguments on a connection's own thread, in bytes. No timeout can interrupt a
-/// function that takes quadratic time there.
-const BRIEF_ARGUMENT_BYTES_MAX: usize = 16 << 10;
 
 /// A `jsonb` tree takes up to this multiple of its estimated size while a function copies it.
 const JSONB_WEIGHT: usize = 3;
@@ -41,10 +34,6 @@ pub(crate) struct LargeValues {
     share: Mutex<Option<PoolShare>>,
     /// Whether the statement has computed any large value. Most statements never do.
     is_used: AtomicBool,
-    /// Whether the statement runs on a connection's own thread.
-    is_brief: bool,
-    /// Whether the statement stopped at a call that exceeds [`BRIEF_ARGUMENT_BYTES_MAX`].
-    is_outgrown: AtomicBool,
 }
 
 /// A reference to the allocation of a value.
@@ -56,55 +45,32 @@ enum Allocation {
 }
 
 impl LargeValues {
-    /// Creates the tracker for a statement that runs on a connection's own thread.
-    pub(crate) fn brief() -> Self {
-        Self { is_brief: true, ..Self::default() }
-    }
-
-    /// Returns whether the statement failed only because of the lower limit on a connection's thread, and must be
-    /// retried on a worker thread.
-    pub(crate) fn is_outgrown(&self) -> bool {
-        self.is_outgrown.load(Ordering::Relaxed)
-    }
-
-    /// Rejects a call whose arguments are too large to be combined, before the function allocates its result. A call
-    /// with fewer than two arguments is never checked. Outside a connection's own thread, calls are checked only after
-    /// the statement has computed a large value.
+    /// Rejects a call whose arguments are too large to be combined, before the function allocates its result. Only
+    /// calls with several arguments are checked, and only after the statement has computed a large value.
     #[inline]
     pub(crate) fn check_arguments(&self, arguments: &[Datum]) -> Result<()> {
-        if arguments.len() < 2 || !(self.is_brief || self.is_used.load(Ordering::Relaxed)) {
+        if arguments.len() < 2 || !self.is_used.load(Ordering::Relaxed) {
             return Ok(());
         }
         let bytes: usize = arguments.iter().map(|it| weight(it, heap_bytes(it))).sum();
-        if self.is_brief && bytes > BRIEF_ARGUMENT_BYTES_MAX {
-            self.is_outgrown.store(true, Ordering::Relaxed);
-            return Err(exceeded());
-        }
         if bytes > ARGUMENT_BYTES_MAX { Err(exceeded()) } else { Ok(()) }
     }
 
-    /// Reserves the node's memory for a large result before `function` allocates it. Building a value takes up to twice
-    /// its size. Unless the function has an estimate, its result is assumed to be as large as its arguments.
+    /// Estimates the size of a call's result. Unless the function has an estimate, its result is assumed to be as large
+    /// as its arguments.
     #[inline]
-    pub(crate) fn reserve_result(
+    pub(crate) fn result_bytes(
         &self,
         function: &ScalarFunction,
         arguments: &[Datum],
-        pool: &Arc<MemoryPool>,
-    ) -> Result<Option<PoolShare>> {
-        let bytes = match function.result_bytes {
-            // The function itself reports invalid arguments and a result beyond the size limit.
-            Some(estimate) => estimate(arguments).unwrap_or(0),
+    ) -> Result<usize> {
+        Ok(match function.estimated_bytes(arguments)? {
+            Some(bytes) => bytes,
             None if self.is_used.load(Ordering::Relaxed) && function.result.length() < 0 => {
                 arguments.iter().map(heap_bytes).sum()
             }
             None => 0,
-        };
-        if !(LARGE_BYTES_MIN..=VALUE_BYTES_MAX).contains(&bytes) {
-            return Ok(None);
-        }
-        let mut share = PoolShare::new(pool);
-        share.grow(2 * bytes).map(|()| Some(share))
+        })
     }
 
     /// Counts a function's result toward the statement's large values if it has at least [`LARGE_BYTES_MIN`] bytes.
@@ -134,6 +100,17 @@ impl LargeValues {
         }
         self.share.lock().get_or_insert_with(|| PoolShare::new(pool)).resize(total)
     }
+}
+
+/// Reserves the node's memory for a large result before a function allocates it. Building a value takes up to twice its
+/// size.
+#[inline]
+pub(crate) fn reserve_result(bytes: usize, pool: &Arc<MemoryPool>) -> Result<Option<PoolShare>> {
+    if !(LARGE_BYTES_MIN..=VALUE_BYTES_MAX).contains(&bytes) {
+        return Ok(None);
+    }
+    let mut share = PoolShare::new(pool);
+    share.grow(2 * bytes).map(|()| Some(share))
 }
 
 fn weight(value: &Datum, bytes: usize) -> usize {

@@ -25,6 +25,7 @@
 
 mod build;
 mod builder;
+mod calls;
 mod columnar;
 mod condition;
 mod conflicts;

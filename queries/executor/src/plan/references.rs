@@ -86,7 +86,7 @@ pub fn may_wait(plan: &Plan) -> bool {
 }
 
 /// Whether an expression is a call of a function that can wait.
-pub(super) fn is_waiting_call(expr: &Expr) -> bool {
+fn is_waiting_call(expr: &Expr) -> bool {
     matches!(expr, Expr::Call(call) if call.function.waits)
 }
 

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use rotabase_values::Datum;
+use rotabase_values::functions::Cost;
 
-use super::{Expr, Plan, PlanNode, references, walk};
+use super::{Call, Expr, Plan, PlanNode, walk};
 
 /// The number of expression nodes that take as much memory as one plan node.
 const OPERATOR_NODES: usize = 4;
@@ -41,12 +42,18 @@ pub fn of_plan(plan: &Plan) -> usize {
     size
 }
 
-/// Whether an expression is small, has no subquery and never waits, so that a thread that must not block can evaluate
-/// it.
+/// Whether an expression is small, has no subquery and calls only cheap functions, so that a thread that must not block
+/// can evaluate it.
 pub fn is_quick_expression(expr: &Expr) -> bool {
     let mut is_quick = of_expression(expr) <= QUICK_NODES_MAX;
     walk::visit(expr, 0, &mut |expr, _| {
-        is_quick &= !matches!(expr, Expr::Subquery(_)) && !references::is_waiting_call(expr);
+        is_quick &= match expr {
+            Expr::Subquery(_) => false,
+            Expr::Call(Call { function, .. }) | Expr::Quantified { operator: function, .. } => {
+                !function.waits && !matches!(function.cost, Cost::Unbounded)
+            }
+            _ => true,
+        };
     });
     is_quick
 }

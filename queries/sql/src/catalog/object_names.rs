@@ -70,6 +70,12 @@ impl ObjectNames for Objects {
     }
 
     fn oid(&self, ty: PgType, name: &str) -> Result<u32> {
+        /// The longest name that is parsed, in bytes. A signature with 100 arguments is far shorter.
+        const NAME_BYTES_MAX: usize = 1 << 20;
+        if name.trim().len() > NAME_BYTES_MAX {
+            return Err(undefined_object(ty, rotabase_values::text::clip_name(name.trim())));
+        }
+
         match ty {
             PgType::Regprocedure => return procedure(name),
             PgType::Regoperator => return operator(name),

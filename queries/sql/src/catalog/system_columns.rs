@@ -56,4 +56,5 @@ pub(crate) static XMIN: ScalarFunction = f(0, "xmin", &[Record], Xid, |_, a| {
     let mixed = std::hash::Hasher::finish(&state).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let number = u32::try_from(mixed >> 32).unwrap_or(u32::MAX);
     Ok(Datum::Oid(number.max(FIRST_XID)))
-});
+})
+.cheap();

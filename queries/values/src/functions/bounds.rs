@@ -76,16 +76,21 @@ pub static DATES_OF_TIME: BoundFunctions = BoundFunctions([
 /// second argument names the time zone, which is otherwise the session's.
 pub static INSTANTS_OF_LOCAL: BoundFunctions = BoundFunctions([
     f(0, "earliest_instant", &[Timestamp, Text], TimestampTz, |c, a| instant(c, a, End::Lower))
-        .stable(),
+        .stable()
+        .cheap(),
     f(0, "latest_instant", &[Timestamp, Text], TimestampTz, |c, a| instant(c, a, End::Upper))
-        .stable(),
+        .stable()
+        .cheap(),
 ]);
 
 /// The inverse of [`INSTANTS_OF_LOCAL`].
 pub static LOCALS_OF_INSTANT: BoundFunctions = BoundFunctions([
     f(0, "earliest_local", &[TimestampTz, Text], Timestamp, |c, a| local(c, a, End::Lower))
-        .stable(),
-    f(0, "latest_local", &[TimestampTz, Text], Timestamp, |c, a| local(c, a, End::Upper)).stable(),
+        .stable()
+        .cheap(),
+    f(0, "latest_local", &[TimestampTz, Text], Timestamp, |c, a| local(c, a, End::Upper))
+        .stable()
+        .cheap(),
 ]);
 
 const MOVED: &[PgType] = &[TimestampTz, PgType::Interval];
@@ -93,24 +98,30 @@ const MOVED: &[PgType] = &[TimestampTz, PgType::Interval];
 /// The range of a `timestamp` or `timestamptz` plus an interval, over all month lengths and nearby clock changes. The
 /// result has the type of the first argument.
 pub static SUMS: BoundFunctions = BoundFunctions([
-    f(0, "earliest_sum", MOVED, TimestampTz, |c, a| moved(c, a, End::Lower, 1)).stable(),
-    f(0, "latest_sum", MOVED, TimestampTz, |c, a| moved(c, a, End::Upper, 1)).stable(),
+    f(0, "earliest_sum", MOVED, TimestampTz, |c, a| moved(c, a, End::Lower, 1)).stable().cheap(),
+    f(0, "latest_sum", MOVED, TimestampTz, |c, a| moved(c, a, End::Upper, 1)).stable().cheap(),
 ]);
 
 /// Like [`SUMS`], for subtracting the interval.
 pub static DIFFERENCES: BoundFunctions = BoundFunctions([
-    f(0, "earliest_difference", MOVED, TimestampTz, |c, a| moved(c, a, End::Upper, -1)).stable(),
-    f(0, "latest_difference", MOVED, TimestampTz, |c, a| moved(c, a, End::Lower, -1)).stable(),
+    f(0, "earliest_difference", MOVED, TimestampTz, |c, a| moved(c, a, End::Upper, -1))
+        .stable()
+        .cheap(),
+    f(0, "latest_difference", MOVED, TimestampTz, |c, a| moved(c, a, End::Lower, -1))
+        .stable()
+        .cheap(),
 ]);
 
 /// `date + integer`.
 pub static ADD_DAYS: ScalarFunction =
-    f(0, "add_days", &[Date, Int4], Date, |_, a| Ok(add_days(a.date(0)?, i64::from(a.int4(1)?))));
+    f(0, "add_days", &[Date, Int4], Date, |_, a| Ok(add_days(a.date(0)?, i64::from(a.int4(1)?))))
+        .cheap();
 
 /// `date - integer`.
 pub static SUBTRACT_DAYS: ScalarFunction = f(0, "subtract_days", &[Date, Int4], Date, |_, a| {
     Ok(add_days(a.date(0)?, -i64::from(a.int4(1)?)))
-});
+})
+.cheap();
 
 /// The `timestamptz` that a `date` or `timestamp` equals in a comparison. Unlike the cast, it accepts every value.
 pub static COMPARED_INSTANT: ScalarFunction =
@@ -122,11 +133,13 @@ pub static COMPARED_INSTANT: ScalarFunction =
         let zone = &c.settings.time_zone;
         Ok(Datum::TimestampTz(if is_finite(local) { zone::to_utc(zone, local) } else { local }))
     })
-    .stable();
+    .stable()
+    .cheap();
 
 /// The `integer` that is nearest to a number of any type.
 pub static NEAREST_INTEGER: ScalarFunction =
-    f(0, "nearest_integer", &[Int8], Int4, |_, a| Ok(a.first().map_or(Datum::Null, nearest)));
+    f(0, "nearest_integer", &[Int8], Int4, |_, a| Ok(a.first().map_or(Datum::Null, nearest)))
+        .cheap();
 
 /// Applies [`NEAREST_INTEGER`] to each element of an array.
 pub static NEAREST_INTEGERS: ScalarFunction =
@@ -135,7 +148,8 @@ pub static NEAREST_INTEGERS: ScalarFunction =
         let (dimensions, elements) =
             (array.dimensions.clone(), array.elements.iter().map(nearest).collect());
         Ok(Datum::Array(ArrayValue { element: Int4, dimensions, elements }.into()))
-    });
+    })
+    .cheap();
 
 /// The number of input rows that a `LIMIT` and an `OFFSET` consume, or null for all rows.
 pub static ROWS_CONSUMED: ScalarFunction = f(0, "rows_consumed", &[Int8, Int8], Int8, |_, a| {
@@ -145,7 +159,8 @@ pub static ROWS_CONSUMED: ScalarFunction = f(0, "rows_consumed", &[Int8, Int8], 
         _ => Datum::Null,
     })
 })
-.lax();
+.lax()
+.cheap();
 
 /// A bound on the magnitude of every UTC offset.
 const OFFSET_MAX: i64 = 26 * HOUR;

@@ -3,7 +3,8 @@
 use md5::Md5;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 
-use super::define::f;
+use super::define::{cheap, f};
+use super::estimate::{bytea_bytes, limited};
 use super::strings::{count, part};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
@@ -46,13 +47,18 @@ fn overlay(value: &[u8], replacement: &[u8], start: i32, length: i32) -> Result<
 }
 
 fn trim<'a>(mut value: &'a [u8], set: &[u8], at_left: bool, at_right: bool) -> &'a [u8] {
+    let mut is_member = [false; 256];
+    for byte in set {
+        is_member[usize::from(*byte)] = true;
+    }
+
     while let ([first, rest @ ..], true) = (value, at_left)
-        && set.contains(first)
+        && is_member[usize::from(*first)]
     {
         value = rest;
     }
     while let ([rest @ .., last], true) = (value, at_right)
-        && set.contains(last)
+        && is_member[usize::from(*last)]
     {
         value = rest;
     }
@@ -194,6 +200,12 @@ fn encode(value: &[u8], encoding: &str) -> Result<Datum> {
     }
 }
 
+fn encoded_bytes(arguments: &[Datum]) -> Result<usize> {
+    let value = arguments.bytea(0)?;
+    let is_escape = arguments.text(1)?.eq_ignore_ascii_case("escape");
+    limited(if is_escape { bytea_bytes(value, 1) } else { 2 * value.len() })
+}
+
 fn decode(text: &str, encoding: &str) -> Result<Datum> {
     match encoding.to_ascii_lowercase().as_str() {
         "hex" => bytes::read_hex(text).map(b),
@@ -226,7 +238,7 @@ fn convert_from(bytes: &[u8], name: &str) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(2011, "byteacat", &[Bytea, Bytea], Bytea, |_, a| Ok(b([a.bytea(0)?, a.bytea(1)?].concat()))),
     f(2010, "length", &[Bytea], Int4, |_, a| Ok(count(a.bytea(0)?.len()))),
     f(720, "octet_length", &[Bytea], Int4, |_, a| Ok(count(a.bytea(0)?.len()))),
@@ -252,8 +264,8 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3420, "sha256", &[Bytea], Bytea, |_, a| Ok(b(Sha256::digest(a.bytea(0)?)))),
     f(3421, "sha384", &[Bytea], Bytea, |_, a| Ok(b(Sha384::digest(a.bytea(0)?)))),
     f(3422, "sha512", &[Bytea], Bytea, |_, a| Ok(b(Sha512::digest(a.bytea(0)?)))),
-    f(1946, "encode", &[Bytea, Text], Text, |_, a| encode(a.bytea(0)?, a.text(1)?)),
+    f(1946, "encode", &[Bytea, Text], Text, |_, a| encode(a.bytea(0)?, a.text(1)?)).enlarging(encoded_bytes),
     f(1947, "decode", &[Text, Text], Bytea, |_, a| decode(a.text(0)?, a.text(1)?)),
     f(1714, "convert_from", &[Bytea, Name], Text, |_, a| convert_from(a.bytea(0)?, a.text(1)?)).stable(),
     f(1717, "convert_to", &[Text, Name], Bytea, |_, a| convert_to(a.text(0)?, a.text(1)?)).stable(),
-];
+]);

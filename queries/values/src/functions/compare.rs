@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use super::bounds::{COMPARED_INSTANT, End, TIMES_OF_DATE};
-use super::define::{comparison, f};
+use super::define::{cheap, comparison, f};
 use super::{Arguments, FunctionTable, OperandOrder, ScalarFunction, registry};
 use crate::PgType::{self, *};
 use crate::compare::{Comparison, any, array_values, is_comparable, is_ordered, padded, records};
@@ -140,7 +140,7 @@ fn xid_integer(arguments: &[Datum], test: fn(Ordering) -> bool) -> Result<Datum>
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     comparison!(852, "int48eq", Int4 Equal Int8),
     comparison!(853, "int48ne", Int4 NotEqual Int8),
     comparison!(854, "int48lt", Int4 Less Int8),
@@ -413,4 +413,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     comparison!(5035, "xid8gt", Xid8 Greater Xid8),
     comparison!(5036, "xid8le", Xid8 LessOrEqual Xid8),
     comparison!(5037, "xid8ge", Xid8 GreaterOrEqual Xid8),
-];
+]);

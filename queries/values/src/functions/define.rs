@@ -1,6 +1,8 @@
 //! Constructors and builder methods for writing the function tables concisely.
 
-use super::{Accumulator, AggregateFunction, ScalarFunction, SetFunction, Volatility, WindowKind};
+use super::{
+    Accumulator, AggregateFunction, Cost, ScalarFunction, SetFunction, Volatility, WindowKind,
+};
 use crate::context::EvalContext;
 use crate::error::Result;
 use crate::{Datum, PgType};
@@ -28,11 +30,24 @@ pub const fn f(
         strict: true,
         volatility: Volatility::Immutable,
         waits: false,
+        cost: Cost::Unbounded,
         result_bytes: None,
         typed: false,
         comparison: None,
         call,
     }
+}
+
+/// Marks all functions of a table as [cheap](Cost::Cheap), except those that wait or have a condition for it.
+pub const fn cheap<const N: usize>(mut functions: [ScalarFunction; N]) -> [ScalarFunction; N] {
+    let mut place = 0;
+    while place < N {
+        if matches!(functions[place].cost, Cost::Unbounded) && !functions[place].waits {
+            functions[place].cost = Cost::Cheap;
+        }
+        place += 1;
+    }
+    functions
 }
 
 /// Defines the function of a comparison operator. The last two arguments are its [`OperandOrder`](super::OperandOrder)
@@ -82,6 +97,20 @@ impl ScalarFunction {
         self.volatile()
     }
 
+    /// Marks the function as [cheap](Cost::Cheap).
+    #[must_use]
+    pub const fn cheap(mut self) -> Self {
+        self.cost = Cost::Cheap;
+        self
+    }
+
+    /// Marks the function as cheap for the arguments that pass a test.
+    #[must_use]
+    pub const fn cheap_if(mut self, is_cheap: fn(&[Datum]) -> bool) -> Self {
+        self.cost = Cost::CheapIf(is_cheap);
+        self
+    }
+
     /// Sets the [estimate of the result's size](ScalarFunction::result_bytes).
     #[must_use]
     pub const fn enlarging(mut self, result_bytes: fn(&[Datum]) -> Result<usize>) -> Self {
@@ -112,10 +141,26 @@ pub const fn rows(
     columns: &'static [(&'static str, PgType)],
     call: fn(&EvalContext, &[Datum]) -> Result<RowIterator>,
 ) -> SetFunction {
-    SetFunction { oid, name, arguments, variadic: false, columns, strict: true, call }
+    SetFunction {
+        oid,
+        name,
+        arguments,
+        variadic: false,
+        columns,
+        strict: true,
+        cost: Cost::Unbounded,
+        call,
+    }
 }
 
 impl SetFunction {
+    /// Marks the function as [cheap](Cost::Cheap).
+    #[must_use]
+    pub const fn cheap(mut self) -> Self {
+        self.cost = Cost::Cheap;
+        self
+    }
+
     /// Marks the function as non-strict, so that it is also called with null arguments.
     #[must_use]
     pub const fn lax(mut self) -> Self {

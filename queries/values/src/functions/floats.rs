@@ -1,6 +1,6 @@
 //! Functions on `float4` and `float8`: arithmetic with overflow and underflow checks, mathematical functions and casts.
 
-use super::define::f;
+use super::define::{cheap, f};
 use super::integers::out_of_range;
 use super::{Arguments, FunctionTable, ScalarFunction, degrees};
 use crate::PgType::{self, *};
@@ -249,7 +249,7 @@ fn random(bits: u64) -> f64 {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(218, "float8pl", &[Float8, Float8], Float8, |_, a| d(add(a.float8(0)?, a.float8(1)?))),
     f(219, "float8mi", &[Float8, Float8], Float8, |_, a| d(sub(a.float8(0)?, a.float8(1)?))),
     f(216, "float8mul", &[Float8, Float8], Float8, |_, a| d(mul(a.float8(0)?, a.float8(1)?))),
@@ -343,4 +343,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(483, "int8", &[Float8], Int8, |_, a| to_integer(a.float8(0)?, Int8).map(Datum::Int8)),
     f(1742, "numeric", &[Float4], Numeric, |_, a| Numeric::from_float4(a.float4(0)?).map(Datum::from)),
     f(1743, "numeric", &[Float8], Numeric, |_, a| Numeric::from_float8(a.float8(0)?).map(Datum::from)),
-];
+]);

@@ -4,9 +4,11 @@ use std::any::Any;
 use std::cmp::Ordering;
 use std::fmt;
 
+use super::Cost;
+use super::limit::VALUE_BYTES_MAX;
 use crate::compare::Comparison;
 use crate::context::EvalContext;
-use crate::error::{Result, SqlError};
+use crate::error::{Result, SqlError, SqlState};
 use crate::{Datum, PgType};
 
 /// A function's volatility, which determines when a call may be folded into a constant.
@@ -57,8 +59,10 @@ pub struct ScalarFunction {
     pub volatility: Volatility,
     /// Whether a call can wait, for example for a lock. It must then run on a thread that may block.
     pub waits: bool,
+    /// The bound on the duration of a call.
+    pub cost: Cost,
     /// Estimates the size of the result in bytes, if small arguments can have a large result. The executor reserves
-    /// that memory before the call.
+    /// that memory before the call. An error with SQLSTATE 54000 fails the call, and the function reports any other.
     pub result_bytes: Option<SizeEstimate>,
     /// Whether the resolver appends an `oid[]` literal that lists the argument types. Functions on `any` need it to
     /// distinguish types that share a representation, such as `regclass` and `oid`.
@@ -67,6 +71,20 @@ pub struct ScalarFunction {
     pub comparison: Option<(Comparison, OperandOrder)>,
     /// The implementation. It receives arguments of the declared types and must return the declared type.
     pub call: fn(&EvalContext, &[Datum]) -> Result<Datum>,
+}
+
+impl ScalarFunction {
+    /// Returns the [estimated size](Self::result_bytes) of a call's result, if the function has an estimate.
+    #[inline]
+    pub fn estimated_bytes(&self, arguments: &[Datum]) -> Result<Option<usize>> {
+        match self.result_bytes.map(|estimate| estimate(arguments)) {
+            None => Ok(None),
+            Some(Ok(bytes)) if bytes <= VALUE_BYTES_MAX => Ok(Some(bytes)),
+            Some(Err(error)) if error.state == SqlState::PROGRAM_LIMIT_EXCEEDED => Err(error),
+            // The function itself reports invalid arguments, and a result that is known to be too large.
+            Some(_) => Ok(Some(0)),
+        }
+    }
 }
 
 /// An aggregate function.
@@ -138,6 +156,8 @@ pub struct SetFunction {
     pub columns: &'static [(&'static str, PgType)],
     /// Whether a null argument gives no rows without a call.
     pub strict: bool,
+    /// The bound on the duration of a call.
+    pub cost: Cost,
     /// The implementation, which returns an iterator over the rows.
     #[allow(clippy::type_complexity, reason = "the type appears only here")]
     pub call:

@@ -3,7 +3,7 @@
 //! The hash is Bob Jenkins's lookup3 (2006, public domain) on little-endian words. PostgreSQL's results differ from
 //! lookup3's in the initial value, the seed and the last block. Clients store hashes, so none may ever change.
 
-use super::define::f;
+use super::define::{cheap, f};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
@@ -11,7 +11,7 @@ use crate::PgType::*;
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(400, "hashtext", &[Text], Int4, |_, a| {
         Ok(Datum::Int4(i32::from_be_bytes(hash(a.text(0)?.as_bytes(), 0).1.to_be_bytes())))
     }),
@@ -22,7 +22,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
         let bytes = [high[0], high[1], high[2], high[3], low[0], low[1], low[2], low[3]];
         Ok(Datum::Int8(i64::from_be_bytes(bytes)))
     }),
-];
+]);
 
 /// Each word of the state starts as this value plus the length of the input in bytes.
 const INITIAL: u32 = 0x9e73_5650;

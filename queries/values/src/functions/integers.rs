@@ -1,6 +1,6 @@
 //! Functions on integers: overflow-checked arithmetic, bitwise operations and casts.
 
-use super::define::f;
+use super::define::{cheap, f};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::{self, *};
@@ -100,7 +100,7 @@ fn to_hex(mut value: u64) -> Datum {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(176, "int2pl", &[Int2, Int2], Int2, |_, a| i2(a.int2(0)?.checked_add(a.int2(1)?))),
     f(180, "int2mi", &[Int2, Int2], Int2, |_, a| i2(a.int2(0)?.checked_sub(a.int2(1)?))),
     f(152, "int2mul", &[Int2, Int2], Int2, |_, a| i2(a.int2(0)?.checked_mul(a.int2(1)?))),
@@ -195,4 +195,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1288, "int8", &[Oid], Int8, |_, a| Ok(Datum::Int8(i64::from(a.oid(0)?)))),
     f(2089, "to_hex", &[Int4], Text, |_, a| Ok(to_hex(u64::from(a.int4(0)?.cast_unsigned())))),
     f(2090, "to_hex", &[Int8], Text, |_, a| Ok(to_hex(a.int8(0)?.cast_unsigned()))),
-];
+]);

@@ -7,21 +7,25 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
 use super::define::f;
+use super::estimate::{as_text, limited};
 use super::limit::{is_within_size_limit, too_long};
+use super::output::{Allowance, ListOutput};
 use super::resolve::{CoercionContext, length_coercion, resolve_cast};
 use super::{Arguments, ScalarFunction};
 use crate::context::{EvalContext, Meter};
 use crate::error::{Result, SqlError};
-use crate::text::{self, ReadContext};
+use crate::text::{self, Expansion, ReadContext};
 use crate::{ArrayValue, Datum, PgType};
 
 /// Casts `integer` to `oid` or a `reg*` type.
 pub(crate) static INT4_TO_OID: ScalarFunction =
-    f(0, "oid", &[PgType::Int4], PgType::Oid, |_, a| Ok(Datum::Oid(a.int4(0)?.cast_unsigned())));
+    f(0, "oid", &[PgType::Int4], PgType::Oid, |_, a| Ok(Datum::Oid(a.int4(0)?.cast_unsigned())))
+        .cheap();
 
 /// Casts `oid` or a `reg*` type to `integer`.
 pub(crate) static OID_TO_INT4: ScalarFunction =
-    f(0, "int4", &[PgType::Oid], PgType::Int4, |_, a| Ok(Datum::Int4(a.oid(0)?.cast_signed())));
+    f(0, "int4", &[PgType::Oid], PgType::Int4, |_, a| Ok(Datum::Int4(a.oid(0)?.cast_signed())))
+        .cheap();
 
 /// Casts each element of an array. The extra arguments are the OIDs of the source and target element types, and whether
 /// the cast is explicit.
@@ -32,7 +36,8 @@ pub(crate) static ARRAY_CAST: ScalarFunction = f(
     PgType::AnyArray,
     array_cast,
 )
-.stable();
+.stable()
+.cheap_if(is_cheap_array_cast);
 
 /// Applies a type modifier to each element of an array. The extra arguments are the element type's OID, the modifier,
 /// and whether the cast is explicit.
@@ -42,7 +47,11 @@ pub(crate) static ARRAY_LENGTH: ScalarFunction = f(
     &[PgType::AnyArray, PgType::Oid, PgType::Int4, PgType::Bool],
     PgType::AnyArray,
     array_length,
-);
+)
+// Only `character(n)` pads its elements.
+.cheap_if(|a| {
+    a.oid(1).is_ok_and(|it| it != PgType::Bpchar.oid()) || a.int4(2).is_ok_and(|it| it < 256)
+});
 
 /// Returns the function that formats values of `ty` as text.
 pub(crate) fn output_function(ty: PgType) -> &'static ScalarFunction {
@@ -66,11 +75,18 @@ fn input<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<D
     text::read_metered(ty, arguments.text(0)?, &ReadContext::of(context), &mut Meter::new(context))
 }
 
+fn expansion(ty: PgType, arguments: &[Datum]) -> Expansion {
+    Expansion::of(ty, arguments.text(0).unwrap_or_default())
+}
+
 macro_rules! conversions {
     ($($ty:ident)*) => {
         static PAIRS: &[(PgType, [ScalarFunction; 2])] = &[$((PgType::$ty, [
-            f(0, "text", &[PgType::$ty], PgType::Text, output::<{ PgType::$ty.oid() }>).stable(),
-            f(0, "cast", &[PgType::Text], PgType::$ty, input::<{ PgType::$ty.oid() }>).stable(),
+            f(0, "text", &[PgType::$ty], PgType::Text, output::<{ PgType::$ty.oid() }>).stable().cheap().enlarging(as_text),
+            f(0, "cast", &[PgType::Text], PgType::$ty, input::<{ PgType::$ty.oid() }>)
+                .stable()
+                .cheap_if(|a| expansion(PgType::$ty, a).is_cheap())
+                .enlarging(|a| limited(expansion(PgType::$ty, a).bytes.max(a.text(0)?.len()))),
         ])),*];
     };
 }
@@ -91,8 +107,8 @@ conversions! {
 }
 
 static FALLBACK: [ScalarFunction; 2] = [
-    f(0, "text", &[PgType::Text], PgType::Text, |_, a| Ok(Datum::text(a.text(0)?))),
-    f(0, "text", &[PgType::Text], PgType::Text, |_, a| Ok(Datum::text(a.text(0)?))),
+    f(0, "text", &[PgType::Text], PgType::Text, |_, a| Ok(Datum::text(a.text(0)?))).cheap(),
+    f(0, "text", &[PgType::Text], PgType::Text, |_, a| Ok(Datum::text(a.text(0)?))).cheap(),
 ];
 
 static FUNCTIONS: LazyLock<FxHashMap<PgType, &'static [ScalarFunction; 2]>> =
@@ -115,12 +131,33 @@ fn array_cast(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     let convert = |element: &Datum| {
         coercion.steps.iter().try_fold(element.clone(), |value, step| apply(context, step, value))
     };
-    let elements = array.elements.iter().map(convert).collect::<Result<_>>()?;
-    Ok(Datum::Array(Arc::new(ArrayValue {
-        element: to,
-        dimensions: array.dimensions.clone(),
-        elements,
-    })))
+    map_elements(context, array, to, convert)
+}
+
+/// Whether an array cast needs no parsing of numbers, documents or paths, whose cost the text does not reveal.
+fn is_cheap_array_cast(arguments: &[Datum]) -> bool {
+    let (Ok(array), Ok(to)) = (arguments.array(0), element_type(arguments, 2)) else { return true };
+    array.elements.iter().all(|element| match element {
+        Datum::Text(text) => Expansion::of(to, text).is_cheap(),
+        _ => true,
+    })
+}
+
+/// Converts each element of an array to the type `element`.
+fn map_elements(
+    context: &EvalContext,
+    array: &ArrayValue,
+    element: PgType,
+    convert: impl Fn(&Datum) -> Result<Datum>,
+) -> Result<Datum> {
+    let mut elements = ListOutput::new(context);
+    for value in &array.elements {
+        context.cancel.check()?;
+        elements.push(convert(value)?)?;
+    }
+
+    let (dimensions, elements) = (array.dimensions.clone(), elements.finish());
+    Ok(Datum::Array(Arc::new(ArrayValue { element, dimensions, elements })))
 }
 
 fn array_length(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
@@ -130,13 +167,7 @@ fn array_length(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     else {
         return Ok(Datum::Array(Arc::clone(array)));
     };
-    let elements =
-        array.elements.iter().map(|it| apply(context, &step, it.clone())).collect::<Result<_>>()?;
-    Ok(Datum::Array(Arc::new(ArrayValue {
-        element,
-        dimensions: array.dimensions.clone(),
-        elements,
-    })))
+    map_elements(context, array, element, |it| apply(context, &step, it.clone()))
 }
 
 /// Applies one step of a coercion to a value, and checks the size of the result.
@@ -150,6 +181,9 @@ pub(crate) fn apply(
     }
     let extra = step.extra.iter().map(|(literal, _)| literal.clone());
     let arguments: SmallVec<[Datum; 4]> = std::iter::once(value).chain(extra).collect();
+
+    let mut allowance = Allowance::default();
+    allowance.cover(context, step.function.estimated_bytes(&arguments)?.unwrap_or(0))?;
     let value = (step.function.call)(context, &arguments)?;
     if is_within_size_limit(&value) { Ok(value) } else { Err(too_long()) }
 }

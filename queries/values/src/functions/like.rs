@@ -2,7 +2,8 @@
 
 use std::iter::Peekable;
 
-use super::define::f;
+use super::define::{cheap, f};
+use super::estimate::limited;
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
@@ -228,7 +229,7 @@ fn similar_or_null(arguments: &[Datum], default: bool) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(850, "textlike", &[Text, Text], Bool, |c, a| like(&c.cancel, a, true)),
     f(851, "textnlike", &[Text, Text], Bool, |c, a| like(&c.cancel, a, false)),
     f(1569, "like", &[Text, Text], Bool, |c, a| like(&c.cancel, a, true)),
@@ -249,11 +250,11 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1636, "nameicnlike", &[Name, Text], Bool, |c, a| ilike(&c.cancel, a, false)),
     f(1660, "bpchariclike", &[Bpchar, Text], Bool, |c, a| ilike(&c.cancel, a, true)),
     f(1661, "bpcharicnlike", &[Bpchar, Text], Bool, |c, a| ilike(&c.cancel, a, false)),
-    f(1637, "like_escape", &[Text, Text], Text, |_, a| like_escape(a.text(0)?, a.text(1)?)),
-    f(1623, "similar_escape", &[Text, Text], Text, |_, a| similar_or_null(a, true)).lax(),
-    f(1987, "similar_to_escape", &[Text], Text, |_, a| similar(a.text(0)?, None)),
-    f(1986, "similar_to_escape", &[Text, Text], Text, |_, a| similar(a.text(0)?, Some(a.text(1)?))),
-];
+    f(1637, "like_escape", &[Text, Text], Text, |_, a| like_escape(a.text(0)?, a.text(1)?)).enlarging(|a| limited(2 * a.text(0)?.len())),
+    f(1623, "similar_escape", &[Text, Text], Text, |_, a| similar_or_null(a, true)).lax().enlarging(|a| limited(3 * a.text(0)?.len())),
+    f(1987, "similar_to_escape", &[Text], Text, |_, a| similar(a.text(0)?, None)).enlarging(|a| limited(3 * a.text(0)?.len())),
+    f(1986, "similar_to_escape", &[Text, Text], Text, |_, a| similar(a.text(0)?, Some(a.text(1)?))).enlarging(|a| limited(3 * a.text(0)?.len())),
+]);
 
 #[cfg(test)]
 mod tests {

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::define::{comparison, f};
+use super::define::{cheap, comparison, f};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
 use crate::compare::Comparison;
@@ -50,7 +50,7 @@ fn of(number: &Number) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     comparison!(3231, "pg_lsn_lt", PgLsn Less PgLsn, Custom, order),
     comparison!(3232, "pg_lsn_le", PgLsn LessOrEqual PgLsn, Custom, order),
     comparison!(3233, "pg_lsn_eq", PgLsn Equal PgLsn, Custom, order),
@@ -65,4 +65,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(5023, "numeric_pl_pg_lsn", &[Numeric, PgLsn], PgLsn, |_, a| moved(at(a, 1)?, a.numeric(0)?, false)),
     f(5024, "pg_lsn_mii", &[PgLsn, Numeric], PgLsn, |_, a| moved(at(a, 0)?, a.numeric(1)?, true)),
     f(6103, "pg_lsn", &[Numeric], PgLsn, |_, a| of(a.numeric(0)?)),
-];
+]);

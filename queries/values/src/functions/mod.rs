@@ -13,9 +13,11 @@ mod boolean;
 pub mod bounds;
 mod bytes;
 pub(crate) mod compare;
+mod cost;
 mod datetime;
 pub mod define;
 mod degrees;
+pub mod estimate;
 pub mod floats;
 mod function;
 pub(crate) mod hashes;
@@ -27,6 +29,7 @@ pub mod limit;
 mod lsn;
 mod network;
 mod numerics;
+pub(crate) mod output;
 mod regexp;
 pub mod registry;
 pub mod resolve;
@@ -44,6 +47,7 @@ mod windows;
 pub use crate::names::quote as quote_ident;
 pub use arguments::Arguments;
 pub use compare::{KeyComparison, check_array_comparison};
+pub use cost::Cost;
 pub use datetime::buckets::TimeBuckets;
 pub use function::{
     Accumulator, AggregateFunction, CompareFn, FunctionTable, OperandOrder, Procedure,

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::define::{comparison, f};
+use super::define::{cheap, comparison, f};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::*;
@@ -86,7 +86,7 @@ fn abbrev(network: Network) -> String {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(598, "abbrev", &[Inet], Text, |_, a| Ok(abbrev(at(a, 0)?).into())),
     f(599, "abbrev", &[Cidr], Text, |_, a| Ok(abbreviated(at(a, 0)?).into())),
     f(605, "set_masklen", &[Inet, Int4], Inet, |_, a| Ok(with_bits(at(a, 0)?, a.int4(1)?)?.datum())),
@@ -139,4 +139,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2633, "inetmi", &[Inet, Inet], Int8, |_, a| distance(a)),
     f(4063, "inet_merge", &[Inet, Inet], Cidr, |_, a| merged(a)),
     f(4071, "inet_same_family", &[Inet, Inet], Bool, |_, a| pair(a).map(|(l, r)| Datum::Bool(l.is_six == r.is_six))),
-];
+]);

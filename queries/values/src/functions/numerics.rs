@@ -94,10 +94,6 @@ fn ten() -> Numeric {
     Numeric::new(BigInt::from(10), 0)
 }
 
-fn gcd(a: &Numeric, b: &Numeric) -> Numeric {
-    a.gcd(b)
-}
-
 fn modulo(a: &Numeric, b: &Numeric) -> Result<Datum> {
     n(a.rem(b))
 }
@@ -119,28 +115,33 @@ fn places(value: i32) -> i64 {
     i64::from(value).clamp(-131_073, i64::from(SCALE_MAX))
 }
 
+/// Whether `round` or `trunc` needs only a small power of ten.
+fn has_few_places(arguments: &[Datum]) -> bool {
+    !matches!(arguments, [_, Datum::Int4(places)] if places.unsigned_abs() > 100)
+}
+
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &[
-    f(1724, "numeric_add", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.add(a.numeric(1)?))),
-    f(1725, "numeric_sub", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.sub(a.numeric(1)?))),
-    f(1726, "numeric_mul", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.mul(a.numeric(1)?))),
-    f(1727, "numeric_div", &[Numeric, Numeric], Numeric, |_, a| checked_div(a.numeric(0)?, a.numeric(1)?)),
-    f(1729, "numeric_mod", &[Numeric, Numeric], Numeric, |_, a| modulo(a.numeric(0)?, a.numeric(1)?)),
-    f(1728, "mod", &[Numeric, Numeric], Numeric, |_, a| modulo(a.numeric(0)?, a.numeric(1)?)),
-    f(1980, "numeric_div_trunc", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.div_trunc(a.numeric(1)?))),
-    f(1973, "div", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.div_trunc(a.numeric(1)?))),
-    f(1771, "numeric_uminus", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.neg()))),
-    f(1915, "numeric_uplus", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.clone()))),
-    f(1704, "numeric_abs", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.abs()))),
-    f(1705, "abs", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.abs()))),
-    f(1706, "sign", &[Numeric], Numeric, |_, a| Ok(Datum::from(if a.numeric(0)?.is_nan() { Numeric::NaN } else { Numeric::from(i64::from(a.numeric(0)?.signum())) }))),
-    f(1707, "round", &[Numeric, Int4], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.round(places(a.int4(1)?))))),
-    f(1708, "round", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.round(0)))),
-    f(1709, "trunc", &[Numeric, Int4], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.trunc(places(a.int4(1)?))))),
-    f(1710, "trunc", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.trunc(0)))),
-    f(1711, "ceil", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.ceil()))),
-    f(2167, "ceiling", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.ceil()))),
-    f(1712, "floor", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.floor()))),
+    f(1724, "numeric_add", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.add(a.numeric(1)?))).cheap(),
+    f(1725, "numeric_sub", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.sub(a.numeric(1)?))).cheap(),
+    f(1726, "numeric_mul", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.mul(a.numeric(1)?))).cheap(),
+    f(1727, "numeric_div", &[Numeric, Numeric], Numeric, |_, a| checked_div(a.numeric(0)?, a.numeric(1)?)).cheap(),
+    f(1729, "numeric_mod", &[Numeric, Numeric], Numeric, |_, a| modulo(a.numeric(0)?, a.numeric(1)?)).cheap(),
+    f(1728, "mod", &[Numeric, Numeric], Numeric, |_, a| modulo(a.numeric(0)?, a.numeric(1)?)).cheap(),
+    f(1980, "numeric_div_trunc", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.div_trunc(a.numeric(1)?))).cheap(),
+    f(1973, "div", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.div_trunc(a.numeric(1)?))).cheap(),
+    f(1771, "numeric_uminus", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.neg()))).cheap(),
+    f(1915, "numeric_uplus", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.clone()))).cheap(),
+    f(1704, "numeric_abs", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.abs()))).cheap(),
+    f(1705, "abs", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.abs()))).cheap(),
+    f(1706, "sign", &[Numeric], Numeric, |_, a| Ok(Datum::from(if a.numeric(0)?.is_nan() { Numeric::NaN } else { Numeric::from(i64::from(a.numeric(0)?.signum())) }))).cheap(),
+    f(1707, "round", &[Numeric, Int4], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.round(places(a.int4(1)?))))).cheap_if(has_few_places),
+    f(1708, "round", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.round(0)))).cheap_if(has_few_places),
+    f(1709, "trunc", &[Numeric, Int4], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.trunc(places(a.int4(1)?))))).cheap_if(has_few_places),
+    f(1710, "trunc", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.trunc(0)))).cheap_if(has_few_places),
+    f(1711, "ceil", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.ceil()))).cheap(),
+    f(2167, "ceiling", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.ceil()))).cheap(),
+    f(1712, "floor", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.floor()))).cheap(),
     f(1731, "numeric_sqrt", &[Numeric], Numeric, |_, a| n(a.numeric(0)?.sqrt())),
     f(1730, "sqrt", &[Numeric], Numeric, |_, a| n(a.numeric(0)?.sqrt())),
     f(1733, "numeric_exp", &[Numeric], Numeric, |c, a| n(a.numeric(0)?.exp_cancellable(&c.cancel))),
@@ -155,20 +156,20 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2169, "power", &[Numeric, Numeric], Numeric, |c, a| n(a.numeric(0)?.power_cancellable(a.numeric(1)?, &c.cancel))),
     f(1738, "pow", &[Numeric, Numeric], Numeric, |c, a| n(a.numeric(0)?.power_cancellable(a.numeric(1)?, &c.cancel))),
     f(1376, "factorial", &[Int8], Numeric, |c, a| n(factorial(a.int8(0)?, &c.cancel))),
-    f(5048, "gcd", &[Numeric, Numeric], Numeric, |_, a| Ok(Datum::from(gcd(a.numeric(0)?, a.numeric(1)?)))),
-    f(5049, "lcm", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.lcm(a.numeric(1)?))),
-    f(3281, "scale", &[Numeric], Int4, |_, a| Ok(scale(a.numeric(0)?, a.numeric(0)?.scale()))),
-    f(5042, "min_scale", &[Numeric], Int4, |_, a| Ok(scale(a.numeric(0)?, a.numeric(0)?.scale_min()))),
-    f(5043, "trim_scale", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.trimmed()))),
-    f(1764, "numeric_inc", &[Numeric], Numeric, |_, a| n(a.numeric(0)?.add(&Numeric::from(1_i64)))),
-    f(2170, "width_bucket", &[Numeric, Numeric, Numeric, Int4], Int4, |_, a| width_bucket(a)),
-    f(1767, "numeric_larger", &[Numeric, Numeric], Numeric, |_, a| Ok(a[usize::from(compare(a.numeric(0)?, a.numeric(1)?).is_lt())].clone())),
-    f(1766, "numeric_smaller", &[Numeric, Numeric], Numeric, |_, a| Ok(a[usize::from(compare(a.numeric(0)?, a.numeric(1)?).is_gt())].clone())),
-    f(1703, "numeric", &[Numeric, Int4], Numeric, |_, a| n(fit(a.numeric(0)?, a.int4(1)?))),
-    f(1782, "numeric", &[Int2], Numeric, |_, a| Ok(Datum::from(Numeric::from(i64::from(a.int2(0)?))))),
-    f(1740, "numeric", &[Int4], Numeric, |_, a| Ok(Datum::from(Numeric::from(i64::from(a.int4(0)?))))),
-    f(1781, "numeric", &[Int8], Numeric, |_, a| Ok(Datum::from(Numeric::from(a.int8(0)?)))),
-    f(1783, "int2", &[Numeric], Int2, |_, a| Ok(Datum::Int2(i16::try_from(whole(a.numeric(0)?, Int2)?).unwrap_or(0)))),
-    f(1744, "int4", &[Numeric], Int4, |_, a| Ok(Datum::Int4(i32::try_from(whole(a.numeric(0)?, Int4)?).unwrap_or(0)))),
-    f(1779, "int8", &[Numeric], Int8, |_, a| Ok(Datum::Int8(whole(a.numeric(0)?, Int8)?))),
+    f(5048, "gcd", &[Numeric, Numeric], Numeric, |c, a| n(a.numeric(0)?.gcd(a.numeric(1)?, &c.cancel))),
+    f(5049, "lcm", &[Numeric, Numeric], Numeric, |c, a| n(a.numeric(0)?.lcm(a.numeric(1)?, &c.cancel))),
+    f(3281, "scale", &[Numeric], Int4, |_, a| Ok(scale(a.numeric(0)?, a.numeric(0)?.scale()))).cheap(),
+    f(5042, "min_scale", &[Numeric], Int4, |_, a| Ok(scale(a.numeric(0)?, a.numeric(0)?.scale_min()))).cheap(),
+    f(5043, "trim_scale", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.trimmed()))).cheap(),
+    f(1764, "numeric_inc", &[Numeric], Numeric, |_, a| n(a.numeric(0)?.add(&Numeric::from(1_i64)))).cheap(),
+    f(2170, "width_bucket", &[Numeric, Numeric, Numeric, Int4], Int4, |_, a| width_bucket(a)).cheap(),
+    f(1767, "numeric_larger", &[Numeric, Numeric], Numeric, |_, a| Ok(a[usize::from(compare(a.numeric(0)?, a.numeric(1)?).is_lt())].clone())).cheap(),
+    f(1766, "numeric_smaller", &[Numeric, Numeric], Numeric, |_, a| Ok(a[usize::from(compare(a.numeric(0)?, a.numeric(1)?).is_gt())].clone())).cheap(),
+    f(1703, "numeric", &[Numeric, Int4], Numeric, |_, a| n(fit(a.numeric(0)?, a.int4(1)?))).cheap(),
+    f(1782, "numeric", &[Int2], Numeric, |_, a| Ok(Datum::from(Numeric::from(i64::from(a.int2(0)?))))).cheap(),
+    f(1740, "numeric", &[Int4], Numeric, |_, a| Ok(Datum::from(Numeric::from(i64::from(a.int4(0)?))))).cheap(),
+    f(1781, "numeric", &[Int8], Numeric, |_, a| Ok(Datum::from(Numeric::from(a.int8(0)?)))).cheap(),
+    f(1783, "int2", &[Numeric], Int2, |_, a| Ok(Datum::Int2(i16::try_from(whole(a.numeric(0)?, Int2)?).unwrap_or(0)))).cheap(),
+    f(1744, "int4", &[Numeric], Int4, |_, a| Ok(Datum::Int4(i32::try_from(whole(a.numeric(0)?, Int4)?).unwrap_or(0)))).cheap(),
+    f(1779, "int8", &[Numeric], Int8, |_, a| Ok(Datum::Int8(whole(a.numeric(0)?, Int8)?))).cheap(),
 ];

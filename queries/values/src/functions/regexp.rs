@@ -2,14 +2,13 @@
 
 use super::arrays::flat;
 use super::define::{RowIterator, f, rows};
-use super::limit::{VALUE_BYTES_MAX, too_long};
+use super::output::{ListOutput, TextOutput};
 use super::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 use crate::Datum;
 use crate::PgType::*;
 use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState, bail, error};
 use crate::regex::{Match, Options, Pattern, compile};
-use crate::text::{ELEMENTS_MAX, too_large};
 
 pub(super) static TABLE: FunctionTable =
     FunctionTable { sets: SETS, ..FunctionTable::scalars(FUNCTIONS) };
@@ -43,20 +42,17 @@ fn group(text: &str, found: &Match, number: usize) -> Datum {
 }
 
 /// Returns the capture groups as a `text[]`, or the whole match if the pattern has no groups.
-fn groups(text: &str, pattern: &Pattern, found: &Match) -> Datum {
-    let parts = if pattern.groups() == 0 {
-        vec![group(text, found, 0)]
-    } else {
-        (1..=pattern.groups()).map(|number| group(text, found, number)).collect()
-    };
-    flat(Text, parts)
+fn groups(c: &EvalContext, text: &str, pattern: &Pattern, found: &Match) -> Result<Datum> {
+    let numbers = usize::from(pattern.groups() > 0)..=pattern.groups();
+    let parts = ListOutput::collect(c, numbers.map(|number| group(text, found, number)))?;
+    Ok(flat(Text, parts.finish()))
 }
 
 fn first_match(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let pattern = compile(a.text(1)?, no_global(options(a, 2)?, "regexp_match")?)?;
     let text = a.text(0)?;
     let found = pattern.find(c, text, 0)?;
-    Ok(found.map_or(Datum::Null, |found| groups(text, &pattern, &found)))
+    found.map_or(Ok(Datum::Null), |found| groups(c, text, &pattern, &found))
 }
 
 /// The maximum number of rows that `regexp_matches` returns.
@@ -66,15 +62,16 @@ fn all_matches(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     let options = options(a, 2)?;
     let pattern = compile(a.text(1)?, options)?;
     let text = a.text(0)?;
-    let mut rows = Vec::new();
+    let (mut rows, mut count) = (ListOutput::new(c), 0);
     pattern.each(c, text, 0, |found| {
-        if rows.len() == MATCHES_MAX {
+        count += 1;
+        if count > MATCHES_MAX {
             bail!(PROGRAM_LIMIT_EXCEEDED, "too many regular expression matches");
         }
-        rows.push(groups(text, &pattern, found));
+        rows.push(groups(c, text, &pattern, found)?)?;
         Ok(options.global)
     })?;
-    Ok(Box::new(rows.into_iter().map(|row| Ok(vec![row]))))
+    Ok(rows.into_rows(1))
 }
 
 /// Implements `substring(text from pattern)`: returns the first group, or the whole match if there are no groups.
@@ -86,35 +83,22 @@ fn substring(c: &EvalContext, text: &str, pattern: &str) -> Result<Datum> {
 }
 
 /// Expands a replacement string. `\1` to `\9` are groups, `\&` is the whole match, and `\\` is a backslash.
-fn expand(replacement: &str, text: &str, found: &Match, out: &mut String) {
-    let part = |out: &mut String, number: usize| {
-        if let Some((start, end)) = found.group(number) {
-            out.push_str(&text[start..end]);
-        }
-    };
-    let mut rest = replacement.chars().peekable();
-    while let Some(character) = rest.next() {
-        if character != '\\' {
-            out.push(character);
-            continue;
-        }
-        match rest.peek().copied() {
-            Some(digit @ '1'..='9') => {
-                rest.next();
-                let number = digit.to_digit(10).and_then(|it| usize::try_from(it).ok());
-                part(out, number.unwrap_or(0));
-            }
-            Some('&') => {
-                rest.next();
-                part(out, 0);
-            }
-            Some('\\') => {
-                rest.next();
-                out.push('\\');
-            }
-            _ => out.push('\\'),
-        }
+fn expand(replacement: &str, text: &str, found: &Match, out: &mut TextOutput<'_>) -> Result<()> {
+    let part = |number: u8| found.group(number.into()).map_or("", |(start, end)| &text[start..end]);
+
+    let mut rest = replacement;
+    while let Some((literal, escaped)) = rest.split_once('\\') {
+        let (expansion, length) = match escaped.bytes().next() {
+            Some(digit @ b'1'..=b'9') => (part(digit - b'0'), 1),
+            Some(b'&') => (part(0), 1),
+            Some(b'\\') => ("\\", 1),
+            _ => ("\\", 0),
+        };
+        out.push(literal)?;
+        out.push(expansion)?;
+        rest = &escaped[length..];
     }
+    out.push(rest)
 }
 
 /// Replaces the matches from byte offset `from`: all of them, or only the one with the 1-based `number`.
@@ -126,23 +110,21 @@ fn replace(
     from: usize,
     number: Option<usize>,
 ) -> Result<Datum> {
-    let mut out = String::new();
+    let mut out = TextOutput::new(c);
     let (mut end, mut count) = (0, 0);
     pattern.each(c, text, from, |found| {
         count += 1;
         if number.is_some_and(|number| count != number) {
             return Ok(true);
         }
-        out.push_str(&text[end..found.start()]);
-        expand(replacement, text, found, &mut out);
+        c.cancel.check()?;
+        out.push(&text[end..found.start()])?;
+        expand(replacement, text, found, &mut out)?;
         end = found.end();
-        if out.len() > VALUE_BYTES_MAX {
-            return Err(too_long());
-        }
         Ok(number.is_none())
     })?;
-    out.push_str(&text[end..]);
-    Ok(out.into())
+    out.push(&text[end..])?;
+    Ok(out.finish())
 }
 
 fn positive(a: &[Datum], place: usize, name: &str, least: i32) -> Result<usize> {
@@ -193,22 +175,19 @@ fn replace_at(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
 }
 
 /// Splits a string at the matches. An empty match splits between characters, but not at either end.
-fn split(c: &EvalContext, a: &[Datum], function: &str) -> Result<Vec<Datum>> {
+fn split<'a>(c: &'a EvalContext, a: &[Datum], function: &str) -> Result<ListOutput<'a>> {
     let pattern = compile(a.text(1)?, no_global(options(a, 2)?, function)?)?;
     let text = a.text(0)?;
-    let (mut parts, mut start, mut end) = (Vec::new(), 0, 0);
+    let (mut parts, mut start, mut end) = (ListOutput::new(c), 0, 0);
     pattern.each(c, text, 0, |found| {
         if found.start() < text.len() && found.end() > end {
-            if parts.len() == ELEMENTS_MAX {
-                return Err(too_large());
-            }
-            parts.push(Datum::text(&text[start..found.start()]));
+            parts.push(Datum::text(&text[start..found.start()]))?;
             start = found.end();
         }
         end = found.end();
         Ok(true)
     })?;
-    parts.push(Datum::text(&text[start..]));
+    parts.push(Datum::text(&text[start..]))?;
     Ok(parts)
 }
 
@@ -323,8 +302,8 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(6253, "regexp_replace", &[Text, Text, Text, Int4], Text, replace_at),
     f(6252, "regexp_replace", &[Text, Text, Text, Int4, Int4], Text, replace_at),
     f(6251, "regexp_replace", &[Text, Text, Text, Int4, Int4, Text], Text, replace_at),
-    f(2767, "regexp_split_to_array", &[Text, Text], TextArray, |c, a| Ok(flat(Text, split(c, a, "regexp_split_to_array")?))),
-    f(2768, "regexp_split_to_array", &[Text, Text, Text], TextArray, |c, a| Ok(flat(Text, split(c, a, "regexp_split_to_array")?))),
+    f(2767, "regexp_split_to_array", &[Text, Text], TextArray, |c, a| Ok(flat(Text, split(c, a, "regexp_split_to_array")?.finish()))),
+    f(2768, "regexp_split_to_array", &[Text, Text, Text], TextArray, |c, a| Ok(flat(Text, split(c, a, "regexp_split_to_array")?.finish()))),
     f(6254, "regexp_count", &[Text, Text], Int4, count),
     f(6255, "regexp_count", &[Text, Text, Int4], Int4, count),
     f(6256, "regexp_count", &[Text, Text, Int4, Text], Int4, count),
@@ -346,7 +325,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
 ];
 
 fn split_rows(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
-    Ok(Box::new(split(c, a, "regexp_split_to_table")?.into_iter().map(|part| Ok(vec![part]))))
+    Ok(split(c, a, "regexp_split_to_table")?.into_rows(1))
 }
 
 #[rustfmt::skip]

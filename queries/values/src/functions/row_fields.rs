@@ -14,14 +14,16 @@ type TypedValue = (PgType, Datum);
 
 /// Returns its first argument. The second argument declares the fields of that record or array of records.
 pub static DECLARE_FIELDS: ScalarFunction =
-    f(0, "declare_fields", &[PgType::Any, PgType::Record], PgType::Any, |_, a| Ok(a[0].clone()));
+    f(0, "declare_fields", &[PgType::Any, PgType::Record], PgType::Any, |_, a| Ok(a[0].clone()))
+        .cheap();
 
 /// Appends the declared names to every record in its first argument, as one trailing field of type `internal`.
 /// Only functions that build JSON may receive the result.
 pub static ATTACH_FIELD_NAMES: ScalarFunction =
     f(0, "attach_field_names", &[PgType::Any, PgType::Record], PgType::Any, |_, a| {
         Ok(attach_names(&a[0], &RowFields::from_datum(&a[1])))
-    });
+    })
+    .cheap();
 
 /// Whether a function is [`DECLARE_FIELDS`] or [`ATTACH_FIELD_NAMES`].
 pub fn carries_field_names(function: &ScalarFunction) -> bool {

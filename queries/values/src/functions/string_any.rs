@@ -1,8 +1,10 @@
 //! Functions that format values of any type into strings: `concat`, `format`, `quote_literal` and `||`.
 
 use super::arguments::{Typed, typed};
-use super::define::f;
-use super::{Arguments, FunctionTable, ScalarFunction, limit, registry};
+use super::define::{cheap, f};
+use super::estimate::{as_quoted, as_text};
+use super::output::{Allowance, TextOutput};
+use super::{Arguments, FunctionTable, ScalarFunction, registry};
 use crate::Datum;
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
@@ -33,8 +35,14 @@ fn join(
     separator: &str,
 ) -> Result<Datum> {
     let Some(values) = values else { return Ok(Datum::Null) };
-    let shown = values.iter().filter(|(_, value)| !value.is_null());
-    limit::join(shown.map(|(ty, value)| show(context, *ty, value)), separator)
+    let mut out = TextOutput::new(context);
+    for (place, (ty, value)) in values.iter().filter(|(_, value)| !value.is_null()).enumerate() {
+        if place > 0 {
+            out.push(separator)?;
+        }
+        out.push_value(value, *ty)?;
+    }
+    Ok(out.finish())
 }
 
 fn concat(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
@@ -162,16 +170,16 @@ fn format(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     }
     let values = typed(arguments)?.spread(1).unwrap_or_default();
     let mut formatter = Formatter { rest: arguments.text(0)?.chars().peekable() };
-    let mut out = String::new();
+    let mut out = TextOutput::new(context);
     let mut next = 0;
     while let Some(character) = formatter.rest.next() {
         if character != '%' {
-            out.push(character);
+            out.push(character.encode_utf8(&mut [0; 4]))?;
             continue;
         }
         if formatter.rest.peek() == Some(&'%') {
             formatter.rest.next();
-            out.push('%');
+            out.push("%")?;
             continue;
         }
         let specifier = formatter.specifier()?;
@@ -194,10 +202,22 @@ fn format(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
             at_left |= width < 0;
         }
         let (ty, value) = argument(specifier.argument)?;
+        let mut allowance = Allowance::default();
+        allowance.cover(context, as_quoted(std::slice::from_ref(value))?)?;
         let text = converted(context, specifier.kind, *ty, value)?;
         pad(&text, at_left, width.unsigned_abs(), &mut out)?;
     }
-    Ok(out.into())
+    Ok(out.finish())
+}
+
+/// Whether each width in the format string is a constant below 1,000.
+fn has_small_widths(arguments: &[Datum]) -> bool {
+    let Ok(format) = arguments.text(0) else { return true };
+    format.split('%').skip(1).all(|specifier| {
+        let mut options = specifier.bytes().take_while(|byte| !byte.is_ascii_alphabetic());
+        options.clone().take_while(|byte| b"0123456789$-".contains(byte)).count() <= 3
+            && !options.any(|byte| byte == b'*')
+    })
 }
 
 fn width_of(value: &Datum) -> Result<i64> {
@@ -230,31 +250,28 @@ fn converted(context: &EvalContext, kind: char, ty: PgType, value: &Datum) -> Re
     })
 }
 
-fn pad(text: &str, at_left: bool, width: u64, out: &mut String) -> Result<()> {
+fn pad(text: &str, at_left: bool, width: u64, out: &mut TextOutput<'_>) -> Result<()> {
     let missing = usize::try_from(width).unwrap_or(usize::MAX).saturating_sub(text.chars().count());
-    if missing > limit::VALUE_BYTES_MAX {
-        return Err(limit::too_long());
-    }
-    let filling = " ".repeat(missing);
-    let (first, second) = if at_left { (text, &*filling) } else { (&*filling, text) };
-    limit::push(out, first)?;
-    limit::push(out, second)
+    let (before, after) = if at_left { (0, missing) } else { (missing, 0) };
+    out.push_spaces(before)?;
+    out.push(text)?;
+    out.push_spaces(after)
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(3058, "concat", &[Any], Text, concat).typed().lax().stable().variadic(),
     f(3059, "concat_ws", &[Text, Any], Text, concat_ws).typed().lax().stable().variadic(),
-    f(2004, "anytextcat", &[AnyNonArray, Text], Text, append).typed().stable(),
-    f(2003, "textanycat", &[Text, AnyNonArray], Text, append).typed().stable(),
-    f(1282, "quote_ident", &[Text], Text, |_, a| Ok(names::quote(a.text(0)?).into())),
-    f(1283, "quote_literal", &[Text], Text, |_, a| Ok(quote_literal(a.text(0)?).into())),
-    f(1289, "quote_nullable", &[Text], Text, |_, a| Ok(if a.null(0) { Datum::text("NULL") } else { quote_literal(a.text(0)?).into() })).lax(),
-    f(1285, "quote_literal", &[AnyElement], Text, quote_any).typed().stable(),
-    f(1290, "quote_nullable", &[AnyElement], Text, quote_any).typed().lax().stable(),
-    f(3539, "format", &[Text, Any], Text, format).typed().lax().stable().variadic(),
-    f(3540, "format", &[Text], Text, |c, a| { let mut all = a.to_vec(); all.push(no_types()); format(c, &all) }).lax().stable(),
-];
+    f(2004, "anytextcat", &[AnyNonArray, Text], Text, append).typed().stable().enlarging(as_text),
+    f(2003, "textanycat", &[Text, AnyNonArray], Text, append).typed().stable().enlarging(as_text),
+    f(1282, "quote_ident", &[Text], Text, |_, a| Ok(names::quote(a.text(0)?).into())).enlarging(as_quoted),
+    f(1283, "quote_literal", &[Text], Text, |_, a| Ok(quote_literal(a.text(0)?).into())).enlarging(as_quoted),
+    f(1289, "quote_nullable", &[Text], Text, |_, a| Ok(if a.null(0) { Datum::text("NULL") } else { quote_literal(a.text(0)?).into() })).lax().enlarging(as_quoted),
+    f(1285, "quote_literal", &[AnyElement], Text, quote_any).typed().stable().enlarging(as_quoted),
+    f(1290, "quote_nullable", &[AnyElement], Text, quote_any).typed().lax().stable().enlarging(as_quoted),
+    f(3539, "format", &[Text, Any], Text, format).typed().lax().stable().variadic().cheap_if(has_small_widths),
+    f(3540, "format", &[Text], Text, |c, a| { let mut all = a.to_vec(); all.push(no_types()); format(c, &all) }).lax().stable().cheap_if(has_small_widths),
+]);
 
 /// Returns the argument type list for a `format` call that has only the format string.
 fn no_types() -> Datum {

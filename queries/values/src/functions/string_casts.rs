@@ -1,6 +1,6 @@
 //! Casts between string types, and length coercion for `character(n)` and `varchar(n)`.
 
-use super::define::f;
+use super::define::{cheap, f};
 use super::limit::{VALUE_BYTES_MAX, too_long};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::PgType::*;
@@ -55,8 +55,8 @@ fn char_of_integer(value: i32) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
-    f(668, "bpchar", &[Bpchar, Int4, Bool], Bpchar, |_, a| bpchar(a.text(0)?, a.int4(1)?, a.bool(2)?)),
+static FUNCTIONS: &[ScalarFunction] = &cheap([
+    f(668, "bpchar", &[Bpchar, Int4, Bool], Bpchar, |_, a| bpchar(a.text(0)?, a.int4(1)?, a.bool(2)?)).enlarging(|a| Ok(typmod::length(a.int4(1)?).unwrap_or_else(|| a.text(0).map_or(0, str::len)))),
     f(669, "varchar", &[Varchar, Int4, Bool], Varchar, |_, a| varchar(a.text(0)?, a.int4(1)?, a.bool(2)?)),
     f(401, "text", &[Bpchar], Text, |_, a| Ok(Datum::text(a.text(0)?.trim_end_matches(' ')))),
     f(406, "text", &[Name], Text, |_, a| Ok(Datum::text(a.text(0)?))),
@@ -70,4 +70,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(944, "char", &[Text], Char, |_, a| Ok(Datum::Char(read_char(a.text(0)?)))),
     f(78, "char", &[Int4], Char, |_, a| char_of_integer(a.int4(0)?)),
     f(77, "int4", &[Char], Int4, |_, a| Ok(Datum::Int4(i32::from(a.char(0)?.cast_signed())))),
-];
+]);

@@ -4,7 +4,8 @@ use smallvec::SmallVec;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::define::f;
+use super::define::{cheap, f};
+use super::estimate::limited;
 use super::limit::{VALUE_BYTES_MAX, too_long};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
@@ -166,6 +167,18 @@ fn replaced_bytes(text: &str, from: &str, to: &str) -> usize {
     text.len().saturating_add(occurrences.saturating_mul(to.len()))
 }
 
+/// Estimates the result of `lpad` and `rpad`.
+fn padded_bytes(arguments: &[Datum]) -> Result<usize> {
+    let fill = if arguments.len() > 2 { arguments.text(2)? } else { " " };
+    let padding = count_argument(arguments, 1)? * widest_character(fill);
+    Ok(arguments.text(0)?.len() + padding)
+}
+
+/// Returns the length in bytes of the longest character.
+fn widest_character(text: &str) -> usize {
+    text.chars().map(char::len_utf8).max().unwrap_or(0)
+}
+
 /// Returns an integer argument as a count. A negative value counts as zero.
 fn count_argument(arguments: &[Datum], place: usize) -> Result<usize> {
     Ok(usize::try_from(arguments.int4(place)?).unwrap_or(0))
@@ -239,7 +252,7 @@ fn concat(a: &str, b: &str) -> Datum {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(1258, "textcat", &[Text, Text], Text, |_, a| Ok(concat(a.text(0)?, a.text(1)?))),
     f(1317, "length", &[Text], Int4, |_, a| Ok(count(characters(a.text(0)?)))),
     f(1257, "textlen", &[Text], Int4, |_, a| Ok(count(characters(a.text(0)?)))),
@@ -260,10 +273,10 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(936, "substring", &[Text, Int4, Int4], Text, |_, a| substring(a.text(0)?, a.int4(1)?, Some(a.int4(2)?))),
     f(3060, "left", &[Text, Int4], Text, |_, a| Ok(left(a.text(0)?, a.int4(1)?))),
     f(3061, "right", &[Text, Int4], Text, |_, a| Ok(right(a.text(0)?, a.int4(1)?))),
-    f(873, "lpad", &[Text, Int4, Text], Text, |_, a| pad(a.text(0)?, a.int4(1)?, a.text(2)?, true)).enlarging(|a| count_argument(a, 1)),
-    f(879, "lpad", &[Text, Int4], Text, |_, a| pad(a.text(0)?, a.int4(1)?, " ", true)).enlarging(|a| count_argument(a, 1)),
-    f(874, "rpad", &[Text, Int4, Text], Text, |_, a| pad(a.text(0)?, a.int4(1)?, a.text(2)?, false)).enlarging(|a| count_argument(a, 1)),
-    f(880, "rpad", &[Text, Int4], Text, |_, a| pad(a.text(0)?, a.int4(1)?, " ", false)).enlarging(|a| count_argument(a, 1)),
+    f(873, "lpad", &[Text, Int4, Text], Text, |_, a| pad(a.text(0)?, a.int4(1)?, a.text(2)?, true)).enlarging(padded_bytes),
+    f(879, "lpad", &[Text, Int4], Text, |_, a| pad(a.text(0)?, a.int4(1)?, " ", true)).enlarging(padded_bytes),
+    f(874, "rpad", &[Text, Int4, Text], Text, |_, a| pad(a.text(0)?, a.int4(1)?, a.text(2)?, false)).enlarging(padded_bytes),
+    f(880, "rpad", &[Text, Int4], Text, |_, a| pad(a.text(0)?, a.int4(1)?, " ", false)).enlarging(padded_bytes),
     f(884, "btrim", &[Text, Text], Text, |_, a| Ok(trim(a.text(0)?, a.text(1)?, true, true))),
     f(885, "btrim", &[Text], Text, |_, a| Ok(trim(a.text(0)?, " ", true, true))),
     f(875, "ltrim", &[Text, Text], Text, |_, a| Ok(trim(a.text(0)?, a.text(1)?, true, false))),
@@ -278,10 +291,10 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3062, "reverse", &[Text], Text, |_, a| Ok(a.text(0)?.chars().rev().collect::<String>().into())),
     f(1404, "overlay", &[Text, Text, Int4, Int4], Text, |_, a| overlay(a.text(0)?, a.text(1)?, a.int4(2)?, a.int4(3)?)),
     f(1405, "overlay", &[Text, Text, Int4], Text, |_, a| overlay(a.text(0)?, a.text(1)?, a.int4(2)?, i32::try_from(characters(a.text(1)?)).unwrap_or(i32::MAX))),
-    f(878, "translate", &[Text, Text, Text], Text, |_, a| Ok(translate(a.text(0)?, a.text(1)?, a.text(2)?))),
+    f(878, "translate", &[Text, Text, Text], Text, |_, a| Ok(translate(a.text(0)?, a.text(1)?, a.text(2)?))).enlarging(|a| limited(a.text(0)?.len() * widest_character(a.text(2)?).max(1))),
     f(1620, "ascii", &[Text], Int4, |_, a| Ok(ascii(a.text(0)?))),
     f(1621, "chr", &[Int4], Text, |_, a| chr(a.int4(0)?)),
     f(3696, "starts_with", &[Text, Text], Bool, |_, a| Ok(Datum::Bool(a.text(0)?.starts_with(a.text(1)?)))),
     f(458, "text_larger", &[Text, Text], Text, |_, a| Ok(Datum::text(a.text(0)?.max(a.text(1)?)))),
     f(459, "text_smaller", &[Text, Text], Text, |_, a| Ok(Datum::text(a.text(0)?.min(a.text(1)?)))),
-];
+]);

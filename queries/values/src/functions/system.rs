@@ -5,7 +5,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 
 use super::arguments::typed;
-use super::define::f;
+use super::define::{cheap, f};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
 use crate::PgType::{self, *};
@@ -116,7 +116,7 @@ fn random_uuid(context: &EvalContext) -> Datum {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(1619, "pg_typeof", &[Any], Regtype, |_, a| pg_typeof(a)).typed().lax().stable(),
     f(1269, "pg_column_size", &[Any], Int4, |_, a| column_size(a)).typed().stable(),
     f(3162, "pg_collation_for", &[Any], Text, |_, a| collation(a)).typed().lax().stable(),
@@ -128,4 +128,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3936, "pg_sleep_until", &[TimestampTz], Void, |c, a| sleep(c, seconds(i128::from(a.timestamp_tz(0)?) - i128::from(c.sources.now_microseconds())))).waiting(),
     f(3432, "gen_random_uuid", &[], Uuid, |c, _| Ok(random_uuid(c))).volatile(),
     f(1079, "regclass", &[Text], Regclass, |c, a| crate::text::read(Regclass, a.text(0)?, &crate::text::ReadContext::of(c))).stable(),
-];
+]);

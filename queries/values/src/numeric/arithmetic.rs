@@ -6,6 +6,7 @@ use num_traits::{Signed, ToPrimitive, Zero};
 
 use super::{SCALE_MAX, checked, digits_of, power_of_ten, result_scale, small};
 use crate::Numeric::{self, Finite, Infinity, NaN, NegativeInfinity};
+use crate::context::Cancel;
 use crate::error::{Result, division_by_zero};
 
 /// Rescales a coefficient to a larger or equal scale.
@@ -247,26 +248,39 @@ impl Numeric {
     }
 
     /// The greatest common divisor.
-    #[must_use]
-    pub fn gcd(&self, other: &Self) -> Self {
+    pub fn gcd(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
         match (self, other) {
             (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t }) => {
                 let scale = *s.max(t);
-                Self::new(raise(a, *s, scale).gcd(&raise(b, *t, scale)), scale)
-            }
-            _ => NaN,
-        }
-    }
-
-    /// The least common multiple.
-    pub fn lcm(&self, other: &Self) -> Result<Self> {
-        match (self, other) {
-            (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t }) => {
-                let scale = *s.max(t);
-                let (a, b) = (raise(a, *s, scale), raise(b, *t, scale));
-                checked(if a.is_zero() || b.is_zero() { BigInt::zero() } else { a.lcm(&b) }, scale)
+                Ok(Self::new(gcd(&raise(a, *s, scale), &raise(b, *t, scale), cancel)?, scale))
             }
             _ => Ok(NaN),
         }
     }
+
+    /// The least common multiple.
+    pub fn lcm(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
+        match (self, other) {
+            (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t }) => {
+                let scale = *s.max(t);
+                let (a, b) = (raise(a, *s, scale), raise(b, *t, scale));
+                if a.is_zero() || b.is_zero() {
+                    return checked(BigInt::zero(), scale);
+                }
+                checked((&a / gcd(&a, &b, cancel)? * b).abs(), scale)
+            }
+            _ => Ok(NaN),
+        }
+    }
+}
+
+/// Euclid's algorithm, which takes seconds for the largest operands.
+fn gcd(a: &BigInt, b: &BigInt, cancel: &Cancel) -> Result<BigInt> {
+    let (mut a, mut b) = (a.abs(), b.abs());
+    while !b.is_zero() {
+        cancel.check()?;
+        a %= &b;
+        std::mem::swap(&mut a, &mut b);
+    }
+    Ok(a)
 }

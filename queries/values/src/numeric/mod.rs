@@ -184,6 +184,11 @@ pub fn hash(value: &Numeric, state: &mut impl std::hash::Hasher) {
         }
         coefficient = BigInt::from(small);
     } else {
+        // Each division reads the whole coefficient, so remove as many zeros at once as one word holds.
+        while scale >= 19 && (&coefficient % 10_u64.pow(19)).is_zero() {
+            coefficient /= 10_u64.pow(19);
+            scale -= 19;
+        }
         while scale > 0 && (&coefficient % 10_u32).is_zero() {
             coefficient /= 10_u32;
             scale -= 1;
@@ -246,6 +251,14 @@ fn parse(word: &str) -> Option<Result<Numeric>> {
 }
 
 fn assemble(negative: bool, whole: &str, fraction: &str, exponent: i64) -> Result<Numeric> {
+    // Converting digits takes quadratic time, so first reject more of them than any exponent can make valid.
+    let significant = whole.bytes().chain(fraction.bytes()).skip_while(|digit| *digit == b'0');
+    if u64::try_from(significant.count())
+        .is_ok_and(|it| it > WHOLE_DIGITS_MAX + u64::from(SCALE_MAX))
+    {
+        return Err(overflow());
+    }
+
     let short = whole.len() + fraction.len() <= 18;
     let joined = || -> BigInt {
         let text = [whole, fraction].concat();

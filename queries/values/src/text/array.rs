@@ -163,6 +163,7 @@ impl Reader<'_, '_> {
                     if *shape.depth.get_or_insert(level) != level {
                         return Err(self.unmatched());
                     }
+                    self.meter.step()?;
                     let value = self.element()?;
                     if shape.elements.len() == ELEMENTS_MAX {
                         return Err(too_large());

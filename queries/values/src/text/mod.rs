@@ -7,6 +7,7 @@
 mod array;
 pub(crate) mod bytes;
 pub(crate) mod case;
+mod expansion;
 pub(crate) mod number;
 mod record;
 mod reg;
@@ -23,6 +24,7 @@ pub use crate::context::ReadContext;
 pub use array::quote_element;
 pub(crate) use array::{DIMENSIONS_MAX, check_bounds, too_many_dimensions};
 pub use array::{ELEMENTS_MAX, too_large};
+pub use expansion::Expansion;
 pub use record::quote_field;
 pub use simple::clip_name;
 pub(crate) use simple::{NAME_BYTES_MAX, read_char, write_char};

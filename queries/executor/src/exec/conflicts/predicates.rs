@@ -17,6 +17,7 @@ use rotabase_values::error::Result;
 use smallvec::SmallVec;
 
 use crate::exec::build::builder;
+use crate::exec::calls::Placement;
 use crate::exec::condition::Condition;
 use crate::exec::context::ExecContext;
 use crate::exec::environment::{Env, ExecState};
@@ -301,7 +302,7 @@ impl Condition {
         rows: &[ChangedRow],
         judged: &ConflictCheck<'_>,
     ) -> Result<Option<AggregateId>> {
-        let statement = ExecState::new(self.context.clone());
+        let statement = Arc::new(ExecState::unshared(self.context.clone(), Placement::Shared));
         let filter = builder(&statement, None).optional(self.filter.as_ref())?;
         let follows = self.columns.iter().any(|column| self.tracked.is_derived_from_legs(*column));
         let own =

@@ -295,15 +295,7 @@ impl CompiledCall {
         if self.function.strict && values.iter().any(Datum::is_null) {
             return Ok(Datum::Null);
         }
-        env.check()?;
-        let (large_values, at) = (&env.statement.large_values, |it: SqlError| it.at(self.position));
-        large_values.check_arguments(values).map_err(at)?;
-        let pool = &env.statement.context.resources.memory_pool;
-        let reserved = large_values.reserve_result(self.function, values, pool).map_err(at)?;
-        let value = (self.function.call)(env.eval(), values).map_err(at)?;
-        drop(reserved);
-        env.statement.admit(&value).map_err(at)?;
-        Ok(value)
+        env.statement.call(self.function, values).map_err(|it| it.at(self.position))
     }
 }
 
@@ -366,7 +358,7 @@ pub(crate) fn apply_operator(
     if let Some(comparison) = comparison {
         return Ok(Some(comparison.holds(compare(left, right))));
     }
-    match (operator.call)(env.eval(), &[left.clone(), right.clone()])? {
+    match env.statement.call(operator, &[left.clone(), right.clone()])? {
         Datum::Bool(value) => Ok(Some(value)),
         Datum::Null => Ok(None),
         _ => Err(SqlError::internal("a comparison operator returned a non-boolean value")),

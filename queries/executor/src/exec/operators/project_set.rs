@@ -47,7 +47,9 @@ impl CompiledSetCall {
         let iterator = if self.function.strict && values.iter().any(Datum::is_null) {
             None
         } else {
-            Some((self.function.call)(env.eval(), &values)?)
+            env.check()?;
+            let call = || (self.function.call)(env.eval(), &values);
+            Some(env.statement.spend(self.function.cost, &values, call)?)
         };
         Ok(SetCallRows { iterator, width: self.columns.len() })
     }

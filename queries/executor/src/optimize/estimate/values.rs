@@ -28,6 +28,9 @@ impl Sources for NoSources {
     }
 }
 
+/// The work of a call that the planner makes, which it cannot cancel. That allows arguments of up to 1 kB.
+const STEPS_MAX: usize = 1024;
+
 /// A session with default settings. The real time zone would move a bound by hours at most.
 static CONTEXT: LazyLock<EvalContext> = LazyLock::new(|| EvalContext {
     settings: Arc::new(Settings::default()),
@@ -57,6 +60,9 @@ fn evaluate(expr: &Expr, guess: Option<&Datum>, depth: usize) -> Option<Datum> {
     let depth = depth.checked_sub(1)?;
     let arguments = call.arguments.iter().map(|argument| evaluate(argument, guess, depth));
     let arguments = arguments.collect::<Option<Vec<_>>>()?;
+    if call.function.cost.steps(&arguments) > STEPS_MAX {
+        return None;
+    }
     (call.function.call)(&CONTEXT, &arguments).ok().filter(|it| !it.is_null())
 }
 

@@ -204,6 +204,7 @@ impl Binder<'_> {
         to: PgType,
         origin: Option<&ast::Expr>,
     ) -> Result<Expr> {
+        self.budget.charge_literal(to, literal)?;
         let at = |error: SqlError, binder: &Self| {
             error.at(origin.and_then(|it| binder.text.at_expr(it)))
         };
@@ -320,7 +321,7 @@ pub(crate) fn is_relative(literal: &str, ty: PgType) -> bool {
 /// wrongly match the indexes and keys of the text.
 fn as_character(expr: Expr) -> Expr {
     static AS_CHARACTER: ScalarFunction =
-        f(0, "bpchar", &[PgType::Text], PgType::Bpchar, |_, a| Ok(a[0].clone()));
+        f(0, "bpchar", &[PgType::Text], PgType::Bpchar, |_, a| Ok(a[0].clone())).cheap();
     let call = |expr| Call {
         function: &AS_CHARACTER,
         arguments: vec![expr],

@@ -57,6 +57,7 @@ impl Binder<'_> {
         if let Some((value, ty)) = integer(digits) {
             return Ok(Expr::Literal(value, ty));
         }
+        self.budget.charge_literal(PgType::Numeric, digits)?;
         let context = ReadContext { settings: self.settings, now: 0 };
         let value = text::read(PgType::Numeric, digits, &context)
             .map_err(|error| error.at(self.text.at(span.start)))?;

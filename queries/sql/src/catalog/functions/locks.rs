@@ -6,7 +6,7 @@ use rotabase_values::Datum;
 use rotabase_values::PgType::*;
 use rotabase_values::context::EvalContext;
 use rotabase_values::error::Result;
-use rotabase_values::functions::define::f;
+use rotabase_values::functions::define::{cheap, f};
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 
 use super::super::advisory::{AdvisoryKey, AdvisoryLock};
@@ -24,7 +24,7 @@ const EXCLUSIVE_IN_TRANSACTION: (bool, bool) = (false, true);
 const SHARED_IN_TRANSACTION: (bool, bool) = (true, true);
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(2880, "pg_advisory_lock", &[Int8], Void, |c, a| wait(c, a, EXCLUSIVE)).waiting(),
     f(2881, "pg_advisory_lock_shared", &[Int8], Void, |c, a| wait(c, a, SHARED)).waiting(),
     f(3089, "pg_advisory_xact_lock", &[Int8], Void, |c, a| wait(c, a, EXCLUSIVE_IN_TRANSACTION)).waiting(),
@@ -50,7 +50,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
         Ok(Datum::text(""))
     }).volatile(),
     f(2561, "pg_blocking_pids", &[Int4], Int4Array, |c, a| Ok(blocking(c, a.int4(0)?))).volatile(),
-];
+]);
 
 fn lock(a: &[Datum], (shared, transaction): (bool, bool)) -> Result<AdvisoryLock> {
     let half = |value: i32| u32::from_be_bytes(value.to_be_bytes());

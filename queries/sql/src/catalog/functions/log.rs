@@ -4,7 +4,7 @@ use rotabase_values::Datum;
 use rotabase_values::PgType::*;
 use rotabase_values::context::EvalContext;
 use rotabase_values::error::{Result, error};
-use rotabase_values::functions::define::{f, rows};
+use rotabase_values::functions::define::{cheap, f, rows};
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 
 use super::context::system;
@@ -18,7 +18,7 @@ pub(crate) static TABLE: FunctionTable = FunctionTable {
 };
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(2849, "pg_current_wal_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
     f(2852, "pg_current_wal_insert_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
     f(3330, "pg_current_wal_flush_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
@@ -27,7 +27,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3830, "pg_last_xact_replay_timestamp", &[], TimestampTz, |c, _| Ok(replayed_at(c))).volatile(),
     f(1137, "pg_get_wal_replay_pause_state", &[], Text, |_, _| Ok(Datum::text("not paused"))).volatile(),
     f(2851, "pg_walfile_name", &[PgLsn], Text, |_, a| Ok(file_name(a.int8(0)?).into())).stable(),
-];
+]);
 
 const FILES: &[(&str, rotabase_values::PgType)] =
     &[("name", Text), ("size", Int8), ("modification", TimestampTz)];

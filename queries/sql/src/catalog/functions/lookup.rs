@@ -25,8 +25,8 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3479, "to_regprocedure", &[Text], Regprocedure, |c, a| find(c, a, Regprocedure)).stable(),
     f(4093, "to_regrole", &[Text], Regrole, |c, a| find(c, a, Regrole)).stable(),
     f(3493, "to_regtype", &[Text], Regtype, |c, a| find(c, a, Regtype)).stable(),
-    f(1268, "parse_ident", &[Text, Bool], TextArray, |_, a| parse_ident(a.text(0)?, a.bool(1)?)),
-    f(0, "parse_ident", &[Text], TextArray, |_, a| parse_ident(a.text(0)?, true)),
+    f(1268, "parse_ident", &[Text, Bool], TextArray, |_, a| parse_ident(a.text(0)?, a.bool(1)?)).enlarging(parts_bytes),
+    f(0, "parse_ident", &[Text], TextArray, |_, a| parse_ident(a.text(0)?, true)).enlarging(parts_bytes),
     f(2079, "pg_table_is_visible", &[Oid], Bool, table_visible).stable(),
     f(2080, "pg_type_is_visible", &[Oid], Bool, type_visible).stable(),
     f(2081, "pg_function_is_visible", &[Oid], Bool, function_visible).stable(),
@@ -128,4 +128,10 @@ fn publishable(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 /// Returns a bit mask of the commands that a relation accepts: 4 for UPDATE, 8 for INSERT and 16 for DELETE.
 fn updatable(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     Ok(Datum::Int4(if writable(context, a.oid(0)?) { 28 } else { 0 }))
+}
+
+/// Estimates the result of `parse_ident`.
+fn parts_bytes(a: &[Datum]) -> Result<usize> {
+    let name = a.text(0)?;
+    Ok(name.len() + name.matches('.').count() * size_of::<Datum>())
 }

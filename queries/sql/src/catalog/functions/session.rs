@@ -16,25 +16,25 @@ pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &[
-    f(89, "version", &[], Text, |c, _| Ok(Datum::text(version(c)))).stable(),
-    f(861, "current_database", &[], Name, |c, _| Ok(Datum::text(&c.settings.database))).stable(),
-    f(745, "current_user", &[], Name, |c, _| Ok(Datum::text(&c.settings.user))).stable(),
-    f(746, "session_user", &[], Name, |c, _| Ok(Datum::text(&c.settings.session_user))).stable(),
+    f(89, "version", &[], Text, |c, _| Ok(Datum::text(version(c)))).stable().cheap(),
+    f(861, "current_database", &[], Name, |c, _| Ok(Datum::text(&c.settings.database))).stable().cheap(),
+    f(745, "current_user", &[], Name, |c, _| Ok(Datum::text(&c.settings.user))).stable().cheap(),
+    f(746, "session_user", &[], Name, |c, _| Ok(Datum::text(&c.settings.session_user))).stable().cheap(),
     f(710, "getpgusername", &[], Name, |c, _| Ok(Datum::text(&c.settings.user))).stable(),
-    f(1402, "current_schema", &[], Name, |c, _| Ok(searched(c, false).into_iter().next().unwrap_or_default())).stable(),
-    f(1403, "current_schemas", &[Bool], NameArray, |c, a| Ok(array(Name, searched(c, a.bool(0)?)))).stable(),
-    f(2077, "current_setting", &[Text], Text, |c, a| setting(c, a.text(0)?).ok_or_else(|| unknown(a))).stable(),
+    f(1402, "current_schema", &[], Name, |c, _| Ok(searched(c, false).into_iter().next().unwrap_or_default())).stable().cheap(),
+    f(1403, "current_schemas", &[Bool], NameArray, |c, a| Ok(array(Name, searched(c, a.bool(0)?)))).stable().cheap(),
+    f(2077, "current_setting", &[Text], Text, |c, a| setting(c, a.text(0)?).ok_or_else(|| unknown(a))).stable().cheap(),
     f(3294, "current_setting", &[Text, Bool], Text, |c, a| match setting(c, a.text(0)?) {
         None if !a.bool(1)? => Err(unknown(a)),
         found => Ok(found.unwrap_or_default()),
-    }).stable(),
-    f(2078, "set_config", &[Text, Text, Bool], Text, set_config).volatile().lax(),
+    }).stable().cheap(),
+    f(2078, "set_config", &[Text, Text, Bool], Text, set_config).volatile().lax().cheap(),
     f(817, "current_query", &[], Text, |c, _| Ok(own(c).map_or(Datum::Null, |session| Datum::text(session.query)))).volatile(),
     f(6240, "pg_settings_get_flags", &[Text], TextArray, |c, a| {
         Ok(setting(c, a.text(0)?).map_or(Datum::Null, |_| array(Text, Vec::new())))
     }).stable(),
-    f(2026, "pg_backend_pid", &[], Int4, |c, _| Ok(Datum::Int4(c.settings.backend_pid))).stable(),
-    f(810, "pg_client_encoding", &[], Name, |c, _| Ok(Datum::text(c.settings.encoding.name()))).stable(),
+    f(2026, "pg_backend_pid", &[], Int4, |c, _| Ok(Datum::Int4(c.settings.backend_pid))).stable().cheap(),
+    f(810, "pg_client_encoding", &[], Name, |c, _| Ok(Datum::text(c.settings.encoding.name()))).stable().cheap(),
     f(1039, "getdatabaseencoding", &[], Name, |_, _| Ok(Datum::text("UTF8"))).stable(),
     f(1597, "pg_encoding_to_char", &[Int4], Name, |_, a| {
         Ok(Datum::text(Encoding::from_number(a.int4(0)?).map_or("", Encoding::name)))
@@ -46,14 +46,14 @@ static FUNCTIONS: &[ScalarFunction] = &[
         let encoding = Encoding::from_number(a.int4(0)?);
         Ok(encoding.map_or(Datum::Null, |it| Datum::Int4(it.character_bytes_max())))
     }),
-    f(3810, "pg_is_in_recovery", &[], Bool, |c, _| Ok(Datum::Bool(system(c).state().is_replica()))).volatile(),
+    f(3810, "pg_is_in_recovery", &[], Bool, |c, _| Ok(Datum::Bool(system(c).state().is_replica()))).volatile().cheap(),
     f(3073, "pg_is_wal_replay_paused", &[], Bool, |_, _| Ok(Datum::Bool(false))).volatile(),
-    f(2560, "pg_postmaster_start_time", &[], TimestampTz, |c, _| Ok(Datum::TimestampTz(system(c).state().started_at()))).stable(),
+    f(2560, "pg_postmaster_start_time", &[], TimestampTz, |c, _| Ok(Datum::TimestampTz(system(c).state().started_at()))).stable().cheap(),
     f(2034, "pg_conf_load_time", &[], TimestampTz, |c, _| Ok(Datum::TimestampTz(system(c).state().configured_at()))).stable(),
     f(2621, "pg_reload_conf", &[], Bool, |c, _| reload(c)).volatile(),
     f(315, "pg_jit_available", &[], Bool, |_, _| Ok(Datum::Bool(false))).volatile(),
-    f(2943, "txid_current", &[], Int8, |c, _| Ok(Datum::Int8(c.transaction_time))).stable(),
-    f(5059, "pg_current_xact_id", &[], Xid8, |c, _| Ok(Datum::Int8(c.transaction_time))).stable(),
+    f(2943, "txid_current", &[], Int8, |c, _| Ok(Datum::Int8(c.transaction_time))).stable().cheap(),
+    f(5059, "pg_current_xact_id", &[], Xid8, |c, _| Ok(Datum::Int8(c.transaction_time))).stable().cheap(),
     f(3348, "txid_current_if_assigned", &[], Int8, |_, _| Ok(Datum::Null)).stable(),
     f(5060, "pg_current_xact_id_if_assigned", &[], Xid8, |_, _| Ok(Datum::Null)).stable(),
     f(1181, "age", &[Xid], Int4, |_, _| Ok(Datum::Int4(0))).stable(),
@@ -70,7 +70,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2855, "pg_is_other_temp_schema", &[Oid], Bool, |_, _| Ok(Datum::Bool(false))).stable(),
     f(3163, "pg_trigger_depth", &[], Int4, |_, _| Ok(Datum::Int4(0))).stable(),
     f(2230, "pg_stat_clear_snapshot", &[], Void, |_, _| Ok(Datum::Null)).volatile(),
-    f(3036, "pg_notify", &[Text, Text], Void, notify).volatile().lax(),
+    f(3036, "pg_notify", &[Text, Text], Void, notify).volatile().lax().cheap(),
     f(3296, "pg_notification_queue_usage", &[], Float8, |_, _| Ok(Datum::Float8(0.0))).volatile(),
     f(3800, "pg_current_logfile", &[], Text, |_, _| Ok(Datum::Null)).volatile(),
 ];

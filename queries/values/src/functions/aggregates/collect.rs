@@ -6,8 +6,11 @@ use crate::PgType::{self, *};
 use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState, bail};
 use crate::functions::define::aggregate;
+use crate::functions::estimate::{as_json, as_jsonb};
+use crate::functions::output::Allowance;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 use crate::json::{self, build};
+use crate::size::{heap_bytes, json_bytes};
 use crate::text::into_string;
 use crate::{ArrayValue, Datum};
 
@@ -86,7 +89,7 @@ struct Elements {
 impl Accumulator for Elements {
     fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
         let value = arguments.first().cloned().unwrap_or_default();
-        self.bytes += size_of::<Datum>() + value.bytes();
+        self.bytes += size_of::<Datum>() + heap_bytes(&value);
         self.values.push(value);
         Ok(())
     }
@@ -136,7 +139,7 @@ impl Accumulator for Arrays {
             Some(_) => {}
         }
         self.bytes +=
-            array.elements.iter().map(|it| size_of::<Datum>() + it.bytes()).sum::<usize>();
+            array.elements.iter().map(|it| size_of::<Datum>() + heap_bytes(it)).sum::<usize>();
         self.elements.extend(array.elements.iter().cloned());
         self.count += 1;
         Ok(())
@@ -152,22 +155,6 @@ impl Accumulator for Arrays {
 
     fn bytes(&self) -> usize {
         self.bytes
-    }
-}
-
-impl Datum {
-    /// Estimates the heap memory that a value holds, in bytes.
-    pub(crate) fn bytes(&self) -> usize {
-        match self {
-            Self::Text(it) if it.is_heap_allocated() => it.len(),
-            Self::Bytea(it) => it.len(),
-            Self::Json(it) => it.len(),
-            Self::Numeric(_) => 48,
-            Self::Jsonb(_) => 128,
-            Self::Array(it) => it.elements.iter().map(|it| size_of::<Self>() + it.bytes()).sum(),
-            Self::Record(it) => it.iter().map(|(_, it)| size_of::<Self>() + it.bytes()).sum(),
-            _ => 0,
-        }
     }
 }
 
@@ -189,6 +176,7 @@ impl Accumulator for JsonArray {
             }
         }
         let value = arguments.first().unwrap_or(&Datum::Null);
+        let _allowance = cover(context, as_json(arguments))?;
         build::write_json(value, self.ty, &context.settings, &mut self.text)
     }
 
@@ -209,13 +197,16 @@ impl Accumulator for JsonArray {
 struct JsonbArray {
     ty: PgType,
     items: Option<Vec<crate::Jsonb>>,
+    bytes: usize,
 }
 
 impl Accumulator for JsonbArray {
     fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
         let value = arguments.first().unwrap_or(&Datum::Null);
+        let _allowance = cover(context, as_jsonb(arguments))?;
         let item = build::to_jsonb(value, self.ty, context)?;
         json::check_member_depth(&item)?;
+        self.bytes += json_bytes(&item);
         self.items.get_or_insert_default().push(item);
         Ok(())
     }
@@ -228,7 +219,7 @@ impl Accumulator for JsonbArray {
     }
 
     fn bytes(&self) -> usize {
-        self.items.as_ref().map_or(0, |items| items.len() * 128)
+        self.bytes
     }
 }
 
@@ -245,6 +236,7 @@ impl Accumulator for JsonObject {
         if arguments.null(0) {
             bail!(INVALID_PARAMETER_VALUE, "field name must not be null");
         }
+        let _allowance = cover(context, as_json(arguments))?;
         let settings = &context.settings;
         let key = build::key(&arguments[0], self.types[0], settings)?;
         json::write_string(&key, &mut self.text);
@@ -274,6 +266,7 @@ impl Accumulator for JsonObject {
 struct JsonbObject {
     types: [PgType; 2],
     fields: Option<Vec<(String, crate::Jsonb)>>,
+    bytes: usize,
 }
 
 impl Accumulator for JsonbObject {
@@ -281,11 +274,13 @@ impl Accumulator for JsonbObject {
         if arguments.null(0) {
             bail!(INVALID_PARAMETER_VALUE, "field name must not be null");
         }
+        let _allowance = cover(context, as_jsonb(arguments))?;
         let settings = &context.settings;
         let key = build::key(&arguments[0], self.types[0], settings)?;
         let value =
             build::to_jsonb(arguments.get(1).unwrap_or(&Datum::Null), self.types[1], context)?;
         json::check_member_depth(&value)?;
+        self.bytes += size_of::<String>() + key.len() + json_bytes(&value);
         self.fields.get_or_insert_default().push((key, value));
         Ok(())
     }
@@ -298,8 +293,15 @@ impl Accumulator for JsonbObject {
     }
 
     fn bytes(&self) -> usize {
-        self.fields.as_ref().map_or(0, |fields| fields.len() * 160)
+        self.bytes
     }
+}
+
+/// Draws on the node's memory while a row is converted. The executor counts the state afterwards.
+fn cover(context: &EvalContext, bytes: Result<usize>) -> Result<Allowance> {
+    let mut allowance = Allowance::default();
+    allowance.cover(context, bytes?)?;
+    Ok(allowance)
 }
 
 fn ty(types: &[PgType], place: usize) -> PgType {
@@ -322,7 +324,7 @@ pub(super) static FUNCTIONS: &[AggregateFunction] = &[
     aggregate(2335, "array_agg", &[AnyNonArray], AnyArray, |types| Box::new(Elements { element: ty(types, 0), values: vec![], bytes: 0 })).lax(),
     aggregate(4053, "array_agg", &[AnyArray], AnyArray, arrays).lax(),
     aggregate(3175, "json_agg", &[AnyElement], Json, |types| Box::new(JsonArray { ty: ty(types, 0), text: vec![] })).lax(),
-    aggregate(3267, "jsonb_agg", &[AnyElement], Jsonb, |types| Box::new(JsonbArray { ty: ty(types, 0), items: None })).lax(),
+    aggregate(3267, "jsonb_agg", &[AnyElement], Jsonb, |types| Box::new(JsonbArray { ty: ty(types, 0), items: None, bytes: 0 })).lax(),
     aggregate(3197, "json_object_agg", &[Any, Any], Json, |types| Box::new(JsonObject { types: pair(types), text: vec![] })).lax(),
-    aggregate(3270, "jsonb_object_agg", &[Any, Any], Jsonb, |types| Box::new(JsonbObject { types: pair(types), fields: None })).lax(),
+    aggregate(3270, "jsonb_object_agg", &[Any, Any], Jsonb, |types| Box::new(JsonbObject { types: pair(types), fields: None, bytes: 0 })).lax(),
 ];

@@ -88,7 +88,7 @@ impl Accumulator for Percentile {
         if self.values.is_empty() {
             self.fraction = fraction.clone();
         }
-        self.bytes += size_of::<Datum>() + value.bytes();
+        self.bytes += size_of::<Datum>() + crate::size::heap_bytes(value);
         self.values.push(value.clone());
         Ok(())
     }

@@ -6,7 +6,7 @@ use super::{flat, flat_from, subscripts};
 use crate::PgType::{self, *};
 use crate::error::{Result, SqlError, bail, error};
 use crate::functions::arguments::{Typed, typed};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction, limit};
 use crate::size::heap_bytes;
 use crate::text::{ELEMENTS_MAX, check_bounds, too_large};
@@ -176,11 +176,11 @@ fn trim(array: &ArrayValue, count: i32) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(378, "array_append", &[AnyCompatibleArray, AnyCompatible], AnyCompatibleArray, |_, a| append(a)).typed().lax(),
     f(379, "array_prepend", &[AnyCompatible, AnyCompatibleArray], AnyCompatibleArray, |_, a| prepend(a)).typed().lax(),
     f(383, "array_cat", &[AnyCompatibleArray, AnyCompatibleArray], AnyCompatibleArray, |_, a| concat(&a[0], &a[1])).lax(),
     f(1193, "array_fill", &[AnyElement, Int4Array], AnyArray, |_, a| fill(a)).typed().lax().enlarging(filled_bytes),
     f(1286, "array_fill", &[AnyElement, Int4Array, Int4Array], AnyArray, |_, a| fill(a)).typed().lax().enlarging(filled_bytes),
     f(6172, "trim_array", &[AnyArray, Int4], AnyArray, |_, a| trim(a.array(0)?, a.int4(1)?)),
-];
+]);

@@ -2,7 +2,7 @@
 
 use crate::PgType::*;
 use crate::error::Result;
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{ArrayValue, Datum};
 
@@ -35,11 +35,11 @@ fn dimensions(array: &ArrayValue) -> Datum {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(2176, "array_length", &[AnyArray, Int4], Int4, |_, a| of_dimension(a, |count, _| length(count))),
     f(2091, "array_lower", &[AnyArray, Int4], Int4, |_, a| of_dimension(a, |_, lower| i64::from(lower))),
     f(2092, "array_upper", &[AnyArray, Int4], Int4, |_, a| of_dimension(a, |count, lower| i64::from(lower) + length(count) - 1)),
     f(748, "array_ndims", &[AnyArray], Int4, |_, a| Ok(match a.array(0)?.dimensions.len() { 0 => Datum::Null, count => int(length(count)) })),
     f(747, "array_dims", &[AnyArray], Text, |_, a| Ok(dimensions(a.array(0)?))),
     f(3179, "cardinality", &[AnyArray], Int4, |_, a| Ok(int(length(a.array(0)?.elements.len())))),
-];
+]);

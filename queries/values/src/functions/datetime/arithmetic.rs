@@ -10,7 +10,7 @@ use crate::datetime::arithmetic::{
 };
 use crate::datetime::{DATE_RANGE, DAY};
 use crate::error::{Result, SqlError, division_by_zero};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval};
 
@@ -139,7 +139,7 @@ fn overlaps(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(1141, "date_pli", &[Date, Int4], Date, |_, a| date_plus(a.date(0)?, i64::from(a.int4(1)?))),
     f(2550, "integer_pl_date", &[Int4, Date], Date, |_, a| date_plus(a.date(1)?, i64::from(a.int4(0)?))),
     f(1142, "date_mii", &[Date, Int4], Date, |_, a| date_plus(a.date(0)?, -i64::from(a.int4(1)?))),
@@ -198,7 +198,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1310, "overlaps", &[Time, Time, Time, PgType::Interval], Bool, overlaps).lax(),
     f(1311, "overlaps", &[Time, PgType::Interval, Time, Time], Bool, overlaps).lax(),
     f(1271, "overlaps", &[TimeTz, TimeTz, TimeTz, TimeTz], Bool, overlaps).lax(),
-];
+]);
 
 /// Returns the `timestamptz` at which a date begins in the session's time zone.
 pub(super) fn midnight(context: &EvalContext, date: i32) -> Result<i64> {

@@ -9,7 +9,7 @@ use crate::datetime::arithmetic::{
 };
 use crate::datetime::{DAY, zone};
 use crate::error::{Result, bail};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::typmod::{IntervalFields, places_of_interval};
 use crate::{Datum, Interval};
@@ -80,7 +80,7 @@ fn time_of_day(context: &EvalContext) -> Datum {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(2024, "timestamp", &[Date], Timestamp, |_, a| date_to_timestamp(a.date(0)?).map(Datum::Timestamp)),
     f(1174, "timestamptz", &[Date], TimestampTz, |c, a| midnight(c, a.date(0)?).map(Datum::TimestampTz)).stable(),
     f(2029, "date", &[Timestamp], Date, |_, a| Ok(Datum::Date(day_of(a.timestamp(0)?)))),
@@ -105,4 +105,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2648, "statement_timestamp", &[], TimestampTz, |c, _| Ok(Datum::TimestampTz(c.statement_time))).stable(),
     f(2649, "clock_timestamp", &[], TimestampTz, |c, _| Ok(Datum::TimestampTz(c.sources.now_microseconds()))).volatile(),
     f(274, "timeofday", &[], Text, |c, _| Ok(time_of_day(c))).volatile(),
-];
+]);

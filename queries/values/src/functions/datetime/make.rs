@@ -10,7 +10,7 @@ use crate::datetime::{
     DATE_RANGE, DAY, HOUR, MINUTE, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY, calendar, interval,
 };
 use crate::error::{Result, SqlError, SqlState};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval};
 
@@ -136,7 +136,7 @@ fn to_timestamp(seconds: f64) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(3846, "make_date", &[Int4, Int4, Int4], Date, |_, a| make_date(a.int4(0)?, a.int4(1)?, a.int4(2)?)),
     f(3847, "make_time", &[Int4, Int4, Float8], Time, |_, a| make_time(a.int4(0)?, a.int4(1)?, a.float8(2)?)),
     f(3461, "make_timestamp", &[Int4, Int4, Int4, Int4, Int4, Float8], Timestamp, |_, a| local(a).map(Datum::Timestamp)),
@@ -151,4 +151,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(0, "make_interval", &[Int4, Int4, Int4, Int4, Int4], PgType::Interval, |_, a| make_interval(a)),
     f(0, "make_interval", &[Int4, Int4, Int4, Int4, Int4, Int4], PgType::Interval, |_, a| make_interval(a)),
     f(1158, "to_timestamp", &[Float8], TimestampTz, |_, a| to_timestamp(a.float8(0)?)),
-];
+]);

@@ -11,7 +11,7 @@ use crate::datetime::token::{self, Unit};
 use crate::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
 use crate::error::{Result, SqlError, error};
 use crate::float_casts::to_f64;
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval, Numeric};
 
@@ -269,7 +269,7 @@ fn interval(name: &str, it: Interval) -> Result<FieldValue> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(6202, "extract", &[Text, Timestamp], PgType::Numeric, |_, a| timestamp(a.text(0)?, a.timestamp(1)?)?.numeric()),
     f(6203, "extract", &[Text, TimestampTz], PgType::Numeric, |c, a| timestamp_tz(c, a.text(0)?, a.timestamp_tz(1)?)?.numeric()).stable(),
     f(6199, "extract", &[Text, Date], PgType::Numeric, |_, a| date(a.text(0)?, a.date(1)?)?.numeric()),
@@ -282,4 +282,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1385, "date_part", &[Text, Time], Float8, |_, a| Ok(time(a.text(0)?, a.time(1)?)?.float())),
     f(1273, "date_part", &[Text, TimeTz], Float8, |_, a| Ok(time_tz(a.text(0)?, a.time_tz(1)?)?.float())),
     f(1172, "date_part", &[Text, PgType::Interval], Float8, |_, a| Ok(interval(a.text(0)?, a.interval(1)?)?.float())),
-];
+]);

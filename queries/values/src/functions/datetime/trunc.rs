@@ -11,7 +11,7 @@ use crate::datetime::calendar::{self, Civil};
 use crate::datetime::token::Unit;
 use crate::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
 use crate::error::Result;
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval};
 
@@ -124,9 +124,9 @@ fn interval(name: &str, it: Interval) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(2020, "date_trunc", &[Text, Timestamp], Timestamp, |_, a| timestamp(a.text(0)?, a.timestamp(1)?)),
     f(1217, "date_trunc", &[Text, TimestampTz], TimestampTz, |c, a| with_zone(a.text(0)?, a.timestamp_tz(1)?, session_zone(c))).stable(),
     f(1284, "date_trunc", &[Text, TimestampTz, Text], TimestampTz, |_, a| in_zone(a.text(0)?, a.timestamp_tz(1)?, a.text(2)?)).stable(),
     f(1218, "date_trunc", &[Text, PgType::Interval], PgType::Interval, |_, a| interval(a.text(0)?, a.interval(1)?)),
-];
+]);

@@ -12,7 +12,7 @@ use crate::datetime::abbreviation::{self, Abbreviation};
 use crate::datetime::arithmetic::{checked, is_finite};
 use crate::datetime::{DAY, SECOND, zone};
 use crate::error::{Result, bail, error};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval};
 
@@ -141,11 +141,11 @@ fn time(context: &EvalContext, zone: &NamedZone, (time, west): (i64, i32)) -> Da
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(1159, "timezone", &[Text, TimestampTz], Timestamp, |_, a| to_local(&*zone_of(a.text(0)?)?, a.timestamp_tz(1)?)),
     f(2069, "timezone", &[Text, Timestamp], TimestampTz, |_, a| to_utc(&*zone_of(a.text(0)?)?, a.timestamp(1)?)),
     f(1026, "timezone", &[PgType::Interval, TimestampTz], Timestamp, |_, a| to_local(&zone_of_interval(a.interval(0)?)?, a.timestamp_tz(1)?)),
     f(2070, "timezone", &[PgType::Interval, Timestamp], TimestampTz, |_, a| to_utc(&zone_of_interval(a.interval(0)?)?, a.timestamp(1)?)),
     f(2037, "timezone", &[Text, TimeTz], TimeTz, |c, a| Ok(time(c, &*zone_of(a.text(0)?)?, a.time_tz(1)?))).stable(),
     f(2038, "timezone", &[PgType::Interval, TimeTz], TimeTz, |c, a| Ok(time(c, &zone_of_interval(a.interval(0)?)?, a.time_tz(1)?))),
-];
+]);

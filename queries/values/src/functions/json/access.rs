@@ -6,7 +6,7 @@ use super::{children, part, place, unquoted, unquoted_jsonb};
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
 use crate::error::{Result, invalid};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{ArrayValue, Datum, Jsonb, json};
 
@@ -101,6 +101,7 @@ fn json_path<'a>(c: &EvalContext, text: &'a str, array: &ArrayValue) -> Result<O
     let Some(steps) = path(array) else { return Ok(None) };
     let mut found = text.trim_matches([' ', '\t', '\n', '\r']);
     for step in steps {
+        c.cancel.check()?;
         match in_json(c, found, &JsonAccessor::Either(step))? {
             Some(inner) => found = inner,
             None => return Ok(None),
@@ -199,7 +200,7 @@ fn cast(value: &Jsonb, ty: PgType) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(3478, "jsonb_object_field", &[Jsonb, Text], Jsonb, |_, a| Ok(jsonb_step(a.jsonb(0)?, &JsonAccessor::Key(a.text(1)?)))),
     f(3214, "jsonb_object_field_text", &[Jsonb, Text], Text, |_, a| Ok(jsonb_step_text(a.jsonb(0)?, &JsonAccessor::Key(a.text(1)?)))),
     f(3215, "jsonb_array_element", &[Jsonb, Int4], Jsonb, |_, a| Ok(jsonb_step(a.jsonb(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?))))),
@@ -223,4 +224,4 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3453, "float4", &[Jsonb], Float4, |_, a| cast(a.jsonb(0)?, Float4)),
     f(2580, "float8", &[Jsonb], Float8, |_, a| cast(a.jsonb(0)?, Float8)),
     f(3449, "numeric", &[Jsonb], Numeric, |_, a| cast(a.jsonb(0)?, Numeric)),
-];
+]);

@@ -4,7 +4,8 @@ use crate::PgType::{self, *};
 use crate::context::{EvalContext, Settings};
 use crate::error::{Result, SqlError, SqlState, error, invalid};
 use crate::functions::arguments::{Typed, typed};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
+use crate::functions::estimate::{as_json, as_jsonb};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::json::{self, build};
 use crate::text::into_string;
@@ -215,23 +216,23 @@ fn jsonb_object(a: &[Datum]) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
-    f(3176, "to_json", &[AnyElement], Json, to_json).typed().stable(),
-    f(3787, "to_jsonb", &[AnyElement], Jsonb, to_jsonb).typed().stable(),
-    f(3155, "row_to_json", &[Record], Json, |c, a| top_to_json(c, a, false)).stable(),
-    f(3156, "row_to_json", &[Record, Bool], Json, |c, a| top_to_json(c, a, a.bool(1)?)).stable(),
-    f(3153, "array_to_json", &[AnyArray], Json, |c, a| top_to_json(c, a, false)).stable(),
-    f(3154, "array_to_json", &[AnyArray, Bool], Json, |c, a| top_to_json(c, a, a.bool(1)?)).stable(),
-    f(3200, "json_build_object", &[Any], Json, json_build_object).typed().lax().stable().variadic(),
+static FUNCTIONS: &[ScalarFunction] = &cheap([
+    f(3176, "to_json", &[AnyElement], Json, to_json).typed().stable().enlarging(as_json),
+    f(3787, "to_jsonb", &[AnyElement], Jsonb, to_jsonb).typed().stable().enlarging(as_jsonb),
+    f(3155, "row_to_json", &[Record], Json, |c, a| top_to_json(c, a, false)).stable().enlarging(as_json),
+    f(3156, "row_to_json", &[Record, Bool], Json, |c, a| top_to_json(c, a, a.bool(1)?)).stable().enlarging(as_json),
+    f(3153, "array_to_json", &[AnyArray], Json, |c, a| top_to_json(c, a, false)).stable().enlarging(as_json),
+    f(3154, "array_to_json", &[AnyArray, Bool], Json, |c, a| top_to_json(c, a, a.bool(1)?)).stable().enlarging(as_json),
+    f(3200, "json_build_object", &[Any], Json, json_build_object).typed().lax().stable().variadic().enlarging(as_json),
     f(3201, "json_build_object", &[], Json, |_, _| Ok(Datum::Json("{}".into()))).lax().stable(),
-    f(3273, "jsonb_build_object", &[Any], Jsonb, jsonb_build_object).typed().lax().stable().variadic(),
+    f(3273, "jsonb_build_object", &[Any], Jsonb, jsonb_build_object).typed().lax().stable().variadic().enlarging(as_jsonb),
     f(3274, "jsonb_build_object", &[], Jsonb, |_, _| Ok(Datum::Jsonb(json::object(vec![]).into()))).lax().stable(),
-    f(3198, "json_build_array", &[Any], Json, json_build_array).typed().lax().stable().variadic(),
+    f(3198, "json_build_array", &[Any], Json, json_build_array).typed().lax().stable().variadic().enlarging(as_json),
     f(3199, "json_build_array", &[], Json, |_, _| Ok(Datum::Json("[]".into()))).lax().stable(),
-    f(3271, "jsonb_build_array", &[Any], Jsonb, jsonb_build_array).typed().lax().stable().variadic(),
+    f(3271, "jsonb_build_array", &[Any], Jsonb, jsonb_build_array).typed().lax().stable().variadic().enlarging(as_jsonb),
     f(3272, "jsonb_build_array", &[], Jsonb, |_, _| Ok(Datum::Jsonb(Jsonb::Array(vec![]).into()))).lax().stable(),
-    f(3202, "json_object", &[TextArray], Json, |_, a| json_object(a)),
-    f(3203, "json_object", &[TextArray, TextArray], Json, |_, a| json_object(a)),
-    f(3263, "jsonb_object", &[TextArray], Jsonb, |_, a| jsonb_object(a)),
-    f(3264, "jsonb_object", &[TextArray, TextArray], Jsonb, |_, a| jsonb_object(a)),
-];
+    f(3202, "json_object", &[TextArray], Json, |_, a| json_object(a)).enlarging(as_json),
+    f(3203, "json_object", &[TextArray, TextArray], Json, |_, a| json_object(a)).enlarging(as_json),
+    f(3263, "jsonb_object", &[TextArray], Jsonb, |_, a| jsonb_object(a)).enlarging(as_jsonb),
+    f(3264, "jsonb_object", &[TextArray, TextArray], Jsonb, |_, a| jsonb_object(a)).enlarging(as_jsonb),
+]);

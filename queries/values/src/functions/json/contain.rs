@@ -3,7 +3,7 @@
 use crate::PgType::{Bool, Jsonb as JsonbType, Text, TextArray};
 use crate::context::Cancel;
 use crate::error::Result;
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Jsonb, json};
 
@@ -73,10 +73,10 @@ fn keys(a: &[Datum]) -> Result<Vec<&str>> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(4046, "jsonb_contains", &[JsonbType, JsonbType], Bool, |c, a| contains_at_top(&c.cancel, a.jsonb(0)?, a.jsonb(1)?)),
     f(4050, "jsonb_contained", &[JsonbType, JsonbType], Bool, |c, a| contains_at_top(&c.cancel, a.jsonb(1)?, a.jsonb(0)?)),
     f(4047, "jsonb_exists", &[JsonbType, Text], Bool, |_, a| Ok(Datum::Bool(exists(a.jsonb(0)?, a.text(1)?)))),
     f(4048, "jsonb_exists_any", &[JsonbType, TextArray], Bool, |c, a| has_key_where(&c.cancel, a, true).map(Datum::Bool)),
     f(4049, "jsonb_exists_all", &[JsonbType, TextArray], Bool, |c, a| has_key_where(&c.cancel, a, false).map(|is_missing| Datum::Bool(!is_missing))),
-];
+]);

@@ -5,6 +5,7 @@ use crate::PgType::{Json, Jsonb as JsonbType, Text};
 use crate::context::EvalContext;
 use crate::error::{Result, invalid};
 use crate::functions::define::{RowIterator, rows};
+use crate::functions::output::ListOutput;
 use crate::functions::{Arguments, FunctionTable, SetFunction};
 use crate::{Datum, Jsonb};
 
@@ -17,8 +18,17 @@ enum Form {
     Text,
 }
 
-fn stream(found: Vec<Vec<Datum>>) -> RowIterator {
-    Box::new(found.into_iter().map(Ok))
+/// Collects values into rows of `width` columns.
+fn collect(
+    c: &EvalContext,
+    width: usize,
+    values: impl Iterator<Item = Result<Datum>>,
+) -> Result<RowIterator> {
+    let mut rows = ListOutput::new(c);
+    for value in values {
+        rows.push(value?)?;
+    }
+    Ok(rows.into_rows(width))
 }
 
 fn jsonb_value(value: &Jsonb, form: Form) -> Datum {
@@ -35,12 +45,12 @@ fn json_value(text: &str, form: Form) -> Result<Datum> {
     })
 }
 
-fn jsonb_each(value: &Jsonb, form: Form, function: &str) -> Result<RowIterator> {
+fn jsonb_each(c: &EvalContext, value: &Jsonb, form: Form, function: &str) -> Result<RowIterator> {
     let Jsonb::Object(fields) = value else {
         return Err(invalid(format!("cannot call {function} on a non-object")));
     };
-    let row = |(key, value): (&String, &Jsonb)| vec![Datum::text(key), jsonb_value(value, form)];
-    Ok(stream(fields.iter().map(row).collect()))
+    let row = |(key, value): (&String, &Jsonb)| [Datum::text(key), jsonb_value(value, form)];
+    collect(c, 2, fields.iter().flat_map(row).map(Ok))
 }
 
 fn json_each(c: &EvalContext, text: &str, form: Form) -> Result<RowIterator> {
@@ -50,16 +60,14 @@ fn json_each(c: &EvalContext, text: &str, form: Form) -> Result<RowIterator> {
         None => return Err(invalid("cannot deconstruct a scalar".to_owned())),
     };
     let row = |(key, (start, end)): &(String, (usize, usize))| {
-        Ok(vec![Datum::text(key), json_value(&text[*start..*end], form)?])
+        [Ok(Datum::text(key)), json_value(&text[*start..*end], form)]
     };
-    Ok(stream(found.items.iter().map(row).collect::<Result<_>>()?))
+    collect(c, 2, found.items.iter().flat_map(row))
 }
 
-fn jsonb_elements(value: &Jsonb, form: Form) -> Result<RowIterator> {
+fn jsonb_elements(c: &EvalContext, value: &Jsonb, form: Form) -> Result<RowIterator> {
     match value {
-        Jsonb::Array(items) => {
-            Ok(stream(items.iter().map(|it| vec![jsonb_value(it, form)]).collect()))
-        }
+        Jsonb::Array(items) => collect(c, 1, items.iter().map(|it| Ok(jsonb_value(it, form)))),
         Jsonb::Object(_) => Err(invalid("cannot extract elements from an object".to_owned())),
         _ => Err(invalid("cannot extract elements from a scalar".to_owned())),
     }
@@ -71,17 +79,13 @@ fn json_elements(c: &EvalContext, text: &str, form: Form, function: &str) -> Res
         Some(_) => return Err(invalid(format!("cannot call {function} on a non-array"))),
         None => return Err(invalid(format!("cannot call {function} on a scalar"))),
     };
-    let row = |(_, (start, end)): &(String, (usize, usize))| {
-        Ok(vec![json_value(&text[*start..*end], form)?])
-    };
-    Ok(stream(found.items.iter().map(row).collect::<Result<_>>()?))
+    let row = |(_, (start, end)): &(String, (usize, usize))| json_value(&text[*start..*end], form);
+    collect(c, 1, found.items.iter().map(row))
 }
 
-fn jsonb_keys(value: &Jsonb) -> Result<RowIterator> {
+fn jsonb_keys(c: &EvalContext, value: &Jsonb) -> Result<RowIterator> {
     match value {
-        Jsonb::Object(fields) => {
-            Ok(stream(fields.keys().map(|key| vec![Datum::text(key)]).collect()))
-        }
+        Jsonb::Object(fields) => collect(c, 1, fields.keys().map(|key| Ok(Datum::text(key)))),
         Jsonb::Array(_) => Err(invalid("cannot call jsonb_object_keys on an array".to_owned())),
         _ => Err(invalid("cannot call jsonb_object_keys on a scalar".to_owned())),
     }
@@ -90,7 +94,7 @@ fn jsonb_keys(value: &Jsonb) -> Result<RowIterator> {
 fn json_keys(c: &EvalContext, text: &str) -> Result<RowIterator> {
     match children(c, text)? {
         Some(found) if found.object => {
-            Ok(stream(found.items.into_iter().map(|(key, _)| vec![Datum::from(key)]).collect()))
+            collect(c, 1, found.items.into_iter().map(|(key, _)| Ok(Datum::from(key))))
         }
         Some(_) => Err(invalid("cannot call json_object_keys on an array".to_owned())),
         None => Err(invalid("cannot call json_object_keys on a scalar".to_owned())),
@@ -99,14 +103,14 @@ fn json_keys(c: &EvalContext, text: &str) -> Result<RowIterator> {
 
 #[rustfmt::skip]
 static FUNCTIONS: &[SetFunction] = &[
-    rows(3208, "jsonb_each", &[JsonbType], &[("key", Text), ("value", JsonbType)], |_, a| jsonb_each(a.jsonb(0)?, Form::Json, "jsonb_each")),
-    rows(3932, "jsonb_each_text", &[JsonbType], &[("key", Text), ("value", Text)], |_, a| jsonb_each(a.jsonb(0)?, Form::Text, "jsonb_each_text")),
-    rows(3958, "json_each", &[Json], &[("key", Text), ("value", Json)], |c, a| json_each(c, a.json(0)?, Form::Json)),
-    rows(3959, "json_each_text", &[Json], &[("key", Text), ("value", Text)], |c, a| json_each(c, a.json(0)?, Form::Text)),
-    rows(3219, "jsonb_array_elements", &[JsonbType], &[("value", JsonbType)], |_, a| jsonb_elements(a.jsonb(0)?, Form::Json)),
-    rows(3465, "jsonb_array_elements_text", &[JsonbType], &[("value", Text)], |_, a| jsonb_elements(a.jsonb(0)?, Form::Text)),
-    rows(3955, "json_array_elements", &[Json], &[("value", Json)], |c, a| json_elements(c, a.json(0)?, Form::Json, "json_array_elements")),
-    rows(3969, "json_array_elements_text", &[Json], &[("value", Text)], |c, a| json_elements(c, a.json(0)?, Form::Text, "json_array_elements_text")),
-    rows(3931, "jsonb_object_keys", &[JsonbType], &[("", Text)], |_, a| jsonb_keys(a.jsonb(0)?)),
-    rows(3957, "json_object_keys", &[Json], &[("", Text)], |c, a| json_keys(c, a.json(0)?)),
+    rows(3208, "jsonb_each", &[JsonbType], &[("key", Text), ("value", JsonbType)], |c, a| jsonb_each(c, a.jsonb(0)?, Form::Json, "jsonb_each")).cheap(),
+    rows(3932, "jsonb_each_text", &[JsonbType], &[("key", Text), ("value", Text)], |c, a| jsonb_each(c, a.jsonb(0)?, Form::Text, "jsonb_each_text")).cheap(),
+    rows(3958, "json_each", &[Json], &[("key", Text), ("value", Json)], |c, a| json_each(c, a.json(0)?, Form::Json)).cheap(),
+    rows(3959, "json_each_text", &[Json], &[("key", Text), ("value", Text)], |c, a| json_each(c, a.json(0)?, Form::Text)).cheap(),
+    rows(3219, "jsonb_array_elements", &[JsonbType], &[("value", JsonbType)], |c, a| jsonb_elements(c, a.jsonb(0)?, Form::Json)).cheap(),
+    rows(3465, "jsonb_array_elements_text", &[JsonbType], &[("value", Text)], |c, a| jsonb_elements(c, a.jsonb(0)?, Form::Text)).cheap(),
+    rows(3955, "json_array_elements", &[Json], &[("value", Json)], |c, a| json_elements(c, a.json(0)?, Form::Json, "json_array_elements")).cheap(),
+    rows(3969, "json_array_elements_text", &[Json], &[("value", Text)], |c, a| json_elements(c, a.json(0)?, Form::Text, "json_array_elements_text")).cheap(),
+    rows(3931, "jsonb_object_keys", &[JsonbType], &[("", Text)], |c, a| jsonb_keys(c, a.jsonb(0)?)).cheap(),
+    rows(3957, "json_object_keys", &[Json], &[("", Text)], |c, a| json_keys(c, a.json(0)?)).cheap(),
 ];

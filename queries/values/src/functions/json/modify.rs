@@ -1,12 +1,15 @@
 //! Functions that modify or reformat `jsonb`: `||`, `-`, `#-`, `jsonb_set`, `jsonb_insert`, `jsonb_strip_nulls` and
 //! `jsonb_pretty`.
 
+use std::collections::BTreeSet;
+
 use super::place;
 use crate::PgType::{Bool, Int4, Json, Jsonb as JsonbType, Text, TextArray};
 use crate::context::{EvalContext, Meter};
 use crate::error::{Result, SqlError, SqlState, error, invalid};
-use crate::functions::define::f;
-use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
+use crate::functions::define::{cheap, f};
+use crate::functions::estimate::json_string_bytes;
+use crate::functions::output::TextOutput;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::json::Event;
 use crate::text::into_string;
@@ -23,15 +26,20 @@ fn concat(left: &Jsonb, right: &Jsonb) -> Jsonb {
         let fields = left.iter().chain(right).map(|(key, value)| (key.clone(), value.clone()));
         return json::object(fields.collect());
     }
-    let items = |value: &Jsonb| match value {
-        Jsonb::Array(items) => items.clone(),
-        other => vec![other.clone()],
-    };
-    Jsonb::Array([items(left), items(right)].concat())
+    Jsonb::Array(as_items(left).iter().chain(as_items(right)).cloned().collect())
+}
+
+/// Returns the items of an array, or any other value as a single item.
+fn as_items(value: &Jsonb) -> &[Jsonb] {
+    match value {
+        Jsonb::Array(items) => items,
+        other => std::slice::from_ref(other),
+    }
 }
 
 fn delete_keys(value: &Jsonb, keys: &[&str]) -> Result<Datum> {
-    let wanted = |key: &str| keys.contains(&key);
+    let keys: BTreeSet<&str> = keys.iter().copied().collect();
+    let wanted = |key: &str| keys.contains(key);
     Ok(b(match value {
         Jsonb::Object(fields) => {
             let kept = fields.iter().filter(|(key, _)| !wanted(key));
@@ -291,48 +299,47 @@ fn strip_text(context: &EvalContext, text: &str) -> Result<String> {
 }
 
 /// Writes one field or element per line, indented by four spaces per level.
-fn pretty(value: &Jsonb, level: usize, out: &mut Vec<u8>) -> Result<()> {
-    let line = |level: usize, out: &mut Vec<u8>| {
-        out.push(b'\n');
-        out.resize(out.len() + level * 4, b' ');
-        if out.len() > VALUE_BYTES_MAX { Err(too_long()) } else { Ok(()) }
+fn pretty(value: &Jsonb, level: usize, out: &mut TextOutput<'_>) -> Result<()> {
+    let line = |level: usize, before: &str, out: &mut TextOutput<'_>| {
+        out.push(before)?;
+        out.push_spaces(level * 4)
     };
+    let separator = |place: usize| if place > 0 { ",\n" } else { "\n" };
+
     match value {
         Jsonb::Object(fields) => {
-            out.push(b'{');
+            out.push("{")?;
             for (place, (key, value)) in fields.iter().enumerate() {
-                if place > 0 {
-                    out.push(b',');
-                }
-                line(level + 1, out)?;
-                json::write_string(key, out);
-                out.extend_from_slice(b": ");
+                line(level + 1, separator(place), out)?;
+                json::write_string(key, out.reserve(json_string_bytes(key, 1))?);
+                out.push(": ")?;
                 pretty(value, level + 1, out)?;
             }
-            line(level, out)?;
-            out.push(b'}');
+            line(level, "\n", out)?;
+            out.push("}")
         }
         Jsonb::Array(items) => {
-            out.push(b'[');
+            out.push("[")?;
             for (place, item) in items.iter().enumerate() {
-                if place > 0 {
-                    out.push(b',');
-                }
-                line(level + 1, out)?;
+                line(level + 1, separator(place), out)?;
                 pretty(item, level + 1, out)?;
             }
-            line(level, out)?;
-            out.push(b']');
+            line(level, "\n", out)?;
+            out.push("]")
         }
-        scalar => json::write(scalar, out),
+        Jsonb::Number(number) => out.push(number.as_str()),
+        scalar => {
+            let bytes = scalar.as_str().map_or(0, |text| json_string_bytes(text, 1));
+            json::write(scalar, out.reserve(bytes)?);
+            Ok(())
+        }
     }
-    Ok(())
 }
 
-fn pretty_text(value: &Jsonb) -> Result<Datum> {
-    let mut out = Vec::new();
-    pretty(value, 0, &mut out)?;
-    Ok(Datum::text(String::from_utf8_lossy(&out)))
+fn pretty_text(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
+    let mut out = TextOutput::new(context);
+    pretty(arguments.jsonb(0)?, 0, &mut out)?;
+    Ok(out.finish())
 }
 
 /// Returns the non-null strings, given as one array or as separate arguments.
@@ -351,7 +358,7 @@ fn texts(values: &[Datum]) -> Vec<&str> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
+static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(3301, "jsonb_concat", &[JsonbType, JsonbType], JsonbType, |_, a| Ok(b(concat(a.jsonb(0)?, a.jsonb(1)?)))),
     f(3302, "jsonb_delete", &[JsonbType, Text], JsonbType, |_, a| delete_keys(a.jsonb(0)?, &[a.text(1)?])),
     f(3343, "jsonb_delete", &[JsonbType, TextArray], JsonbType, |_, a| delete_all(a)).variadic(),
@@ -366,5 +373,5 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(0, "jsonb_insert", &[JsonbType, TextArray, JsonbType], JsonbType, |_, a| insert(a, false)),
     f(3262, "jsonb_strip_nulls", &[JsonbType], JsonbType, |_, a| Ok(b(strip(a.jsonb(0)?)))),
     f(3261, "json_strip_nulls", &[Json], Json, |c, a| Ok(Datum::Json(strip_text(c, a.json(0)?)?.into()))),
-    f(3306, "jsonb_pretty", &[JsonbType], Text, |_, a| pretty_text(a.jsonb(0)?)),
-];
+    f(3306, "jsonb_pretty", &[JsonbType], Text, pretty_text),
+]);

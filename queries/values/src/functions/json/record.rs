@@ -9,8 +9,9 @@ use crate::PgType::{self, Bool, Json, Jsonb as JsonbType, Record};
 use crate::context::{EvalContext, Meter};
 use crate::error::{Result, SqlError, bail, error};
 use crate::functions::define::{RowIterator, rows};
+use crate::functions::output::{Allowance, ListOutput};
 use crate::functions::{CoercionContext, FunctionTable, SetFunction, apply, length_coercion};
-use crate::text::{DIMENSIONS_MAX, ReadContext, read_metered, too_many_dimensions};
+use crate::text::{DIMENSIONS_MAX, Expansion, ReadContext, read_metered, too_many_dimensions};
 use crate::{ArrayValue, Datum, Jsonb, json};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::sets(FUNCTIONS);
@@ -118,6 +119,8 @@ fn value(c: &EvalContext, part: JsonPart<'_>, ty: PgType, typmod: i32, key: &str
     if let Some(element) = ty.element().filter(|_| ty.is_array() && !part.is_string()) {
         return array(c, part, element, typmod, key);
     }
+    let mut allowance = Allowance::default();
+    allowance.cover(c, Expansion::of(ty, &text).bytes)?;
     let found = read_metered(ty, &text, &ReadContext::of(c), &mut Meter::new(c))?;
     match length_coercion(ty, typmod, CoercionContext::Assignment) {
         Some(step) => apply(c, &step, found),
@@ -157,10 +160,11 @@ fn array(
     let mut lengths: Vec<Option<usize>> = vec![None; depth];
     // A stack of the values still to visit, each with its subscripts.
     let mut pending = vec![(part, Vec::<usize>::new())];
-    let mut values = Vec::new();
+    let mut values = ListOutput::new(c);
     while let Some((part, place)) = pending.pop() {
         if place.len() == depth {
-            values.push(value(c, part, element, typmod, key)?);
+            c.cancel.check()?;
+            values.push(value(c, part, element, typmod, key)?)?;
             continue;
         }
         let elements = part.elements(c)?.ok_or_else(|| expected(&place))?;
@@ -176,6 +180,7 @@ fn array(
             pending.push((inner, place));
         }
     }
+    let values = values.finish();
     let dimensions = if values.is_empty() {
         Vec::new()
     } else {
@@ -184,14 +189,22 @@ fn array(
     Ok(Datum::Array(Arc::new(ArrayValue { element, dimensions, elements: values })))
 }
 
-/// Converts an object to a row. Returns `None` if the value is not an object.
-fn row(c: &EvalContext, part: JsonPart<'_>, columns: &[Column]) -> Result<Option<Vec<Datum>>> {
-    let Some(fields) = part.fields(c)? else { return Ok(None) };
-    let cell = |column: &Column| match fields.iter().find(|(key, _)| *key == column.name) {
-        Some((key, part)) => value(c, *part, column.ty, column.typmod, key),
-        None => Ok(Datum::Null),
-    };
-    columns.iter().map(cell).collect::<Result<_>>().map(Some)
+/// Converts an object to a row, and appends it to `out`. Returns `false` if the value is not an object.
+fn row(
+    c: &EvalContext,
+    part: JsonPart<'_>,
+    columns: &[Column],
+    out: &mut ListOutput<'_>,
+) -> Result<bool> {
+    let Some(fields) = part.fields(c)? else { return Ok(false) };
+    for column in columns {
+        c.cancel.check()?;
+        out.push(match fields.iter().find(|(key, _)| *key == column.name) {
+            Some((key, part)) => value(c, *part, column.ty, column.typmod, key)?,
+            None => Datum::Null,
+        })?;
+    }
+    Ok(true)
 }
 
 fn document(argument: &Datum) -> Option<JsonPart<'_>> {
@@ -209,15 +222,12 @@ fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<RowIterator> {
         let nulls = vec![Datum::Null; columns.len()];
         return Ok(Box::new(std::iter::once(Ok(nulls))));
     };
-    let found = row(c, part, &columns)?;
-    let found = match found {
-        Some(found) => found,
-        None if part.is_array(c)? => {
-            bail!(INVALID_PARAMETER_VALUE, "cannot call populate_composite on an array");
-        }
-        None => bail!(INVALID_PARAMETER_VALUE, "cannot call populate_composite on a scalar"),
-    };
-    Ok(Box::new(std::iter::once(Ok(found))))
+    let mut found = ListOutput::new(c);
+    if !row(c, part, &columns, &mut found)? {
+        let what = if part.is_array(c)? { "an array" } else { "a scalar" };
+        bail!(INVALID_PARAMETER_VALUE, "cannot call populate_composite on {what}");
+    }
+    Ok(found.into_rows(columns.len()))
 }
 
 /// Returns one row per element of the JSON array in argument `place`.
@@ -234,13 +244,13 @@ fn several(c: &EvalContext, a: &[Datum], place: usize, function: &str) -> Result
         };
         bail!(INVALID_PARAMETER_VALUE, "cannot call {function} on {what}");
     };
-    let mut found = Vec::with_capacity(elements.len());
+    let mut found = ListOutput::new(c);
     for element in elements {
-        found.push(row(c, element, &columns)?.ok_or_else(|| {
-            error!(INVALID_PARAMETER_VALUE, "argument of {function} must be an array of objects")
-        })?);
+        if !row(c, element, &columns, &mut found)? {
+            bail!(INVALID_PARAMETER_VALUE, "argument of {function} must be an array of objects");
+        }
     }
-    Ok(Box::new(found.into_iter().map(Ok)))
+    Ok(found.into_rows(columns.len()))
 }
 
 #[rustfmt::skip]

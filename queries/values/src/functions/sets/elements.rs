@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::Datum;
 use crate::PgType::*;
+use crate::context::EvalContext;
 use crate::error::Result;
 use crate::functions::arrays::strings::parts;
 use crate::functions::define::{RowIterator, rows};
@@ -34,16 +35,15 @@ fn subscripts(a: &[Datum]) -> Result<RowIterator> {
     })
 }
 
-fn string_parts(a: &[Datum]) -> Result<RowIterator> {
-    let found = parts(a)?.unwrap_or_default();
-    Ok(Box::new(found.into_iter().map(|part| Ok(vec![part]))))
+fn string_parts(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
+    Ok(parts(c, a)?.into_rows(1))
 }
 
 #[rustfmt::skip]
 static FUNCTIONS: &[SetFunction] = &[
-    rows(2331, "unnest", &[AnyArray], &[("", AnyElement)], |_, a| unnest(a)),
-    rows(1192, "generate_subscripts", &[AnyArray, Int4], &[("", Int4)], |_, a| subscripts(a)),
-    rows(1191, "generate_subscripts", &[AnyArray, Int4, Bool], &[("", Int4)], |_, a| subscripts(a)),
-    rows(6160, "string_to_table", &[Text, Text], &[("", Text)], |_, a| string_parts(a)).lax(),
-    rows(6161, "string_to_table", &[Text, Text, Text], &[("", Text)], |_, a| string_parts(a)).lax(),
+    rows(2331, "unnest", &[AnyArray], &[("", AnyElement)], |_, a| unnest(a)).cheap(),
+    rows(1192, "generate_subscripts", &[AnyArray, Int4], &[("", Int4)], |_, a| subscripts(a)).cheap(),
+    rows(1191, "generate_subscripts", &[AnyArray, Int4, Bool], &[("", Int4)], |_, a| subscripts(a)).cheap(),
+    rows(6160, "string_to_table", &[Text, Text], &[("", Text)], string_parts).lax().cheap(),
+    rows(6161, "string_to_table", &[Text, Text, Text], &[("", Text)], string_parts).lax().cheap(),
 ];

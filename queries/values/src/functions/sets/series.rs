@@ -116,12 +116,12 @@ fn moments_tz(context: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
 
 #[rustfmt::skip]
 static FUNCTIONS: &[SetFunction] = &[
-    rows(1066, "generate_series", &[Int4, Int4, Int4], &[("", Int4)], |_, a| series4(a)),
-    rows(1067, "generate_series", &[Int4, Int4], &[("", Int4)], |_, a| series4(a)),
-    rows(1068, "generate_series", &[Int8, Int8, Int8], &[("", Int8)], |_, a| series8(a)),
-    rows(1069, "generate_series", &[Int8, Int8], &[("", Int8)], |_, a| series8(a)),
-    rows(3259, "generate_series", &[Numeric, Numeric, Numeric], &[("", Numeric)], |_, a| numerics(a)),
-    rows(3260, "generate_series", &[Numeric, Numeric], &[("", Numeric)], |_, a| numerics(a)),
-    rows(938, "generate_series", &[Timestamp, Timestamp, Interval], &[("", Timestamp)], |_, a| moments(a.timestamp(0)?, a.timestamp(1)?, a.interval(2)?, None)),
-    rows(939, "generate_series", &[TimestampTz, TimestampTz, Interval], &[("", TimestampTz)], moments_tz),
+    rows(1066, "generate_series", &[Int4, Int4, Int4], &[("", Int4)], |_, a| series4(a)).cheap(),
+    rows(1067, "generate_series", &[Int4, Int4], &[("", Int4)], |_, a| series4(a)).cheap(),
+    rows(1068, "generate_series", &[Int8, Int8, Int8], &[("", Int8)], |_, a| series8(a)).cheap(),
+    rows(1069, "generate_series", &[Int8, Int8], &[("", Int8)], |_, a| series8(a)).cheap(),
+    rows(3259, "generate_series", &[Numeric, Numeric, Numeric], &[("", Numeric)], |_, a| numerics(a)).cheap(),
+    rows(3260, "generate_series", &[Numeric, Numeric], &[("", Numeric)], |_, a| numerics(a)).cheap(),
+    rows(938, "generate_series", &[Timestamp, Timestamp, Interval], &[("", Timestamp)], |_, a| moments(a.timestamp(0)?, a.timestamp(1)?, a.interval(2)?, None)).cheap(),
+    rows(939, "generate_series", &[TimestampTz, TimestampTz, Interval], &[("", TimestampTz)], moments_tz).cheap(),
 ];

@@ -16,7 +16,8 @@ use crate::datetime::arithmetic::is_finite;
 use crate::datetime::calendar::{self, EPOCH_JULIAN};
 use crate::datetime::{DAY, HOUR, MINUTE, Resolution, SECOND, zone};
 use crate::error::{Result, error};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
+use crate::functions::limit::template_bytes;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::{Datum, Interval};
 
@@ -500,8 +501,8 @@ fn to_char(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
-    f(2049, "to_char", &[Timestamp, Text], Text, to_char).stable(),
-    f(1770, "to_char", &[TimestampTz, Text], Text, to_char).stable(),
-    f(1768, "to_char", &[PgType::Interval, Text], Text, to_char).stable(),
-];
+static FUNCTIONS: &[ScalarFunction] = &cheap([
+    f(2049, "to_char", &[Timestamp, Text], Text, to_char).stable().enlarging(template_bytes),
+    f(1770, "to_char", &[TimestampTz, Text], Text, to_char).stable().enlarging(template_bytes),
+    f(1768, "to_char", &[PgType::Interval, Text], Text, to_char).stable().enlarging(template_bytes),
+]);

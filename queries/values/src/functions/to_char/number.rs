@@ -6,8 +6,9 @@ use super::number_template::{NumberKeyword, NumberTemplate};
 use crate::PgType::{self, Float4, Float8, Int4, Int8, Numeric as NumericType, Text};
 use crate::context::EvalContext;
 use crate::error::Result;
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
 use crate::functions::integers::out_of_range;
+use crate::functions::limit::template_bytes;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::numeric::{WHOLE_DIGITS_MAX, digits_of, overflow, power_of_ten};
 use crate::{Datum, Numeric};
@@ -180,11 +181,11 @@ fn to_char(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
-    f(1772, "to_char", &[NumericType, Text], Text, to_char).stable(),
-    f(1773, "to_char", &[Int4, Text], Text, to_char).stable(),
-    f(1774, "to_char", &[Int8, Text], Text, to_char).stable(),
-    f(1775, "to_char", &[Float4, Text], Text, to_char).stable(),
-    f(1776, "to_char", &[Float8, Text], Text, to_char).stable(),
-    f(1777, "to_number", &[Text, Text], NumericType, super::number_read::to_number).stable(),
-];
+static FUNCTIONS: &[ScalarFunction] = &cheap([
+    f(1772, "to_char", &[NumericType, Text], Text, to_char).stable().enlarging(template_bytes),
+    f(1773, "to_char", &[Int4, Text], Text, to_char).stable().enlarging(template_bytes),
+    f(1774, "to_char", &[Int8, Text], Text, to_char).stable().enlarging(template_bytes),
+    f(1775, "to_char", &[Float4, Text], Text, to_char).stable().enlarging(template_bytes),
+    f(1776, "to_char", &[Float8, Text], Text, to_char).stable().enlarging(template_bytes),
+    f(1777, "to_number", &[Text, Text], NumericType, super::number_read::to_number).stable().enlarging(template_bytes),
+]);

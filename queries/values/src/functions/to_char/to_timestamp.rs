@@ -9,7 +9,8 @@ use crate::datetime::arithmetic::{checked, round_to};
 use crate::datetime::calendar::{self, Civil};
 use crate::datetime::{DATE_RANGE, DAY, SECOND, zone};
 use crate::error::{Result, bail, error};
-use crate::functions::define::f;
+use crate::functions::define::{cheap, f};
+use crate::functions::limit::template_bytes;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -78,7 +79,7 @@ fn to_timestamp(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 }
 
 #[rustfmt::skip]
-static FUNCTIONS: &[ScalarFunction] = &[
-    f(1780, "to_date", &[Text, Text], Date, |_, a| to_date(a)).stable(),
-    f(1778, "to_timestamp", &[Text, Text], TimestampTz, to_timestamp).stable(),
-];
+static FUNCTIONS: &[ScalarFunction] = &cheap([
+    f(1780, "to_date", &[Text, Text], Date, |_, a| to_date(a)).stable().enlarging(template_bytes),
+    f(1778, "to_timestamp", &[Text, Text], TimestampTz, to_timestamp).stable().enlarging(template_bytes),
+]);

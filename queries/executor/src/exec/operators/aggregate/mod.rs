@@ -3,7 +3,7 @@
 //! Once memory is full, the rows of new groups are spilled into hash partitions, separately for each grouping set. Each
 //! partition is aggregated after the input ends. The state of a single group is never spilled.
 
-mod state;
+pub(super) mod state;
 
 use std::collections::BTreeSet;
 

@@ -5,10 +5,12 @@ use std::cmp::Ordering;
 
 use jiff::tz::TimeZone;
 use rotabase_projection::memory::Reservation;
+use rotabase_projection::memory_pool::PoolShare;
 use rotabase_values::compare::compare;
 use rotabase_values::error::Result;
 use rotabase_values::float_casts::from_count;
-use rotabase_values::functions::{Accumulator, AggregateFunction, WindowKind};
+use rotabase_values::functions::limit::LARGE_BYTES_MIN;
+use rotabase_values::functions::{Accumulator, AggregateFunction, Cost, WindowKind};
 use rotabase_values::size::bytes_of;
 use rotabase_values::{Datum, PgType};
 use smallvec::SmallVec;
@@ -172,7 +174,7 @@ impl CompiledAggregate {
     pub(crate) fn value(&self, state: &mut GroupState, env: &Env<'_>) -> Result<Datum> {
         match state {
             GroupState::Count(count) => Ok(Datum::Int8(*count)),
-            GroupState::Accumulating { accumulator, .. } => accumulator.value(env.eval()),
+            GroupState::Accumulating { accumulator, .. } => final_value(&**accumulator, env),
             GroupState::Buffered(rows) => {
                 let rows = std::mem::take(rows);
                 self.buffered_value(&rows, env)
@@ -190,7 +192,7 @@ impl CompiledAggregate {
         if self.function.strict && arguments.iter().any(Datum::is_null) {
             return Ok(());
         }
-        accumulator.add(env.eval(), arguments)
+        env.statement.spend(Cost::Cheap, arguments, || accumulator.add(env.eval(), arguments))
     }
 
     /// Sorts the buffered rows, removes duplicates for `DISTINCT`, and accumulates them. An ordered-set aggregate
@@ -209,7 +211,9 @@ impl CompiledAggregate {
         }
         let mut accumulator = self.accumulator();
         let mut arguments = Vec::new();
+        let mut memory = None;
         for row in rows {
+            env.check()?;
             if self.function.ordered_set {
                 arguments.clear();
                 arguments.extend_from_slice(&row[keys..]);
@@ -218,8 +222,9 @@ impl CompiledAggregate {
             } else {
                 self.feed(&mut *accumulator, &row[keys..], env)?;
             }
+            cover_state(&*accumulator, &mut memory, env)?;
         }
-        accumulator.value(env.eval())
+        final_value(&*accumulator, env)
     }
 
     /// Evaluates a hypothetical-set aggregate: the rank that the row of direct arguments would have among the sorted
@@ -286,4 +291,28 @@ impl CompiledAggregate {
         }
         rows
     }
+}
+
+/// Draws on the node's memory for a large state that no operator counts. Converted rows can be far larger than buffered
+/// ones.
+pub(crate) fn cover_state(
+    accumulator: &dyn Accumulator,
+    memory: &mut Option<PoolShare>,
+    env: &Env<'_>,
+) -> Result<()> {
+    let bytes = accumulator.bytes();
+    if bytes < LARGE_BYTES_MIN {
+        return Ok(());
+    }
+    let pool = &env.statement.context.resources.memory_pool;
+    memory
+        .get_or_insert_with(|| PoolShare::new(pool))
+        .resize(bytes.next_multiple_of(LARGE_BYTES_MIN))
+}
+
+/// Returns an aggregate's value, which is a copy of its state.
+pub(crate) fn final_value(accumulator: &dyn Accumulator, env: &Env<'_>) -> Result<Datum> {
+    let mut copy = None;
+    cover_state(accumulator, &mut copy, env)?;
+    accumulator.value(env.eval())
 }

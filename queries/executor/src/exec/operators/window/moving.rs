@@ -8,11 +8,12 @@ use std::ops::Range;
 
 use rotabase_projection::memory::Reservation;
 use rotabase_values::error::Result;
-use rotabase_values::functions::{Accumulator, AggregateFunction};
+use rotabase_values::functions::{Accumulator, AggregateFunction, Cost};
 use rotabase_values::size::heap_bytes;
 use rotabase_values::{Datum, PgType};
 
 use crate::exec::environment::Env;
+use crate::exec::operators::aggregate::state::{cover_state, final_value};
 use crate::exec::operators::window::frame::FrameRows;
 
 /// The largest frame that is cheaper to read again than to merge.
@@ -58,7 +59,8 @@ impl Inputs<'_> {
             return Ok(());
         }
         let width = self.types.len();
-        state.add(env.eval(), &self.values[place * width..][..width])
+        let arguments = &self.values[place * width..][..width];
+        env.statement.spend(Cost::Cheap, arguments, || state.add(env.eval(), arguments))
     }
 }
 
@@ -87,10 +89,12 @@ impl MovingAggregate {
             }
             _ => (of.empty_state(), 0),
         };
+        let mut state_memory = None;
         for place in rows.iter().skip(done) {
             of.add(place, &mut *state, env)?;
+            cover_state(&*state, &mut state_memory, env)?;
         }
-        let value = state.value(env.eval())?;
+        let value = final_value(&*state, env)?;
         memory.grow(heap_bytes(&value))?;
         self.previous = Some((rows, state, value.clone()));
         Ok(value)
