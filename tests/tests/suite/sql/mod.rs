@@ -6,6 +6,7 @@ mod bad_input;
 mod budgets;
 mod changes;
 mod columns;
+mod costly_calls;
 pub(super) mod event_streams;
 mod extreme_data;
 mod first_rows;
