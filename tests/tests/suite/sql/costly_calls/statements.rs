@@ -9,6 +9,7 @@ use super::arguments::{texts, values};
 /// Each query returns a statement in which `@` marks the arguments, and their types with `;` between them.
 const CALLS: &[&str] = &[FUNCTIONS, OPERATORS, CASTS, INPUTS, OUTPUTS];
 
+/// `pg_terminate_backend` is left out, because a small argument ends one of the test's own sessions.
 const FUNCTIONS: &str = "
     SELECT CASE
             WHEN prokind = 'p' THEN format('CALL %s(%s)', name, marks)
@@ -28,7 +29,7 @@ const FUNCTIONS: &str = "
             '@' || repeat(', @', pronargs - 1) AS marks,
             CASE WHEN prorettype = 'record'::regtype AND proallargtypes IS NULL
                 THEN 'AS t (a numeric[], b text)' END AS columns
-        FROM pg_proc WHERE pronargs > 0
+        FROM pg_proc WHERE pronargs > 0 AND proname <> 'pg_terminate_backend'
     ) p LEFT JOIN pg_aggregate ON aggfnoid::oid = p.oid";
 
 const OPERATORS: &str = "
