@@ -184,61 +184,43 @@ fn whole_part<T: TryFrom<i64>>(value: f64) -> Result<T> {
 }
 
 /// Converts each 24 hours of an interval's time into a day.
-pub(crate) fn justify_hours(mut it: Interval) -> Result<Interval> {
-    let whole = it.microseconds / DAY;
-    it.microseconds -= whole * DAY;
-    let days = i32::try_from(whole).ok().and_then(|whole| it.days.checked_add(whole));
-    it.days = days.ok_or_else(interval::out_of_range)?;
-    if it.days > 0 && it.microseconds < 0 {
-        it.microseconds += DAY;
-        it.days -= 1;
-    } else if it.days < 0 && it.microseconds > 0 {
-        it.microseconds -= DAY;
-        it.days += 1;
-    }
-    Ok(it)
+///
+/// The days and the time are summed and divided again, so they get the same sign. The months are unchanged.
+pub(crate) fn justify_hours(it: Interval) -> Result<Interval> {
+    let day = i128::from(DAY);
+    let total = i128::from(it.days) * day + i128::from(it.microseconds);
+    Ok(Interval { days: narrow_part(total / day)?, microseconds: narrow_part(total % day)?, ..it })
+}
+
+/// Converts an exact result to the type of an interval's part. Fails if it is out of range.
+fn narrow_part<T: TryFrom<i128>>(value: i128) -> Result<T> {
+    T::try_from(value).map_err(|_| interval::out_of_range())
 }
 
 /// Converts each 30 days of an interval into a month.
-pub(crate) fn justify_days(mut it: Interval) -> Result<Interval> {
-    let whole = it.days / 30;
-    it.days -= whole * 30;
-    it.months = it.months.checked_add(whole).ok_or_else(interval::out_of_range)?;
-    if it.months > 0 && it.days < 0 {
-        it.days += 30;
-        it.months -= 1;
-    } else if it.months < 0 && it.days > 0 {
-        it.days -= 30;
-        it.months += 1;
-    }
-    Ok(it)
+///
+/// The months and the days are summed and divided again, so they get the same sign. The time is unchanged.
+pub(crate) fn justify_days(it: Interval) -> Result<Interval> {
+    let total = i128::from(it.months) * 30 + i128::from(it.days);
+    Ok(Interval { months: narrow_part(total / 30)?, days: narrow_part(total % 30)?, ..it })
 }
 
 /// Converts 24 hours into a day and 30 days into a month, and gives all parts the same sign.
-pub(crate) fn justify_interval(mut it: Interval) -> Result<Interval> {
-    let whole = it.microseconds / DAY;
-    it.microseconds -= whole * DAY;
-    let days = i64::from(it.days) + whole;
-    let months = i64::from(it.months) + days / 30;
-    it.days = i32::try_from(days % 30).map_err(|_| interval::out_of_range())?;
-    it.months = i32::try_from(months).map_err(|_| interval::out_of_range())?;
-    let below = |it: &Interval| it.days < 0 || (it.days == 0 && it.microseconds < 0);
-    let above = |it: &Interval| it.days > 0 || (it.days == 0 && it.microseconds > 0);
-    if it.months > 0 && below(&it) {
-        it.days += 30;
-        it.months -= 1;
-    } else if it.months < 0 && above(&it) {
-        it.days -= 30;
-        it.months += 1;
-    }
-    if it.days > 0 && it.microseconds < 0 {
-        it.microseconds += DAY;
-        it.days -= 1;
-    } else if it.days < 0 && it.microseconds > 0 {
-        it.microseconds -= DAY;
-        it.days += 1;
-    }
-    Ok(it)
+///
+/// The months must be in range both with and without the time's fraction of a day. `2147483647 mons 30 days -1 hour`
+/// is therefore an error, as in PostgreSQL.
+pub(crate) fn justify_interval(it: Interval) -> Result<Interval> {
+    let day = i128::from(DAY);
+    let total =
+        (i128::from(it.months) * 30 + i128::from(it.days)) * day + i128::from(it.microseconds);
+    let months_of = |microseconds: i128| narrow_part::<i32>(microseconds / day / 30);
+
+    months_of(total - i128::from(it.microseconds % DAY))?;
+    Ok(Interval {
+        months: months_of(total)?,
+        days: narrow_part(total / day % 30)?,
+        microseconds: narrow_part(total % day)?,
+    })
 }
 
 /// Returns `left - right` for local timestamps in years, months, days and time.
@@ -290,13 +272,12 @@ pub(crate) fn bin(stride: Interval, timestamp: i64, origin: i64) -> Result<i64> 
 }
 
 /// Rounds microseconds to `places` fractional digits of a second, with ties away from zero.
+///
+/// The value is unchanged unless `places` is between 0 and 5. It is truncated if rounding would overflow.
 pub(crate) fn round_to(microseconds: i64, places: i32) -> i64 {
-    const UNITS: [i64; 7] = [1_000_000, 100_000, 10_000, 1000, 100, 10, 1];
-    let unit = usize::try_from(places).ok().and_then(|it| UNITS.get(it)).copied().unwrap_or(1);
-    let half = unit / 2;
-    if microseconds >= 0 {
-        microseconds.saturating_add(half) / unit * unit
-    } else {
-        -(microseconds.saturating_neg().saturating_add(half) / unit * unit)
-    }
+    let Ok(places @ 0..6) = u32::try_from(places) else { return microseconds };
+    let step = SECOND / 10_i64.pow(places);
+    let excess = microseconds % step;
+    let truncated = microseconds - excess;
+    truncated.checked_add(2 * excess / step * step).unwrap_or(truncated)
 }

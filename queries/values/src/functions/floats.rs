@@ -202,32 +202,42 @@ fn sign(a: f64) -> f64 {
     }
 }
 
+/// Returns the number of the bucket that contains `operand`, among `count` equal buckets from `low` to `high`.
+///
+/// The bounds may descend. Each bucket includes its end that is nearer to `low`. An operand before `low` gives 0, and
+/// one from `high` onward gives `count + 1`. Rounding errors never move an operand into these two outer buckets.
 fn width_bucket(operand: f64, low: f64, high: f64, count: i32) -> Result<Datum> {
-    let invalid =
-        |message: &str| SqlError::new(SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET, message);
-    if count <= 0 {
-        return Err(invalid("count must be greater than zero"));
+    /// A power of two that keeps the product of any distance and any count finite.
+    const SHRINK: f64 = f64::EPSILON;
+
+    let faults = [
+        (count < 1, "count must be greater than zero"),
+        (
+            [operand, low, high].iter().any(|it| it.is_nan()),
+            "operand, lower bound, and upper bound cannot be NaN",
+        ),
+        (low.is_infinite() || high.is_infinite(), "lower and upper bounds must be finite"),
+        (float8s(low, high).is_eq(), "lower bound cannot equal upper bound"),
+    ];
+    if let Some((_, message)) = faults.into_iter().find(|(applies, _)| *applies) {
+        return Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_WIDTH_BUCKET, message));
     }
-    if operand.is_nan() || low.is_nan() || high.is_nan() {
-        return Err(invalid("operand, lower bound, and upper bound cannot be NaN"));
-    }
-    if low.is_infinite() || high.is_infinite() {
-        return Err(invalid("lower and upper bounds must be finite"));
-    }
-    let last = count.checked_add(1).ok_or_else(|| out_of_range(Int4));
-    let bucket = |share: f64| to_integer((share * f64::from(count)).floor(), Int4).map(|it| it + 1);
-    let found = match float8s(low, high) {
-        std::cmp::Ordering::Less if operand < low => 0,
-        std::cmp::Ordering::Less if operand >= high => i64::from(last?),
-        std::cmp::Ordering::Less => bucket((operand - low) / (high - low))?.min(i64::from(count)),
-        std::cmp::Ordering::Greater if operand > low => 0,
-        std::cmp::Ordering::Greater if operand <= high => i64::from(last?),
-        std::cmp::Ordering::Greater => {
-            bucket((low - operand) / (low - high))?.min(i64::from(count))
-        }
-        std::cmp::Ordering::Equal => return Err(invalid("lower bound cannot equal upper bound")),
-    };
-    Ok(Datum::Int4(i32::try_from(found).map_err(|_| out_of_range(Int4))?))
+
+    // Mirror descending bounds, and shrink a range whose arithmetic would overflow. Neither changes the bucket.
+    let count = f64::from(count);
+    let direction = sign(high - low);
+    let [operand, low, high] = [operand, low, high].map(|it| it * direction);
+    let factor = if ((high - low) * count).is_finite() { 1.0 } else { SHRINK };
+    let distance = |to: f64| to * factor - low * factor;
+
+    int4(if (low..high).contains(&operand) {
+        // Multiplying first is exact for small integers: 1 is in the second of 49 buckets from 0 to 49.
+        (distance(operand) * count / distance(high) + 1.0).floor().min(count)
+    } else if operand < low {
+        0.0
+    } else {
+        count + 1.0
+    })
 }
 
 fn larger(a: f64, b: f64) -> f64 {

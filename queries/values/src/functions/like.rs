@@ -103,23 +103,19 @@ fn escape_character(escape: &str) -> Result<Option<char>> {
 }
 
 /// Rewrites a pattern with a custom escape character to use the backslash.
+///
+/// With `#` as the escape character, `a\b#%` becomes `a\\b\%`. An empty `escape` specifies no escape character. An
+/// escape character at the end of the pattern becomes a single backslash, which matching rejects.
 fn like_escape(pattern: &str, escape: &str) -> Result<Datum> {
     let escape = escape_character(escape)?;
-    if escape == Some('\\') {
-        return Ok(Datum::text(pattern));
-    }
-    let mut out = String::new();
-    let mut after_escape = false;
-    for character in pattern.chars() {
-        if Some(character) == escape && !after_escape {
+    let mut out = String::with_capacity(pattern.len());
+    let mut characters = pattern.chars();
+    while let Some(character) = characters.next() {
+        if Some(character) == escape {
             out.push('\\');
-            after_escape = true;
+            out.extend(characters.next());
         } else {
-            if character == '\\' && !after_escape {
-                out.push('\\');
-            }
-            out.push(character);
-            after_escape = false;
+            Symbol::Plain(character).write(&mut out);
         }
     }
     Ok(out.into())

@@ -91,46 +91,53 @@ impl Reader<'_, '_> {
     }
 
     /// Parses the optional leading bounds, such as `[1:2][0:3]=`.
+    ///
+    /// `[3]` is short for `[1:3]`. Spaces may surround a pair of brackets, but may not appear inside it.
     fn bounds(&mut self) -> Result<Option<Vec<(i32, i32)>>> {
-        let mut found = Vec::new();
-        loop {
+        let mut bounds = Vec::new();
+        self.skip_spaces();
+        while self.accept(b'[') {
+            if bounds.len() == DIMENSIONS_MAX {
+                return Err(too_many_dimensions(DIMENSIONS_MAX + 1));
+            }
+            bounds.push(self.dimension()?);
             self.skip_spaces();
-            if self.peek() != Some(b'[') {
-                break;
-            }
-            self.at += 1;
-            if found.len() == DIMENSIONS_MAX {
-                return Err(too_many_dimensions(found.len() + 1));
-            }
-            let missing = "\"[\" must introduce explicitly-specified array dimensions.";
-            let first = self.integer().ok_or_else(|| malformed(self.text, missing))?;
-            let (lower, upper) = if self.peek() == Some(b':') {
-                self.at += 1;
-                (
-                    first,
-                    self.integer()
-                        .ok_or_else(|| malformed(self.text, "Missing array dimension value."))?,
-                )
-            } else {
-                (1, first)
-            };
-            if self.peek() != Some(b']') {
-                return Err(malformed(self.text, "Missing \"]\" after array dimensions."));
-            }
-            self.at += 1;
-            if upper < lower {
-                bail!(ARRAY_SUBSCRIPT_ERROR, "upper bound cannot be less than lower bound");
-            }
-            found.push((lower, upper));
         }
-        if found.is_empty() {
-            return Ok(None);
+
+        if bounds.is_empty() {
+            Ok(None)
+        } else if self.accept(b'=') {
+            Ok(Some(bounds))
+        } else {
+            Err(malformed(self.text, "Missing \"=\" after array dimensions."))
         }
-        if self.peek() != Some(b'=') {
-            return Err(malformed(self.text, "Missing \"=\" after array dimensions."));
+    }
+
+    /// Parses the lower and upper bound of one dimension, whose `[` has been consumed.
+    fn dimension(&mut self) -> Result<(i32, i32)> {
+        let text = self.text;
+        let first = self.integer().ok_or_else(|| {
+            malformed(text, "\"[\" must introduce explicitly-specified array dimensions.")
+        })?;
+        let range = if self.accept(b':') {
+            self.integer().map(|upper| (first, upper))
+        } else {
+            Some((1, first))
+        };
+
+        match (range, self.accept(b']')) {
+            (None, _) => Err(malformed(text, "Missing array dimension value.")),
+            (_, false) => Err(malformed(text, "Missing \"]\" after array dimensions.")),
+            (Some((lower, upper)), true) if lower <= upper => Ok((lower, upper)),
+            _ => bail!(ARRAY_SUBSCRIPT_ERROR, "upper bound cannot be less than lower bound"),
         }
-        self.at += 1;
-        Ok(Some(found))
+    }
+
+    /// Consumes the next byte if it is `expected`, and returns whether it was.
+    fn accept(&mut self, expected: u8) -> bool {
+        let found = self.peek() == Some(expected);
+        self.at += usize::from(found);
+        found
     }
 
     /// Parses one brace-enclosed list at nesting depth `level`.

@@ -57,25 +57,33 @@ impl Accumulator for Exact {
         Ok(())
     }
 
+    /// The variance of `n` inputs is `(n * squares - sum * sum) / (n * degrees_of_freedom)`, where a sample has `n - 1`
+    /// degrees of freedom and a population has `n`.
+    ///
+    /// The result has the scale of that `numeric` division, and a standard deviation is the root of the rounded
+    /// variance. Equal inputs give 0 without decimal places. An input that is infinite or NaN makes the result NaN.
     fn value(&self, _: &EvalContext) -> Result<Datum> {
-        if self.count <= i64::from(self.measure.sample) {
+        use crate::Numeric as Number;
+
+        let degrees_of_freedom = self.count - i64::from(self.measure.sample);
+        if degrees_of_freedom < 1 {
             return Ok(Datum::Null);
         }
         if self.unusual {
-            return Ok(Datum::from(crate::Numeric::NaN));
+            return Ok(Number::NaN.into());
         }
-        let count = crate::Numeric::from(self.count);
-        let sum = self.sum.add(&self.integers.0.into())?;
-        let squares = self.squares.add(&self.integers.1.into())?;
-        let numerator = count.mul(&squares)?.sub(&sum.mul(&sum)?)?;
-        if numerator.signum() <= 0 {
-            return Ok(Datum::from(crate::Numeric::zero()));
+
+        let sum = self.sum.add(&Number::new(self.integers.0, 0))?;
+        let squares = self.squares.add(&Number::new(self.integers.1, 0))?;
+        let spread = squares.mul(&self.count.into())?.sub(&sum.mul(&sum)?)?;
+        // Products are rounded at the maximum scale, so the spread of tiny inputs can be negative.
+        if spread.signum() < 1 {
+            return Ok(Number::zero().into());
         }
-        let divisor =
-            count.mul(&crate::Numeric::from(self.count - i64::from(self.measure.sample)))?;
-        let variance = numerator.div(&divisor)?;
-        let result = if self.measure.root { variance.sqrt_to(variance.scale())? } else { variance };
-        Ok(Datum::from(result))
+
+        let weight = i128::from(self.count) * i128::from(degrees_of_freedom);
+        let variance = spread.div(&Number::new(weight, 0))?;
+        Ok(if self.measure.root { variance.sqrt_to(variance.scale())? } else { variance }.into())
     }
 
     fn can_merge(&self) -> bool {

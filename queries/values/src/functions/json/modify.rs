@@ -206,40 +206,41 @@ fn set(a: &[Datum], create: bool) -> Result<Datum> {
 }
 
 /// Implements `jsonb_set_lax`. The fifth argument selects how a null replacement value is treated.
+///
+/// A null document, path or `create_if_missing` gives null. A null treatment is always an error, but an unknown one is
+/// an error only if the replacement is null.
 fn set_lax(a: &[Datum]) -> Result<Datum> {
-    if a.null(0) || a.null(1) || (a.len() > 3 && a.null(3)) {
+    let create = a.get(3).unwrap_or(&Datum::Bool(true));
+    if [&a[0], &a[1], create].into_iter().any(Datum::is_null) {
         return Ok(Datum::Null);
     }
-    if a.len() > 4 && a.null(4) {
-        return Err(invalid(
-            "null_value_treatment must be \"delete_key\", \"return_target\", \"use_json_null\", or \"raise_exception\"",
-        ));
-    }
-    let create = if a.len() > 3 { a.bool(3)? } else { true };
-    if !a.null(2) {
-        return set(a, create);
-    }
-    let treatment = if a.len() > 4 { a.text(4)? } else { "use_json_null" };
-    match treatment {
-        "raise_exception" => Err(error!(NULL_VALUE_NOT_ALLOWED, "JSON value must not be null")
-            .with_detail(
-                "Exception was raised because null_value_treatment is \"raise_exception\".",
-            )
-            .with_hint(
-                "To avoid, either change the null_value_treatment argument or ensure that an SQL \
-                 NULL is not passed.",
-            )),
-        "use_json_null" => {
-            let all = [a[0].clone(), a[1].clone(), b(Jsonb::Null)];
-            set(&all, create)
-        }
-        "delete_key" => delete_path(a.jsonb(0)?, a.array(1)?),
-        "return_target" => Ok(a[0].clone()),
+    let create = matches!(create, Datum::Bool(true));
+    let treatment = match a.get(4) {
+        None => Some("use_json_null"),
+        Some(Datum::Null) => None,
+        Some(_) => Some(a.text(4)?),
+    };
+
+    match (&a[2], treatment) {
+        (Datum::Jsonb(_), Some(_)) => set(a, create),
+        (_, Some("use_json_null")) => set(&[a[0].clone(), a[1].clone(), b(Jsonb::Null)], create),
+        (_, Some("return_target")) => Ok(a[0].clone()),
+        (_, Some("delete_key")) => delete_path(a.jsonb(0)?, a.array(1)?),
+        (_, Some("raise_exception")) => Err(null_replacement()),
         _ => Err(invalid(
             "null_value_treatment must be \"delete_key\", \"return_target\", \"use_json_null\", \
              or \"raise_exception\"",
         )),
     }
+}
+
+fn null_replacement() -> SqlError {
+    error!(NULL_VALUE_NOT_ALLOWED, "JSON value must not be null")
+        .with_detail("Exception was raised because null_value_treatment is \"raise_exception\".")
+        .with_hint(
+            "To avoid, either change the null_value_treatment argument or ensure that an SQL NULL \
+             is not passed.",
+        )
 }
 
 fn insert(a: &[Datum], after: bool) -> Result<Datum> {
