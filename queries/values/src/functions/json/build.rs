@@ -9,7 +9,7 @@ use crate::functions::estimate::{as_json, as_jsonb};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
 use crate::json::{self, build};
 use crate::text::into_string;
-use crate::{ArrayValue, Datum, Jsonb};
+use crate::{Datum, Jsonb};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -150,49 +150,48 @@ fn jsonb_build_array(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 
 /// Returns the keys and values for `json_object`. The input is two arrays, one array of alternating keys and values, or
 /// one two-column array.
-fn text_pairs(
-    keys: &ArrayValue,
-    values: Option<&ArrayValue>,
-) -> Result<Vec<(String, Option<String>)>> {
-    let error = |message: &str| SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message);
-    let text = |value: &Datum| match value {
-        Datum::Text(text) => Some(text.to_string()),
-        _ => None,
-    };
-    let flat: Vec<(Datum, Datum)> = if let Some(values) = values {
+fn text_pairs<'a>(
+    context: &'a EvalContext,
+    a: &'a [Datum],
+) -> Result<impl Iterator<Item = Result<(&'a str, Option<&'a str>)>>> {
+    let error = |message: &str| Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));
+    let keys = a.array(0)?;
+
+    let (values, step) = if a.len() > 1 {
+        let values = a.array(1)?;
         if keys.dimensions.len() > 1 || values.dimensions.len() > 1 {
-            return Err(error("wrong number of array subscripts"));
+            return error("wrong number of array subscripts");
         }
         if keys.elements.len() != values.elements.len() {
-            return Err(error("mismatched array dimensions"));
+            return error("mismatched array dimensions");
         }
-        keys.elements.iter().cloned().zip(values.elements.iter().cloned()).collect()
+        (values.elements.as_slice(), 1)
     } else {
         match keys.dimensions.as_slice() {
-            [] => vec![],
             [(length, _)] if length % 2 == 1 => {
-                return Err(error("array must have even number of elements"));
+                return error("array must have even number of elements");
             }
-            [_] => keys.elements.chunks(2).map(|it| (it[0].clone(), it[1].clone())).collect(),
-            [_, (2, _)] => {
-                keys.elements.chunks(2).map(|it| (it[0].clone(), it[1].clone())).collect()
-            }
-            [_, _] => return Err(error("array must have two columns")),
-            _ => return Err(error("wrong number of array subscripts")),
+            [] | [_] | [_, (2, _)] => (keys.elements.get(1..).unwrap_or_default(), 2),
+            [_, _] => return error("array must have two columns"),
+            _ => return error("wrong number of array subscripts"),
         }
     };
-    flat.iter()
-        .map(|(key, value)| {
-            let null = || error!(NULL_VALUE_NOT_ALLOWED, "null value not allowed for object key");
-            Ok((text(key).ok_or_else(null)?, text(value)))
-        })
-        .collect()
+
+    let text = |value: &'a Datum| match value {
+        Datum::Text(text) => Some(text.as_str()),
+        _ => None,
+    };
+    Ok(keys.elements.iter().zip(values).step_by(step).map(move |(key, value)| {
+        context.cancel.check()?;
+        let null = || error!(NULL_VALUE_NOT_ALLOWED, "null value not allowed for object key");
+        Ok((text(key).ok_or_else(null)?, text(value)))
+    }))
 }
 
-fn json_object(a: &[Datum]) -> Result<Datum> {
-    let values = if a.len() > 1 { Some(&**a.array(1)?) } else { None };
+fn json_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let mut out = vec![b'{'];
-    for (place, (key, value)) in text_pairs(a.array(0)?, values)?.iter().enumerate() {
+    for (place, pair) in text_pairs(context, a)?.enumerate() {
+        let (key, value) = pair?;
         if place > 0 {
             out.extend_from_slice(b", ");
         }
@@ -204,15 +203,15 @@ fn json_object(a: &[Datum]) -> Result<Datum> {
         }
     }
     out.push(b'}');
-    Ok(Datum::Json(String::from_utf8_lossy(&out).into()))
+    Ok(Datum::Json(into_string(out).into()))
 }
 
-fn jsonb_object(a: &[Datum]) -> Result<Datum> {
-    let values = if a.len() > 1 { Some(&**a.array(1)?) } else { None };
-    let pairs = text_pairs(a.array(0)?, values)?;
-    let fields =
-        pairs.into_iter().map(|(key, value)| (key, value.map_or(Jsonb::Null, Jsonb::String)));
-    Ok(Datum::Jsonb(json::object(fields.collect()).into()))
+fn jsonb_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
+    let field = |(key, value): (&str, Option<&str>)| {
+        (key.to_owned(), value.map_or(Jsonb::Null, |it| Jsonb::String(it.to_owned())))
+    };
+    let fields = text_pairs(context, a)?.map(|pair| pair.map(field));
+    Ok(Datum::Jsonb(json::object(fields.collect::<Result<_>>()?).into()))
 }
 
 #[rustfmt::skip]
@@ -231,8 +230,8 @@ static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(3199, "json_build_array", &[], Json, |_, _| Ok(Datum::Json("[]".into()))).lax().stable(),
     f(3271, "jsonb_build_array", &[Any], Jsonb, jsonb_build_array).typed().lax().stable().variadic().enlarging(as_jsonb),
     f(3272, "jsonb_build_array", &[], Jsonb, |_, _| Ok(Datum::Jsonb(Jsonb::Array(vec![]).into()))).lax().stable(),
-    f(3202, "json_object", &[TextArray], Json, |_, a| json_object(a)).enlarging(as_json),
-    f(3203, "json_object", &[TextArray, TextArray], Json, |_, a| json_object(a)).enlarging(as_json),
-    f(3263, "jsonb_object", &[TextArray], Jsonb, |_, a| jsonb_object(a)).enlarging(as_jsonb),
-    f(3264, "jsonb_object", &[TextArray, TextArray], Jsonb, |_, a| jsonb_object(a)).enlarging(as_jsonb),
+    f(3202, "json_object", &[TextArray], Json, json_object).enlarging(as_json),
+    f(3203, "json_object", &[TextArray, TextArray], Json, json_object).enlarging(as_json),
+    f(3263, "jsonb_object", &[TextArray], Jsonb, jsonb_object).enlarging(as_jsonb),
+    f(3264, "jsonb_object", &[TextArray, TextArray], Jsonb, jsonb_object).enlarging(as_jsonb),
 ]);
