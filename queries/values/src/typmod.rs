@@ -4,7 +4,7 @@ use super::PgType;
 use super::datetime::token::Unit;
 use crate::error::{Result, invalid};
 
-/// The offset that PostgreSQL adds to string and `numeric` modifiers (`VARHDRSZ`).
+/// The offset that PostgreSQL adds to string and `numeric` modifiers.
 const HEADER: i32 = 4;
 
 /// The maximum fractional-second precision.
@@ -135,7 +135,7 @@ impl IntervalFields {
         }
     }
 
-    /// Zeroes the parts of an interval that are smaller than the smallest field (`AdjustIntervalForTypmod`).
+    /// Zeroes the parts of an interval that are smaller than the smallest field.
     pub(crate) fn cut(self, it: &mut super::Interval) {
         use super::datetime::{HOUR, MINUTE};
         if self == Self::FULL || self.0 & Self::SECOND != 0 {

@@ -8,7 +8,7 @@ use crate::Datum;
 use crate::error::{Result, SqlError, error};
 use crate::size::heap_bytes;
 
-/// The maximum size of a value in bytes (`MaxAllocSize`).
+/// The maximum size of a value in bytes.
 pub const VALUE_BYTES_MAX: usize = 0x3fff_ffff;
 
 /// The size in bytes from which a value draws on the node's memory.

@@ -22,7 +22,7 @@ use super::text::{invalid_syntax, is_space, trim};
 use super::{Datum, Numeric, PgType};
 use crate::error::{Result, SqlError, error};
 
-/// The maximum number of decimal places (`NUMERIC_DSCALE_MAX`).
+/// The maximum number of decimal places.
 pub const SCALE_MAX: u32 = 16_383;
 
 /// The maximum number of digits before the decimal point.

@@ -11,10 +11,10 @@ use crate::error::{Result, SqlError, bail, error};
 use crate::functions::limit::VALUE_BYTES_MAX;
 use crate::{ArrayValue, Datum, PgType};
 
-/// The maximum number of array dimensions (`MAXDIM`).
+/// The maximum number of array dimensions.
 pub(crate) const DIMENSIONS_MAX: usize = 6;
 
-/// The maximum number of array elements, derived from the size limit of a value (`MaxArraySize`).
+/// The maximum number of array elements, derived from the size limit of a value.
 pub const ELEMENTS_MAX: usize = VALUE_BYTES_MAX / size_of::<Datum>();
 
 /// Parses an array literal.
@@ -304,7 +304,7 @@ impl Reader<'_, '_> {
     }
 }
 
-/// Rejects dimensions whose lower bound plus length overflows `i32` (`ArrayCheckBounds`).
+/// Rejects dimensions whose lower bound plus length overflows `i32`.
 pub(crate) fn check_bounds(dimensions: &[(usize, i32)]) -> Result<()> {
     let ends = |length: usize, lower: i32| lower.checked_add(i32::try_from(length).ok()?);
     let too_large = dimensions.iter().find(|(length, lower)| ends(*length, *lower).is_none());
