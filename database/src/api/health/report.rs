@@ -8,7 +8,6 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use rotabase_raft::NodeMetrics;
 use rotabase_raft::cluster::Cluster;
-use rotabase_raft::net::Exclusion;
 
 use super::DatabaseHealth;
 use crate::state::node::Database;
@@ -90,10 +89,11 @@ impl DatabaseHealth {
         let now = shared.config.clock.now_microseconds();
         let sessions = shared.sessions.rows(&shared.objects.current());
         let system = shared.membership().into_iter().flat_map(|it| it.status().system);
-        let divergences = shared.membership().into_iter().flat_map(Cluster::divergences);
-        let exclusion = shared.membership().and_then(|cluster| {
-            cluster.exclusion().or_else(|| cluster.divergence_from_copy().map(Exclusion::Diverged))
-        });
+        let cluster = shared.membership();
+        let divergences = cluster
+            .into_iter()
+            .flat_map(|it| it.divergence_from_copy().into_iter().chain(it.divergences()));
+        let exclusion = cluster.and_then(Cluster::exclusion);
 
         NodeReport {
             version: self.version.get().cloned().unwrap_or_default(),

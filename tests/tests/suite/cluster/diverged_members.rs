@@ -150,7 +150,8 @@ fn a_member_whose_peers_were_restored_at_new_addresses_reports_that_the_logs_dif
     check_missing_leader(cluster.node(3));
     assert!(cluster.node(3).metric("rotabase_diverged_members") < 1.0);
     let warnings = cluster.wait_for_warning(3, DIFFER);
-    assert!(warnings.contains(KEEP) && warnings.lines().count() == 1, "{warnings}");
+    assert!(warnings.contains("Keep the data") && warnings.contains("no quorum"), "{warnings}");
+    assert!(!warnings.contains("out of service"), "{warnings}");
 }
 
 #[test]
