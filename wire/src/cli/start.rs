@@ -1,5 +1,6 @@
 //! `rotabase start`: opens the database and serves it, restarting the process when corruption needs repair.
 
+use std::convert::Infallible;
 use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
@@ -21,6 +22,9 @@ use crate::config::{Config, PEER_PORT};
 use crate::database::{Database, DatabaseConfig, SHARDS_OF_CLUSTER, needs_repair};
 use crate::descriptors::DescriptorBudget;
 use crate::env::{SystemClock, SystemRandom};
+
+/// How often a starting server checks whether it has begun a repair.
+const REPAIR_POLL: Duration = Duration::from_millis(250);
 
 /// Starts the server and serves until a signal or a fatal error stops it.
 pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
@@ -55,15 +59,11 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             archive: config.archive_of(data)?,
             ..database_config(data, &config, &random)
         };
-        // On an ordinary start the port stays closed, because scripts connect as soon as /healthz succeeds.
-        let probes = if needs_repair(data) {
-            Probes::start(config.http, &config).await
-        } else {
-            Probes::default()
-        };
         // A new replica waits indefinitely for an upstream and for its projections, so a stop signal must interrupt
         // both waits.
-        let opened = tokio::select! {
+        let mut probes = Probes::default();
+        let opened = tokio::select! { biased;
+            never = answer_probes_during_repair(data, &config, &mut probes) => match never {},
             opened = Database::open_for_server(database_config) => opened?,
             _ = &mut asked_to_stop => return Ok(()),
         };
@@ -102,6 +102,20 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         }
         (served, _) => served,
     }
+}
+
+/// Starts `probes` once the data directory needs a repair, which opening it can also find. On an ordinary start the port
+/// stays closed, because scripts connect as soon as /healthz succeeds.
+async fn answer_probes_during_repair(
+    data: &Path,
+    config: &Config,
+    probes: &mut Probes,
+) -> Infallible {
+    while !needs_repair(data) {
+        tokio::time::sleep(REPAIR_POLL).await;
+    }
+    *probes = Probes::start(config.http, config).await;
+    std::future::pending().await
 }
 
 /// Logs the shard count that a new cluster got by default, because changing it later needs downtime.
