@@ -81,6 +81,11 @@ impl Gap<'_> {
         &self.following[0]
     }
 
+    /// Returns the leader of the last entry of the local log.
+    pub fn last_leader(&self) -> Leader {
+        self.leaders.last().map_or(self.end().leader, |(_, leader)| *leader)
+    }
+
     /// Compares another log's entries, which start at the index of [`Self::end`], with the local ones. The later
     /// entries count too, because only an entry with events has a timestamp.
     pub fn compare_end(&self, others: &[LogRow]) -> GapEnd {
@@ -367,14 +372,16 @@ impl LogRepair<'_> {
         };
 
         let mut rows = self.fetch(shard, last)?;
-        if rows.len() == 1 {
-            // One large entry can fill a response. The source's log can change between two requests, so the
-            // preceding entry is requested last.
+        while let [only] = rows.as_slice() {
+            // One large entry can fill a response. The source's log can change between two requests, so the following
+            // entries count only if the preceding one is the same before and after them.
+            let leader = only.leader;
             let following = self.fetch(shard, LogIndex(last.0 + 1))?;
             rows = self.fetch(shard, last)?;
-            rows.truncate(1);
-            if !rows.is_empty() {
+            if rows.first().is_some_and(|it| it.leader == leader) {
+                rows.truncate(1);
                 rows.extend(following);
+                break;
             }
         }
         if rows.is_empty() {

@@ -20,6 +20,7 @@ use super::admin::{AdminRequest, AdminResponse};
 use super::{Cluster, Inner};
 use crate::net::{Exclusion, Members};
 use crate::remote::codec::{Codec, pack, unpack};
+use crate::replica::type_config::NodeId;
 
 /// The pause between two rounds of exchanges.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -28,9 +29,17 @@ const INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownMembers {
     cluster: Uuid,
-    list: MemberList,
+    pub(super) list: MemberList,
     /// The addresses of the sender and of the members that it is connected to.
-    reachable: Members,
+    pub(super) reachable: Members,
+}
+
+impl KnownMembers {
+    /// Returns the knowledge of a sender that only asks. It changes nothing at the receiver.
+    pub(super) fn none(cluster: Uuid) -> Self {
+        let list = MemberList { last: NodeId(0), members: Members::new() };
+        Self { cluster, list, reachable: Members::new() }
+    }
 }
 
 impl Cluster {

@@ -6,7 +6,7 @@
 //! other node may have them. It therefore queries all replicas and copies from the newest log, which contains every entry
 //! that reached a quorum. The same follows if a later leader has replaced the entry after a gap.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 
 use super::control::{ClusterId, Control};
-use super::{AdminRequest, AdminResponse, ClusterStatus, LoggedRows, ask_within};
+use super::{AdminRequest, AdminResponse, ClusterStatus, KnownMembers, LoggedRows, ask_within};
 use crate::net::{Members, Security};
 use crate::node_type::{NODE_TYPE, NodeType};
 use crate::replica::placed::PLACED;
@@ -38,6 +38,7 @@ const ROWS_TIMEOUT: Duration = Duration::from_secs(15);
 /// The number of pauses that the other members get to elect a leader, if none has the entry after a gap.
 const ELECTION_PAUSES: u32 = 10;
 
+const STOPPED: &str = "the node was stopped";
 const UNEXPECTED: &str = "unexpected response from the other node";
 
 /// Reads the member list, including this node, from a closed node's system shard.
@@ -51,9 +52,10 @@ pub fn known_members(control: &DirectoryStore) -> Result<Members, StoreError> {
 #[derive(Debug)]
 pub struct RepairSource {
     cluster: Uuid,
+    here: NodeId,
+    /// The other members, including those in `removed`.
     members: Members,
-    /// The highest id that is known to have been admitted.
-    last_admitted: NodeId,
+    removed: BTreeSet<NodeId>,
     security: Arc<dyn Security>,
     runtime: Handle,
     /// The term of this node's last vote in each shard. It cannot have acknowledged entries of later terms.
@@ -87,8 +89,9 @@ impl RepairSource {
         members.remove(&here);
         Self {
             cluster,
-            last_admitted: members.keys().copied().fold(here, NodeId::max),
+            here,
             members,
+            removed: BTreeSet::new(),
             security,
             runtime: Handle::current(),
             terms: BTreeMap::new(),
@@ -104,34 +107,47 @@ impl RepairSource {
         self.members.is_empty()
     }
 
-    /// Returns the members that may store a shard. A write node is omitted if no reachable member lists it as a replica.
+    /// Returns the members that may store a shard. A write node is omitted if no reachable member lists it as a replica,
+    /// and a removed member once none lists it as a voter.
     fn possible_replicas(&mut self, shard: ShardId) -> Vec<NodeId> {
-        let statuses: Vec<ClusterStatus> =
-            self.members.keys().filter_map(|it| self.status(*it).ok()).collect();
-        for status in &statuses {
-            self.update_members(status);
-        }
+        let (reached, statuses): (Vec<NodeId>, Vec<ClusterStatus>) =
+            self.members.keys().filter_map(|it| Some((*it, self.status(*it).ok()?))).unzip();
+        self.update_members(&reached);
 
+        let known = statuses.iter().filter_map(|it| it.shards.get(usize::from(shard.0)));
+        let voters: BTreeSet<NodeId> = known.flat_map(|it| it.voters.iter().copied()).collect();
+        let has_left = |node_id: &NodeId| {
+            self.removed.contains(node_id) && !voters.is_empty() && !voters.contains(node_id)
+        };
         let may_store = |node_id: &NodeId| {
             statuses.is_empty() || statuses.iter().any(|status| may_store(status, *node_id, shard))
         };
-        self.members.keys().copied().filter(may_store).collect()
+        self.members.keys().copied().filter(|it| may_store(it) && !has_left(it)).collect()
     }
 
-    /// Takes the changes of the members that this node has missed. Ids are assigned in order, so a list that has a
-    /// higher id lacks a member only after its removal.
-    fn update_members(&mut self, status: &ClusterStatus) {
-        let Some(highest) = status.members.iter().map(|it| it.node_id).max() else { return };
-        let is_listed = |node_id: NodeId| status.members.iter().any(|it| it.node_id == node_id);
-        self.members.retain(|node_id, _| *node_id > highest || is_listed(*node_id));
+    /// Learns of the admissions, moves and removals that this node has missed.
+    fn update_members(&mut self, reached: &[NodeId]) {
+        let request = AdminRequest::ExchangeMembers(KnownMembers::none(self.cluster));
+        let lists: Vec<KnownMembers> = reached
+            .iter()
+            .filter_map(|node_id| match self.ask(*node_id, &request, STATUS_TIMEOUT) {
+                Ok(AdminResponse::Members(known)) => Some(known),
+                _ => None,
+            })
+            .collect();
 
-        for member in &status.members {
-            let has_moved = member.connected && self.members.contains_key(&member.node_id);
-            if has_moved || member.node_id > self.last_admitted {
-                self.members.insert(member.node_id, member.address.clone());
+        for KnownMembers { list, reachable, .. } in &lists {
+            for (node_id, address) in &list.members {
+                self.members.entry(*node_id).or_insert_with(|| address.clone());
             }
+            self.members.extend(reachable.clone());
         }
-        self.last_admitted = self.last_admitted.max(highest);
+        self.members.remove(&self.here);
+
+        for KnownMembers { list, .. } in &lists {
+            let is_removed = |it: &NodeId| *it <= list.last && !list.members.contains_key(it);
+            self.removed.extend(self.members.keys().copied().filter(is_removed));
+        }
     }
 
     /// Reads from the member with the newest log of a shard. Choosing that member waits for all members that may store
@@ -166,7 +182,7 @@ impl RepairSource {
             for node_id in &awaited {
                 match self.ask_for_rows(*node_id, shard, from) {
                     Ok(rows) => drop(responses.insert(*node_id, rows)),
-                    Err(why) => self.warn(*node_id, shard, &why),
+                    Err(why) => self.warn(*node_id, shard, "all members", &why),
                 }
             }
             if awaited.iter().all(|it| responses.contains_key(it)) {
@@ -176,11 +192,12 @@ impl RepairSource {
         }
     }
 
-    /// Returns the members, with the last supplier first, because each request to a silent one takes a timeout.
+    /// Returns the members, with the last supplier first and removed ones last, because
+    /// each request to a silent one takes a timeout.
     fn members_in_turn(&self) -> Vec<NodeId> {
         let supplier = self.supplier.map(|(node_id, ..)| node_id);
         let mut node_ids: Vec<NodeId> = self.members.keys().copied().collect();
-        node_ids.sort_by_key(|it| Some(*it) != supplier);
+        node_ids.sort_by_key(|it| (Some(*it) != supplier, self.removed.contains(it)));
         node_ids
     }
 
@@ -248,24 +265,35 @@ impl RepairSource {
         request: &AdminRequest,
         timeout: Duration,
     ) -> Result<AdminResponse, String> {
-        let address = self.members.get(&node_id).ok_or("the node was removed")?;
-        let asked = ask_within(address, &*self.security, request, timeout);
-        let response = self.runtime.block_on(asked).map_err(|error| error.to_string())?;
+        let (address, request) = (self.members[&node_id].clone(), request.clone());
+        let security = Arc::clone(&self.security);
+        let asked = async move { ask_within(&address, &*security, &request, timeout).await };
+
+        let response = self.run(asked).ok_or(STOPPED)?.map_err(|error| error.to_string())?;
         response.map_err(|refusal| format!("node {node_id} has responded: {refusal}"))
     }
 
-    fn warn(&self, node_id: NodeId, shard: ShardId, why: &str) {
+    fn warn(&self, node_id: NodeId, shard: ShardId, needs: &str, why: &str) {
         let address = &self.members[&node_id];
-        tracing::warn!(%node_id, address, shard = shard.0, why, "waiting for log entries from other nodes");
+        tracing::warn!(%node_id, address, shard = shard.0, needs, why, "waiting for log entries from other nodes");
     }
 
     /// Waits before the next attempt. Fails if the repair was cancelled.
     fn pause(&self) -> Result<(), StoreError> {
+        let paused = self.run(async { tokio::time::sleep(PAUSE).await });
+        paused.ok_or_else(|| StoreError::Io(STOPPED.to_owned()))
+    }
+
+    /// Waits for a future. Returns `None` if the repair was cancelled. The future runs as a task, because a timer that
+    /// this thread polls would panic when the runtime shuts down.
+    fn run<T: Send + 'static>(
+        &self,
+        future: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
         if self.wanted.strong_count() == 0 {
-            return Err(StoreError::Io("the node was stopped".to_owned()));
+            return None;
         }
-        self.runtime.block_on(tokio::time::sleep(PAUSE));
-        Ok(())
+        self.runtime.block_on(self.runtime.spawn(future)).ok()
     }
 }
 
@@ -319,15 +347,17 @@ impl EntrySource for RepairSource {
                     Ok(GapResponse::Lacking(last)) => {
                         lacking.insert(node_id, last);
                     }
-                    Err(why) => self.warn(node_id, shard, &why),
+                    Err(why) => self.warn(node_id, shard, "one member with the entries", &why),
                 }
             }
 
             if self.possible_replicas(shard).iter().all(|it| lacking.contains_key(it)) {
-                // Every later leader has the committed entries, and sends them before its own. Nothing else shows that
-                // the entry is uncommitted: the saved commit index lags, and so can each member's list of voters.
-                let end = gap.end();
-                if lacking.values().flatten().any(|last| last.leader_id.term > end.leader.term) {
+                // A leader after the last one of the local log has every entry that this node has helped to commit, and
+                // sends it before its own. Nothing else shows that the entry is uncommitted: the saved commit index
+                // lags, and so can each member's list of voters.
+                let is_later =
+                    |last: &LogId| records::leader_of(last.leader_id) > gap.last_leader();
+                if lacking.values().flatten().any(is_later) {
                     return Ok(Vec::new());
                 }
 
@@ -336,7 +366,7 @@ impl EntrySource for RepairSource {
                     return Err(StoreError::Incompatible(format!(
                         "no other node has supplied the log entries of shard {shard} up to {}, \
                          which may be committed",
-                        end.index.0
+                        gap.end().index.0
                     )));
                 }
             }

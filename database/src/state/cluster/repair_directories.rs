@@ -31,13 +31,19 @@ impl Directories {
 
         let parent = match log.parent() {
             Some(parent) if !is_mount_point(&log, parent) => parent.to_owned(),
-            _ => return Err(irreplaceable(&log, "is a mount point")),
+            _ => {
+                return Err(irreplaceable(&log, "is a mount point").with_hint(
+                    "Replace the node with one that has an empty directory. Keep this node's \
+                     files until the other nodes serve all data.",
+                ));
+            }
         };
 
         // Other files can be in a link's target or beside it, such as the archive or an operator's copy of the log.
         let is_link = named.is_symlink();
         if is_link && let Some(inner) = subdirectory(&log) {
-            return Err(irreplaceable(&log, &format!("contains \"{}\"", inner.display())));
+            let error = irreplaceable(&log, &format!("contains \"{}\"", inner.display()));
+            return Err(error.with_hint("Move that directory elsewhere, and start the node again."));
         }
         let prefix = if is_link { "rotabase-" } else { "" };
 
@@ -132,10 +138,6 @@ fn irreplaceable(log: &Path, why: &str) -> SqlError {
     let log = log.display();
     error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "could not repair the log: \"{log}\" {why}")
         .with_detail("A repair would rename and then delete that directory. The log is unchanged.")
-        .with_hint(
-            "Replace the node with one that has empty directories. Keep this node's files until \
-             the other nodes serve all data.",
-        )
 }
 
 pub(super) fn sync(directory: &Path) -> io::Result<()> {

@@ -1,10 +1,11 @@
 //! Which members a log repair waits for and copies from, and where it writes its copy.
 
+use std::net::TcpStream;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::cluster::{Cluster, eventually, free_port};
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::{command, tool};
 
@@ -126,6 +127,33 @@ fn a_lagging_member_does_not_end_a_repair() {
 }
 
 #[test]
+fn a_repair_that_a_start_begins_answers_probes_and_stops_cleanly() {
+    let cluster = stopped_cluster();
+    let (data, http) = (cluster.data(1), format!("127.0.0.1:{}", free_port()));
+    corrupt(&cluster, 1);
+    // The start has to read the whole log, and so finds the corruption itself.
+    assert!(!offline("rebuild", &data).success);
+    std::fs::write(data.join("log/CORRUPT"), "").unwrap();
+
+    let log = cluster.directory().join("server.log");
+    let mut program = Command::new(binary());
+    program.args(["start", "--listen", "127.0.0.1:0", "--http", &http, "--peer", cluster.peer(1)]);
+    program.arg("--data").arg(&data).stderr(std::fs::File::create(&log).unwrap());
+    let mut server = program.spawn().unwrap();
+    let logged = || std::fs::read_to_string(&log).unwrap();
+
+    let is_live = std::panic::catch_unwind(|| {
+        eventually("the waiting repair accepts probes", || {
+            let is_live = logged().contains(WAITING) && TcpStream::connect(&http).is_ok();
+            is_live.then_some(()).ok_or_else(logged)
+        });
+    });
+    tool::run(Command::new("kill").arg(server.id().to_string()), "").expect_success();
+    assert!(server.wait().unwrap().success() && is_live.is_ok());
+    assert!(!logged().contains("panic"), "{}", logged());
+}
+
+#[test]
 fn a_sole_voter_keeps_the_entries_that_its_learner_lacks() {
     let mut cluster = Cluster::start_with_shards(1, 1);
     load(&cluster, "loaded", &[]);
@@ -190,21 +218,19 @@ fn a_repair_copies_nothing_from_another_cluster() {
 
 #[test]
 #[ignore = "slow"]
-fn a_repair_of_the_end_waits_for_no_member_that_was_replaced() {
+fn a_repair_of_the_end_waits_for_no_removed_member() {
     let mut cluster = Cluster::start_with_shards(3, 1);
-    let new = cluster.add();
-    retry(cluster.node(new), LOADED);
+    cluster.add();
+    administer(&cluster, 2, &["drain", "1"]);
+    cluster.wait_for_voters(&[2, 3, 4]);
+    cluster.add();
+    retry(cluster.node(5), LOADED);
 
     // One entry fills the end of the log. A drained node adds none as it stops.
-    administer(&cluster, 2, &["drain", "1"]);
-    cluster.wait_for_voters(&[2, 3, new]);
     retry(cluster.node(1), &(insert("loaded", 2400) + LOADED));
     cluster.stop(1);
-
-    let newer = cluster.add();
-    retry(cluster.node(newer), LOADED);
-    administer(&cluster, 2, &["remove", "3"]);
-    cluster.kill(3);
+    administer(&cluster, 2, &["remove", "5"]);
+    cluster.kill(5);
 
     corrupt(&cluster, 1);
     std::fs::write(cluster.data(1).join("DAMAGED"), "").unwrap();
