@@ -1,12 +1,14 @@
 //! Functions and operators over regular expressions.
 
+use std::sync::Arc;
+
 use super::arrays::flat;
 use super::define::{RowIterator, f, rows};
 use super::output::{ListOutput, TextOutput};
 use super::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 use crate::Datum;
 use crate::PgType::*;
-use crate::context::EvalContext;
+use crate::context::{EvalContext, Meter};
 use crate::error::{Result, SqlError, SqlState, bail, error};
 use crate::regex::{Match, Options, Pattern, compile};
 
@@ -14,7 +16,7 @@ pub(super) static TABLE: FunctionTable =
     FunctionTable { sets: SETS, ..FunctionTable::scalars(FUNCTIONS) };
 
 fn test(c: &EvalContext, a: &[Datum], ignore_case: bool, wanted: bool) -> Result<Datum> {
-    let pattern = compile(a.text(1)?, Options::with_case(ignore_case))?;
+    let pattern = compile(c, a.text(1)?, Options::with_case(ignore_case))?;
     Ok(Datum::Bool(pattern.is_match(c, a.text(0)?)? == wanted))
 }
 
@@ -49,7 +51,7 @@ fn groups(c: &EvalContext, text: &str, pattern: &Pattern, found: &Match) -> Resu
 }
 
 fn first_match(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
-    let pattern = compile(a.text(1)?, no_global(options(a, 2)?, "regexp_match")?)?;
+    let pattern = compile(c, a.text(1)?, no_global(options(a, 2)?, "regexp_match")?)?;
     let text = a.text(0)?;
     let found = pattern.find(c, text, 0)?;
     found.map_or(Ok(Datum::Null), |found| groups(c, text, &pattern, &found))
@@ -60,7 +62,7 @@ const MATCHES_MAX: usize = 1 << 22;
 
 fn all_matches(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     let options = options(a, 2)?;
-    let pattern = compile(a.text(1)?, options)?;
+    let pattern = compile(c, a.text(1)?, options)?;
     let text = a.text(0)?;
     let (mut rows, mut count) = (ListOutput::new(c), 0);
     pattern.each(c, text, 0, |found| {
@@ -76,7 +78,7 @@ fn all_matches(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
 
 /// Implements `substring(text from pattern)`: returns the first group, or the whole match if there are no groups.
 fn substring(c: &EvalContext, text: &str, pattern: &str) -> Result<Datum> {
-    let pattern = compile(pattern, Options::default())?;
+    let pattern = compile(c, pattern, Options::default())?;
     let number = usize::from(pattern.groups() > 0);
     let found = pattern.find(c, text, 0)?;
     Ok(found.map_or(Datum::Null, |found| group(text, &found, number)))
@@ -105,7 +107,7 @@ fn expand(replacement: &str, text: &str, found: &Match, out: &mut TextOutput<'_>
 fn replace(
     c: &EvalContext,
     text: &str,
-    pattern: &Pattern,
+    pattern: &Arc<Pattern>,
     replacement: &str,
     from: usize,
     number: Option<usize>,
@@ -151,7 +153,7 @@ fn replace_simple(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     }
     let options = options(a, 3)?;
     let number = if options.global { None } else { Some(1) };
-    replace(c, a.text(0)?, &*compile(a.text(1)?, options)?, a.text(2)?, 0, number)
+    replace(c, a.text(0)?, &compile(c, a.text(1)?, options)?, a.text(2)?, 0, number)
 }
 
 /// `regexp_replace(text, pattern, replacement, start, n, flags)`.
@@ -171,12 +173,12 @@ fn replace_at(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     options.global = false;
     let text = a.text(0)?;
     let Some(from) = from else { return Ok(a[0].clone()) };
-    replace(c, text, &*compile(a.text(1)?, options)?, a.text(2)?, from, number)
+    replace(c, text, &compile(c, a.text(1)?, options)?, a.text(2)?, from, number)
 }
 
 /// Splits a string at the matches. An empty match splits between characters, but not at either end.
 fn split<'a>(c: &'a EvalContext, a: &[Datum], function: &str) -> Result<ListOutput<'a>> {
-    let pattern = compile(a.text(1)?, no_global(options(a, 2)?, function)?)?;
+    let pattern = compile(c, a.text(1)?, no_global(options(a, 2)?, function)?)?;
     let text = a.text(0)?;
     let (mut parts, mut start, mut end) = (ListOutput::new(c), 0, 0);
     pattern.each(c, text, 0, |found| {
@@ -204,7 +206,7 @@ fn start(a: &[Datum], place: usize) -> Result<Option<usize>> {
 
 fn count(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let from = start(a, 2)?;
-    let pattern = compile(a.text(1)?, no_global(options(a, 3)?, "regexp_count")?)?;
+    let pattern = compile(c, a.text(1)?, no_global(options(a, 3)?, "regexp_count")?)?;
     let mut count = 0;
     if let Some(from) = from {
         pattern.each(c, a.text(0)?, from, |_| {
@@ -216,14 +218,14 @@ fn count(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
 }
 
 fn like(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
-    let pattern = compile(a.text(1)?, no_global(options(a, 2)?, "regexp_like")?)?;
+    let pattern = compile(c, a.text(1)?, no_global(options(a, 2)?, "regexp_like")?)?;
     Ok(Datum::Bool(pattern.is_match(c, a.text(0)?)?))
 }
 
 /// Returns the byte range of `group` in the match with the 1-based `number`.
 fn numbered(
     c: &EvalContext,
-    pattern: &Pattern,
+    pattern: &Arc<Pattern>,
     text: &str,
     from: Option<usize>,
     number: usize,
@@ -253,7 +255,7 @@ fn place(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
         option == 1
     };
     let group = if a.len() > 6 { positive(a, 6, "subexpr", 0)? } else { 0 };
-    let pattern = compile(a.text(1)?, no_global(options(a, 5)?, "regexp_instr")?)?;
+    let pattern = compile(c, a.text(1)?, no_global(options(a, 5)?, "regexp_instr")?)?;
     let text = a.text(0)?;
     let Some((start, end)) = numbered(c, &pattern, text, from, number, group)? else {
         return Ok(Datum::Int4(0));
@@ -267,7 +269,7 @@ fn part(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let from = start(a, 2)?;
     let number = if a.len() > 3 { positive(a, 3, "n", 1)? } else { 1 };
     let group = if a.len() > 5 { positive(a, 5, "subexpr", 0)? } else { 0 };
-    let pattern = compile(a.text(1)?, no_global(options(a, 4)?, "regexp_substr")?)?;
+    let pattern = compile(c, a.text(1)?, no_global(options(a, 4)?, "regexp_substr")?)?;
     let text = a.text(0)?;
     Ok(numbered(c, &pattern, text, from, number, group)?
         .map_or(Datum::Null, |(start, end)| Datum::text(&text[start..end])))
@@ -275,6 +277,9 @@ fn part(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
 
 /// Implements `substring(text from pattern for escape)`: returns the text matched between the two escaped quotes.
 fn substring_similar(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
+    // The translation has up to three bytes for each byte of the pattern.
+    let mut meter = Meter::new(c);
+    meter.count(3 * a.text(1)?.len())?;
     match super::like::similar(a.text(1)?, Some(a.text(2)?))? {
         Datum::Text(pattern) => substring(c, a.text(0)?, &pattern),
         other => Ok(other),

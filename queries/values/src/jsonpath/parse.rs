@@ -236,7 +236,7 @@ impl Parser<'_, '_> {
 
         self.meter.check()?;
         let options = options(&flags)?;
-        regex::compile(&pattern, options)?;
+        regex::validate(&pattern, options, self.meter)?;
         left.wrap(|value| Node::LikeRegex { value, pattern, flags, options })
     }
 

@@ -8,6 +8,7 @@ use std::ops::Range;
 use super::class::Set;
 use super::limits::{EDGES_MAX, Work, too_complex};
 use super::parse::Assertion;
+use crate::context::Meter;
 use crate::error::Result;
 
 /// The condition for following an edge.
@@ -62,8 +63,6 @@ pub(super) struct Characters {
     /// Bit `n` is set if the character with the code `n` is a member.
     ascii: u128,
     set: Set,
-    /// The result of [`Set::compiled_bytes`].
-    pub(super) compiled_bytes: usize,
 }
 
 impl Characters {
@@ -118,10 +117,17 @@ impl Automaton {
         })
     }
 
+    /// Returns the number of forks, and of edges that consume one of several characters.
+    pub(super) fn choices(&self) -> usize {
+        let forks = (self.forward.edges.len() + 1).saturating_sub(self.states);
+        forks + self.consumed().filter(|it| !it.set.is_one()).count()
+    }
+
     /// Returns the approximate memory in bytes.
     pub(super) fn bytes(&self) -> usize {
         2 * (size_of_val(&*self.forward.edges) + size_of_val(&*self.forward.starts))
             + size_of_val(&*self.sets)
+            + self.sets.iter().map(|it| it.set.heap_bytes()).sum::<usize>()
             + size_of_val(&*self.lookarounds)
     }
 }
@@ -133,11 +139,19 @@ pub(super) struct Builder<'a> {
     sets: Vec<Characters>,
     lookarounds: Vec<Lookaround>,
     pub(super) work: Work<'a>,
+    pub(super) meter: Meter<'a>,
 }
 
 impl<'a> Builder<'a> {
-    pub(super) fn new(work: Work<'a>) -> Self {
-        Self { states: 0, edges: Vec::new(), sets: Vec::new(), lookarounds: Vec::new(), work }
+    pub(super) fn new(work: Work<'a>, meter: Meter<'a>) -> Self {
+        Self {
+            states: 0,
+            edges: Vec::new(),
+            sets: Vec::new(),
+            lookarounds: Vec::new(),
+            work,
+            meter,
+        }
     }
 
     /// Adds a state without edges.
@@ -151,6 +165,8 @@ impl<'a> Builder<'a> {
         if self.edges.len() == EDGES_MAX {
             return Err(too_complex(format!("Its automaton has more than {EDGES_MAX} edges.")));
         }
+        // Finishing sorts the edges into one copy for each direction.
+        self.meter.count(3 * size_of::<Edge>())?;
         self.edges.push(Edge { source, target, label });
         self.work.add(1)
     }
@@ -163,10 +179,10 @@ impl<'a> Builder<'a> {
     }
 
     /// Returns the label of an edge that consumes a member of `set`.
-    pub(super) fn set(&mut self, set: &Set) -> Label {
-        let (ascii, compiled_bytes) = (set.ascii(), set.compiled_bytes());
-        self.sets.push(Characters { ascii, set: set.clone(), compiled_bytes });
-        Label::Set(self.sets.len() - 1)
+    pub(super) fn set(&mut self, set: &Set) -> Result<Label> {
+        self.meter.count(size_of::<Characters>() + set.heap_bytes())?;
+        self.sets.push(Characters { ascii: set.ascii(), set: set.clone() });
+        Ok(Label::Set(self.sets.len() - 1))
     }
 
     /// Returns the label of an edge that tests `lookaround`.

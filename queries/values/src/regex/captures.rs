@@ -58,7 +58,7 @@ impl Trail {
         index: usize,
         start: usize,
         shorter: bool,
-        memory: &mut Memory,
+        memory: &mut Memory<'_>,
     ) -> Result<()> {
         if !shorter {
             self.ends.blocks.reverse();
@@ -80,15 +80,20 @@ impl Trail {
     }
 
     /// Records that the part or round `index` starts at a position. Returns false if it has done so before, in vain.
-    fn start(&mut self, index: usize, position: usize, memory: &mut Memory) -> Result<bool> {
+    fn start(&mut self, index: usize, position: usize, memory: &mut Memory<'_>) -> Result<bool> {
         if self.choices.is_empty() && self.started.is_empty() {
             return Ok(true);
         }
-        let (block, capacity) = (Block::of(position), self.started.capacity());
+        if self.started.len() == self.started.capacity() {
+            let more = self.started.len().max(3);
+            memory.add(more * 2 * size_of::<(usize, Block)>())?;
+            self.started.reserve(more);
+        }
+
+        let block = Block::of(position);
         let bits = self.started.entry((index, block.base)).or_default();
         let is_new = *bits & block.bits == 0;
         *bits |= block.bits;
-        memory.add((self.started.capacity() - capacity) * 2 * size_of::<(usize, Block)>())?;
         Ok(is_new)
     }
 }
@@ -105,24 +110,29 @@ pub(super) struct Divider<'a> {
     referenced: &'a [bool],
     ignore_case: bool,
     groups: Groups,
-    pub(super) memory: Memory,
+    pub(super) memory: Memory<'a>,
 }
 
 impl<'a> Divider<'a> {
-    pub(super) fn new(scanner: Scanner<'a>, referenced: &'a [bool], ignore_case: bool) -> Self {
-        Self { scanner, referenced, ignore_case, groups: Vec::new(), memory: Memory::default() }
+    pub(super) fn new(
+        scanner: Scanner<'a>,
+        referenced: &'a [bool],
+        ignore_case: bool,
+        memory: Memory<'a>,
+    ) -> Self {
+        Self { scanner, referenced, ignore_case, groups: Vec::new(), memory }
     }
 
     /// Returns the groups of the match that starts exactly at `start`.
     pub(super) fn match_at(&mut self, root: &Node, start: usize) -> Result<Option<Groups>> {
-        let memory = self.memory;
+        let memory = self.memory.bytes;
         self.groups.resize(self.referenced.len(), None);
         let end = if root.traits.references {
             self.search_end(root, start)?
         } else {
             self.preferred_end(root, start)?
         };
-        self.memory = memory;
+        self.memory.bytes = memory;
 
         let Some(end) = end else { return Ok(None) };
         self.scanner.work.add(self.groups.len())?;
@@ -162,7 +172,7 @@ impl<'a> Divider<'a> {
     /// Sets the groups of a node whose fragment matches `span`. Returns false if its back references cannot match.
     fn divide(&mut self, node: &Node, span: Span) -> Result<bool> {
         self.scanner.work.add(1)?;
-        let (memory, references) = (self.memory, node.traits.references);
+        let (memory, references) = (self.memory.bytes, node.traits.references);
         let divided = match &node.shape {
             Shape::Plain => true,
             Shape::Capture(number, inner) => {
@@ -179,7 +189,7 @@ impl<'a> Divider<'a> {
             Shape::Rounds(rounds) if references => self.search_rounds(node, rounds, span)?,
             Shape::Rounds(rounds) => self.divide_rounds(node, rounds, span)?,
         };
-        self.memory = memory;
+        self.memory.bytes = memory;
         Ok(divided)
     }
 

@@ -73,9 +73,9 @@ impl Class {
     /// Estimates the bytes of the class once the `regex` crate has compiled it.
     fn compiled_bytes(self) -> usize {
         match self {
-            Self::Alpha | Self::Alnum | Self::Word | Self::Punct => 40_000,
-            Self::Upper | Self::Lower => 15_000,
-            Self::Space | Self::Cntrl | Self::Graph | Self::Print => 1_000,
+            Self::Alpha | Self::Alnum | Self::Word | Self::Punct => 56_000,
+            Self::Upper | Self::Lower => 30_000,
+            Self::Space | Self::Cntrl | Self::Graph | Self::Print => 2_000,
             Self::Digit | Self::Blank | Self::Xdigit | Self::Ascii => 64,
         }
     }
@@ -185,7 +185,24 @@ impl Set {
         let length = |(low, high): &(char, char)| (*low..=*high).size_hint().0;
         let folded = if self.ignore_case { self.ranges.iter().map(length).sum() } else { 0 };
         let classes = self.classes.iter().map(|(class, _)| class.compiled_bytes());
-        64 * (1 + self.ranges.len()) + 2 * folded + classes.sum::<usize>()
+
+        // A range beyond ASCII, which a complement always has, needs several sequences of UTF-8 bytes.
+        let is_complement = self.negated || self.classes.iter().any(|(_, holds)| !holds);
+        let beyond_ascii = self.ranges.iter().filter(|(low, high)| low != high && !high.is_ascii());
+        let sequences = 1000 * (usize::from(is_complement) + beyond_ascii.count());
+        64 * (1 + self.ranges.len()) + 2 * folded + sequences + classes.sum::<usize>()
+    }
+
+    /// Whether the set is written as a single character.
+    pub(super) fn is_one(&self) -> bool {
+        !self.negated
+            && self.classes.is_empty()
+            && matches!(self.ranges[..], [(low, high)] if low == high)
+    }
+
+    /// Returns the bytes of the set's lists.
+    pub(super) fn heap_bytes(&self) -> usize {
+        size_of_val(&*self.ranges) + size_of_val(&*self.classes)
     }
 
     fn plainly_contains(&self, it: char) -> bool {

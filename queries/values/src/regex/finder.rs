@@ -3,14 +3,15 @@
 //! A call of the crate cannot be cancelled, so the work of each is bounded. A pattern that is too large gets no finder.
 //! A text that is too long is searched in windows, with a translation that also matches if the window cuts it short.
 
-use std::cell::OnceCell;
+use std::sync::OnceLock;
 
 use regex::{Regex, RegexBuilder};
 
 use super::automaton::Automaton;
 use super::parse::Parsed;
-use super::translate::{COMPILED_BYTES_MAX, LEAD_CHARACTERS, translate};
-use crate::context::Cancel;
+use super::size::COMPILED_BYTES_MAX;
+use super::translate::{LEAD_CHARACTERS, translate};
+use crate::context::{Cancel, EvalContext, Meter};
 use crate::error::Result;
 
 /// The maximum product of the bytes that one call searches and the character sets of the pattern. The crate needs that
@@ -30,6 +31,15 @@ const OVERLAP_BYTES: usize = 4 * (LEAD_CHARACTERS + 1);
 const STATES_BYTES_MIN: usize = 512 << 10;
 const STATES_BYTES_MAX: usize = 2 << 20;
 
+/// The approximate bytes of one state of the lazy automaton.
+const STATE_BYTES: usize = 256;
+
+/// The bytes that the crate needs for any pattern.
+const BASE_BYTES: usize = 16 << 10;
+
+/// The approximate bytes of the crate's syntax trees for each byte of a translation.
+const SYNTAX_GROWTH: usize = 32;
+
 /// The result of a search for the start of a match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Start {
@@ -44,39 +54,61 @@ pub(super) enum Start {
 pub(super) struct Finder {
     whole: Regex,
     /// The translation for windows, which is compiled for the first long text.
-    windowed: OnceCell<Option<Regex>>,
+    windowed: OnceLock<Option<Regex>>,
     /// Whether the translation is equivalent to the pattern, and so has no false positives.
     pub(super) exact: bool,
     window_bytes: usize,
     /// The estimated size of the compiled translation in one direction.
     compiled_bytes: usize,
+    /// The estimated memory of one translation, with the states that its searches add.
+    translation_bytes: usize,
 }
 
 impl Finder {
-    /// Returns `None` if the pattern is too large for the crate.
-    pub(super) fn new(parsed: &Parsed, automaton: &Automaton) -> Option<Self> {
-        let compiled_bytes = automaton.consumed().map(|set| set.compiled_bytes).sum::<usize>();
-        let compiled_bytes = compiled_bytes.min(COMPILED_BYTES_MAX);
+    /// Compiles a pattern whose [predicted size](super::size) is `compiled_bytes`. Returns `None` if it is too large for
+    /// the crate after all.
+    pub(super) fn new(
+        context: &EvalContext,
+        parsed: &Parsed,
+        automaton: &Automaton,
+        compiled_bytes: usize,
+    ) -> Result<Option<Self>> {
         let sets = automaton.consumed().count();
         let window_bytes =
             if sets <= SMALL_SETS_MAX { SMALL_WINDOW_BYTES } else { CALL_STEPS_MAX / sets };
 
-        let translation = translate(parsed, false)?;
-        Some(Self {
-            whole: build(&translation.pattern, compiled_bytes)?,
-            windowed: OnceCell::new(),
-            exact: translation.exact,
+        // Each choice in the pattern can double the states of the lazy automaton.
+        let states = sets + (1 << automaton.choices().min(16));
+        let states_bytes =
+            (states * STATE_BYTES + compiled_bytes).min(states_bytes_max(compiled_bytes));
+
+        Ok(build(context, parsed, false, compiled_bytes)?.map(|(whole, exact)| Self {
+            whole,
+            windowed: OnceLock::new(),
+            exact,
             window_bytes: window_bytes.max(4 * OVERLAP_BYTES),
             compiled_bytes,
-        })
+            translation_bytes: BASE_BYTES + 2 * (compiled_bytes + states_bytes),
+        }))
     }
 
-    /// Returns the approximate memory in bytes, apart from [`STATES_BYTES_MIN`].
+    /// Compiles the translation for windows, if a text of this length needs it. Returns whether the finder has grown.
+    pub(super) fn prepare(
+        &self,
+        context: &EvalContext,
+        parsed: &Parsed,
+        length: usize,
+    ) -> Result<bool> {
+        if length <= self.window_bytes || self.windowed.get().is_some() {
+            return Ok(false);
+        }
+        let windowed = build(context, parsed, true, self.compiled_bytes)?;
+        Ok(self.windowed.set(windowed.map(|(regex, _)| regex)).is_ok())
+    }
+
+    /// Returns the approximate memory in bytes.
     pub(super) fn bytes(&self) -> usize {
-        let states = self.compiled_bytes.min(STATES_BYTES_MAX - STATES_BYTES_MIN);
-        let windowed =
-            self.windowed.get().map_or(0, |_| self.compiled_bytes + states + STATES_BYTES_MIN);
-        2 * (self.compiled_bytes + states + windowed)
+        self.translation_bytes * (1 + usize::from(matches!(self.windowed.get(), Some(Some(_)))))
     }
 
     /// Whether the translation matches anywhere, or `None` if the text is too long for one call.
@@ -85,13 +117,7 @@ impl Finder {
     }
 
     /// Searches from byte offset `from`.
-    pub(super) fn start(
-        &self,
-        parsed: &Parsed,
-        cancel: &Cancel,
-        text: &str,
-        mut from: usize,
-    ) -> Result<Start> {
+    pub(super) fn start(&self, cancel: &Cancel, text: &str, mut from: usize) -> Result<Start> {
         loop {
             cancel.check()?;
             if text.len() - from <= self.window_bytes {
@@ -99,8 +125,7 @@ impl Finder {
                 return Ok(found.map_or(Start::Nowhere, |it| Start::At(it.start())));
             }
 
-            let compile = || build(&translate(parsed, true)?.pattern, self.compiled_bytes);
-            let Some(windowed) = self.windowed.get_or_init(compile) else {
+            let Some(Some(windowed)) = self.windowed.get() else {
                 return Ok(Start::From(from));
             };
             let end = text.floor_char_boundary(from + self.window_bytes);
@@ -122,12 +147,29 @@ impl Finder {
     }
 }
 
-fn build(translation: &str, compiled_bytes: usize) -> Option<Regex> {
-    RegexBuilder::new(translation)
+fn states_bytes_max(compiled_bytes: usize) -> usize {
+    (STATES_BYTES_MIN + compiled_bytes).min(STATES_BYTES_MAX)
+}
+
+/// Translates and compiles a pattern, after reserving the memory for that. Also returns whether the result is exact.
+fn build(
+    context: &EvalContext,
+    parsed: &Parsed,
+    windowed: bool,
+    compiled_bytes: usize,
+) -> Result<Option<(Regex, bool)>> {
+    // The crate's limit allows for an error in the prediction. The crate builds each direction in two stages.
+    let size_limit = (BASE_BYTES + 3 * compiled_bytes).min(COMPILED_BYTES_MAX);
+    let mut meter = Meter::new(context);
+    meter.count(2 * size_limit)?;
+    let Some(translation) = translate(parsed, windowed) else { return Ok(None) };
+    meter.count(SYNTAX_GROWTH * translation.pattern.len())?;
+
+    let regex = RegexBuilder::new(&translation.pattern)
         .dot_matches_new_line(true)
-        .size_limit(COMPILED_BYTES_MAX)
-        .dfa_size_limit((STATES_BYTES_MIN + compiled_bytes).min(STATES_BYTES_MAX))
+        .size_limit(size_limit)
+        .dfa_size_limit(states_bytes_max(compiled_bytes))
         .nest_limit(1000)
-        .build()
-        .ok()
+        .build();
+    Ok(regex.ok().map(|regex| (regex, translation.exact)))
 }

@@ -1,6 +1,6 @@
 //! The limits of patterns and matches, and the counters that enforce them. `docs/reference/limits.md` lists them.
 
-use crate::context::Cancel;
+use crate::context::{Cancel, Meter};
 use crate::error::{Result, SqlError, error};
 
 /// The maximum length of a pattern in bytes. It bounds the time for parsing.
@@ -54,23 +54,32 @@ impl<'a> Work<'a> {
     }
 }
 
-/// The memory that a match holds. Restoring an earlier value releases everything that was counted since.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Memory {
-    bytes: usize,
+/// The memory that a match holds. Its peak stays reserved in the node's pool.
+pub(super) struct Memory<'a> {
+    /// Restoring an earlier value releases everything that was counted since.
+    pub(super) bytes: usize,
+    peak_bytes: usize,
+    meter: Meter<'a>,
 }
 
-impl Memory {
-    /// Returns a count that is `bytes` below the limit.
-    #[cfg(test)]
-    pub(super) fn with_free(bytes: usize) -> Self {
-        Self { bytes: MATCH_BYTES_MAX - bytes }
+impl<'a> Memory<'a> {
+    pub(super) fn new(meter: Meter<'a>) -> Self {
+        Self { bytes: 0, peak_bytes: 0, meter }
     }
 
+    /// Raises the count to `bytes` below the limit.
+    #[cfg(test)]
+    pub(super) fn leave_free(&mut self, bytes: usize) {
+        self.bytes = MATCH_BYTES_MAX - bytes;
+    }
+
+    /// Counts bytes that the caller is about to allocate.
     pub(super) fn add(&mut self, bytes: usize) -> Result<()> {
         self.bytes += bytes;
         if self.bytes <= MATCH_BYTES_MAX {
-            return Ok(());
+            let growth = self.bytes.saturating_sub(self.peak_bytes);
+            self.peak_bytes += growth;
+            return self.meter.count(growth);
         }
         Err(error!(OUT_OF_MEMORY, "out of memory")
             .with_detail(format!(

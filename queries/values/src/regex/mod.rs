@@ -1,15 +1,16 @@
 //! PostgreSQL's advanced regular expressions (`re_syntax`).
 //!
-//! A pattern is parsed once ([`parse`]) and cached per thread ([`cache`]). Its first search compiles it ([`tree`]) to
+//! A pattern is parsed once ([`parse`]) and cached ([`cache`]). Its first search compiles it ([`tree`]) to
 //! an [`automaton`], and for the `regex` crate, which quickly finds where a match may start ([`finder`]). If the
-//! pattern is too large for the crate, the automaton does that ([`scan`]). The extent of the match and its groups
-//! follow PostgreSQL's rules ([`captures`]), which differ from the crate's.
+//! pattern is too large for the crate ([`size`]), the automaton does that ([`scan`]). The extent of the match and its
+//! groups follow PostgreSQL's rules ([`captures`]), which differ from the crate's.
 //!
 //! A pattern with back references or lookaround is translated to one that matches a superset, and each match is then
 //! confirmed. Libraries with these features do not fit, because they backtrack like Perl and take the first matching
 //! alternative, whereas PostgreSQL takes the longest match.
 //!
-//! Compiling and searching poll for cancellation, and their memory is bounded ([`limits`]).
+//! Compiling and searching poll for cancellation, and their memory is bounded ([`limits`]). Parsing, compiling and
+//! searching each reserve their memory in the node's pool. Between searches, only the limit of the cache applies.
 
 mod automaton;
 mod cache;
@@ -20,23 +21,34 @@ mod limits;
 mod parse;
 mod positions;
 mod scan;
+mod size;
 #[cfg(test)]
 mod tests;
 mod translate;
 mod tree;
 
-use std::cell::OnceCell;
-use std::rc::Rc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
-use crate::context::{Cancel, EvalContext};
-use crate::error::{Result, bail};
+use crate::context::{EvalContext, Meter};
+use crate::error::{Result, SqlState, bail};
 use automaton::Automaton;
 use captures::{Divider, Groups};
 use finder::{Finder, Start};
-use limits::Work;
-use parse::{Ast, Parsed};
+use limits::{Memory, Work};
+use parse::{ITEM_BYTES, Parsed};
 use scan::Scanner;
 use tree::Node;
+
+/// The predicted size in bytes up to which the first search builds a finder.
+const EAGER_FINDER_BYTES_MAX: usize = 512 << 10;
+
+/// A larger finder is built once the searched texts reach its size divided by this. The automaton searches that much
+/// text in less time than the crate needs to compile.
+const FINDER_DELAY_DIVISOR: usize = 256;
+
+/// The size in bytes up to which searching with a finder reserves nothing for it, and so touches no shared counter.
+const UNRESERVED_FINDER_BYTES_MAX: usize = 2 << 20;
 
 /// The matching options, each documented with its flag letters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -108,16 +120,35 @@ impl Options {
 /// A valid pattern.
 #[derive(Debug)]
 pub(crate) struct Pattern {
+    text: String,
+    /// The options before any that the text embeds.
+    options: Options,
     parsed: Parsed,
     /// The first search fills this, so that its statement can cancel the work.
-    compiled: OnceCell<Compiled>,
+    compiled: OnceLock<Compiled>,
 }
 
 #[derive(Debug)]
 struct Compiled {
     automaton: Automaton,
     root: Node,
-    finder: Option<Finder>,
+    /// The approximate memory of the automaton and the tree.
+    bytes: usize,
+    /// The predicted size in the `regex` crate, or `None` if the pattern is too large for it.
+    predicted_bytes: Option<usize>,
+    /// The length of the texts that were searched before the finder was built.
+    searched_bytes: AtomicUsize,
+    finder: OnceLock<Option<Finder>>,
+}
+
+/// A pattern that is ready to search one text. Its memory stays reserved until the search is dropped.
+struct Search<'a> {
+    context: &'a EvalContext,
+    text: &'a str,
+    parsed: &'a Parsed,
+    compiled: &'a Compiled,
+    finder: Option<&'a Finder>,
+    _meters: [Meter<'a>; 2],
 }
 
 /// A match and its groups.
@@ -144,54 +175,66 @@ impl Match {
 }
 
 /// Parses a pattern, or returns it from the thread's cache.
-pub(crate) fn compile(text: &str, options: Options) -> Result<Rc<Pattern>> {
+pub(crate) fn compile(context: &EvalContext, text: &str, options: Options) -> Result<Arc<Pattern>> {
     if let Some(cached) = cache::get(text, options) {
         return Ok(cached);
     }
-    let parsed = parse::parse(text, options)?;
-    let pattern = Rc::new(Pattern { parsed, compiled: OnceCell::new() });
-    cache::insert(text, options, &pattern);
+    let mut meter = Meter::new(context);
+    let pattern = Arc::new(Pattern::parse(text, options, &mut meter)?);
+    cache::insert(&pattern);
     Ok(pattern)
 }
 
+/// Fails if a pattern is invalid.
+pub(crate) fn validate(text: &str, options: Options, meter: &mut Meter<'_>) -> Result<()> {
+    parse::parse(text, options, meter).map(drop)
+}
+
 impl Pattern {
+    fn parse(text: &str, options: Options, meter: &mut Meter<'_>) -> Result<Self> {
+        let parsed = parse::parse(text, options, meter)?;
+        meter.count(text.len())?;
+        Ok(Self { text: text.to_owned(), options, parsed, compiled: OnceLock::new() })
+    }
+
     /// Returns the number of capture groups.
     pub(crate) fn groups(&self) -> usize {
         self.parsed.groups
     }
 
     /// Whether the pattern matches anywhere in `text`.
-    pub(crate) fn is_match(&self, context: &EvalContext, text: &str) -> Result<bool> {
-        let Compiled { root, finder, .. } = self.compiled(&context.cancel)?;
-        let exact = finder.as_ref().is_some_and(|it| it.exact);
-        match finder.as_ref().and_then(|it| it.is_match(text)) {
+    pub(crate) fn is_match(self: &Arc<Self>, context: &EvalContext, text: &str) -> Result<bool> {
+        let search = self.search(context, text)?;
+        let exact = search.finder.is_some_and(|it| it.exact);
+        match search.finder.and_then(|it| it.is_match(text)) {
             Some(found) if exact || !found => Ok(found),
-            _ if root.traits.references => Ok(self.find(context, text, 0)?.is_some()),
-            _ => self.confirm(&context.cancel, text, exact),
+            _ if search.compiled.root.traits.references => Ok(search.next(&mut None, 0)?.is_some()),
+            _ => search.confirm(exact),
         }
     }
 
     /// Returns the first match that starts at or after byte offset `from`.
     pub(crate) fn find(
-        &self,
+        self: &Arc<Self>,
         context: &EvalContext,
         text: &str,
         from: usize,
     ) -> Result<Option<Match>> {
-        self.next(&context.cancel, &mut None, text, from)
+        self.search(context, text)?.next(&mut None, from)
     }
 
     /// Calls `visit` for each match from byte offset `from`, until it returns false. After an empty match, the search
     /// resumes one character later.
     pub(crate) fn each(
-        &self,
+        self: &Arc<Self>,
         context: &EvalContext,
         text: &str,
         mut from: usize,
         mut visit: impl FnMut(&Match) -> Result<bool>,
     ) -> Result<()> {
+        let search = self.search(context, text)?;
         let mut divider = None;
-        while let Some(found) = self.next(&context.cancel, &mut divider, text, from)? {
+        while let Some(found) = search.next(&mut divider, from)? {
             if !visit(&found)? {
                 break;
             }
@@ -201,24 +244,106 @@ impl Pattern {
         Ok(())
     }
 
-    /// Returns the first match from `from` onward. It creates `divider` for the first position that may match.
-    fn next<'a>(
-        &'a self,
-        cancel: &'a Cancel,
-        divider: &mut Option<Divider<'a>>,
+    /// Reserves the memory for a search, and compiles the parts that it needs.
+    fn search<'a>(
+        self: &'a Arc<Self>,
+        context: &'a EvalContext,
         text: &'a str,
-        mut from: usize,
-    ) -> Result<Option<Match>> {
-        let root = &self.compiled(cancel)?.root;
+    ) -> Result<Search<'a>> {
+        let mut meter = Meter::new(context);
+        meter.count(self.parsed_bytes())?;
+        let compiled = self.compiled(context)?;
+        let groups_bytes = self.groups() * size_of::<Option<(usize, usize)>>();
+        meter.count(compiled.bytes + Scanner::bytes(&compiled.automaton) + groups_bytes)?;
+
+        // A finder only saves time, so the search continues without one if the node's memory is exhausted.
+        let mut finder_meter = Meter::new(context);
+        let finder = match self.finder(context, compiled, text.len(), &mut finder_meter) {
+            Err(error) if error.state == SqlState::OUT_OF_MEMORY => None,
+            finder => finder?,
+        };
+        Ok(Search {
+            context,
+            text,
+            parsed: &self.parsed,
+            compiled,
+            finder,
+            _meters: [meter, finder_meter],
+        })
+    }
+
+    fn compiled(self: &Arc<Self>, context: &EvalContext) -> Result<&Compiled> {
+        if let Some(compiled) = self.compiled.get() {
+            return Ok(compiled);
+        }
+        let (automaton, root) = tree::compile(&self.parsed, context)?;
+        context.cancel.check()?;
+
+        let compiled = self.compiled.get_or_init(|| Compiled {
+            bytes: automaton.bytes() + root.bytes(),
+            automaton,
+            root,
+            predicted_bytes: size::predict(&self.parsed),
+            searched_bytes: AtomicUsize::new(0),
+            finder: OnceLock::new(),
+        });
+        cache::insert(self);
+        Ok(compiled)
+    }
+
+    /// Returns the finder for a text of `length` bytes, and builds it once that is worth the time.
+    fn finder<'a>(
+        self: &Arc<Self>,
+        context: &EvalContext,
+        compiled: &'a Compiled,
+        length: usize,
+        meter: &mut Meter<'_>,
+    ) -> Result<Option<&'a Finder>> {
+        let Some(predicted) = compiled.predicted_bytes else { return Ok(None) };
+        if compiled.finder.get().is_none() {
+            let searched =
+                compiled.searched_bytes.fetch_add(length + 1, Ordering::Relaxed) + length;
+            if predicted > EAGER_FINDER_BYTES_MAX && searched < predicted / FINDER_DELAY_DIVISOR {
+                return Ok(None);
+            }
+            let finder = Finder::new(context, &self.parsed, &compiled.automaton, predicted)?;
+            compiled.finder.get_or_init(|| finder);
+            cache::insert(self);
+        }
+
+        let Some(Some(finder)) = compiled.finder.get() else { return Ok(None) };
+        if finder.prepare(context, &self.parsed, length)? {
+            cache::insert(self);
+        }
+        meter.count(finder.bytes().saturating_sub(UNRESERVED_FINDER_BYTES_MAX))?;
+        Ok(Some(finder))
+    }
+
+    fn parsed_bytes(&self) -> usize {
+        size_of::<Self>() + self.text.len() + self.parsed.items * ITEM_BYTES
+    }
+
+    /// Returns the approximate memory in bytes.
+    fn bytes(&self) -> usize {
+        let compiled = self.compiled.get();
+        let finder = compiled.and_then(|it| it.finder.get()?.as_ref());
+        self.parsed_bytes() + compiled.map_or(0, |it| it.bytes) + finder.map_or(0, Finder::bytes)
+    }
+}
+
+impl<'a> Search<'a> {
+    /// Returns the first match from `from` onward. It creates `divider` for the first position that may match.
+    fn next(&self, divider: &mut Option<Divider<'a>>, mut from: usize) -> Result<Option<Match>> {
+        let (root, text) = (&self.compiled.root, self.text);
         while from <= text.len() {
-            let (start, is_candidate) = match self.start(cancel, text, from)? {
+            let (start, is_candidate) = match self.start(from)? {
                 Start::Nowhere => break,
                 Start::At(start) => (start, true),
                 Start::From(start) => (start, false),
             };
             let divider = match &mut *divider {
                 Some(divider) => divider,
-                none => none.insert(self.divider(cancel, text)?),
+                none => none.insert(self.divider()),
             };
 
             let start = if is_candidate {
@@ -236,11 +361,11 @@ impl Pattern {
     }
 
     /// Whether a pattern without back references matches anywhere. An `exact` finder needs no confirmation.
-    fn confirm(&self, cancel: &Cancel, text: &str, exact: bool) -> Result<bool> {
-        let Compiled { automaton, root: Node { fragment, .. }, .. } = self.compiled(cancel)?;
-        let (mut scanner, mut from) = (Scanner::new(automaton, text, Work::new(cancel)), 0);
+    fn confirm(&self, exact: bool) -> Result<bool> {
+        let (fragment, text) = (&self.compiled.root.fragment, self.text);
+        let (mut scanner, mut from) = (self.scanner(), 0);
         while from <= text.len() {
-            let start = match self.start(cancel, text, from)? {
+            let start = match self.start(from)? {
                 Start::Nowhere => break,
                 Start::At(_) if exact => return Ok(true),
                 Start::At(start) => start,
@@ -262,39 +387,21 @@ impl Pattern {
     }
 
     /// Asks the finder, if there is one, where the next match may start.
-    fn start(&self, cancel: &Cancel, text: &str, from: usize) -> Result<Start> {
-        match &self.compiled(cancel)?.finder {
-            Some(finder) => finder.start(&self.parsed, cancel, text, from),
+    fn start(&self, from: usize) -> Result<Start> {
+        match self.finder {
+            Some(finder) => finder.start(&self.context.cancel, self.text, from),
             None => Ok(Start::From(from)),
         }
     }
 
-    fn divider<'a>(&'a self, cancel: &'a Cancel, text: &'a str) -> Result<Divider<'a>> {
-        let scanner = Scanner::new(&self.compiled(cancel)?.automaton, text, Work::new(cancel));
-        Ok(Divider::new(scanner, &self.parsed.referenced, self.parsed.options.ignore_case))
+    fn scanner(&self) -> Scanner<'a> {
+        Scanner::new(&self.compiled.automaton, self.text, Work::new(&self.context.cancel))
     }
 
-    fn compiled(&self, cancel: &Cancel) -> Result<&Compiled> {
-        if let Some(compiled) = self.compiled.get() {
-            return Ok(compiled);
-        }
-        let (automaton, root) = tree::compile(&self.parsed, Work::new(cancel))?;
-        cancel.check()?;
-        let finder = Finder::new(&self.parsed, &automaton);
-
-        let compiled = self.compiled.get_or_init(|| Compiled { automaton, root, finder });
-        cache::trim();
-        Ok(compiled)
-    }
-
-    /// Returns the approximate memory in bytes.
-    fn bytes(&self) -> usize {
-        let compiled = self.compiled.get().map_or(0, |it| {
-            let tree =
-                if it.root.traits.is_plain() { 0 } else { self.parsed.items * size_of::<Node>() };
-            it.automaton.bytes() + tree + it.finder.as_ref().map_or(0, Finder::bytes)
-        });
-        self.parsed.items * 2 * size_of::<Ast>() + compiled
+    fn divider(&self) -> Divider<'a> {
+        let Parsed { referenced, options, .. } = self.parsed;
+        let memory = Memory::new(Meter::new(self.context));
+        Divider::new(self.scanner(), referenced, options.ignore_case, memory)
     }
 }
 

@@ -7,10 +7,17 @@ use std::str::Chars;
 use super::Options;
 use super::class::{Class, Set};
 use super::limits::{DEPTH_MAX, ITEMS_MAX, PATTERN_BYTES_MAX, invalid, too_complex};
+use crate::context::Meter;
 use crate::error::{Result, SqlState};
 
 /// The maximum repetition count in braces.
 const COUNT_MAX: usize = 255;
+
+/// The approximate memory of one item of a syntax tree, in bytes.
+pub(super) const ITEM_BYTES: usize = 2 * size_of::<Ast>();
+
+/// A length in bytes that the name of no class or collating element reaches.
+const NAME_BYTES_MAX: usize = 16;
 
 /// A zero-width assertion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,7 +82,8 @@ pub(super) struct Parsed {
     pub(super) options: Options,
 }
 
-struct Parser<'a> {
+struct Parser<'a, 'm> {
+    meter: &'a mut Meter<'m>,
     rest: Peekable<Chars<'a>>,
     options: Options,
     groups: usize,
@@ -89,7 +97,7 @@ struct Parser<'a> {
 }
 
 /// Parses a pattern.
-pub(super) fn parse(pattern: &str, mut options: Options) -> Result<Parsed> {
+pub(super) fn parse(pattern: &str, mut options: Options, meter: &mut Meter<'_>) -> Result<Parsed> {
     if pattern.len() > PATTERN_BYTES_MAX {
         return Err(too_complex(format!("It is longer than {PATTERN_BYTES_MAX} bytes.")));
     }
@@ -106,11 +114,13 @@ pub(super) fn parse(pattern: &str, mut options: Options) -> Result<Parsed> {
     }
     if options.literal {
         let items = checked_items(rest.chars().count())?;
+        meter.count(items * ITEM_BYTES)?;
         let atom = |it| Ast::Set(Set::one(it, options.ignore_case));
         let ast = Ast::Concat(rest.chars().map(atom).collect());
         return Ok(Parsed { ast, groups: 0, referenced: vec![false], items, options });
     }
     let mut parser = Parser {
+        meter,
         rest: rest.chars().peekable(),
         options,
         groups: 0,
@@ -153,7 +163,13 @@ fn embedded<'a>(pattern: &'a str, options: &mut Options) -> Result<&'a str> {
     rest.strip_prefix(')').ok_or_else(|| invalid("invalid embedded option"))
 }
 
-impl Parser<'_> {
+impl Parser<'_, '_> {
+    /// Counts items, and their memory.
+    fn add_items(&mut self, count: usize) -> Result<()> {
+        self.items = checked_items(self.items + count)?;
+        self.meter.count(count * ITEM_BYTES)
+    }
+
     /// Skips comments, and also whitespace in expanded mode.
     fn skip(&mut self) {
         loop {
@@ -190,7 +206,7 @@ impl Parser<'_> {
         let mut branches = vec![self.branch()?];
         while self.peek() == Some('|') {
             self.rest.next();
-            self.items = checked_items(self.items + 1)?;
+            self.add_items(1)?;
             branches.push(self.branch()?);
         }
         self.depth -= 1;
@@ -220,7 +236,7 @@ impl Parser<'_> {
             if atom.is_empty_group() && quantifier.is_none_or(|it| it.shorter.is_none()) {
                 continue;
             }
-            self.items = checked_items(self.items + 1)?;
+            self.add_items(1)?;
             atoms.push(match quantifier {
                 Some(quantifier) => Ast::Repeat(Box::new(atom), quantifier),
                 None => atom,
@@ -497,6 +513,9 @@ impl Parser<'_> {
             // Merging whenever the list has doubled keeps repeated characters from using memory.
             if set.ranges.len() > 2 * merged + 64 {
                 set.merge_ranges();
+                self.meter.count(
+                    2 * set.ranges.len().saturating_sub(merged) * size_of::<(char, char)>(),
+                )?;
                 merged = set.ranges.len();
                 checked_items(self.items + merged)?;
             }
@@ -506,7 +525,7 @@ impl Parser<'_> {
         }
         set.merge_ranges();
         set.ranges.shrink_to_fit();
-        self.items = checked_items(self.items + set.ranges.len())?;
+        self.add_items(set.ranges.len())?;
         if set.ignore_case {
             for (class, _) in &mut set.classes {
                 if matches!(class, Class::Upper | Class::Lower) {
@@ -559,7 +578,9 @@ impl Parser<'_> {
             if character == kind && self.rest.next_if_eq(&']').is_some() {
                 break;
             }
-            name.push(character);
+            if name.len() < NAME_BYTES_MAX {
+                name.push(character);
+            }
         }
         if kind == ':' {
             let class = Class::named(&name);

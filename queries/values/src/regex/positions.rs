@@ -39,7 +39,7 @@ pub(super) struct Positions {
 }
 
 impl Positions {
-    pub(super) fn insert(&mut self, position: usize, memory: &mut Memory) -> Result<()> {
+    pub(super) fn insert(&mut self, position: usize, memory: &mut Memory<'_>) -> Result<()> {
         let block = Block::of(position);
         match self.blocks.last_mut() {
             Some(last) if last.base == block.base => last.bits |= block.bits,

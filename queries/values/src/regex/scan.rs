@@ -63,6 +63,11 @@ pub(super) struct Scanner<'a> {
 }
 
 impl<'a> Scanner<'a> {
+    /// Returns the approximate bytes of a scanner's buffers: a mark for each state, and a path for each edge.
+    pub(super) fn bytes(automaton: &Automaton) -> usize {
+        (automaton.states + automaton.forward.edges.len()) * size_of::<(u64, usize)>()
+    }
+
     pub(super) fn new(automaton: &'a Automaton, text: &'a str, work: Work<'a>) -> Self {
         let marks = vec![(0, UNWATCHED); automaton.states];
         Self { text, work, automaton, marks, rounds: 0, watched: Vec::new(), spare: Vec::new() }
@@ -97,9 +102,10 @@ impl<'a> Scanner<'a> {
         fragment: &Fragment,
         states: &[usize],
         (from, to): (usize, usize),
-        memory: &mut Memory,
+        memory: &mut Memory<'_>,
     ) -> Result<Viable> {
         self.work.add(states.len())?;
+        memory.add(states.len() * (size_of::<Positions>() + size_of::<usize>()))?;
         for (slot, state) in states.iter().enumerate() {
             self.marks[*state].1 = slot;
         }

@@ -1,11 +1,10 @@
 //! The limits and the cancellation of patterns. The expression tests compare results with PostgreSQL.
 
 use std::fmt::Write as _;
-use std::sync::Arc;
 
-use super::limits::{DEPTH_MAX, ITEMS_MAX, Memory, PATTERN_BYTES_MAX};
+use super::limits::{DEPTH_MAX, ITEMS_MAX, PATTERN_BYTES_MAX};
 use super::*;
-use crate::context::Sources;
+use crate::context::{Cancel, MemoryShare, Sources};
 use crate::error::SqlState;
 
 #[derive(Debug)]
@@ -32,21 +31,49 @@ fn context() -> EvalContext {
 }
 
 fn is_match(text: &str, pattern: &str) -> Result<bool> {
-    compile(pattern, Options::default())?.is_match(&context(), text)
+    compile(&context(), pattern, Options::default())?.is_match(&context(), text)
 }
 
 fn groups(text: &str, pattern: &str) -> Groups {
-    let pattern = compile(pattern, Options::default()).unwrap();
+    let pattern = compile(&context(), pattern, Options::default()).unwrap();
     pattern.find(&context(), text, 0).unwrap().unwrap().groups
 }
 
-/// Returns an uncached pattern whose finder `change` has replaced.
-fn with_finder(pattern: &str, change: impl FnOnce(&mut Option<Finder>)) -> Pattern {
-    let parsed = parse::parse(pattern, Options::default()).unwrap();
-    let mut pattern = Pattern { parsed, compiled: OnceCell::new() };
-    pattern.compiled(&Cancel::default()).unwrap();
-    change(&mut pattern.compiled.get_mut().unwrap().finder);
+/// Returns a new pattern whose finder `change` has replaced.
+fn with_finder(pattern: &str, change: impl FnOnce(&mut Option<Finder>)) -> Arc<Pattern> {
+    let pattern = Pattern::parse(pattern, Options::default(), &mut Meter::unlimited()).unwrap();
+    let pattern = Arc::new(pattern);
+    let compiled = pattern.compiled(&context()).unwrap();
+    let mut finder = compiled.predicted_bytes.and_then(|bytes| {
+        Finder::new(&context(), &pattern.parsed, &compiled.automaton, bytes).unwrap()
+    });
+    change(&mut finder);
+    compiled.finder.set(finder).unwrap();
     pattern
+}
+
+/// A node whose pool is exhausted.
+#[derive(Debug)]
+struct Exhausted;
+
+impl Sources for Exhausted {
+    fn now_microseconds(&self) -> i64 {
+        0
+    }
+
+    fn random(&self) -> u64 {
+        0
+    }
+
+    fn memory_share(&self) -> Option<Box<dyn MemoryShare>> {
+        Some(Box::new(Self))
+    }
+}
+
+impl MemoryShare for Exhausted {
+    fn resize(&mut self, _: usize) -> Result<()> {
+        bail!(OUT_OF_MEMORY, "out of memory")
+    }
 }
 
 /// Whether `work` stops with 57014 when its statement is cancelled at the check with this number.
@@ -84,8 +111,9 @@ fn nested_bounds_of_nothing_compile_at_once() {
 #[test]
 fn memory_of_a_pattern_is_linear_in_its_groups() {
     let pattern = "(a)".repeat(10_000);
-    assert!(!is_match("a", &pattern).unwrap());
-    assert!(compile(&pattern, Options::default()).unwrap().bytes() < 16 << 20);
+    let pattern = compile(&context(), &pattern, Options::default()).unwrap();
+    assert!(!pattern.is_match(&context(), "a").unwrap());
+    assert!(pattern.bytes() < 16 << 20);
 }
 
 #[test]
@@ -133,11 +161,11 @@ fn many_rounds_and_parts_need_no_stack() {
 fn memory_of_a_match_is_limited() {
     // Each case fills another table: the viable positions, the ends of the match, and the choices of a search.
     for pattern in ["(a*)(a*)(a*)", r"(a*)\1", r"^(?:(a|aa)\1?)*$"] {
-        let (pattern, cancel) = (with_finder(pattern, |_| {}), Cancel::default());
-        let root = &pattern.compiled(&cancel).unwrap().root;
+        let (pattern, context) = (with_finder(pattern, |_| {}), context());
+        let root = &pattern.compiled(&context).unwrap().root;
         let fits = |text: &str| {
-            let mut divider = pattern.divider(&cancel, text).unwrap();
-            divider.memory = Memory::with_free(2000);
+            let mut divider = pattern.search(&context, text).unwrap().divider();
+            divider.memory.leave_free(2000);
             divider.match_at(root, 0).map(|found| found.is_some()).map_err(|error| error.state)
         };
         assert_eq!(fits("aaaa"), Ok(true));
@@ -147,23 +175,56 @@ fn memory_of_a_match_is_limited() {
 
 #[test]
 fn cache_is_limited_in_patterns_and_bytes() {
+    let new = |text: &str| compile(&context(), text, Options::default()).unwrap();
     let is_cached = |pattern: &str| cache::get(pattern, Options::default()).is_some();
-    for number in 0..=cache::PATTERNS_MAX {
-        compile(&number.to_string(), Options::default()).unwrap();
-    }
+    let patterns: Vec<_> = (0..=cache::PATTERNS_MAX).map(|it| new(&it.to_string())).collect();
     assert!(!is_cached("0") && is_cached("1"));
 
-    // These patterns are short, and grow at their first search.
-    let large = |number| format!("(?=(?:{number}{{255}}){{255}}){}", r"\w".repeat(300));
-    for number in 0..16 {
-        assert!(!is_match("a", &large(number)).unwrap());
+    let mut store = cache::Store::new(2 * patterns[0].bytes());
+    assert!(store.insert(&patterns[0]).1.is_empty() && store.insert(&patterns[1]).1.is_empty());
+    assert!(store.insert(&new(&"a".repeat(100))).1.is_empty());
+    assert!(matches!(&store.insert(&patterns[2]).1[..], [oldest] if oldest.text == "0"));
+}
+
+#[test]
+fn each_stage_draws_on_the_pool() {
+    let exhausted = EvalContext { sources: Arc::new(Exhausted), ..context() };
+    let found = |text: &str, pattern: &str| {
+        let pattern = compile(&exhausted, pattern, Options::default()).map_err(|it| it.state)?;
+        pattern.find(&exhausted, text, 0).map(|it| it.is_some()).map_err(|it| it.state)
+    };
+    assert_eq!(found("abc", r"^\w+$"), Ok(true));
+
+    assert!(compile(&exhausted, &"b".repeat(5000), Options::default()).is_err());
+    assert_eq!(found("a", "(?:b{255}){40}"), Err(SqlState::OUT_OF_MEMORY));
+    let groups = "(a*)".repeat(30);
+    assert_eq!(found("a", &groups), Ok(true));
+    assert_eq!(found(&"a".repeat(30_000), &groups), Err(SqlState::OUT_OF_MEMORY));
+}
+
+#[test]
+fn predicted_size_suffices_for_the_regex_crate() {
+    for source in [
+        r"\w{9}",
+        r"\W{9}",
+        "[[:punct:]]{9}",
+        "[[:lower:]]{9}",
+        r"\S{99}",
+        ".{255}",
+        "(?i)k{255}",
+        "[^a]{255}",
+    ] {
+        with_finder(source, |finder| assert!(finder.is_some(), "{source}"));
     }
-    assert!(!is_cached(&large(0)) && is_cached(&large(14)) && is_cached(&large(15)));
+    for source in [r"^\w{1,226}$", r"^[\w.+-]{1,64}@[\w-]{1,63}(\.[\w-]{1,63}){1,8}$"] {
+        let pattern = compile(&context(), source, Options::default()).unwrap();
+        assert_eq!(size::predict(&pattern.parsed), None, "{source}");
+    }
 }
 
 #[test]
 fn compiling_can_be_cancelled() {
-    let pattern = compile("(?:a{255}){255}", Options::default()).unwrap();
+    let pattern = compile(&context(), "(?:a{255}){255}", Options::default()).unwrap();
     assert!(stops_at_check(2, |context| pattern.is_match(context, "a")));
     assert!(pattern.compiled.get().is_none());
 }
@@ -184,7 +245,7 @@ fn every_kind_of_search_can_be_cancelled() {
 
 #[test]
 fn windows_and_the_automaton_find_the_same_matches_as_one_call() {
-    let all = |pattern: &Pattern, text: &str| {
+    let all = |pattern: &Arc<Pattern>, text: &str| {
         let mut found = Vec::new();
         let keep = |it: &Match| {
             found.push(it.groups.clone());

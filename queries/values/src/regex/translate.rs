@@ -11,9 +11,6 @@ use super::parse::{Assertion, Ast, Parsed};
 /// The maximum length of a translation in bytes.
 const BYTES_MAX: usize = 1 << 20;
 
-/// The size limit of a pattern compiled by the `regex` crate, in bytes.
-pub(super) const COMPILED_BYTES_MAX: usize = 10 << 20;
-
 /// The number of leading characters that the end of a window cannot replace. The crate searches for them as literals.
 pub(super) const LEAD_CHARACTERS: usize = 64;
 
@@ -21,11 +18,9 @@ pub(super) const LEAD_CHARACTERS: usize = 64;
 pub(super) struct Translation {
     pub(super) pattern: String,
     pub(super) exact: bool,
-    /// The location in `pattern` and the cost of each capture group without anchors, for back references.
-    groups: Vec<Option<(Range<usize>, usize)>>,
+    /// The location in `pattern` of each capture group without anchors, for back references.
+    groups: Vec<Option<Range<usize>>>,
     anchors: usize,
-    /// The estimated bytes of the character sets so far. The crate expands them before it checks its size limit.
-    cost: usize,
     /// In a translation for windows, the number of leading characters that are left.
     lead: Option<usize>,
 }
@@ -40,7 +35,6 @@ pub(super) fn translate(parsed: &Parsed, windowed: bool) -> Option<Translation> 
         exact: true,
         groups: vec![None; parsed.groups + 1],
         anchors: 0,
-        cost: 0,
         lead: windowed.then_some(lead),
     };
     translation.write(&parsed.ast)?;
@@ -50,10 +44,7 @@ pub(super) fn translate(parsed: &Parsed, windowed: bool) -> Option<Translation> 
 impl Translation {
     fn write(&mut self, ast: &Ast) -> Option<()> {
         match ast {
-            Ast::Set(set) => {
-                self.cost += set.compiled_bytes();
-                self.atom(|pattern| set.syntax(pattern));
-            }
+            Ast::Set(set) => self.atom(|pattern| set.syntax(pattern)),
             Ast::Assert(Assertion::TextStart) => self.anchor(r"\A"),
             Ast::Assert(Assertion::TextEnd) => self.anchor(r"\z"),
             Ast::Assert(Assertion::LineStart) => self.anchor("(?m:^)"),
@@ -63,21 +54,18 @@ impl Translation {
             Ast::Back(number) => {
                 self.exact = false;
                 match self.groups[*number].clone() {
-                    Some((location, cost)) => {
-                        self.pattern.extend_from_within(location);
-                        self.cost += cost;
-                    }
+                    Some(location) => self.pattern.extend_from_within(location),
                     // The anchors of a group do not apply to a back reference.
                     None => self.pattern.push_str(".*?"),
                 }
             }
             Ast::Group(inner, number) => {
-                let (start, anchors, cost) = (self.pattern.len(), self.anchors, self.cost);
+                let (start, anchors) = (self.pattern.len(), self.anchors);
                 self.pattern.push_str("(?:");
                 self.write(inner)?;
                 self.pattern.push(')');
                 if let Some(number) = number.filter(|_| self.anchors == anchors) {
-                    self.groups[number] = Some((start..self.pattern.len(), self.cost - cost));
+                    self.groups[number] = Some(start..self.pattern.len());
                 }
             }
             Ast::Repeat(inner, quantifier) => {
@@ -104,7 +92,7 @@ impl Translation {
                 self.pattern.push(')');
             }
         }
-        (self.pattern.len() <= BYTES_MAX && self.cost <= COMPILED_BYTES_MAX).then_some(())
+        (self.pattern.len() <= BYTES_MAX).then_some(())
     }
 
     fn anchor(&mut self, syntax: &str) {

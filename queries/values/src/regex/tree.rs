@@ -21,6 +21,7 @@ use std::ops::Range;
 use super::automaton::{Automaton, Builder, Fragment, Label, Lookaround};
 use super::limits::Work;
 use super::parse::{Ast, Parsed, Quantifier};
+use crate::context::{EvalContext, Meter};
 use crate::error::Result;
 
 /// The preferences that occur anywhere in an expression.
@@ -92,6 +93,21 @@ pub(super) struct Node {
     pub(super) shape: Shape,
 }
 
+impl Node {
+    /// Returns the approximate memory of the subexpression in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        let all = |nodes: &[Self]| nodes.iter().map(Self::bytes).sum::<usize>();
+        size_of::<Self>()
+            + match &self.shape {
+                Shape::Plain | Shape::Reference(..) => 0,
+                Shape::Capture(_, inner) => inner.bytes(),
+                Shape::Parts(parts, states) => all(parts) + size_of_val(&**states),
+                Shape::Branches(branches) => all(branches),
+                Shape::Rounds(rounds) => rounds.body.bytes() + size_of_val(&*rounds.states),
+            }
+    }
+}
+
 /// The way in which a subexpression divides its text.
 #[derive(Debug)]
 pub(super) enum Shape {
@@ -120,9 +136,10 @@ pub(super) struct Rounds {
 const ONCE: Quantifier = Quantifier { min: 1, max: Some(1), shorter: None };
 
 /// Returns the automaton of a pattern and the root of its tree.
-pub(super) fn compile(parsed: &Parsed, work: Work<'_>) -> Result<(Automaton, Node)> {
-    let mut compiler =
-        Compiler { builder: Builder::new(work), groups: vec![None; parsed.groups + 1] };
+pub(super) fn compile(parsed: &Parsed, context: &EvalContext) -> Result<(Automaton, Node)> {
+    let mut builder = Builder::new(Work::new(&context.cancel), Meter::new(context));
+    builder.meter.count(parsed.groups * size_of::<Fragment>())?;
+    let mut compiler = Compiler { builder, groups: vec![None; parsed.groups + 1] };
     let root = compiler.detached(&parsed.ast)?;
     Ok((compiler.builder.finish(), root))
 }
@@ -143,10 +160,15 @@ impl Compiler<'_> {
 
     fn node(&mut self, ast: &Ast, entry: usize) -> Result<Node> {
         self.builder.work.add(1)?;
+        // Adjacent characters and constraints share one node.
+        if !matches!(ast, Ast::Set(_) | Ast::Assert(_)) {
+            self.builder.meter.count(size_of::<Node>())?;
+        }
+
         let opened = self.builder.open(entry);
         let (exit, traits, shape) = match ast {
             Ast::Set(set) => {
-                let label = self.builder.set(set);
+                let label = self.builder.set(set)?;
                 self.edge(entry, label, 1)?
             }
             Ast::Assert(assertion) => self.edge(entry, Label::Assert(*assertion), 0)?,
@@ -304,6 +326,7 @@ impl Compiler<'_> {
         let (mut at, mut states) = (entry, Vec::new());
         for round in 0..max.unwrap_or(min + 1) {
             self.builder.work.add(1)?;
+            self.builder.meter.count(size_of::<usize>())?;
             let is_loop = max.is_none() && round == min;
             let is_original = reuse && round == 0;
 
@@ -336,7 +359,8 @@ impl Compiler<'_> {
 /// The exit, traits and shape of a compiled expression.
 type Compiled = (usize, Traits, Shape);
 
-fn consecutive(parts: Vec<Node>) -> Shape {
+fn consecutive(mut parts: Vec<Node>) -> Shape {
+    parts.shrink_to_fit();
     let states = parts.iter().map(|part| part.fragment.exit).collect();
     Shape::Parts(parts, states)
 }

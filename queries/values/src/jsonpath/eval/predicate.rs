@@ -80,7 +80,7 @@ impl<'a> Scope<'a> {
                 })
             }
             Node::LikeRegex { value, pattern, options, .. } => {
-                let pattern = regex::compile(pattern, *options).map_err(hard)?;
+                let pattern = regex::compile(self.context, pattern, *options).map_err(hard)?;
                 self.any(&self.operand(value)?, |value| match value {
                     Jsonb::String(text) => {
                         pattern.is_match(self.context, text).map(Truth::of).map_err(hard)
