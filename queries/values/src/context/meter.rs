@@ -88,17 +88,24 @@ impl<'a> Meter<'a> {
     #[inline]
     pub(crate) fn count(&mut self, bytes: usize) -> Result<()> {
         self.bytes = self.bytes.saturating_add(bytes);
-        if self.bytes <= self.covered_bytes { Ok(()) } else { self.cover() }
+        if self.bytes <= self.covered_bytes { Ok(()) } else { self.cover(self.bytes) }
+    }
+
+    /// Reserves memory for `bytes` that will be counted later. A parser copies a long string before it can count it.
+    #[inline]
+    pub(crate) fn reserve(&mut self, bytes: usize) -> Result<()> {
+        let total = self.bytes.saturating_add(bytes);
+        if total <= self.covered_bytes { Ok(()) } else { self.cover(total) }
     }
 
     #[cold]
-    fn cover(&mut self) -> Result<()> {
-        if self.bytes > self.bytes_max {
+    fn cover(&mut self, bytes: usize) -> Result<()> {
+        if bytes > self.bytes_max {
             let detail = format!("The value may take {} MB in memory.", self.bytes_max >> 20);
             return Err(too_long().with_detail(detail));
         }
 
-        self.covered_bytes = self.bytes.saturating_add(RESERVATION_BYTES);
+        self.covered_bytes = bytes.saturating_add(RESERVATION_BYTES);
         self.share = self.share.take().or_else(|| self.statement?.memory_share());
         if let Some(share) = &mut self.share {
             // A growing vector has up to twice the capacity that it uses.

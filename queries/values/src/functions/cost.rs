@@ -68,7 +68,7 @@ fn expanded_bytes(value: &Datum) -> usize {
     match value {
         Datum::Numeric(number) => number_bytes(digits(number)),
         Datum::Json(text) if text.len() <= ARGUMENT_BYTES_MAX => {
-            number_bytes(Expansion::of(PgType::Jsonb, text).steps).saturating_add(text.len())
+            number_bytes(Expansion::steps_of(PgType::Jsonb, text)).saturating_add(text.len())
         }
         Datum::Array(array) if array.elements.len() > ARGUMENT_BYTES_MAX => usize::MAX,
         Datum::Array(array) => array.elements.iter().fold(0, part),

@@ -14,6 +14,9 @@ const PUNCTUATION_BYTES: usize = 4;
 /// The bytes of one value in a `jsonb` tree, without its text.
 const JSONB_VALUE_BYTES: usize = 48;
 
+/// Up to this length, one loop over a text is faster than starting several vectorized searches.
+const SHORT_TEXT_BYTES_MAX: usize = 64;
+
 /// The format that a value is converted to.
 #[derive(Clone, Copy)]
 enum Format {
@@ -105,9 +108,25 @@ fn converted_bytes(value: &Datum, format: Format) -> usize {
     })
 }
 
+/// Whether a text is short, and has no byte that any format escapes. Most keys and values are.
+#[inline]
+fn is_short_and_plain(text: &str) -> bool {
+    let mut rest = text.as_bytes();
+    if rest.len() > SHORT_TEXT_BYTES_MAX {
+        return false;
+    }
+    while let [first, tail @ ..] = rest {
+        if matches!(first, ..b' ' | b'"' | b'\'' | b'\\') {
+            return false;
+        }
+        rest = tail;
+    }
+    true
+}
+
 /// Returns the length of a text in which each quote and backslash is written `escaped` times.
 fn quoted_bytes(text: &str, escaped: usize) -> usize {
-    if escaped == 1 {
+    if escaped == 1 || is_short_and_plain(text) {
         return text.len();
     }
     let quotes = memchr::memchr2_iter(b'"', b'\\', text.as_bytes()).count();
@@ -117,6 +136,9 @@ fn quoted_bytes(text: &str, escaped: usize) -> usize {
 
 /// Estimates the length of a JSON string in which each quote and backslash is written `escaped` times.
 pub(crate) fn json_string_bytes(text: &str, escaped: usize) -> usize {
+    if is_short_and_plain(text) {
+        return escaped.saturating_mul(2).saturating_add(text.len());
+    }
     let controls = text.bytes().filter(|byte| *byte < b' ').count();
     let escapes = controls.saturating_mul(escaped.saturating_add(4));
     sum([quoted_bytes(text, escaped.saturating_mul(2)), escapes, escaped, escaped].into_iter())

@@ -75,18 +75,14 @@ fn input<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<D
     text::read_metered(ty, arguments.text(0)?, &ReadContext::of(context), &mut Meter::new(context))
 }
 
-fn expansion(ty: PgType, arguments: &[Datum]) -> Expansion {
-    Expansion::of(ty, arguments.text(0).unwrap_or_default())
-}
-
 macro_rules! conversions {
     ($($ty:ident)*) => {
         static PAIRS: &[(PgType, [ScalarFunction; 2])] = &[$((PgType::$ty, [
             f(0, "text", &[PgType::$ty], PgType::Text, output::<{ PgType::$ty.oid() }>).stable().cheap().enlarging(as_text),
             f(0, "cast", &[PgType::Text], PgType::$ty, input::<{ PgType::$ty.oid() }>)
                 .stable()
-                .cheap_if(|a| expansion(PgType::$ty, a).is_cheap())
-                .enlarging(|a| limited(expansion(PgType::$ty, a).bytes.max(a.text(0)?.len()))),
+                .cheap_if(|a| Expansion::is_cheap_text(PgType::$ty, a.text(0).unwrap_or_default()))
+                .enlarging(|a| limited(Expansion::unmetered_bytes(PgType::$ty, a.text(0)?))),
         ])),*];
     };
 }
@@ -138,7 +134,7 @@ fn array_cast(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
 fn is_cheap_array_cast(arguments: &[Datum]) -> bool {
     let (Ok(array), Ok(to)) = (arguments.array(0), element_type(arguments, 2)) else { return true };
     array.elements.iter().all(|element| match element {
-        Datum::Text(text) => Expansion::of(to, text).is_cheap(),
+        Datum::Text(text) => Expansion::is_cheap_text(to, text),
         _ => true,
     })
 }

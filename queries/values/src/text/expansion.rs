@@ -11,6 +11,9 @@ const CHEAP_STEPS_MAX: usize = 400;
 /// The steps of a JSON path that may contain a regular expression, whose compilation has no useful bound.
 const PATTERN_STEPS: usize = 1 << 20;
 
+/// An array's text of at most this many bytes has too few elements to need a reservation.
+const SHORT_ARRAY_BYTES_MAX: usize = 1024;
+
 /// The bytes of an array's element, without its allocation.
 const ELEMENT_BYTES: usize = size_of::<crate::Datum>();
 
@@ -59,6 +62,53 @@ impl Expansion {
     pub fn is_cheap(self) -> bool {
         self.steps <= CHEAP_STEPS_MAX
     }
+
+    /// Like [`Expansion::is_cheap`], for a text whose size in memory is not needed.
+    #[inline]
+    pub(crate) fn is_cheap_text(ty: PgType, text: &str) -> bool {
+        Self::steps_of(ty, text) <= CHEAP_STEPS_MAX
+    }
+
+    /// Returns only the [steps](Self::steps), which are 0 for most texts without counting their parts.
+    #[inline]
+    pub(crate) fn steps_of(ty: PgType, text: &str) -> usize {
+        let may_expand = match ty {
+            PgType::Numeric | PgType::Jsonb => may_have_exponent(text),
+            PgType::NumericArray | PgType::JsonbArray => true,
+            PgType::Jsonpath | PgType::JsonpathArray => true,
+            _ => false,
+        };
+        if may_expand { Self::of(ty, text).steps } else { 0 }
+    }
+
+    /// Returns the bytes to reserve before [`read_metered`](super::read_metered). They exclude `jsonb` trees, which
+    /// its meter counts. For a path, the meter counts the syntax tree, and these bytes cover the text written from it.
+    #[inline]
+    pub(crate) fn unmetered_bytes(ty: PgType, text: &str) -> usize {
+        let bytes = match ty {
+            PgType::Jsonb => return 0,
+            PgType::Numeric => Self::steps_of(ty, text) / 2,
+            PgType::NumericArray | PgType::Jsonpath | PgType::JsonpathArray => {
+                Self::of(ty, text).bytes
+            }
+            _ if text.len() <= SHORT_ARRAY_BYTES_MAX => 0,
+            PgType::JsonbArray => Self::of(PgType::TextArray, text).bytes,
+            _ => Self::of(ty, text).bytes,
+        };
+        bytes.max(text.len())
+    }
+}
+
+/// Whether an `e` follows a digit or a decimal point anywhere in the text.
+fn may_have_exponent(text: &str) -> bool {
+    let mut rest = text.as_bytes();
+    while let [first, tail @ ..] = rest {
+        if matches!((first, tail), (b'0'..=b'9' | b'.', [b'e' | b'E', ..])) {
+            return true;
+        }
+        rest = tail;
+    }
+    false
 }
 
 /// Returns the bytes of an array's text without the quotes and escapes of its elements.
@@ -123,12 +173,15 @@ mod tests {
     fn exponents_count_only_where_they_are_numbers() {
         for (ty, text, steps) in [
             (PgType::Numeric, "1e5000", 5000),
+            (PgType::Numeric, "1.E600", 600),
+            (PgType::Jsonb, r#"{"e5": [true, 12.5]}"#, 0),
             (PgType::NumericArray, r#"{1E+20,"1e-300",1\e4\000}"#, 4320),
             (PgType::Jsonb, r#"{"1e999\"1e999": [true, 1e70]}"#, 70),
             (PgType::JsonbArray, r#"{1e5,"[\"1e999\", 1e20]"}"#, 25),
             (PgType::TextArray, "{1e999}", 0),
         ] {
             assert_eq!(Expansion::of(ty, text).steps, steps, "{text}");
+            assert_eq!(Expansion::steps_of(ty, text), steps, "{text}");
         }
     }
 }

@@ -44,6 +44,9 @@ pub fn read_metered(
     meter: &mut Meter<'_>,
 ) -> Result<Datum> {
     reject_zero_byte(text)?;
+    if ty == PgType::Jsonb {
+        meter.reserve(text.len())?;
+    }
 
     Ok(match ty {
         PgType::Bool => Datum::Bool(simple::read_bool(text)?),

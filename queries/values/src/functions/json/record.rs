@@ -120,7 +120,7 @@ fn value(c: &EvalContext, part: JsonPart<'_>, ty: PgType, typmod: i32, key: &str
         return array(c, part, element, typmod, key);
     }
     let mut allowance = Allowance::default();
-    allowance.cover(c, Expansion::of(ty, &text).bytes)?;
+    allowance.cover(c, Expansion::unmetered_bytes(ty, &text))?;
     let found = read_metered(ty, &text, &ReadContext::of(c), &mut Meter::new(c))?;
     match length_coercion(ty, typmod, CoercionContext::Assignment) {
         Some(step) => apply(c, &step, found),
