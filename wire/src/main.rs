@@ -12,6 +12,9 @@ use rotabase::cli::{self, Arguments};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    #[cfg(target_os = "linux")]
+    rotabase_queries::memory_pool::set_allocator_purge(|| mimalloc::collect(true));
+
     match cli::run(Arguments::from_command_line()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

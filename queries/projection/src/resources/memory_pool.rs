@@ -7,6 +7,23 @@ use std::sync::{Arc, OnceLock, Weak};
 use rotabase_values::context::MemoryShare;
 use rotabase_values::error::{Result, SqlError, error};
 
+/// Freed memory below one part in this many of the pool is left to the allocator.
+const PURGED_DIVISOR: usize = 4;
+
+/// Only a share of at least one part in this many of the pool waits for a purge, so short statements never do.
+const PURGING_SHARE_DIVISOR: usize = 32;
+
+/// The function that [`set_allocator_purge`] registered. Like the allocator, it belongs to the process.
+static ALLOCATOR_PURGE: OnceLock<fn()> = OnceLock::new();
+
+/// Registers a function that returns the allocator's freed memory to the system. Only the first call has an effect.
+///
+/// An allocator keeps freed memory resident for a while, and cannot reuse scattered small blocks for a large value. A
+/// pool therefore calls `purge` before it lends much of the same memory again.
+pub fn set_allocator_purge(purge: fn()) {
+    ALLOCATOR_PURGE.get_or_init(|| purge);
+}
+
 /// A cache that holds shares of a [`MemoryPool`] only while no statement needs the memory.
 pub trait Evictable: Send + Sync {
     /// Returns the shares that are not in use.
@@ -22,6 +39,10 @@ pub struct MemoryPool {
     temporary: AtomicUsize,
     /// The use beyond which operators spill.
     spilling_from: AtomicUsize,
+    /// The highest use since the last purge of the allocator.
+    peak: AtomicUsize,
+    /// The largest fall of the use since the last purge. That much freed memory may still be resident.
+    freed: AtomicUsize,
     /// Evicting is safe at any point, so the cache need not restrict the auto traits of the pool.
     cache: AssertUnwindSafe<OnceLock<Weak<dyn Evictable>>>,
 }
@@ -35,6 +56,8 @@ impl MemoryPool {
             max,
             temporary: AtomicUsize::new(0),
             spilling_from: (max - max / 4).into(),
+            peak: AtomicUsize::new(0),
+            freed: AtomicUsize::new(0),
             cache,
         })
     }
@@ -73,6 +96,24 @@ impl MemoryPool {
     pub fn spill_after(&self, bytes: usize) {
         let from = self.used_bytes().saturating_add(bytes).min(self.max - self.max / 4);
         self.spilling_from.store(from, Ordering::Relaxed);
+    }
+
+    /// Records that a share has grown by `growth` to `bytes`. Returns whether the allocator must be purged, because its
+    /// freed memory and the memory in use could exceed the pool together.
+    fn record_growth(&self, growth: usize, bytes: usize) -> bool {
+        let used = self.used_bytes();
+        let peak = self.peak.fetch_max(used, Ordering::Relaxed);
+        let fall = peak.saturating_sub(used.saturating_sub(growth));
+        let freed = self.freed.fetch_max(fall, Ordering::Relaxed).max(fall);
+
+        let needs_purge = bytes >= self.max / PURGING_SHARE_DIVISOR
+            && freed >= self.max / PURGED_DIVISOR
+            && freed.saturating_add(used) > self.max;
+        if needs_purge {
+            self.peak.store(used, Ordering::Relaxed);
+            self.freed.store(0, Ordering::Relaxed);
+        }
+        needs_purge
     }
 
     /// Returns error 53200 for a request that the pool cannot satisfy.
@@ -134,6 +175,12 @@ impl PoolShare {
             bytes == own || attempt() || (used_max == pool.max && pool.evict_cache() && attempt());
         if is_resized {
             self.bytes = bytes;
+            if bytes > own
+                && pool.record_growth(bytes - own, bytes)
+                && let Some(purge) = ALLOCATOR_PURGE.get()
+            {
+                purge();
+            }
         }
         is_resized
     }
@@ -209,6 +256,18 @@ mod tests {
         assert_eq!(pool.used_bytes(), 100);
         statement.grow(1).unwrap();
         assert_eq!(pool.used_bytes(), 41);
+    }
+
+    #[test]
+    fn the_allocator_is_purged_only_before_much_memory_is_lent_again() {
+        let pool = MemoryPool::new(1000);
+        let needs_purge = |bytes| {
+            pool.used.store(bytes, Ordering::Relaxed);
+            pool.record_growth(bytes, bytes)
+        };
+        // Each share is returned before the next one is taken.
+        let sizes = [400, 400, 400, 990, 20, 100, 100];
+        assert_eq!(sizes.map(needs_purge), [false, false, false, true, false, true, false]);
     }
 
     #[test]
