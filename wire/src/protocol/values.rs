@@ -32,7 +32,7 @@ pub(crate) fn read_parameter(
     if expansion.is_cheap() { read() } else { offload::run(read) }
 }
 
-/// Predicts the cost of reading a parameter. In both formats, a short number can stand for many digits.
+/// Predicts the cost of reading a parameter. In both formats, a short number can expand to many digits.
 fn expansion(ty: PgType, is_binary: bool, bytes: &[u8]) -> Expansion {
     let of_zeros = |steps: usize| Expansion { bytes: steps / 2, steps };
     let of_text = || Expansion::of(ty, &String::from_utf8_lossy(bytes));
@@ -52,7 +52,7 @@ fn expansion(ty: PgType, is_binary: bool, bytes: &[u8]) -> Expansion {
     }
 }
 
-/// Returns the digits that the weight and the scale of a binary `numeric` stand for.
+/// Returns the digits that the weight and the scale of a binary `numeric` add.
 fn implied_digits(number: &[u8]) -> usize {
     let Some(&[_, _, weight_0, weight_1, _, _, scale_0, scale_1]) = number.first_chunk::<8>()
     else {

@@ -25,7 +25,7 @@ const NODE_BYTES: usize = 48;
 pub struct Expansion {
     /// The estimated size of the value. It is 0 for the types whose values are no larger than their text.
     pub bytes: usize,
-    /// The work beyond scanning the text. Each digit that an exponent stands for, as in `1e100000`, is one step.
+    /// The work beyond scanning the text. Each digit that an exponent adds, as in `1e100000`, is one step.
     pub steps: usize,
 }
 

@@ -53,10 +53,10 @@ const NUMBERS: &[&str] = &[
     "repeat('5999', 1)::numeric",
 ];
 
-/// The types that stand in for a pseudo-type of single values.
+/// The types that replace a pseudo-type of single values.
 const ELEMENT_TYPES: &[&str] = &["text", "numeric", "jsonb", "json", "bytea", "record"];
 
-/// The types that stand in for a pseudo-type of arrays.
+/// The types that replace a pseudo-type of arrays.
 const ARRAY_TYPES: &[&str] = &["text[]", "numeric[]", "integer[]", "jsonb[]"];
 
 /// Returns the texts that are cast to every type.
