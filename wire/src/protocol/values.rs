@@ -32,48 +32,15 @@ pub(crate) fn read_parameter(
     if expansion.is_cheap() { read() } else { offload::run(read) }
 }
 
-/// Predicts the cost of reading a parameter. In both formats, a short number can expand to many digits.
+/// Predicts the cost of reading a parameter.
 fn expansion(ty: PgType, is_binary: bool, bytes: &[u8]) -> Expansion {
-    let of_zeros = |steps: usize| Expansion { bytes: steps / 2, steps };
-    let of_text = || Expansion::of(ty, &String::from_utf8_lossy(bytes));
-    match ty {
-        PgType::Numeric if is_binary => of_zeros(implied_digits(bytes)),
-        PgType::NumericArray if is_binary => of_zeros(elements(bytes).map(implied_digits).sum()),
-        PgType::JsonbArray if is_binary => {
-            let all = elements(bytes).map(|it| expansion(PgType::Jsonb, true, it));
-            all.fold(Expansion::default(), |sum, it| Expansion {
-                bytes: sum.bytes + it.bytes,
-                steps: sum.steps + it.steps,
-            })
-        }
-        PgType::Numeric | PgType::Jsonb | PgType::Jsonpath | PgType::JsonpathArray => of_text(),
-        _ if ty.is_array() && !is_binary => of_text(),
-        _ => Expansion::default(),
+    if is_binary {
+        binary::expansion(ty, bytes)
+    } else if ty.is_array() || matches!(ty, PgType::Numeric | PgType::Jsonb | PgType::Jsonpath) {
+        Expansion::of(ty, &String::from_utf8_lossy(bytes))
+    } else {
+        Expansion::default()
     }
-}
-
-/// Returns the digits that the weight and the scale of a binary `numeric` add.
-fn implied_digits(number: &[u8]) -> usize {
-    let Some(&[_, _, weight_0, weight_1, _, _, scale_0, scale_1]) = number.first_chunk::<8>()
-    else {
-        return 0;
-    };
-    let groups = i16::from_be_bytes([weight_0, weight_1]).unsigned_abs();
-    4 * usize::from(groups) + usize::from(u16::from_be_bytes([scale_0, scale_1]))
-}
-
-/// Returns the elements of a binary array, up to the first malformed one. Nulls are empty.
-fn elements(array: &[u8]) -> impl Iterator<Item = &[u8]> {
-    // The header has three words, and two more for each dimension.
-    let dimensions = array.get(3).map_or(0, |count| usize::from(*count));
-    let mut rest = array.get(12 + 8 * dimensions..).unwrap_or_default();
-    std::iter::from_fn(move || {
-        let (length, after) = rest.split_first_chunk::<4>()?;
-        let length = usize::try_from(i32::from_be_bytes(*length)).unwrap_or(0);
-        let (element, after) = after.split_at_checked(length)?;
-        rest = after;
-        Some(element)
-    })
 }
 
 fn decode(ty: PgType, is_binary: bool, bytes: &[u8], context: &ReadContext<'_>) -> Result<Datum> {

@@ -2,6 +2,7 @@
 //!
 //! All numbers are big-endian. Client input is validated: malformed bytes give 22P03 or 08P01, never a panic.
 
+mod expansion;
 mod nested;
 mod number;
 mod reader;
@@ -15,13 +16,19 @@ use crate::context::Meter;
 use crate::error::{Result, SqlError, SqlState, bail, error};
 use reader::Reader;
 
+pub use expansion::expansion;
 pub(crate) use number::{read_numeric, write_numeric};
 pub(crate) use reader::invalid_utf8;
 
 /// Decodes a value of type `ty`. Fails if any bytes remain after it.
 pub fn read(ty: PgType, bytes: &[u8]) -> Result<Datum> {
+    read_metered(ty, bytes, &mut Meter::for_input(bytes.len()))
+}
+
+/// Like [`read`], for a statement. `meter` counts the memory of parsed JSON and JSON paths, and interrupts the decoding.
+fn read_metered(ty: PgType, bytes: &[u8], meter: &mut Meter<'_>) -> Result<Datum> {
     let mut reader = Reader::new(bytes);
-    let value = read_value(ty, &mut reader, &mut Meter::for_input(bytes.len()))?;
+    let value = read_value(ty, &mut reader, meter)?;
     if !reader.is_empty() {
         return Err(invalid("incorrect binary data format"));
     }

@@ -1,6 +1,7 @@
 //! Transcodes the text inside binary values for clients whose encoding is not UTF-8.
 
 use super::nested::DEPTH_MAX;
+use crate::context::Meter;
 use crate::error::Result;
 use crate::{Datum, Encoding, PgType};
 
@@ -19,10 +20,20 @@ pub fn decode(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
 
 /// Decodes a binary value whose text is in the client encoding.
 pub fn read(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Datum> {
+    read_metered(ty, bytes, encoding, &mut Meter::for_input(bytes.len()))
+}
+
+/// Like [`read`], for a statement. `meter` counts the memory of parsed JSON and JSON paths, and interrupts the decoding.
+pub fn read_metered(
+    ty: PgType,
+    bytes: &[u8],
+    encoding: Encoding,
+    meter: &mut Meter<'_>,
+) -> Result<Datum> {
     if encoding.is_utf8() {
-        return super::read(ty, bytes);
+        return super::read_metered(ty, bytes, meter);
     }
-    super::read(ty, &decode(ty, bytes, encoding)?)
+    super::read_metered(ty, &decode(ty, bytes, encoding)?, meter)
 }
 
 /// Transcodes the text in a binary value from UTF-8 to the client encoding.

@@ -86,7 +86,7 @@ impl<'a> Meter<'a> {
     /// Counts allocated bytes. Fails with 54000 beyond the size limit, with 53200 if the node's memory is exhausted, and
     /// with 57014 after a cancellation.
     #[inline]
-    pub(crate) fn count(&mut self, bytes: usize) -> Result<()> {
+    pub fn count(&mut self, bytes: usize) -> Result<()> {
         self.bytes = self.bytes.saturating_add(bytes);
         if self.bytes <= self.covered_bytes { Ok(()) } else { self.cover(self.bytes) }
     }

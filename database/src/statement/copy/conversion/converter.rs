@@ -96,6 +96,8 @@ impl CopyConverter {
                 now: context.now(),
                 is_binary: copy.options.format == CopyFormat::Binary,
                 null: copy.options.null.clone(),
+                cancel: statement.cancel(),
+                memory_pool: Arc::clone(&context.resources.memory_pool),
             },
             snapshot,
             clock: Arc::clone(&shared.config.clock),

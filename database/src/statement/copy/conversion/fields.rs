@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use rotabase_queries::error::Result;
-use rotabase_queries::exec::Settings;
-use rotabase_queries::types::binary::recode;
+use rotabase_queries::exec::{Cancel, Settings};
+use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
+use rotabase_queries::types::context::{MemoryShare, Meter, MeteredStatement};
 use rotabase_queries::types::datetime::DateOrder;
 use rotabase_queries::types::{Datum, PgType, text};
 
 use crate::statement::copy::commands::warnings::{SuspiciousValues, is_ambiguous_date};
+use crate::statement::copy::formats::field::{read_binary, read_text};
 use crate::statement::copy::formats::record::Record;
 
 /// The settings and options on which the value of a field depends.
@@ -19,6 +21,18 @@ pub(super) struct FieldDecoder {
     pub(super) is_binary: bool,
     /// The string that represents NULL.
     pub(super) null: String,
+    pub(super) cancel: Cancel,
+    pub(super) memory_pool: Arc<MemoryPool>,
+}
+
+impl MeteredStatement for FieldDecoder {
+    fn check(&self) -> Result<()> {
+        self.cancel.check()
+    }
+
+    fn memory_share(&self) -> Option<Box<dyn MemoryShare>> {
+        Some(Box::new(PoolShare::new(&self.memory_pool)))
+    }
 }
 
 impl FieldDecoder {
@@ -31,7 +45,8 @@ impl FieldDecoder {
         dates: &mut SuspiciousValues,
     ) -> Result<Datum> {
         if self.is_binary {
-            let read = |bytes| recode::read(ty, bytes, self.settings.encoding);
+            let read =
+                |bytes| read_binary(ty, bytes, self.settings.encoding, &mut Meter::new(self));
             return record.field(at).map_or(Ok(Datum::Null), read);
         }
 
@@ -49,6 +64,7 @@ impl FieldDecoder {
 
     /// Parses text as a value of type `ty`.
     pub(super) fn parse(&self, ty: PgType, value: &str) -> Result<Datum> {
-        text::read(ty, value, &text::ReadContext { settings: &self.settings, now: self.now })
+        let context = text::ReadContext { settings: &self.settings, now: self.now };
+        read_text(ty, value, &context, &mut Meter::new(self))
     }
 }

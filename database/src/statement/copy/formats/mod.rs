@@ -3,6 +3,7 @@
 mod binary;
 pub(crate) mod encoder;
 pub(super) mod encoding;
+pub(crate) mod field;
 #[cfg(any(fuzzing, clippy))]
 pub(crate) mod fuzzing;
 pub(super) mod header;

@@ -11,9 +11,9 @@ use rotabase_queries::sql::{
     CopyColumns, CopyFormat, CopyHeader, CopyOptions, CopyTarget, TemporaryCopy,
 };
 use rotabase_queries::temporary::TableWriter;
-use rotabase_queries::types::binary::recode;
+use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::datetime::interval;
-use rotabase_queries::types::text::{self, ReadContext};
+use rotabase_queries::types::text::ReadContext;
 use rotabase_queries::types::typmod::IntervalFields;
 use rotabase_queries::types::{Datum, PgType};
 
@@ -22,6 +22,7 @@ use crate::state::node::copy_progress::Entry;
 use crate::state::session::running;
 use crate::statement::copy::conversion::converter::located;
 use crate::statement::copy::formats::encoding::utf8;
+use crate::statement::copy::formats::field::{read_binary, read_text};
 use crate::statement::copy::formats::header::{InputHead, InputShape};
 use crate::statement::copy::formats::parser::RecordParser;
 use crate::statement::copy::formats::record::Record;
@@ -94,12 +95,17 @@ impl TemporaryInput {
                 return shape.check_header(record, 0);
             }
             shape.check_count(record, 0)?;
+            exec.eval.cancel.check()?;
             fields.clear();
+            let mut meter = Meter::new(&exec.eval);
             for (at, column) in columns.iter().enumerate() {
-                let value = field(record, at, &table.columns[*column], &copy.options, &reading);
+                let value =
+                    field(record, at, &table.columns[*column], &copy.options, &reading, &mut meter);
                 let named = |error| SqlError { column: Some(names[*column].to_owned()), ..error };
                 fields.push(value.map_err(named)?);
             }
+            drop(meter);
+
             row.clear();
             complete.evaluate(&fields, &mut row).map_err(|error| {
                 let fails =
@@ -165,9 +171,10 @@ fn field(
     column: &Column,
     options: &CopyOptions,
     read_context: &ReadContext<'_>,
+    meter: &mut Meter<'_>,
 ) -> Result<Datum> {
     if options.format == CopyFormat::Binary {
-        let read = |bytes| recode::read(column.ty, bytes, read_context.settings.encoding);
+        let read = |bytes| read_binary(column.ty, bytes, read_context.settings.encoding, meter);
         return record.field(at).map_or(Ok(Datum::Null), read);
     }
     let is_in = |columns: &CopyColumns| match columns {
@@ -175,14 +182,14 @@ fn field(
         CopyColumns::All => true,
         CopyColumns::Some(positions) => positions.contains(&at),
     };
-    let read = |value: &str| {
+    let mut read = |value: &str| {
         if column.ty == PgType::Interval {
             // The fields of `interval minute` determine the unit of a bare number.
             let fields = IntervalFields::of(column.typmod);
             return interval::read(value, fields, read_context.settings.interval_style)
                 .map(Datum::Interval);
         }
-        text::read(column.ty, value, read_context)
+        read_text(column.ty, value, read_context, meter)
     };
     match record.text(at)? {
         None if is_in(&options.force_not_null) => read(&options.null),

@@ -4,6 +4,7 @@
 //! `CALLS_SEED` selects other arguments for the sweep.
 
 mod arguments;
+mod conversions;
 mod freed_memory;
 mod parsed_casts;
 mod patterns;

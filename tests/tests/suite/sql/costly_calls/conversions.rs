@@ -1,0 +1,55 @@
+//! Values that take much memory or time to read from a client, or to write as text.
+
+use std::pin::pin;
+
+use bytes::Bytes;
+use futures::SinkExt as _;
+use tokio_postgres::Client;
+
+use super::{Limited, outcome};
+
+/// Returns the message of the error with which a COPY of `input` fails.
+async fn copy_error(client: &Client, sql: &str, input: Vec<u8>) -> String {
+    let mut sink = pin!(client.copy_in::<_, Bytes>(sql).await.expect("the COPY starts"));
+    let copied = async {
+        sink.send(input.into()).await?;
+        sink.as_mut().finish().await
+    };
+    message(&copied.await.expect_err("the COPY fails"))
+}
+
+fn message(error: &tokio_postgres::Error) -> String {
+    error.as_db_error().expect("the server answers").message().to_owned()
+}
+
+const TIMED_OUT: &str = "canceling statement due to statement timeout";
+
+#[tokio::test]
+async fn copy_fields_draw_on_the_pool() {
+    let limited = Limited::start().await;
+    outcome(&limited.caller, "CREATE TEMP TABLE t (j jsonb, n numeric[])").await;
+
+    let numbers = "1e131000,".repeat(3000);
+    let document = format!("[{numbers}1]");
+    let length = u32::try_from(document.len() + 1).expect("a short field").to_be_bytes();
+    let header = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
+    let binary = [&header[..], &[0, 1], &length, &[1], document.as_bytes()].concat();
+    for (sql, input) in [
+        ("COPY t (j) FROM STDIN", document.into_bytes()),
+        ("COPY t (j) FROM STDIN (FORMAT binary)", binary),
+        ("COPY t (n) FROM STDIN", format!("{{{numbers}1}}").into_bytes()),
+    ] {
+        assert_eq!(copy_error(&limited.caller, sql, input).await, "out of memory", "{sql}");
+    }
+}
+
+#[tokio::test]
+async fn copy_stops_between_records() {
+    let limited = Limited::start().await;
+    outcome(&limited.caller, "CREATE TEMP TABLE t (n numeric)").await;
+    outcome(&limited.caller, "SET statement_timeout = 500").await;
+
+    // The input fits in one read. Its last line only fails if the timeout is ignored.
+    let input = format!("{}x\n", "1e131000\n".repeat(25_000)).into_bytes();
+    assert_eq!(copy_error(&limited.caller, "COPY t FROM STDIN", input).await, TIMED_OUT);
+}
