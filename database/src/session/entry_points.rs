@@ -20,8 +20,8 @@ use super::dump::show_selected_relations;
 use super::prepare::unbound;
 use crate::state::panics::{catch_async_panic, catch_panic};
 use crate::state::session::api::{
-    CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi, Severity,
-    StatementLog, Statements,
+    CancelHandle, Conversion, ExecuteOptions, Execution, Notice, Notification, Prepared,
+    SessionApi, Severity, StatementLog, Statements,
 };
 use crate::state::session::bound::SessionStatement;
 use crate::state::session::portals::Portals;
@@ -262,6 +262,11 @@ impl SessionApi for Session {
 
     fn memory_share(&self) -> Option<PoolShare> {
         Some(PoolShare::new(&self.context.resources.memory_pool))
+    }
+
+    fn begin_conversion(&self) -> Option<Conversion> {
+        let pool = &self.context.resources.memory_pool;
+        Some(self.running.begin_conversion(self.statement_timeout(), pool))
     }
 
     fn transaction_time(&self) -> i64 {

@@ -1,10 +1,12 @@
 //! The extended protocol: Parse, Bind, Describe, Execute and Close.
 
+use std::cell::LazyCell;
 use std::pin::pin;
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::functions::limit::LARGE_BYTES_MIN;
 use rotabase_queries::types::text::ReadContext;
 use rotabase_queries::types::{Datum, PgType};
@@ -63,8 +65,7 @@ impl<S: SessionApi> Connection<S> {
         let now = if timeless { 0 } else { self.session.transaction_time() };
         let context = ReadContext { settings: &settings, now };
         let names = BindNames { portal, statement };
-        let memory = || self.session.memory_share();
-        let (parameters, formats) = read_bind(body, names, &prepared, &context, memory)
+        let (parameters, formats) = read_bind(body, names, &prepared, &context, &self.session)
             .inspect_err(|error| self.session.log_rejected(&prepared, error))?;
         let hidden = HiddenAtBind(self.session.hidden_tables()?);
         let bound = Portal { prepared, parameters, formats, state: PortalState::Ready };
@@ -342,12 +343,12 @@ fn find_described<S: SessionApi>(
 }
 
 /// Reads the parameters and result formats that follow the two names in a Bind message.
-pub(super) fn read_bind<S>(
+pub(super) fn read_bind<S: SessionApi>(
     mut body: Body<'_>,
     names: BindNames<'_>,
-    prepared: &Prepared<S>,
+    prepared: &Prepared<S::Statement>,
     context: &ReadContext<'_>,
-    memory: impl Fn() -> Option<PoolShare>,
+    session: &S,
 ) -> Result<(Vec<Datum>, Formats)> {
     let violation = |message| SqlError::new(SqlState::PROTOCOL_VIOLATION, message);
 
@@ -374,9 +375,12 @@ pub(super) fn read_bind<S>(
         if total_bytes < LARGE_BYTES_MIN {
             return Ok(());
         }
-        share = share.take().or_else(&memory);
+        share = share.take().or_else(|| session.memory_share());
         share.as_mut().map_or(Ok(()), |share| share.resize(total_bytes))
     };
+
+    let conversion = LazyCell::new(|| session.begin_conversion());
+    let meter = || conversion.as_deref().map(|it| Meter::new(it));
 
     let mut parameters = Vec::with_capacity(required);
     for (index, ty) in prepared.parameters.iter().enumerate() {
@@ -384,7 +388,9 @@ pub(super) fn read_bind<S>(
             Ok(length) => {
                 let is_binary = parameter_formats.formats.is_binary(index);
                 body.take(length)
-                    .and_then(|bytes| read_parameter(*ty, is_binary, bytes, context, &mut reserve))
+                    .and_then(|bytes| {
+                        read_parameter(*ty, is_binary, bytes, context, &mut reserve, meter)
+                    })
                     .map_err(|error| at_parameter(error, names.portal, index, is_binary))?
             }
             // A negative length means NULL.

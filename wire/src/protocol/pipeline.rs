@@ -90,8 +90,8 @@ impl<S: SessionApi> Connection<S> {
         let timeless = prepared.parameters.iter().all(|ty| is_timeless(*ty));
         let now = if timeless { 0 } else { self.session.transaction_time() };
         let context = ReadContext { settings: &settings, now };
-        let memory = || self.session.memory_share();
-        let read = read_bind(body, BindNames { portal, statement }, prepared, &context, memory);
+        let read =
+            read_bind(body, BindNames { portal, statement }, prepared, &context, &self.session);
         read.ok().map(|(parameters, _)| parameters)
     }
 

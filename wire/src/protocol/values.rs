@@ -4,11 +4,13 @@ use rotabase_queries::error::{Result, bail, error};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::binary::recode;
+use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::text::{Expansion, ReadContext};
 use rotabase_queries::types::{Datum, PgType, binary, text};
 use rotabase_raft::offload;
 
 use super::input::utf8;
+use super::limits::INLINE_VALUE_BYTES_MAX;
 use super::output::{Output, put_count};
 use crate::session::Formats;
 
@@ -17,18 +19,24 @@ pub(crate) fn type_length(ty: PgType) -> i16 {
     ty.row().length
 }
 
-/// Reads a parameter of a Bind message. Before that, it passes the estimated size of the value to `reserve`.
-pub(crate) fn read_parameter(
+/// Reads a parameter of a Bind message. Before that, it passes the estimated size of the value to `reserve`. It calls
+/// `meter` only for a value that can take long.
+pub(crate) fn read_parameter<'a>(
     ty: PgType,
     is_binary: bool,
     bytes: &[u8],
     context: &ReadContext<'_>,
     reserve: impl FnOnce(usize) -> Result<()>,
+    meter: impl FnOnce() -> Option<Meter<'a>>,
 ) -> Result<Datum> {
     let expansion = expansion(ty, is_binary, bytes);
     reserve(expansion.bytes)?;
 
-    let read = || decode(ty, is_binary, bytes, context);
+    let is_brief = expansion.is_cheap() && bytes.len() <= INLINE_VALUE_BYTES_MAX;
+    let meter = if is_brief { None } else { meter() };
+    let mut meter = meter.unwrap_or_else(|| Meter::for_input(bytes.len()));
+
+    let mut read = || decode(ty, is_binary, bytes, context, &mut meter);
     if expansion.is_cheap() { read() } else { offload::run(read) }
 }
 
@@ -43,14 +51,21 @@ fn expansion(ty: PgType, is_binary: bool, bytes: &[u8]) -> Expansion {
     }
 }
 
-fn decode(ty: PgType, is_binary: bool, bytes: &[u8], context: &ReadContext<'_>) -> Result<Datum> {
+fn decode(
+    ty: PgType,
+    is_binary: bool,
+    bytes: &[u8],
+    context: &ReadContext<'_>,
+    meter: &mut Meter<'_>,
+) -> Result<Datum> {
+    meter.check()?;
     let encoding = context.settings.encoding;
     if is_binary {
-        recode::read(ty, bytes, encoding)
+        recode::read_metered(ty, bytes, encoding, meter)
     } else if encoding.is_utf8() {
-        text::read(ty, utf8(bytes)?, context)
+        text::read_metered(ty, utf8(bytes)?, context, meter)
     } else {
-        text::read(ty, &encoding.decode(bytes)?, context)
+        text::read_metered(ty, &encoding.decode(bytes)?, context, meter)
     }
 }
 

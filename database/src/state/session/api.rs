@@ -20,6 +20,7 @@ use rotabase_queries::exec::{Batch, Settings};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::Effect;
+use rotabase_queries::types::context::MeteredStatement;
 use rotabase_queries::types::{Datum, PgType, text};
 
 use super::notices::TypedNotice;
@@ -446,6 +447,9 @@ pub struct Notification {
     pub payload: String,
 }
 
+/// The statement on whose behalf large parameters are read or large rows are written. Dropping it ends that work.
+pub type Conversion = Box<dyn MeteredStatement + Send + Sync>;
+
 /// Cancels the session's running statement, and has no effect on an idle session. It may be called from any thread at
 /// any time and must not block.
 pub type CancelHandle = Arc<dyn Fn() + Send + Sync>;
@@ -623,6 +627,12 @@ pub trait SessionApi: Send + 'static {
 
     /// Returns an empty share of the node's memory for statements, or `None` if that memory has no limit.
     fn memory_share(&self) -> Option<PoolShare> {
+        None
+    }
+
+    /// Starts reading large parameters or writing large rows, which a cancel request or `statement_timeout` then stops.
+    /// Returns `None` if the session cannot stop such work.
+    fn begin_conversion(&self) -> Option<Conversion> {
         None
     }
 

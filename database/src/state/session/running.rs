@@ -10,12 +10,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Cancel;
+use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
+use rotabase_queries::types::context::{MemoryShare, MeteredStatement};
 use rotabase_raft::runtime::controlled;
 use rotabase_raft::{Cancellation, Timeouts, WaitLimits};
 use tokio::time::Instant;
 
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::node::host_memory::thread_id;
+use crate::state::session::api::Conversion;
 
 /// Flag: the client is waiting for a response.
 const ASKED: u8 = 1;
@@ -78,6 +81,22 @@ impl CancelState {
         statement
     }
 
+    /// Starts reading or writing large values for the client. The work belongs to the running statement. If there is
+    /// none, it counts as a statement with this `timeout`.
+    pub(crate) fn begin_conversion(
+        self: &Arc<Self>,
+        timeout: Option<Duration>,
+        pool: &Arc<MemoryPool>,
+    ) -> Conversion {
+        let (stop, statement) = if let Some(stop) = self.current() {
+            (stop, None)
+        } else {
+            let statement = self.begin(timeout);
+            (Arc::clone(&statement.stop), Some(statement))
+        };
+        Box::new(ConversionGuard { stop, pool: Arc::clone(pool), _statement: statement })
+    }
+
     /// Returns the signal of the running statement.
     pub(crate) fn current(&self) -> Option<Arc<CancelSignal>> {
         self.current.lock().clone()
@@ -117,6 +136,23 @@ impl CancelSignal {
         is_first
     }
 
+    /// Returns the error with the reason for the cancellation.
+    fn stopped(&self) -> SqlError {
+        if self.is_out_of_memory.load(Ordering::Relaxed) {
+            return error!(OUT_OF_MEMORY, "out of memory")
+                .with_detail(
+                    "The server is near its memory limit, and cancelled its largest statement.",
+                )
+                .with_hint("Process fewer rows at a time, or raise memory_limit_bytes.");
+        }
+        let reason = if self.timed_out.load(Ordering::Relaxed) {
+            "statement timeout"
+        } else {
+            "user request"
+        };
+        error!(QUERY_CANCELED, "canceling statement due to {reason}")
+    }
+
     fn stop(&self) {
         self.cancel.cancel();
         self.waits.request();
@@ -128,6 +164,23 @@ impl CancelSignal {
         self.timed_out.store(false, Ordering::Relaxed);
         self.is_out_of_memory.store(false, Ordering::Relaxed);
         self.waits.reset();
+    }
+}
+
+/// The cancellation signal and the memory of a [`Conversion`].
+struct ConversionGuard {
+    stop: Arc<CancelSignal>,
+    pool: Arc<MemoryPool>,
+    _statement: Option<StatementGuard>,
+}
+
+impl MeteredStatement for ConversionGuard {
+    fn check(&self) -> Result<()> {
+        self.stop.cancel.check().map_err(|_| self.stop.stopped())
+    }
+
+    fn memory_share(&self) -> Option<Box<dyn MemoryShare>> {
+        Some(Box::new(PoolShare::new(&self.pool)))
     }
 }
 
@@ -262,19 +315,7 @@ impl StatementGuard {
 
     /// Returns the error with the reason for the cancellation.
     pub(crate) fn stopped(&self) -> SqlError {
-        if self.stop.is_out_of_memory.load(Ordering::Relaxed) {
-            return error!(OUT_OF_MEMORY, "out of memory")
-                .with_detail(
-                    "The server is near its memory limit, and cancelled its largest statement.",
-                )
-                .with_hint("Process fewer rows at a time, or raise memory_limit_bytes.");
-        }
-        let reason = if self.stop.timed_out.load(Ordering::Relaxed) {
-            "statement timeout"
-        } else {
-            "user request"
-        };
-        error!(QUERY_CANCELED, "canceling statement due to {reason}")
+        self.stop.stopped()
     }
 }
 

@@ -82,6 +82,7 @@ fn read_sized(ty: PgType, reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Res
     let mut inner = Reader::new(reader.take(length)?);
     inner.depth = reader.depth;
     let value = read_value(ty, &mut inner, meter)?;
+    meter.step_past(&value)?;
     if inner.is_empty() {
         Ok(value)
     } else {

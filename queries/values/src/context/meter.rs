@@ -1,6 +1,7 @@
 //! Counts the memory that a parser builds, and polls for cancellation meanwhile.
 
 use super::{EvalContext, MemoryShare};
+use crate::Datum;
 use crate::error::Result;
 use crate::functions::limit::{VALUE_BYTES_MAX, too_long};
 
@@ -52,9 +53,9 @@ impl<'a> Meter<'a> {
         Self { statement: Some(statement), bytes_max: VALUE_BYTES_MAX, ..Self::unlimited() }
     }
 
-    /// Creates a meter for `length` bytes of input outside a statement, such as a parameter. It cannot reserve memory,
+    /// Creates a meter for `length` bytes of input outside a statement, such as a short parameter. It cannot reserve memory,
     /// so it limits the growth of the input instead.
-    pub(crate) fn for_input(length: usize) -> Self {
+    pub fn for_input(length: usize) -> Self {
         let bytes_max = length.saturating_mul(INPUT_GROWTH_MAX).saturating_add(INPUT_BYTES_MAX);
         Self { bytes_max: bytes_max.min(VALUE_BYTES_MAX), ..Self::unlimited() }
     }
@@ -72,7 +73,7 @@ impl<'a> Meter<'a> {
     }
 
     /// Fails if the statement must stop.
-    pub(crate) fn check(&self) -> Result<()> {
+    pub fn check(&self) -> Result<()> {
         self.statement.map_or(Ok(()), MeteredStatement::check)
     }
 
@@ -81,6 +82,17 @@ impl<'a> Meter<'a> {
     pub(crate) fn step(&mut self) -> Result<()> {
         self.steps += 1;
         if self.steps.is_multiple_of(STEPS_PER_POLL) { self.check() } else { Ok(()) }
+    }
+
+    /// Notes the conversion of an element or a field. Polls at once if a value of its kind can take milliseconds.
+    #[inline]
+    pub(crate) fn step_past(&mut self, value: &Datum) -> Result<()> {
+        match value {
+            Datum::Numeric(_) | Datum::Jsonb(_) | Datum::Array(_) | Datum::Record(_) => {
+                self.check()
+            }
+            _ => self.step(),
+        }
     }
 
     /// Counts allocated bytes. Fails with 54000 beyond the size limit, with 53200 if the node's memory is exhausted, and

@@ -170,8 +170,8 @@ impl Reader<'_, '_> {
                     if *shape.depth.get_or_insert(level) != level {
                         return Err(self.unmatched());
                     }
-                    self.meter.step()?;
                     let value = self.element()?;
+                    self.meter.step_past(&value)?;
                     if shape.elements.len() == ELEMENTS_MAX {
                         return Err(too_large());
                     }

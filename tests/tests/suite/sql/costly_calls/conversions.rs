@@ -1,10 +1,12 @@
 //! Values that take much memory or time to read from a client, or to write as text.
 
+use std::error::Error;
 use std::pin::pin;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use futures::SinkExt as _;
 use tokio_postgres::Client;
+use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
 
 use super::{Limited, outcome};
 
@@ -52,4 +54,41 @@ async fn copy_stops_between_records() {
     // The input fits in one read. Its last line only fails if the timeout is ignored.
     let input = format!("{}x\n", "1e131000\n".repeat(25_000)).into_bytes();
     assert_eq!(copy_error(&limited.caller, "COPY t FROM STDIN", input).await, TIMED_OUT);
+}
+
+/// A parameter of any type in the text format.
+#[derive(Debug)]
+struct TextParameter(String);
+
+impl ToSql for TextParameter {
+    fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
+        out.extend_from_slice(self.0.as_bytes());
+        Ok(IsNull::No)
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+
+    fn encode_format(&self, _: &Type) -> Format {
+        Format::Text
+    }
+
+    to_sql_checked!();
+}
+
+#[tokio::test]
+async fn reading_an_array_stops_between_large_numbers() {
+    let limited = Limited::start().await;
+    let client = &limited.caller;
+    let statement = client.prepare("SELECT $1::numeric[] IS NULL").await.expect("valid");
+    outcome(client, "SET statement_timeout = 50").await;
+
+    // The last element only fails if the timeout is ignored.
+    let cast = "SELECT ('{' || repeat('1e131000,', 1000) || 'x}')::numeric[] IS NULL";
+    assert_eq!(outcome(client, cast).await, "57014");
+
+    let array = TextParameter(format!("{{{}x}}", "1e131000,".repeat(1000)));
+    let error = client.query(&statement, &[&array]).await.expect_err("it times out");
+    assert_eq!(message(&error), TIMED_OUT);
 }
