@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use rotabase_database::unstable::logged_reason;
 use rotabase_queries::error::{SqlError, SqlState};
-use rotabase_queries::exec::Settings;
-use rotabase_queries::types::size::heap_bytes;
+use rotabase_queries::types::context::Meter;
 use rotabase_raft::offload;
 
 use super::failure::{Failure, Outcome};
 use super::input::{Body, Frame};
-use super::limits::{INLINE_MESSAGE_BYTES_MAX, INLINE_VALUE_BYTES_MAX};
+use super::large_rows::is_large;
+use super::limits::INLINE_MESSAGE_BYTES_MAX;
 use super::link::{Link, Wake};
 use super::metrics::ProtocolMetrics;
 use super::timeouts::Timeouts;
@@ -296,32 +296,56 @@ impl<S: SessionApi> Connection<S> {
 /// PostgreSQL, reaching the limit does not check whether more rows exist.
 pub(crate) async fn send_rows(
     link: &mut Link,
-    settings: &Settings,
+    session: &mut impl SessionApi,
     cursor: &mut RowCursor,
     formats: &Formats,
     limit: u64,
 ) -> Outcome<(u64, bool)> {
+    let settings = session.settings();
+    let may_have_committed = matches!(cursor.rows.tag, RowsTag::Fixed(_));
     let mut sent = 0;
     loop {
         // A query streams small batches, but RETURNING and FETCH return all their rows in one.
         offload::rest_if_large(cursor.batch.rows).await;
         let width = cursor.batch.width;
+        let mut conversion = None;
         while cursor.next < cursor.batch.rows {
             if limit != 0 && sent == limit {
                 return Ok((sent, false));
             }
 
             let row = &cursor.batch.values[cursor.next * width..(cursor.next + 1) * width];
-            if row.iter().any(|value| heap_bytes(value) > INLINE_VALUE_BYTES_MAX) {
+            let mut slot = None;
+            if is_large(row) {
                 offload::rest().await;
+                if may_have_committed {
+                    slot = Some(Arc::clone(link.slot()));
+                } else if conversion.is_none() {
+                    conversion = session.begin_conversion();
+                }
             }
-            put_row(&mut link.output, row, &cursor.rows.columns, formats, settings)?;
+            {
+                let mut meter = match (&slot, &conversion) {
+                    (Some(slot), _) => Meter::new(&**slot),
+                    (_, Some(conversion)) => Meter::new(&**conversion),
+                    _ => Meter::unlimited(),
+                };
+                put_row(
+                    &mut link.output,
+                    row,
+                    &cursor.rows.columns,
+                    formats,
+                    &settings,
+                    &mut meter,
+                )?;
+            }
             cursor.next += 1;
             sent += 1;
             if link.is_full() {
                 link.flush().await?;
             }
         }
+        drop(conversion);
 
         if limit != 0 && sent == limit {
             return Ok((sent, false));

@@ -195,8 +195,8 @@ impl<S: SessionApi> Connection<S> {
         let execution = self.link.drive(pin!(self.session.fetch(name, options))).await?;
         let Execution::Rows(rows) = execution else { return Err(cannot_run(name).into()) };
         let mut cursor = RowCursor::new(rows);
-        let settings = self.session.settings();
-        let (sent, _) = send_rows(&mut self.link, &settings, &mut cursor, formats, 0).await?;
+        let (sent, _) =
+            send_rows(&mut self.link, &mut self.session, &mut cursor, formats, 0).await?;
         self.metrics.rows_sent.add(usize::try_from(sent).unwrap_or(usize::MAX));
         Ok(sent)
     }
@@ -290,10 +290,9 @@ impl<S: SessionApi> Connection<S> {
         mut cursor: RowCursor,
         limit: u64,
     ) -> Outcome<()> {
-        let settings = self.session.settings();
         let formats = &portal.formats;
         let (sent, ended) =
-            send_rows(&mut self.link, &settings, &mut cursor, formats, limit).await?;
+            send_rows(&mut self.link, &mut self.session, &mut cursor, formats, limit).await?;
         cursor.given += sent;
         self.metrics.rows_sent.add(usize::try_from(sent).unwrap_or(usize::MAX));
         if ended {

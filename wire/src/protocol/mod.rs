@@ -25,6 +25,7 @@ mod encoding;
 mod extended;
 mod failure;
 mod input;
+mod large_rows;
 mod limits;
 mod link;
 mod local;

@@ -49,9 +49,8 @@ impl<S: SessionApi> Connection<S> {
                 self.link.output.row_description(&rows.columns, |index| formats.code(index));
 
                 let mut cursor = RowCursor::new(rows);
-                let settings = self.session.settings();
                 let (sent, _) =
-                    send_rows(&mut self.link, &settings, &mut cursor, &formats, 0).await?;
+                    send_rows(&mut self.link, &mut self.session, &mut cursor, &formats, 0).await?;
                 self.metrics.rows_sent.add(usize::try_from(sent).unwrap_or(usize::MAX));
                 self.complete_rows(&cursor.rows.tag, sent);
             }

@@ -76,13 +76,15 @@ pub(crate) fn put_row(
     columns: &[OutputColumn],
     formats: &Formats,
     settings: &Settings,
+    meter: &mut Meter<'_>,
 ) -> Result<()> {
     debug_assert_eq!(row.len(), columns.len());
     output.try_message(b'D', |body| {
         let start = body.len();
         put_count(body, row.len());
         for (index, (value, column)) in row.iter().zip(columns).enumerate() {
-            put_value(body, value, column.ty, formats.is_binary(index), settings)?;
+            meter.check()?;
+            put_value(body, value, column.ty, formats.is_binary(index), settings, meter)?;
         }
         if i32::try_from(body.len() - start).is_ok_and(|length| length < i32::MAX - 8) {
             return Ok(());
@@ -97,6 +99,7 @@ fn put_value(
     ty: PgType,
     is_binary: bool,
     settings: &Settings,
+    meter: &mut Meter<'_>,
 ) -> Result<()> {
     if value.is_null() {
         out.extend_from_slice(&(-1_i32).to_be_bytes());
@@ -105,9 +108,9 @@ fn put_value(
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
     if is_binary {
-        binary::write(value, ty, out);
+        binary::write_metered(value, ty, out, meter)?;
     } else {
-        text::write(value, ty, settings, out);
+        text::write_metered(value, ty, settings, out, meter)?;
     }
     if !settings.encoding.is_utf8() {
         let value = out.split_off(start + 4);

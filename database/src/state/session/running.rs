@@ -234,6 +234,15 @@ impl StatementGuard {
         move |timeout| running.begin(timeout)
     }
 
+    /// Returns a function that starts a [`Conversion`] for this statement's rows, even after the statement has ended.
+    pub(crate) fn conversions(
+        &self,
+        pool: &Arc<MemoryPool>,
+    ) -> impl Fn() -> Conversion + Send + Sync + use<> {
+        let (running, timeout, pool) = (Arc::clone(&self.running), self.timeout, Arc::clone(pool));
+        move || running.begin_conversion(timeout, &pool)
+    }
+
     /// Suspends the statement while the client consumes its rows. Neither the timeout nor a cancel request affects it
     /// until it resumes.
     pub(crate) fn pause(&mut self) {

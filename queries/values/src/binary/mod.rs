@@ -178,8 +178,28 @@ pub fn write(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
             out.push(1);
             json::write(it, out);
         }
-        Datum::Array(it) => nested::write_array(it, ty, out),
-        Datum::Record(it) => nested::write_record(it, out),
+        Datum::Array(_) | Datum::Record(_) => {
+            // A meter without a statement never fails.
+            let _ = write_metered(value, ty, out, &mut Meter::unlimited());
+        }
+    }
+}
+
+/// Like [`write()`], for a statement. `meter` interrupts the writing of arrays and records.
+#[inline]
+pub fn write_metered(
+    value: &Datum,
+    ty: PgType,
+    out: &mut Vec<u8>,
+    meter: &mut Meter<'_>,
+) -> Result<()> {
+    match value {
+        Datum::Array(it) => nested::write_array(it, ty, out, meter),
+        Datum::Record(it) => nested::write_record(it, out, meter),
+        _ => {
+            write(value, ty, out);
+            Ok(())
+        }
     }
 }
 

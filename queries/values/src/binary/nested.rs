@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::reader::Reader;
-use super::{invalid, read_value, write};
+use super::{invalid, read_value, write_metered};
 use crate::context::Meter;
 use crate::error::{Result, bail, error};
 use crate::text::{DIMENSIONS_MAX, ELEMENTS_MAX, check_bounds, too_large, too_many_dimensions};
@@ -91,7 +91,12 @@ fn read_sized(ty: PgType, reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Res
 }
 
 /// Writes an array or a vector.
-pub(super) fn write_array(array: &ArrayValue, ty: PgType, out: &mut Vec<u8>) {
+pub(super) fn write_array(
+    array: &ArrayValue,
+    ty: PgType,
+    out: &mut Vec<u8>,
+    meter: &mut Meter<'_>,
+) -> Result<()> {
     let element =
         if ty.is_vector() { ty.element().unwrap_or(array.element) } else { array.element };
     let int = |value: usize| i32::try_from(value).unwrap_or(i32::MAX).to_be_bytes();
@@ -104,19 +109,22 @@ pub(super) fn write_array(array: &ArrayValue, ty: PgType, out: &mut Vec<u8>) {
         out.extend_from_slice(&lower.to_be_bytes());
     }
     for value in &array.elements {
-        write_sized(value, element, out);
+        write_sized(value, element, out, meter)?;
     }
+    Ok(())
 }
 
-fn write_sized(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
+fn write_sized(value: &Datum, ty: PgType, out: &mut Vec<u8>, meter: &mut Meter<'_>) -> Result<()> {
     if value.is_null() {
-        return out.extend_from_slice(&(-1_i32).to_be_bytes());
+        out.extend_from_slice(&(-1_i32).to_be_bytes());
+        return Ok(());
     }
     let start = out.len();
     out.extend_from_slice(&[0; 4]);
-    write(value, ty, out);
+    write_metered(value, ty, out, meter)?;
     let length = i32::try_from(out.len() - start - 4).unwrap_or(i32::MAX);
     out[start..start + 4].copy_from_slice(&length.to_be_bytes());
+    meter.step_past(value)
 }
 
 /// Reads a record, in which each field is preceded by its type OID.
@@ -140,10 +148,15 @@ pub(super) fn read_record(reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Res
     Ok(Datum::Record(fields.into()))
 }
 
-pub(super) fn write_record(fields: &[(PgType, Datum)], out: &mut Vec<u8>) {
+pub(super) fn write_record(
+    fields: &[(PgType, Datum)],
+    out: &mut Vec<u8>,
+    meter: &mut Meter<'_>,
+) -> Result<()> {
     out.extend_from_slice(&i32::try_from(fields.len()).unwrap_or(i32::MAX).to_be_bytes());
     for (ty, value) in fields {
         out.extend_from_slice(&ty.oid().to_be_bytes());
-        write_sized(value, *ty, out);
+        write_sized(value, *ty, out, meter)?;
     }
+    Ok(())
 }

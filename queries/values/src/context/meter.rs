@@ -1,4 +1,4 @@
-//! Counts the memory that a parser builds, and polls for cancellation meanwhile.
+//! Counts the memory that a parser builds, and polls for cancellation while values are parsed or written.
 
 use super::{EvalContext, MemoryShare};
 use crate::Datum;
@@ -49,6 +49,7 @@ pub struct Meter<'a> {
 
 impl<'a> Meter<'a> {
     /// Creates a meter for work of a statement.
+    #[inline]
     pub fn new(statement: &'a dyn MeteredStatement) -> Self {
         Self { statement: Some(statement), bytes_max: VALUE_BYTES_MAX, ..Self::unlimited() }
     }
@@ -61,7 +62,8 @@ impl<'a> Meter<'a> {
     }
 
     /// Creates a meter that never fails.
-    pub(crate) fn unlimited() -> Self {
+    #[inline]
+    pub fn unlimited() -> Self {
         Self {
             statement: None,
             bytes: 0,
@@ -73,6 +75,7 @@ impl<'a> Meter<'a> {
     }
 
     /// Fails if the statement must stop.
+    #[inline]
     pub fn check(&self) -> Result<()> {
         self.statement.map_or(Ok(()), MeteredStatement::check)
     }

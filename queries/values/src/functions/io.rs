@@ -67,7 +67,7 @@ pub(crate) fn input_function(ty: PgType) -> &'static ScalarFunction {
 fn output<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
     let ty = PgType::from_oid(OID).ok_or_else(|| SqlError::internal("no such type"))?;
     let value = arguments.first().unwrap_or(&Datum::Null);
-    Ok(Datum::text(text::to_string(value, ty, &context.settings)))
+    Ok(Datum::text(text::to_string_in(context, value, ty)?))
 }
 
 fn input<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {

@@ -5,7 +5,7 @@
 use super::define::RowIterator;
 use super::estimate::text_bytes;
 use super::limit::{LARGE_BYTES_MIN, VALUE_BYTES_MAX, too_long};
-use crate::context::{EvalContext, MemoryShare};
+use crate::context::{EvalContext, MemoryShare, Meter};
 use crate::error::Result;
 use crate::size::heap_bytes;
 use crate::text::{self, ELEMENTS_MAX, too_large};
@@ -84,9 +84,8 @@ impl<'a> TextOutput<'a> {
 
     /// Appends the text format of a value.
     pub(crate) fn push_value(&mut self, value: &Datum, ty: PgType) -> Result<()> {
-        let settings = &self.context.settings;
-        text::write(value, ty, settings, self.reserve(text_bytes(value))?);
-        Ok(())
+        let (context, out) = (self.context, self.reserve(text_bytes(value))?);
+        text::write_metered(value, ty, &context.settings, out, &mut Meter::new(context))
     }
 
     /// Returns the text as a value.

@@ -10,21 +10,16 @@ use crate::PgType::{self, *};
 use crate::context::EvalContext;
 use crate::error::{Result, error, invalid};
 use crate::names;
-use crate::text::to_string;
+use crate::text::to_string_in;
 
 pub(super) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
-
-/// Formats a value as text with the session's settings.
-fn show(context: &EvalContext, ty: PgType, value: &Datum) -> String {
-    to_string(value, ty, &context.settings)
-}
 
 /// Casts a value to text. The cast can differ from the output format: `true` becomes "true", not "t".
 fn cast_to_text(context: &EvalContext, ty: PgType, value: &Datum) -> Result<Datum> {
     match registry::cast(ty, Text).and_then(|cast| cast.function) {
         Some(function) => (function.call)(context, std::slice::from_ref(value)),
         None if ty == Text => Ok(value.clone()),
-        None => Ok(show(context, ty, value).into()),
+        None => Ok(to_string_in(context, value, ty)?.into()),
     }
 }
 
@@ -242,7 +237,7 @@ fn converted(context: &EvalContext, kind: char, ty: PgType, value: &Datum) -> Re
             _ => Ok(String::new()),
         };
     }
-    let text = show(context, ty, value);
+    let text = to_string_in(context, value, ty)?;
     Ok(match kind {
         'I' => names::quote(&text),
         'L' => quote_literal(&text),

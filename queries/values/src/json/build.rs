@@ -1,7 +1,7 @@
 //! Converts SQL values to JSON, for functions such as `to_json` and `json_agg`.
 
 use super::{number, object, read_metered, write as write_jsonb, write_string};
-use crate::context::{EvalContext, Meter, Settings};
+use crate::context::{EvalContext, Meter};
 use crate::datetime::write_iso;
 use crate::error::{Result, bail};
 use crate::functions::row_fields::keyed_fields;
@@ -12,9 +12,11 @@ use crate::{ArrayValue, Datum, Jsonb, PgType, numeric};
 pub(crate) fn write_json(
     value: &Datum,
     ty: PgType,
-    settings: &Settings,
+    context: &EvalContext,
     out: &mut Vec<u8>,
 ) -> Result<()> {
+    context.cancel.check()?;
+    let settings = &context.settings;
     match value {
         Datum::Null => out.extend_from_slice(b"null"),
         Datum::Int8(_) if !is_number(ty) => {
@@ -45,7 +47,7 @@ pub(crate) fn write_json(
         }
         Datum::Array(array) if !ty.is_vector() => {
             let mut elements = array.elements.iter();
-            write_level(array, &array.dimensions, &mut elements, settings, out)?;
+            write_level(array, &array.dimensions, &mut elements, context, out)?;
         }
         Datum::Record(fields) => {
             out.push(b'{');
@@ -55,7 +57,7 @@ pub(crate) fn write_json(
                 }
                 write_string(&key, out);
                 out.push(b':');
-                write_json(field, *ty, settings, out)?;
+                write_json(field, *ty, context, out)?;
             }
             out.push(b'}');
         }
@@ -73,7 +75,7 @@ fn write_level<'a>(
     array: &ArrayValue,
     dimensions: &[(usize, i32)],
     elements: &mut impl Iterator<Item = &'a Datum>,
-    settings: &Settings,
+    context: &EvalContext,
     out: &mut Vec<u8>,
 ) -> Result<()> {
     out.push(b'[');
@@ -84,9 +86,9 @@ fn write_level<'a>(
             }
             if inner.is_empty() {
                 let element = elements.next().unwrap_or(&Datum::Null);
-                write_json(element, array.element, settings, out)?;
+                write_json(element, array.element, context, out)?;
             } else {
-                write_level(array, inner, elements, settings, out)?;
+                write_level(array, inner, elements, context, out)?;
             }
         }
     }
@@ -95,14 +97,15 @@ fn write_level<'a>(
 }
 
 /// Converts a value to JSON text.
-pub(crate) fn to_json(value: &Datum, ty: PgType, settings: &Settings) -> Result<String> {
+pub(crate) fn to_json(value: &Datum, ty: PgType, context: &EvalContext) -> Result<String> {
     let mut out = Vec::new();
-    write_json(value, ty, settings, &mut out)?;
+    write_json(value, ty, context, &mut out)?;
     Ok(text::into_string(out))
 }
 
 /// Converts a value to a `jsonb` tree.
 pub(crate) fn to_jsonb(value: &Datum, ty: PgType, context: &EvalContext) -> Result<Jsonb> {
+    context.cancel.check()?;
     let settings = &context.settings;
     Ok(match value {
         Datum::Null => Jsonb::Null,
@@ -157,7 +160,7 @@ fn level_to_jsonb<'a>(
 }
 
 /// Converts a scalar value to an object key.
-pub(crate) fn key(value: &Datum, ty: PgType, settings: &Settings) -> Result<String> {
+pub(crate) fn key(value: &Datum, ty: PgType, context: &EvalContext) -> Result<String> {
     if matches!(value, Datum::Array(_) | Datum::Record(_) | Datum::Json(_) | Datum::Jsonb(_)) {
         bail!(INVALID_PARAMETER_VALUE, "key value must be scalar, not array, composite, or json");
     }
@@ -165,8 +168,8 @@ pub(crate) fn key(value: &Datum, ty: PgType, settings: &Settings) -> Result<Stri
         value,
         Datum::Bool(_) | Datum::Date(_) | Datum::Timestamp(_) | Datum::TimestampTz(_)
     ) {
-        let shown = to_json(value, ty, settings)?;
+        let shown = to_json(value, ty, context)?;
         return Ok(shown.trim_matches('"').to_owned());
     }
-    Ok(text::to_string(value, ty, settings))
+    Ok(text::to_string(value, ty, &context.settings))
 }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::{ReadContext, is_space, number, read_metered, write as write_value};
+use super::{ReadContext, is_space, number, read_metered, write_metered};
 use crate::context::{Meter, Settings};
 use crate::error::{Result, SqlError, bail, error};
 use crate::functions::limit::VALUE_BYTES_MAX;
@@ -327,9 +327,15 @@ pub fn too_large() -> SqlError {
 }
 
 /// Writes an array.
-pub(super) fn write(array: &ArrayValue, settings: &Settings, out: &mut Vec<u8>) {
+pub(super) fn write(
+    array: &ArrayValue,
+    settings: &Settings,
+    out: &mut Vec<u8>,
+    meter: &mut Meter<'_>,
+) -> Result<()> {
     if array.elements.is_empty() {
-        return out.extend_from_slice(b"{}");
+        out.extend_from_slice(b"{}");
+        return Ok(());
     }
     if array.dimensions.iter().any(|(_, lower)| *lower != 1) {
         for (length, lower) in &array.dimensions {
@@ -339,7 +345,7 @@ pub(super) fn write(array: &ArrayValue, settings: &Settings, out: &mut Vec<u8>) 
         out.push(b'=');
     }
     let mut elements = array.elements.iter();
-    write_level(array, &array.dimensions, &mut elements, settings, out);
+    write_level(array, &array.dimensions, &mut elements, settings, out, meter)
 }
 
 fn write_level<'a>(
@@ -348,8 +354,9 @@ fn write_level<'a>(
     elements: &mut impl Iterator<Item = &'a Datum>,
     settings: &Settings,
     out: &mut Vec<u8>,
-) {
-    let [(length, _), inner @ ..] = dimensions else { return };
+    meter: &mut Meter<'_>,
+) -> Result<()> {
+    let [(length, _), inner @ ..] = dimensions else { return Ok(()) };
     out.push(b'{');
     for place in 0..*length {
         if place > 0 {
@@ -360,15 +367,17 @@ fn write_level<'a>(
                 None | Some(Datum::Null) => out.extend_from_slice(b"NULL"),
                 Some(element) => {
                     let start = out.len();
-                    write_value(element, array.element, settings, out);
+                    write_metered(element, array.element, settings, out, meter)?;
+                    meter.step_past(element)?;
                     quote_element(out, start);
                 }
             }
         } else {
-            write_level(array, inner, elements, settings, out);
+            write_level(array, inner, elements, settings, out, meter)?;
         }
     }
     out.push(b'}');
+    Ok(())
 }
 
 /// Quotes and escapes `out[start..]` in place, if an array element requires it.

@@ -16,7 +16,7 @@ mod syntax;
 pub(crate) mod tid_lsn;
 mod zero_byte;
 
-use crate::context::{Meter, Settings};
+use crate::context::{EvalContext, Meter, Settings};
 use crate::error::{Result, SqlError};
 use crate::{Datum, PgType, datetime, json, jsonpath, network, numeric};
 
@@ -127,9 +127,40 @@ pub fn write(value: &Datum, ty: PgType, settings: &Settings, out: &mut Vec<u8>) 
         Datum::Json(it) => out.extend_from_slice(it.as_bytes()),
         Datum::Jsonb(it) => json::write(it, out),
         Datum::Array(it) if ty.is_vector() => array::write_vector(it, out),
-        Datum::Array(it) => array::write(it, settings, out),
-        Datum::Record(it) => record::write(it, settings, out),
+        Datum::Array(_) | Datum::Record(_) => {
+            // A meter without a statement never fails.
+            let _ = write_metered(value, ty, settings, out, &mut Meter::unlimited());
+        }
     }
+}
+
+/// Like [`write()`], for a statement. `meter` interrupts the writing of arrays and records.
+#[inline]
+pub fn write_metered(
+    value: &Datum,
+    ty: PgType,
+    settings: &Settings,
+    out: &mut Vec<u8>,
+    meter: &mut Meter<'_>,
+) -> Result<()> {
+    match value {
+        Datum::Array(it) if !ty.is_vector() => array::write(it, settings, out, meter),
+        Datum::Record(it) => record::write(it, settings, out, meter),
+        _ => {
+            write(value, ty, settings, out);
+            Ok(())
+        }
+    }
+}
+
+/// Like [`to_string`], for a statement that can be cancelled.
+pub(crate) fn to_string_in(context: &EvalContext, value: &Datum, ty: PgType) -> Result<String> {
+    if !matches!(value, Datum::Array(_) | Datum::Record(_)) {
+        return Ok(to_string(value, ty, &context.settings));
+    }
+    let mut out = Vec::new();
+    write_metered(value, ty, &context.settings, &mut out, &mut Meter::new(context))?;
+    Ok(into_string(out))
 }
 
 /// Returns the text format of a value as a string. Any invalid UTF-8 becomes the replacement character.

@@ -1,11 +1,17 @@
 //! The text format of records, such as `(1,two,"three, four",)`.
 
-use super::{is_space, write as write_value};
-use crate::context::Settings;
+use super::{is_space, write_metered};
+use crate::context::{Meter, Settings};
+use crate::error::Result;
 use crate::{Datum, PgType};
 
 /// Writes a record; a null field is empty.
-pub(super) fn write(fields: &[(PgType, Datum)], settings: &Settings, out: &mut Vec<u8>) {
+pub(super) fn write(
+    fields: &[(PgType, Datum)],
+    settings: &Settings,
+    out: &mut Vec<u8>,
+    meter: &mut Meter<'_>,
+) -> Result<()> {
     out.push(b'(');
     for (place, (ty, value)) in fields.iter().enumerate() {
         if place > 0 {
@@ -15,10 +21,12 @@ pub(super) fn write(fields: &[(PgType, Datum)], settings: &Settings, out: &mut V
             continue;
         }
         let start = out.len();
-        write_value(value, *ty, settings, out);
+        write_metered(value, *ty, settings, out, meter)?;
+        meter.step_past(value)?;
         quote_field(out, start);
     }
     out.push(b')');
+    Ok(())
 }
 
 /// Quotes and escapes `out[start..]` in place, if a record field requires it.

@@ -7,12 +7,14 @@ use futures::future::BoxFuture;
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Batch;
 use rotabase_queries::sql::{self, CopyFormat, CopyTo, Followed};
+use rotabase_queries::types::size::heap_bytes;
+use rotabase_raft::offload;
 
 use super::messages::copy_messages_out;
 use super::ssim::copy_ssim_out;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::api::{
-    CopyOut, CopyRows, CopySource, CopyStep, Execution, ResultRows, RowsTag,
+    Conversion, CopyOut, CopyRows, CopySource, CopyStep, Execution, ResultRows, RowsTag,
 };
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
@@ -23,6 +25,9 @@ use crate::statement::subscriptions::events::copy_subscription;
 use crate::statement::subscriptions::legs::copy_leg_changes;
 use crate::statement::subscriptions::view::copy_view_changes;
 use crate::transaction::StatementContext;
+
+/// The size in bytes of the largest value that is encoded on a worker.
+const INLINE_VALUE_BYTES_MAX: usize = 32 << 10;
 
 /// Starts a COPY TO STDOUT for a query, an SSIM export, schedule messages or a subscription.
 pub(crate) async fn copy_to(
@@ -62,14 +67,22 @@ pub(crate) async fn copy_to(
     let exec = reading(context, rows.into(), &statement, Vec::new()).await?;
     let columns = Arc::clone(&rows.plan.columns);
     let permits = Arc::clone(&context.database.shared().queries);
+    let begin_conversion = Box::new(statement.conversions(&context.resources.memory_pool));
     let stream = Stream::open(rows, exec, statement, permits, READ_AHEAD_DURATION_MAX).await?;
     let rows = stream.into_rows(Arc::clone(&columns), RowsTag::Counted("COPY"));
     let encoder =
         Encoder::new(copy.options.clone(), Arc::clone(&columns), context.settings.shared());
     let entry = context.database.shared().copies.begin(pid, "", "COPY TO");
     let (binary, columns) = (copy.options.format == CopyFormat::Binary, columns.len());
-    let source =
-        EncodedRows { rows, encoder, entry, count: 0, section: Section::Header, rest: None };
+    let source = EncodedRows {
+        rows,
+        encoder,
+        begin_conversion,
+        entry,
+        count: 0,
+        section: Section::Header,
+        rest: None,
+    };
     Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
 }
 
@@ -77,6 +90,7 @@ pub(crate) async fn copy_to(
 struct EncodedRows {
     rows: ResultRows,
     encoder: Encoder,
+    begin_conversion: Box<dyn Fn() -> Conversion + Send + Sync>,
     entry: Arc<Entry>,
     count: u64,
     section: Section,
@@ -93,6 +107,16 @@ enum Section {
 }
 
 impl EncodedRows {
+    /// Returns the query's next batch. If it has a large value, its encoding becomes cancellable.
+    async fn next_batch(&mut self) -> Result<Option<Batch>> {
+        self.encoder.conversion = None;
+        let Some(batch) = self.rows.next_batch().await? else { return Ok(None) };
+
+        let is_large = batch.values.iter().any(|it| heap_bytes(it) > INLINE_VALUE_BYTES_MAX);
+        self.encoder.conversion = is_large.then(&self.begin_conversion);
+        Ok(Some(batch))
+    }
+
     async fn step(&mut self) -> Result<CopyStep> {
         let mut out = CopyRows::default();
         if self.section == Section::Header {
@@ -102,11 +126,13 @@ impl EncodedRows {
         if self.section == Section::Rows {
             let rest = match self.rest.take() {
                 Some(rest) => Some(rest),
-                None => self.rows.next_batch().await?.map(|batch| (batch, 0)),
+                None => self.next_batch().await?.map(|batch| (batch, 0)),
             };
             match rest {
                 Some((batch, first)) => {
-                    let next = self.encoder.rows_from(&batch, first, &mut out)?;
+                    let is_large = self.encoder.conversion.is_some();
+                    let mut encode = || self.encoder.rows_from(&batch, first, &mut out);
+                    let next = if is_large { offload::run(encode) } else { encode() }?;
                     self.count += u64::try_from(next - first).unwrap_or(u64::MAX);
                     self.entry.rows(self.count);
                     self.rest = (next < batch.rows).then_some((batch, next));

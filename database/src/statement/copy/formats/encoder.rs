@@ -7,10 +7,11 @@ use rotabase_queries::exec::{Batch, Settings};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::{CopyColumns, CopyFormat, CopyHeader, CopyOptions};
 use rotabase_queries::types::binary::{self, recode};
+use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::{Datum, text};
 
 use super::binary::SIGNATURE;
-use crate::state::session::api::CopyRows;
+use crate::state::session::api::{Conversion, CopyRows};
 
 /// The number of encoded bytes after which the rows are sent.
 const SENT_TOGETHER_BYTES: usize = 1 << 20;
@@ -25,6 +26,16 @@ pub(crate) struct Encoder {
     /// Whether the binary file header is still to be written. It shares a message with the first row, or with the
     /// trailer if there are no rows.
     unsigned: bool,
+    /// Interrupts the encoding of large values.
+    pub(crate) conversion: Option<Conversion>,
+}
+
+/// Returns the meter for one field, unless the statement must stop.
+#[inline]
+fn meter(conversion: Option<&Conversion>) -> Result<Meter<'_>> {
+    let Some(conversion) = conversion else { return Ok(Meter::unlimited()) };
+    conversion.check()?;
+    Ok(Meter::new(&**conversion))
 }
 
 impl Encoder {
@@ -34,7 +45,7 @@ impl Encoder {
         settings: Arc<Settings>,
     ) -> Self {
         let unsigned = options.format == CopyFormat::Binary;
-        Self { options, columns, settings, field: Vec::new(), unsigned }
+        Self { options, columns, settings, field: Vec::new(), unsigned, conversion: None }
     }
 
     /// Writes the header line, if the options request one.
@@ -91,7 +102,7 @@ impl Encoder {
             return self.binary_fields(1, values, out);
         }
         let start = out.bytes.len();
-        self.text_fields(1, values, out);
+        self.text_fields(1, values, out)?;
         self.end_line(start, out)
     }
 
@@ -106,7 +117,7 @@ impl Encoder {
             self.begin_binary_row(self.columns.len(), out)?;
             self.binary_fields(0, &[first], out)?;
         } else {
-            self.text_fields(0, &[first], out);
+            self.text_fields(0, &[first], out)?;
         }
         out.bytes.extend_from_slice(tail);
         out.ends.push(out.bytes.len());
@@ -149,7 +160,8 @@ impl Encoder {
                 continue;
             }
             self.field.clear();
-            binary::write(value, column.ty, &mut self.field);
+            let mut meter = meter(self.conversion.as_ref())?;
+            binary::write_metered(value, column.ty, &mut self.field, &mut meter)?;
             if !self.settings.encoding.is_utf8() {
                 self.field = recode::encode(column.ty, &self.field, self.settings.encoding)?;
             }
@@ -163,12 +175,12 @@ impl Encoder {
 
     fn text_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
         let start = out.bytes.len();
-        self.text_fields(0, row, out);
+        self.text_fields(0, row, out)?;
         self.end_line(start, out)
     }
 
     /// Appends the `values` of the columns from index `first`.
-    fn text_fields(&mut self, first: usize, values: &[Datum], out: &mut CopyRows) {
+    fn text_fields(&mut self, first: usize, values: &[Datum], out: &mut CopyRows) -> Result<()> {
         for (at, (value, column)) in (first..).zip(values.iter().zip(&self.columns[first..])) {
             self.separate(at, out);
             if value.is_null() {
@@ -176,9 +188,11 @@ impl Encoder {
                 continue;
             }
             self.field.clear();
-            text::write(value, column.ty, &self.settings, &mut self.field);
+            let mut meter = meter(self.conversion.as_ref())?;
+            text::write_metered(value, column.ty, &self.settings, &mut self.field, &mut meter)?;
             self.escaped(self.force_quote(at), out);
         }
+        Ok(())
     }
 
     /// Terminates the line that begins at offset `start`, and transcodes it to the output encoding.

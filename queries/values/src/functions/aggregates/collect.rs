@@ -177,7 +177,7 @@ impl Accumulator for JsonArray {
         }
         let value = arguments.first().unwrap_or(&Datum::Null);
         let _allowance = cover(context, as_json(arguments))?;
-        build::write_json(value, self.ty, &context.settings, &mut self.text)
+        build::write_json(value, self.ty, context, &mut self.text)
     }
 
     fn value(&self, _: &EvalContext) -> Result<Datum> {
@@ -237,14 +237,13 @@ impl Accumulator for JsonObject {
             bail!(INVALID_PARAMETER_VALUE, "field name must not be null");
         }
         let _allowance = cover(context, as_json(arguments))?;
-        let settings = &context.settings;
-        let key = build::key(&arguments[0], self.types[0], settings)?;
+        let key = build::key(&arguments[0], self.types[0], context)?;
         json::write_string(&key, &mut self.text);
         self.text.extend_from_slice(b" : ");
         build::write_json(
             arguments.get(1).unwrap_or(&Datum::Null),
             self.types[1],
-            settings,
+            context,
             &mut self.text,
         )
     }
@@ -275,8 +274,7 @@ impl Accumulator for JsonbObject {
             bail!(INVALID_PARAMETER_VALUE, "field name must not be null");
         }
         let _allowance = cover(context, as_jsonb(arguments))?;
-        let settings = &context.settings;
-        let key = build::key(&arguments[0], self.types[0], settings)?;
+        let key = build::key(&arguments[0], self.types[0], context)?;
         let value =
             build::to_jsonb(arguments.get(1).unwrap_or(&Datum::Null), self.types[1], context)?;
         json::check_member_depth(&value)?;

@@ -1,7 +1,7 @@
 //! Functions that build JSON, such as `to_json`, `json_build_object` and `row_to_json`.
 
 use crate::PgType::{self, *};
-use crate::context::{EvalContext, Settings};
+use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState, error, invalid};
 use crate::functions::arguments::{Typed, typed};
 use crate::functions::define::{cheap, f};
@@ -17,7 +17,7 @@ fn to_json(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let Typed { values, types, .. } = typed(a)?;
     let ty = types.first().copied().unwrap_or(Text);
     let value = values.first().unwrap_or(&Datum::Null);
-    Ok(Datum::Json(build::to_json(value, ty, &context.settings)?.into()))
+    Ok(Datum::Json(build::to_json(value, ty, context)?.into()))
 }
 
 fn to_jsonb(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
@@ -34,7 +34,7 @@ fn top_to_json(context: &EvalContext, a: &[Datum], is_pretty: bool) -> Result<Da
         Datum::Array(array) => array.element.array().unwrap_or(TextArray),
         _ => Text,
     };
-    let plain = build::to_json(&a[0], ty, &context.settings)?;
+    let plain = build::to_json(&a[0], ty, context)?;
     if is_pretty { pretty(context, plain) } else { Ok(Datum::Json(plain.into())) }
 }
 
@@ -86,16 +86,16 @@ fn json_build_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let Typed { values, types, variadic } = typed(a)?;
     // Only a `VARIADIC` array requires a copy of the arguments.
     if !variadic && values.len().is_multiple_of(2) {
-        return write_object(types.iter().copied().zip(values), &context.settings);
+        return write_object(types.iter().copied().zip(values), context);
     }
     let Some(pairs) = pairs(a, "json_build_object")? else { return Ok(Datum::Null) };
-    write_object(pairs.iter().flatten().map(|(ty, value)| (*ty, value)), &context.settings)
+    write_object(pairs.iter().flatten().map(|(ty, value)| (*ty, value)), context)
 }
 
 /// Builds a `json` object from alternating keys and values.
 fn write_object<'a>(
     mut arguments: impl Iterator<Item = (PgType, &'a Datum)>,
-    settings: &Settings,
+    context: &EvalContext,
 ) -> Result<Datum> {
     let mut out = Vec::with_capacity(128);
     out.push(b'{');
@@ -107,24 +107,23 @@ fn write_object<'a>(
         match key {
             Datum::Null => return Err(null_key(place)),
             Datum::Text(key) => json::write_string(key, &mut out),
-            _ => json::write_string(&build::key(key, key_type, settings)?, &mut out),
+            _ => json::write_string(&build::key(key, key_type, context)?, &mut out),
         }
         out.extend_from_slice(b" : ");
-        build::write_json(value, ty, settings, &mut out)?;
+        build::write_json(value, ty, context, &mut out)?;
     }
     out.push(b'}');
     Ok(Datum::Json(into_string(out).into()))
 }
 
 fn jsonb_build_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
-    let settings = &context.settings;
     let Some(pairs) = pairs(a, "jsonb_build_object")? else { return Ok(Datum::Null) };
     let mut fields = Vec::with_capacity(pairs.len());
     for (place, [(key_type, key), (ty, value)]) in pairs.iter().enumerate() {
         if key.is_null() {
             return Err(invalid(format!("argument {}: key must not be null", place * 2 + 1)));
         }
-        fields.push((build::key(key, *key_type, settings)?, build::to_jsonb(value, *ty, context)?));
+        fields.push((build::key(key, *key_type, context)?, build::to_jsonb(value, *ty, context)?));
     }
     Ok(Datum::Jsonb(json::object(fields).into()))
 }
@@ -136,7 +135,7 @@ fn json_build_array(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
         if place > 0 {
             out.extend_from_slice(b", ");
         }
-        build::write_json(value, *ty, &context.settings, &mut out)?;
+        build::write_json(value, *ty, context, &mut out)?;
     }
     out.push(b']');
     Ok(Datum::Json(String::from_utf8_lossy(&out).into()))

@@ -92,3 +92,18 @@ async fn reading_an_array_stops_between_large_numbers() {
     let error = client.query(&statement, &[&array]).await.expect_err("it times out");
     assert_eq!(message(&error), TIMED_OUT);
 }
+
+#[tokio::test]
+async fn writing_an_array_stops_between_large_numbers() {
+    let limited = Limited::start().await;
+    let client = &limited.caller;
+    outcome(client, "SET statement_timeout = 200").await;
+
+    let numbers = "array_fill(1e131000, ARRAY[600])";
+    for value in [numbers.to_owned(), format!("{numbers}::text"), format!("to_jsonb({numbers})")] {
+        assert_eq!(outcome(client, &format!("SELECT {value}")).await, "57014", "{value}");
+    }
+
+    let binary = client.query(&format!("SELECT {numbers}"), &[]).await;
+    assert_eq!(message(&binary.expect_err("it times out")), TIMED_OUT);
+}
