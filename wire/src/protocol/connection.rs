@@ -15,7 +15,7 @@ use rotabase_raft::offload;
 
 use super::failure::{Failure, Outcome};
 use super::input::{Body, Frame};
-use super::large_rows::is_large;
+use super::large_rows::{is_large, reserve};
 use super::limits::INLINE_MESSAGE_BYTES_MAX;
 use super::link::{Link, Wake};
 use super::metrics::ProtocolMetrics;
@@ -315,9 +315,10 @@ pub(crate) async fn send_rows(
             }
 
             let row = &cursor.batch.values[cursor.next * width..(cursor.next + 1) * width];
-            let mut slot = None;
-            if is_large(row) {
+            let (mut slot, mut memory) = (None, None);
+            if is_large(row, formats) {
                 offload::rest().await;
+                memory = reserve(row, formats, session)?;
                 if may_have_committed {
                     slot = Some(Arc::clone(link.slot()));
                 } else if conversion.is_none() {
@@ -344,6 +345,7 @@ pub(crate) async fn send_rows(
             if link.is_full() {
                 link.flush().await?;
             }
+            drop(memory);
         }
         drop(conversion);
 

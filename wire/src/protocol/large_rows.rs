@@ -1,17 +1,50 @@
-//! Writes rows that take long to format. That work leaves the worker, and can be cancelled.
+//! Writes rows that take long to format. That work leaves the worker, draws on the node's memory, and can be
+//! cancelled.
 
 use rotabase_queries::error::{Result, bail};
+use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::context::{MemoryShare, MeteredStatement};
-use rotabase_queries::types::size::heap_bytes;
+use rotabase_queries::types::functions::estimate::{sent_bytes, sent_growth};
+use rotabase_queries::types::functions::limit::LARGE_BYTES_MIN;
 
 use super::limits::INLINE_VALUE_BYTES_MAX;
 use super::registry::Slot;
+use crate::session::{Formats, SessionApi};
+
+/// The length of a message is a signed 32-bit integer.
+const MESSAGE_BYTES_MAX: usize = (1 << 31) - 1;
 
 /// Whether a row is too large to be formatted on a worker.
 #[inline]
-pub(super) fn is_large(row: &[Datum]) -> bool {
-    row.iter().any(|value| heap_bytes(value) > INLINE_VALUE_BYTES_MAX)
+pub(super) fn is_large(row: &[Datum], formats: &Formats) -> bool {
+    total(row, formats, sent_bytes) > INLINE_VALUE_BYTES_MAX
+}
+
+/// Reserves the memory by which a row's message outgrows its values. Fails with 53200 if the node lacks it.
+pub(super) fn reserve(
+    row: &[Datum],
+    formats: &Formats,
+    session: &impl SessionApi,
+) -> Result<Option<PoolShare>> {
+    let bytes = total(row, formats, sent_growth);
+    if bytes < LARGE_BYTES_MIN {
+        return Ok(None);
+    }
+    if bytes > MESSAGE_BYTES_MAX {
+        bail!(PROGRAM_LIMIT_EXCEEDED, "row is too long to be sent");
+    }
+
+    let Some(mut share) = session.memory_share() else { return Ok(None) };
+    // The buffer is copied when it grows.
+    share.resize(2 * bytes)?;
+    Ok(Some(share))
+}
+
+#[inline]
+fn total(row: &[Datum], formats: &Formats, bytes: impl Fn(&Datum, bool) -> usize) -> usize {
+    let sizes = row.iter().enumerate().map(|(index, it)| bytes(it, formats.is_binary(index)));
+    sizes.fold(0, usize::saturating_add)
 }
 
 /// The rows of a write may be sent after its commit, when an error would suggest a rollback. Only the end of the session

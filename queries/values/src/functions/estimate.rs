@@ -5,6 +5,7 @@
 
 use super::limit::{VALUE_BYTES_MAX, too_long};
 use crate::error::Result;
+use crate::size::heap_bytes;
 use crate::text::Expansion;
 use crate::{Datum, Jsonb, Numeric, PgType};
 
@@ -35,6 +36,22 @@ pub fn text_bytes(value: &Datum) -> usize {
         Datum::Text(text) => text.len(),
         _ => converted_bytes(value, Format::Text { escaped: 1 }),
     }
+}
+
+/// Estimates the larger of a value's size and the length in which it is sent to a client. It is fast for scalars.
+#[inline]
+pub fn sent_bytes(value: &Datum, is_binary: bool) -> usize {
+    match value {
+        Datum::Numeric(_) | Datum::Array(_) | Datum::Record(_) if !is_binary => {
+            text_bytes(value).max(heap_bytes(value))
+        }
+        _ => heap_bytes(value),
+    }
+}
+
+/// Estimates the bytes by which a value grows when it is sent to a client.
+pub fn sent_growth(value: &Datum, is_binary: bool) -> usize {
+    sent_bytes(value, is_binary) - heap_bytes(value)
 }
 
 /// Estimates a result that consists of the arguments as text.

@@ -36,13 +36,19 @@ pub fn quote_field(out: &mut Vec<u8>, start: usize) {
     if !text.is_empty() && !text.iter().any(special) {
         return;
     }
-    let text = out.split_off(start);
-    out.push(b'"');
-    for byte in text {
+
+    // Nested records double in length with each level, so the text moves backwards instead of being copied.
+    let end = out.len();
+    let mut to = end + 1 + memchr::memchr2_iter(b'"', b'\\', text).count();
+    out.resize(to + 1, b'"');
+    for from in (start..end).rev() {
+        let byte = out[from];
+        to -= 1;
+        out[to] = byte;
         if matches!(byte, b'"' | b'\\') {
-            out.push(byte);
+            to -= 1;
+            out[to] = byte;
         }
-        out.push(byte);
     }
-    out.push(b'"');
+    out[start] = b'"';
 }

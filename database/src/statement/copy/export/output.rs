@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Batch;
 use rotabase_queries::sql::{self, CopyFormat, CopyTo, Followed};
-use rotabase_queries::types::size::heap_bytes;
+use rotabase_queries::types::functions::estimate::sent_bytes;
 use rotabase_raft::offload;
 
 use super::messages::copy_messages_out;
@@ -112,7 +112,9 @@ impl EncodedRows {
         self.encoder.conversion = None;
         let Some(batch) = self.rows.next_batch().await? else { return Ok(None) };
 
-        let is_large = batch.values.iter().any(|it| heap_bytes(it) > INLINE_VALUE_BYTES_MAX);
+        let is_binary = self.encoder.is_binary();
+        let is_large =
+            batch.values.iter().any(|it| sent_bytes(it, is_binary) > INLINE_VALUE_BYTES_MAX);
         self.encoder.conversion = is_large.then(&self.begin_conversion);
         Ok(Some(batch))
     }

@@ -8,6 +8,7 @@ use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::{CopyColumns, CopyFormat, CopyHeader, CopyOptions};
 use rotabase_queries::types::binary::{self, recode};
 use rotabase_queries::types::context::Meter;
+use rotabase_queries::types::functions::estimate::sent_growth;
 use rotabase_queries::types::{Datum, text};
 
 use super::binary::SIGNATURE;
@@ -30,12 +31,9 @@ pub(crate) struct Encoder {
     pub(crate) conversion: Option<Conversion>,
 }
 
-/// Returns the meter for one field, unless the statement must stop.
 #[inline]
-fn meter(conversion: Option<&Conversion>) -> Result<Meter<'_>> {
-    let Some(conversion) = conversion else { return Ok(Meter::unlimited()) };
-    conversion.check()?;
-    Ok(Meter::new(&**conversion))
+fn meter(conversion: Option<&Conversion>) -> Meter<'_> {
+    conversion.map_or_else(Meter::unlimited, |it| Meter::new(&**it))
 }
 
 impl Encoder {
@@ -46,6 +44,10 @@ impl Encoder {
     ) -> Self {
         let unsigned = options.format == CopyFormat::Binary;
         Self { options, columns, settings, field: Vec::new(), unsigned, conversion: None }
+    }
+
+    pub(crate) fn is_binary(&self) -> bool {
+        self.options.format == CopyFormat::Binary
     }
 
     /// Writes the header line, if the options request one.
@@ -160,7 +162,8 @@ impl Encoder {
                 continue;
             }
             self.field.clear();
-            let mut meter = meter(self.conversion.as_ref())?;
+            let mut meter = meter(self.conversion.as_ref());
+            meter.check()?;
             binary::write_metered(value, column.ty, &mut self.field, &mut meter)?;
             if !self.settings.encoding.is_utf8() {
                 self.field = recode::encode(column.ty, &self.field, self.settings.encoding)?;
@@ -181,6 +184,7 @@ impl Encoder {
 
     /// Appends the `values` of the columns from index `first`.
     fn text_fields(&mut self, first: usize, values: &[Datum], out: &mut CopyRows) -> Result<()> {
+        let mut meter = meter(self.conversion.as_ref());
         for (at, (value, column)) in (first..).zip(values.iter().zip(&self.columns[first..])) {
             self.separate(at, out);
             if value.is_null() {
@@ -188,7 +192,11 @@ impl Encoder {
                 continue;
             }
             self.field.clear();
-            let mut meter = meter(self.conversion.as_ref())?;
+            if self.conversion.is_some() {
+                meter.check()?;
+                // The text is held as a field, and again with its escapes.
+                meter.count(sent_growth(value, false).saturating_mul(2))?;
+            }
             text::write_metered(value, column.ty, &self.settings, &mut self.field, &mut meter)?;
             self.escaped(self.force_quote(at), out);
         }

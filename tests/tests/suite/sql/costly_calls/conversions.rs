@@ -5,6 +5,7 @@ use std::pin::pin;
 
 use bytes::{Bytes, BytesMut};
 use futures::SinkExt as _;
+use rotabase_tests::server::DEADLINE;
 use tokio_postgres::Client;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
 
@@ -106,4 +107,21 @@ async fn writing_an_array_stops_between_large_numbers() {
 
     let binary = client.query(&format!("SELECT {numbers}"), &[]).await;
     assert_eq!(message(&binary.expect_err("it times out")), TIMED_OUT);
+}
+
+#[tokio::test]
+async fn the_text_of_nested_records_draws_on_the_pool() {
+    let limited = Limited::start().await;
+    let nested = |levels: usize, text: &str| {
+        format!("{}{text}{}", "ROW(".repeat(levels), ")".repeat(levels))
+    };
+
+    let short = format!("SELECT {}", nested(2, r#"'a"\', ''"#));
+    assert_eq!(outcome(&limited.caller, &short).await, r#"("(""a""""\\\\"","""")")"#);
+
+    for value in [nested(27, "'\"'"), nested(11, "repeat('\"', 200000)")] {
+        for sql in [format!("SELECT {value}"), format!("SELECT length({value}::text)")] {
+            assert_eq!(limited.run(&sql, DEADLINE).await.as_deref(), Ok("53200"), "{sql}");
+        }
+    }
 }
