@@ -3,7 +3,7 @@
 use crate::text::Expansion;
 use crate::{Datum, PgType};
 
-/// Predicts the cost of decoding `bytes` as a value of type `ty`. As in text, a short number can stand for many digits.
+/// Predicts the cost of decoding `bytes` as a value of type `ty`. As in text, a short number can expand to many digits.
 pub fn expansion(ty: PgType, bytes: &[u8]) -> Expansion {
     match ty {
         PgType::Numeric => {
@@ -23,7 +23,7 @@ pub fn expansion(ty: PgType, bytes: &[u8]) -> Expansion {
     }
 }
 
-/// Returns the digits that the weight and the scale of a binary `numeric` stand for.
+/// Returns the digits that the weight and the scale of a binary `numeric` add.
 fn implied_digits(number: &[u8]) -> usize {
     let Some(&[_, _, weight_0, weight_1, _, _, scale_0, scale_1]) = number.first_chunk::<8>()
     else {
