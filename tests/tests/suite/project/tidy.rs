@@ -215,7 +215,7 @@ const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
         &[".sync_all(", ".sync_data("],
         &[
             "database/src/api/backup/restore.rs",
-            "database/src/state/cluster/log_repair.rs",
+            "database/src/state/cluster/repair_directories.rs",
             "database/src/state/node/creation.rs",
             "database/src/state/replica/seeding.rs",
             "database/src/state/roles/mod.rs",
