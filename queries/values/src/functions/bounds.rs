@@ -58,18 +58,21 @@ impl BoundFunctions {
 
 /// The first and the last `timestamp` of a date.
 pub static TIMES_OF_DATE: BoundFunctions = BoundFunctions([
-    f(0, "day_start", &[Date], Timestamp, |_, a| Ok(Datum::Timestamp(midnight(a.date(0)?)))),
+    f(0, "day_start", &[Date], Timestamp, |_, a| Ok(Datum::Timestamp(midnight(a.date(0)?))))
+        .cheap(),
     f(0, "day_end", &[Date], Timestamp, |_, a| {
         Ok(Datum::Timestamp(shift(midnight(a.date(0)?), i128::from(DAY - 1))))
-    }),
+    })
+    .cheap(),
 ]);
 
 /// The first date that starts at or after a `timestamp`, and the last date that starts at or before it.
 pub static DATES_OF_TIME: BoundFunctions = BoundFunctions([
     f(0, "date_ceiling", &[Timestamp], Date, |_, a| {
         Ok(Datum::Date(day_of(shift(a.timestamp(0)?, i128::from(DAY - 1)))))
-    }),
-    f(0, "date_floor", &[Timestamp], Date, |_, a| Ok(Datum::Date(day_of(a.timestamp(0)?)))),
+    })
+    .cheap(),
+    f(0, "date_floor", &[Timestamp], Date, |_, a| Ok(Datum::Date(day_of(a.timestamp(0)?)))).cheap(),
 ]);
 
 /// The range of the `timestamptz` values near a local time, over all UTC offsets that apply around it. The optional
