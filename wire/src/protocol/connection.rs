@@ -15,7 +15,7 @@ use rotabase_raft::offload;
 
 use super::failure::{Failure, Outcome};
 use super::input::{Body, Frame};
-use super::large_rows::{is_large, reserve};
+use super::large_rows::{after_write, is_large, reserve};
 use super::limits::INLINE_MESSAGE_BYTES_MAX;
 use super::link::{Link, Wake};
 use super::metrics::ProtocolMetrics;
@@ -302,7 +302,7 @@ pub(crate) async fn send_rows(
     limit: u64,
 ) -> Outcome<(u64, bool)> {
     let settings = session.settings();
-    let may_have_committed = matches!(cursor.rows.tag, RowsTag::Fixed(_));
+    let may_have_committed = cursor.rows.may_have_committed();
     let mut sent = 0;
     loop {
         // A query streams small batches, but RETURNING and FETCH return all their rows in one.
@@ -318,7 +318,9 @@ pub(crate) async fn send_rows(
             let (mut slot, mut memory) = (None, None);
             if is_large(row, formats) {
                 offload::rest().await;
-                memory = reserve(row, formats, session)?;
+                memory = reserve(row, formats, session).map_err(|error| {
+                    if may_have_committed { after_write(error, session) } else { error }
+                })?;
                 if may_have_committed {
                     slot = Some(Arc::clone(link.slot()));
                 } else if conversion.is_none() {

@@ -1,7 +1,7 @@
 //! Writes rows that take long to format. That work leaves the worker, draws on the node's memory, and can be
 //! cancelled.
 
-use rotabase_queries::error::{Result, bail};
+use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::context::{MemoryShare, MeteredStatement};
@@ -39,6 +39,16 @@ pub(super) fn reserve(
     // The buffer is copied when it grows.
     share.resize(2 * bytes)?;
     Ok(Some(share))
+}
+
+/// Reports that a row of a write cannot be sent. Outside a transaction block, an ordinary error would promise a rollback.
+pub(super) fn after_write(cause: SqlError, session: &impl SessionApi) -> SqlError {
+    if session.transaction_status() != b'I' {
+        return cause;
+    }
+    error!(TRANSACTION_RESOLUTION_UNKNOWN, "could not send a returned row: {}", cause.message)
+        .with_detail("The write may have been committed.")
+        .with_hint("Check whether it was stored before you repeat it, and return smaller values.")
 }
 
 #[inline]

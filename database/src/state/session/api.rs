@@ -238,6 +238,8 @@ pub struct ResultRows {
     pub tag: RowsTag,
     /// The column formats to use if the client does not specify any.
     pub formats: Formats,
+    /// Whether the rows are those of a query with a data-modifying `WITH`.
+    pub(crate) follows_write: bool,
     ready: Option<Batch>,
     /// The node's memory for a large complete result.
     pub(crate) memory: Option<PoolShare>,
@@ -256,6 +258,7 @@ impl ResultRows {
             columns,
             tag,
             formats: Formats::Text,
+            follows_write: false,
             ready: Some(batch),
             memory: None,
             source: None,
@@ -270,7 +273,20 @@ impl ResultRows {
         source: Box<dyn RowSource>,
     ) -> Self {
         let source = Some(Mutex::new(source));
-        Self { columns, tag, formats: Formats::Text, ready: first, memory: None, source }
+        Self {
+            columns,
+            tag,
+            formats: Formats::Text,
+            follows_write: false,
+            ready: first,
+            memory: None,
+            source,
+        }
+    }
+
+    /// Returns whether the statement may have committed a write before its rows are sent.
+    pub fn may_have_committed(&self) -> bool {
+        self.follows_write || matches!(self.tag, RowsTag::Fixed(_))
     }
 
     /// Takes the buffered batch, if there is one, without waiting.

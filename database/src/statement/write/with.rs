@@ -110,8 +110,12 @@ pub(crate) async fn run_all_parts(
     context.begin_temporary_parts();
     let snapshot = read_snapshot(context)?;
     context.parts.begin(snapshot);
-    let execution = run_parts(context, with, bound, parameters, statement).await;
+    let mut execution = run_parts(context, with, bound, parameters, statement).await;
     context.parts.end();
+
+    if let Ok(Execution::Rows(rows)) = &mut execution {
+        rows.follows_write = true;
+    }
     execution
 }
 

@@ -3,7 +3,7 @@
 //! A converted value can be far larger than the original. `1e-16000` takes 64 bytes and has 16,002 characters, a control
 //! character takes six bytes in JSON, and each level of a record doubles the quotes within it.
 
-use super::limit::{VALUE_BYTES_MAX, too_long};
+use super::limit::{LARGE_BYTES_MIN, VALUE_BYTES_MAX, too_long};
 use crate::error::Result;
 use crate::size::heap_bytes;
 use crate::text::Expansion;
@@ -41,12 +41,15 @@ pub fn text_bytes(value: &Datum) -> usize {
 /// Estimates the larger of a value's size and the length in which it is sent to a client. It is fast for scalars.
 #[inline]
 pub fn sent_bytes(value: &Datum, is_binary: bool) -> usize {
-    match value {
-        Datum::Numeric(_) | Datum::Array(_) | Datum::Record(_) if !is_binary => {
-            text_bytes(value).max(heap_bytes(value))
-        }
-        _ => heap_bytes(value),
-    }
+    let bytes = heap_bytes(value);
+    let may_grow = match value {
+        Datum::Numeric(_) | Datum::Array(_) | Datum::Record(_) => !is_binary,
+        // Their text is at most six times as long, which matters only for a large value.
+        Datum::Jsonb(_) => bytes > LARGE_BYTES_MIN,
+        Datum::Bytea(_) => !is_binary && bytes > LARGE_BYTES_MIN,
+        _ => false,
+    };
+    if may_grow { text_bytes(value).max(bytes) } else { bytes }
 }
 
 /// Estimates the bytes by which a value grows when it is sent to a client.

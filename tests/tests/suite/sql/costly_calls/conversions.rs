@@ -125,3 +125,25 @@ async fn the_text_of_nested_records_draws_on_the_pool() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_text_of_a_large_document_draws_on_the_pool() {
+    let limited = Limited::start().await;
+    let sql = "SELECT to_jsonb(repeat(chr(1), 30000000))";
+    assert_eq!(limited.run(sql, DEADLINE).await.as_deref(), Ok("53200"));
+}
+
+#[tokio::test]
+async fn a_row_that_fails_after_its_commit_promises_no_rollback() {
+    let limited = Limited::start().await;
+    let (insert, large) =
+        ("INSERT INTO rotations (name) VALUES (NULL)", "array_fill(1e-16000, ARRAY[20000])");
+
+    for sql in [
+        format!("{insert} RETURNING {large}"),
+        format!("WITH new AS ({insert} RETURNING id) SELECT {large} FROM new"),
+    ] {
+        assert_eq!(outcome(&limited.caller, &sql).await, "08007", "{sql}");
+    }
+    assert_eq!(outcome(&limited.caller, "SELECT count(*) FROM rotations").await, "2");
+}
