@@ -50,7 +50,7 @@ use crate::replica::config::Timing;
 use crate::replica::election_rounds::ElectionRounds;
 use crate::replica::type_config::{NodeAddress, NodeId};
 use crate::request::Outcome;
-use crate::row_locks::held_rows::RemoteWaits;
+use crate::row_locks::deadlocks::DeadlockDetector;
 use crate::shard::Shard;
 use crate::storage::aggregate_source::Store;
 use crate::storage::shard_log::ShardLog;
@@ -137,7 +137,7 @@ pub(crate) struct NodeInner<D: Domain> {
     pub(crate) node_type: NodeType,
     /// The stored shards: all on a full node, some on a write node, and none on a read replica.
     pub(crate) shards: LocalShards<D>,
-    pub(crate) remote_waits: RemoteWaits,
+    pub(crate) deadlocks: DeadlockDetector,
     pub(crate) announcements: Announcements,
     pub(crate) peer_handler: PeerHandlerSlot,
     /// The copied logs, if this node is a read replica.

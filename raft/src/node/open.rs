@@ -52,7 +52,7 @@ use crate::replica::sole_voter::{Opened, SoleVoter, SoleVoterSetup};
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{NodeAddress, ReplicaId, TypeConfig};
 use crate::row_locks::RowLocks;
-use crate::row_locks::held_rows::RemoteWaits;
+use crate::row_locks::deadlocks::DeadlockDetector;
 use crate::runtime::with_seed;
 use crate::shard::{Group, Shard, StallWatch};
 use crate::storage::aggregate_source::Store;
@@ -194,7 +194,7 @@ impl<D: Domain> Common<D> {
                 shards,
                 announcements: Announcements::new(self.log.shards()),
                 peer_handler: PeerHandlerSlot::default(),
-                remote_waits: RemoteWaits::default(),
+                deadlocks: DeadlockDetector::default(),
                 follower: None,
                 feed: Arc::clone(&self.feed),
                 log: Arc::clone(&self.log),

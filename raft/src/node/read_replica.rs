@@ -34,7 +34,7 @@ use crate::node_type::NodeType;
 use crate::pacing::Pacing;
 use crate::remote::peer::PeerHandlerSlot;
 use crate::replica::identity;
-use crate::row_locks::held_rows::RemoteWaits;
+use crate::row_locks::deadlocks::DeadlockDetector;
 use crate::shard::ShardStatus;
 use crate::storage::shard_log::{ShardLog, read_row, resolve_all, submit, submit_and_wait};
 use crate::transactions::recent_keys::RecentKeyLocks;
@@ -248,7 +248,7 @@ impl<D: Domain> Node<D> {
                 node_type: NodeType::Full,
                 announcements: Announcements::new(log.shards()),
                 peer_handler: PeerHandlerSlot::default(),
-                remote_waits: RemoteWaits::default(),
+                deadlocks: DeadlockDetector::default(),
                 follower: Some(follower),
                 feed,
                 log,

@@ -1,7 +1,6 @@
 //! A transaction's row locks across all shards, whether their leaders are local or remote.
 //!
-//! Transactions lock rows in any order, so they can deadlock. After a timeout, a waiter collects the wait-for graph
-//! from all leaders. If it finds a cycle, the cycle's youngest transaction fails.
+//! Transactions lock rows in any order, so they can [deadlock](super::deadlocks).
 //!
 //! Each row is locked at its *home* in the first shard, and then where it is stored. Transactions therefore wait in one
 //! queue for the rows of all shards, even if they saw a [moving row](Domain::lock_home) in different
@@ -34,12 +33,9 @@ use crate::Feature;
 use crate::leader::votes::Votes;
 use crate::node::Node;
 use crate::remote::locks::LockResponse;
-use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader, RetryBudget};
+use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle, RetryBudget};
 use crate::replica::type_config::NodeId;
 use crate::row_locks::{IfBusy, LockError, LockRequest, Queueing, Row, RowLock};
-
-/// The interval at which a waiting transaction checks for a deadlock.
-const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The interval at which a holder checks whether the shards of its rows have new leaders.
 const RELOCK_INTERVAL: Duration = Duration::from_millis(20);
@@ -122,22 +118,6 @@ struct LeaderLocks<D: Domain> {
     may_be_lost: bool,
 }
 
-/// The blockers of a node's transactions that wait at remote leaders, whose queues limit their number.
-#[derive(Debug, Default)]
-pub(crate) struct RemoteWaits(Mutex<BTreeMap<Uuid, BTreeSet<Uuid>>>);
-
-/// A transaction's entry in [`RemoteWaits`]. Dropping it removes the entry.
-struct RemoteWait<'w> {
-    waits: &'w RemoteWaits,
-    transaction: Uuid,
-}
-
-impl Drop for RemoteWait<'_> {
-    fn drop(&mut self) {
-        self.waits.0.lock().remove(&self.transaction);
-    }
-}
-
 impl<D: Domain> Node<D> {
     /// Creates an empty set of row locks for a transaction. Statements with the same transaction id do not wait for
     /// these locks.
@@ -150,62 +130,6 @@ impl<D: Domain> Node<D> {
             has_queue: self.supports(Feature::LockQueue),
         }
     }
-
-    /// Returns pairs of a waiting and a blocking transaction, without contacting other nodes. A wait of this node's
-    /// transactions at a remote leader appears as of its last deadlock check.
-    pub fn row_lock_waits(&self) -> Vec<(Uuid, Uuid)> {
-        let mut waits = Vec::new();
-        for shard in (0..self.shards()).map(ShardId) {
-            if let Some(LeaderHandle::Local(shard)) = self.inner.known_leader(shard) {
-                waits.extend(shard.row_locks.waits());
-            }
-        }
-
-        for (waiter, blockers) in self.inner.remote_waits.0.lock().iter() {
-            waits.extend(blockers.iter().map(|blocker| (*waiter, *blocker)));
-        }
-        waits
-    }
-
-    /// Collects the blockers of each waiting transaction from all leaders.
-    async fn wait_graph(&self) -> BTreeMap<Uuid, BTreeSet<Uuid>> {
-        let mut elsewhere: BTreeMap<_, RemoteLeader> = BTreeMap::new();
-        let mut waits: BTreeMap<Uuid, BTreeSet<Uuid>> = BTreeMap::new();
-        let mut note = |edges: Vec<(Uuid, Uuid)>| {
-            for (waiter, holder) in edges {
-                waits.entry(waiter).or_default().insert(holder);
-            }
-        };
-        for shard in (0..self.shards()).map(ShardId) {
-            match self.inner.known_leader(shard) {
-                Some(LeaderHandle::Local(shard)) => note(shard.row_locks.waits()),
-                Some(LeaderHandle::Remote(leader)) => {
-                    elsewhere.entry(leader.node_id()).or_insert(leader);
-                }
-                None => {}
-            }
-        }
-        let asked = elsewhere.values().map(RemoteLeader::waits::<D>);
-        join_all(asked).await.into_iter().for_each(note);
-        waits
-    }
-}
-
-/// Returns whether a transaction is on a cycle in which it has the highest id. This selects one victim per cycle.
-fn is_deadlock_victim(waits: &BTreeMap<Uuid, BTreeSet<Uuid>>, transaction: Uuid) -> bool {
-    let mut seen = BTreeSet::new();
-    let mut next = vec![transaction];
-    while let Some(at) = next.pop() {
-        for holder in waits.get(&at).into_iter().flatten() {
-            if *holder == transaction {
-                return true;
-            }
-            if *holder < transaction && seen.insert(*holder) {
-                next.push(*holder);
-            }
-        }
-    }
-    false
 }
 
 impl<D: Domain> HeldRows<D> {
@@ -406,25 +330,9 @@ impl<D: Domain> LockHolder<D> {
         request: LockRequest<D>,
         votes: Option<Votes>,
     ) -> Result<LockResponse, LockError<D>> {
-        let mut locking = std::pin::pin!(leader.lock(request, votes));
-        let shown =
-            RemoteWait { waits: &self.node.inner.remote_waits, transaction: self.transaction };
-
-        loop {
-            if let Ok(locked) = tokio::time::timeout(DEADLOCK_TIMEOUT, &mut locking).await {
-                return locked;
-            }
-
-            let mut graph = self.node.wait_graph().await;
-            if is_deadlock_victim(&graph, self.transaction)
-                && !planted::has(Bug::DeadlockUndetected)
-            {
-                return Err(LockError::Deadlock);
-            }
-            if let LeaderHandle::Remote(_) = leader {
-                let blockers = graph.remove(&self.transaction).unwrap_or_default();
-                shown.waits.0.lock().insert(self.transaction, blockers);
-            }
+        tokio::select! { biased;
+            locked = leader.lock(request, votes) => locked,
+            () = self.node.until_victim(self.transaction, leader) => Err(LockError::Deadlock),
         }
     }
 
@@ -531,24 +439,5 @@ async fn relock<D: Domain>(
         }
         Err(LockError::Unreachable(_)) => holder.record_displaced(shard, &former, rows),
         Err(LockError::Full | LockError::Deadlock) => {}
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn youngest_transaction_of_a_cycle_is_the_only_victim() {
-        let who = Uuid::from_u128;
-        let waits: BTreeMap<Uuid, BTreeSet<Uuid>> = [
-            (who(1), BTreeSet::from([who(2)])),
-            (who(2), BTreeSet::from([who(3)])),
-            (who(3), BTreeSet::from([who(1)])),
-            (who(4), BTreeSet::from([who(1)])),
-        ]
-        .into();
-        let told = (1..=4).filter(|number| is_deadlock_victim(&waits, who(*number)));
-        assert_eq!(told.collect::<Vec<_>>(), [3]);
     }
 }

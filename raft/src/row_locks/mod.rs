@@ -5,8 +5,10 @@
 //! version check. Locks therefore live only in the leader's memory and end with its leadership. Their holders reacquire
 //! them from the next leader ([`held_rows`]).
 //!
-//! [`table`] decides which locks conflict, and [`wait_graph`] which waiters may overtake others.
+//! [`table`] decides which locks conflict, [`wait_graph`] which waiters may overtake others, and [`deadlocks`] which
+//! waiters must fail.
 
+pub(crate) mod deadlocks;
 pub(crate) mod held_rows;
 mod table;
 #[cfg(test)]

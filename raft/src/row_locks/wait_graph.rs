@@ -108,9 +108,12 @@ impl WaitGraph {
     }
 
     fn add(&mut self, waiter: Uuid, blockers: impl Iterator<Item = Uuid>) {
+        let mut blockers = blockers.peekable();
+        if blockers.peek().is_some() {
+            self.blocked.insert(waiter);
+        }
         for blocker in blockers {
             self.waiters_by_blocker.entry(blocker).or_default().insert(waiter);
-            self.blocked.insert(waiter);
         }
     }
 
