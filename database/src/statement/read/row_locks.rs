@@ -261,7 +261,7 @@ fn renew_reads(
                 keys.insert(id, part);
             }
         }
-        txn.renew_reads(table.target, keys, &locking.returned_columns(table, shown));
+        txn.renew_reads(table.target, keys, &locking.returned_columns(table, shown))?;
     }
     Ok(())
 }

@@ -10,10 +10,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::AggregateId;
+use rotabase_engine::schedule::{AggregateId, LegId, RotationId};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::{Conflict, Part, ReadSet, Reads, RowKeys};
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::projection::{Snapshot, child_part};
 use rotabase_queries::tables::Target;
 
 use super::OpenTransaction;
@@ -134,9 +134,33 @@ impl OpenTransaction {
     }
 
     /// Records that the client has read some `columns` of locked `rows`, which replace those of earlier queries.
-    pub(crate) fn renew_reads(&self, table: Target, rows: RowKeys, columns: &BTreeSet<usize>) {
+    pub(crate) fn renew_reads(
+        &self,
+        table: Target,
+        rows: RowKeys,
+        columns: &BTreeSet<usize>,
+    ) -> Result<()> {
+        let queried = &self.recorded_reads().queried;
         // A row that the transaction has written shows its own values, which may stem from an outdated read.
-        let unwritten = rows.without(&self.unchanged.written_beside(self.draft.events()));
-        self.recorded_reads().queried.renew(table, &unwritten, columns);
+        let mut unwritten = rows.without(&self.unchanged.written_beside(self.draft.events()));
+
+        // A row that is still on the other airplane has not moved. It only shares its id, and stays validated.
+        if let Some(base) = self.view.base() {
+            for (airplane, child) in queried.on_other_airplanes(&unwritten) {
+                if !has_child(base, airplane, child)? {
+                    unwritten.insert(airplane, Part::Leg(child));
+                }
+            }
+        }
+
+        queried.renew(table, &unwritten, columns);
+        Ok(())
     }
+}
+
+/// Returns whether an airplane has the assignment or maintenance period that a read set calls `child`.
+fn has_child(snapshot: &Snapshot, airplane: AggregateId, child: LegId) -> Result<bool> {
+    let AggregateId::Airplane(registration) = airplane else { return Ok(false) };
+    Ok(snapshot.assigned_rotation(registration, RotationId(child.0))?.is_some()
+        || snapshot.children(airplane)?.rows().any(|row| child_part(row.key()) == child))
 }

@@ -304,8 +304,29 @@ impl Reads {
         target.scanned_legs |= set.scanned_legs;
     }
 
-    /// Like [`Reads::add_to`], but only for the reads of `rows`.
-    pub fn add_rows_to(&self, target: &mut ReadSet, rows: RowKeys) {
+    /// Returns the assignments and maintenance periods that have the id of one in `rows`, but were read on another
+    /// airplane. They are the same rows if they have moved since.
+    pub fn on_other_airplanes(&self, rows: &RowKeys) -> Vec<(AggregateId, LegId)> {
+        let children = rows.children_of_airplanes();
+        if children.is_empty() {
+            return Vec::new();
+        }
+
+        let mut set = self.set.lock();
+        set.sort_legs();
+        let airplanes =
+            set.aggregates.iter().filter(|(id, _)| matches!(id, AggregateId::Airplane(_)));
+        let read = airplanes.flat_map(|(id, read)| read.legs.keys().map(|child| (*id, *child)));
+        read.filter(|(id, child)| children.contains(child) && !rows.contains(id, Part::Leg(*child)))
+            .collect()
+    }
+
+    /// Like [`Reads::add_to`], but only for the reads of `rows`, wherever they were stored then.
+    pub fn add_rows_to(&self, target: &mut ReadSet, mut rows: RowKeys) {
+        for (airplane, child) in self.on_other_airplanes(&rows) {
+            rows.insert(airplane, Part::Leg(child));
+        }
+
         let mut set = self.set.lock();
         set.copy_parts(target, |id, part| rows.contains(id, part));
         target.absent_legs.extend(set.absent_legs.intersection(&rows.legs));
