@@ -118,7 +118,7 @@ pub(crate) fn note_kept(context: &mut StatementContext, rows: &[(AggregateId, Pa
 }
 
 /// Returns the lock of a row that a read set identifies.
-pub(crate) fn subject_of(&(id, part): &(AggregateId, Part)) -> Subject<Schedule> {
+fn subject_of(&(id, part): &(AggregateId, Part)) -> Subject<Schedule> {
     match part {
         Part::Leg(part) => (id, Some(part.0.as_u128())),
         _ => (id, Some(OWN_PART)),

@@ -105,7 +105,9 @@ pub(super) fn check_moves(
     let stalled = StalledSnapshot::of(context);
 
     let mut is_assigned = BTreeMap::new();
-    for request in changes.rows.iter().flat_map(|row| &row.change.requests) {
+    // The only command of an unchanged row repeats its assignment.
+    let moves = changes.rows.iter().map(|row| &row.change.requests).filter(|it| it.len() > 1);
+    for request in moves.flatten() {
         let AggregateId::Airplane(registration) = request.id else { continue };
         match request.command {
             Command::UnassignRotation(Some(rotation)) => {
@@ -172,7 +174,9 @@ fn guard(
             continue;
         }
         // Nodes of the previous release accept only an airplane's first rotation, and only as `AssignRotation`.
-        let has_others = !snapshot.rotations_of_airplane(registration)?.is_empty();
+        let stored = snapshot.rotations_of_airplane(registration)?;
+        let has_others =
+            stored.iter().any(|it| request.command != Command::AddRotation(it.rotation));
         if has_others || !given.insert(registration) {
             context.require_planning(SEVERAL_ROTATIONS_FEATURE)?;
         }

@@ -295,7 +295,7 @@ async fn upsert(
     }
     let (mut changes, skipped) = upserted?;
 
-    note_written(context, || [changes.written(), skipped.written()].concat());
+    note_written(context, || [changes.subjects(), skipped.subjects()].concat());
     if supplies_keys(&rows) {
         lock_in_autocommit(context, &changes, statement).await?;
         note_new_keys(context, || changes.new_keys());

@@ -25,7 +25,7 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::{Execution, RowsTag};
 use crate::state::session::result_memory::ResultMemory;
 use crate::transaction::StatementContext;
-use crate::transaction::locked_writes::{new_key, subject_of};
+use crate::transaction::locked_writes::new_key;
 use crate::transaction::open::OpenTransaction;
 
 /// The commands of a statement, grouped by row.
@@ -40,8 +40,6 @@ pub(super) struct StatementCommands {
     pub(super) source: Option<Snapshot>,
     /// The first airport at which a leg gets a wrong default offset.
     pub(super) missing_zone: Option<MissingZone>,
-    /// The assignments that the statement writes without a command.
-    pub(super) kept: Vec<(AggregateId, Part)>,
     /// The order of the commands, if it differs from the order of the rows.
     order: Option<Vec<Place>>,
 }
@@ -83,7 +81,6 @@ impl StatementCommands {
             leg_ids: LegIdSource::Generated,
             source: None,
             missing_zone: None,
-            kept: Vec::new(),
             order: None,
         }
     }
@@ -202,12 +199,6 @@ impl StatementCommands {
     pub(super) fn subjects(&self) -> Vec<Subject<Schedule>> {
         let commands = self.rows.iter().flat_map(|row| &row.change.requests);
         commands.map(|it| (it.id, Schedule::changed_part(&it.command))).collect()
-    }
-
-    /// Like [`Self::subjects`], with the rows that are written without a command.
-    pub(super) fn written(&self) -> Vec<Subject<Schedule>> {
-        let kept = self.kept.iter().map(subject_of);
-        self.subjects().into_iter().chain(kept).collect()
     }
 
     /// Returns the key of each row that the commands insert.

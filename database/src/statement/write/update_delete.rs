@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{Command, LegId};
+use rotabase_engine::schedule::Command;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{ExecContext, Part};
+use rotabase_queries::exec::ExecContext;
 use rotabase_queries::plan::Expr;
 use rotabase_queries::projection::TimeZones;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{Bound, Delete, Returning, Update};
-use rotabase_queries::tables::airplane_rotations::ROTATION_ID;
 use rotabase_queries::tables::command::Target;
 use rotabase_queries::tables::{MissingZone, follow_clocks};
 use rotabase_queries::types::Datum;
@@ -190,7 +189,7 @@ pub(crate) async fn update_or_delete(
         break (changes, exec);
     };
 
-    note_written(context, || changes.written());
+    note_written(context, || changes.subjects());
     if let Some(written) = &mut context.parts.to_lock {
         written.may_lag |= input == WriteInput::Local;
     }
@@ -198,11 +197,6 @@ pub(crate) async fn update_or_delete(
     let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
     if !changes.rows.is_empty() {
         context.parts.note_written_to(target, matches!(work, UpdateOrDelete::Delete(_)));
-    }
-    if !changes.kept.is_empty()
-        && let Some(txn) = context.transaction.open_mut()
-    {
-        offload::run_if_large(changes.kept.len(), || txn.note_kept(&changes.kept))?;
     }
 
     warn_of_suspicious_values(context, target, &changes);
@@ -245,8 +239,6 @@ fn changed_rows(
 
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
     changes.source = Some(current.snapshot().clone());
-    let updates_assignments =
-        matches!((work, target), (UpdateOrDelete::Update(_), Target::AirplaneRotations));
     let mut is_behind = false;
     for row in rows {
         exec.eval.cancel.check()?;
@@ -263,14 +255,6 @@ fn changed_rows(
         let mut changed =
             work.row(context, target, &row, expected, state, &mut changes.missing_zone)?;
 
-        // An unchanged assignment has no command, but COMMIT must still validate the row.
-        if updates_assignments
-            && changed.change.requests.is_empty()
-            && let (Some(airplane), Datum::Uuid(rotation)) = (target.owner(&row), &row[ROTATION_ID])
-        {
-            changes.kept.push((airplane, Part::Leg(LegId(*rotation))));
-        }
-
         if work.returning().is_none() {
             // Only RETURNING reads the resulting row, which is larger than its commands.
             changed.change.row = Vec::new();
@@ -278,7 +262,7 @@ fn changed_rows(
         changes.rows.push(changed);
     }
 
-    if updates_assignments {
+    if matches!((work, target), (UpdateOrDelete::Update(_), Target::AirplaneRotations)) {
         check_moves(context, &mut changes, exec)?;
     }
 

@@ -179,19 +179,21 @@ pub(super) fn insert(row: &InsertRow) -> Result<RowChange> {
     Ok(RowChange { requests, versioned_by: 0, row })
 }
 
-/// Moves a rotation to another airplane. An unchanged row needs no command.
+/// Moves a rotation to another airplane. An unchanged row has one command without an event, so that its leader checks the
+/// row's lock and the airplane's version.
 pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
     let (from, rotation) = read_key(RowValues::Complete(old))?;
     let (to, _) = read_key(RowValues::Complete(new))?;
 
-    let mut requests = CommandRequests::new();
-    if to != from {
-        requests.extend([
+    let requests = if to == from {
+        one(AggregateId::Airplane(to), Command::AddRotation(rotation))
+    } else {
+        CommandRequests::from_iter([
             request(AggregateId::Airplane(from), Command::UnassignRotation(Some(rotation))),
             request(AggregateId::Airplane(to), Command::AddRotation(rotation)),
             request(AggregateId::Rotation(rotation), Command::RequireRotation),
-        ]);
-    }
+        ])
+    };
 
     let mut row = old.to_vec();
     row[REGISTRATION] = Datum::text(to.as_str());

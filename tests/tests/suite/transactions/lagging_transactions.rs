@@ -147,6 +147,26 @@ async fn statement_on_a_snapshot_that_an_overlap_held_back_does_not_commit() {
     assert_eq!(other.rows("SELECT flight_number FROM legs ORDER BY 1").await, ["1", "4"]);
 }
 
+#[tokio::test]
+async fn update_that_keeps_an_assignment_does_not_miss_its_move() {
+    let mut cluster = leader_and_learner(&[]);
+    cluster.node(1).run(&format!(
+        "{REGISTER}, ('D-AIZB'); INSERT INTO rotations (id) VALUES ('{}'); {}",
+        uuid(1),
+        assign(&uuid(1)),
+    ));
+    cluster.node(2).retry("SET rotabase.consistency = strong; SELECT count(*) FROM airplanes");
+    fill_learners_disk(&mut cluster);
+    cluster.node(1).run("UPDATE airplane_rotations SET registration = 'D-AIZB'");
+
+    let update = format!(
+        "UPDATE airplane_rotations SET registration = 'D-AIZA' \
+         WHERE registration = 'D-AIZA' AND rotation_id = '{}'",
+        uuid(1)
+    );
+    assert_takes_barrier(TestClient::to(cluster.node(2)).await, &update).await;
+}
+
 const REGISTER: &str = "INSERT INTO airplanes (registration) VALUES ('D-AIZA')";
 
 /// Starts a server with an airplane and the empty rotations 1 to 3.
