@@ -38,8 +38,14 @@ fn has_indirect_changes(context: &StatementContext, target: Target) -> bool {
             _ => Target::Rotations,
         })
     });
+
+    // An airplane's own row shows and sets its assignment.
     cascades
-        || (target == Target::Airplanes && context.parts.has_written_to(Target::AirplaneRotations))
+        || match target {
+            Target::Airplanes => context.parts.has_written_to(Target::AirplaneRotations),
+            Target::AirplaneRotations => context.parts.has_written_to(Target::Airplanes),
+            _ => false,
+        }
 }
 
 /// The row that has the key of an inserted row.

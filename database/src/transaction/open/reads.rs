@@ -137,23 +137,27 @@ impl OpenTransaction {
     pub(crate) fn renew_reads(
         &self,
         table: Target,
-        rows: RowKeys,
+        mut rows: RowKeys,
         columns: &BTreeSet<usize>,
     ) -> Result<()> {
         let queried = &self.recorded_reads().queried;
         // A row that the transaction has written shows its own values, which may stem from an outdated read.
-        let mut unwritten = rows.without(&self.unchanged.written_beside(self.draft.events()));
+        let written = self.unchanged.written_beside(self.draft.events());
 
-        // A row that is still on the other airplane has not moved. It only shares its id, and stays validated.
-        if let Some(base) = self.view.base() {
-            for (airplane, child) in queried.on_other_airplanes(&unwritten) {
+        // Only the registration shows the client that a row has moved. One that is still on the other airplane only shares
+        // its id, and stays validated.
+        let shows_airplane =
+            columns.iter().any(|it| table.columns().get(*it) == Some(&"registration"));
+        if let Some(base) = self.view.base().filter(|_| shows_airplane) {
+            let unwritten = rows.clone().without(&written);
+            for (airplane, child) in queried.former_airplanes(&unwritten) {
                 if !has_child(base, airplane, child)? {
-                    unwritten.insert(airplane, Part::Leg(child));
+                    rows.insert(airplane, Part::Leg(child));
                 }
             }
         }
 
-        queried.renew(table, &unwritten, columns);
+        queried.renew(table, &rows.without(&written), columns);
         Ok(())
     }
 }

@@ -304,30 +304,25 @@ impl Reads {
         target.scanned_legs |= set.scanned_legs;
     }
 
-    /// Returns the assignments and maintenance periods that have the id of one in `rows`, but were read on another
-    /// airplane. They are the same rows if they have moved since.
-    pub fn on_other_airplanes(&self, rows: &RowKeys) -> Vec<(AggregateId, LegId)> {
-        let children = rows.children_of_airplanes();
-        if children.is_empty() {
-            return Vec::new();
-        }
-
+    /// Returns the airplanes on which the assignments and maintenance periods of `rows` were read, if they were never read
+    /// on their present one.
+    pub fn former_airplanes(&self, rows: &RowKeys) -> Vec<(AggregateId, LegId)> {
         let mut set = self.set.lock();
         set.sort_legs();
-        let airplanes =
-            set.aggregates.iter().filter(|(id, _)| matches!(id, AggregateId::Airplane(_)));
-        let read = airplanes.flat_map(|(id, read)| read.legs.keys().map(|child| (*id, *child)));
-        read.filter(|(id, child)| children.contains(child) && !rows.contains(id, Part::Leg(*child)))
-            .collect()
+        let is_unread = |(id, child): &(AggregateId, LegId)| {
+            set.of(id).is_none_or(|read| !read.legs.contains_key(child))
+        };
+        set.on_any_airplane(rows.children_of_airplanes().filter(is_unread))
     }
 
     /// Like [`Reads::add_to`], but only for the reads of `rows`, wherever they were stored then.
     pub fn add_rows_to(&self, target: &mut ReadSet, mut rows: RowKeys) {
-        for (airplane, child) in self.on_other_airplanes(&rows) {
+        let mut set = self.set.lock();
+        set.sort_legs();
+        for (airplane, child) in set.on_any_airplane(rows.children_of_airplanes()) {
             rows.insert(airplane, Part::Leg(child));
         }
 
-        let mut set = self.set.lock();
         set.copy_parts(target, |id, part| rows.contains(id, part));
         target.absent_legs.extend(set.absent_legs.intersection(&rows.legs));
         if set.whole.contains(&true) || set.aggregates.values().any(|read| read.whole) {
@@ -445,6 +440,21 @@ impl ReadSet {
         for (id, read, leg) in std::mem::take(&mut self.unsorted_legs) {
             self.note(id, read, Part::Leg(leg));
         }
+    }
+
+    /// Returns the rows of any airplane that were read, and have the id of one of the `children`.
+    fn on_any_airplane(
+        &self,
+        children: impl Iterator<Item = (AggregateId, LegId)>,
+    ) -> Vec<(AggregateId, LegId)> {
+        let wanted: BTreeSet<LegId> = children.map(|(_, child)| child).collect();
+        if wanted.is_empty() {
+            return Vec::new();
+        }
+
+        let airplanes = self.aggregates().filter(|(id, _)| matches!(id, AggregateId::Airplane(_)));
+        let read = airplanes.flat_map(|(id, read)| read.legs.keys().map(|child| (*id, *child)));
+        read.filter(|(_, child)| wanted.contains(child)).collect()
     }
 
     fn copy_parts(&mut self, target: &mut Self, is_wanted: impl Fn(&AggregateId, Part) -> bool) {

@@ -94,7 +94,7 @@ impl RowReads {
 }
 
 /// The keys of rows that a transaction writes or locks. A leg has the same key in every aggregate. An airplane's child can
-/// move too, so the read set also looks for its id [on other airplanes](super::Reads::on_other_airplanes).
+/// move too, so the read set also looks for its id on other airplanes.
 #[derive(Clone, Debug, Default)]
 pub struct RowKeys {
     /// The aggregates whose own row is included.
@@ -157,11 +157,9 @@ impl RowKeys {
         self.aggregates.contains(id) || first_child.is_some_and(|(owner, _)| owner == id)
     }
 
-    /// Returns the ids of the assignments and maintenance periods, without their airplanes.
-    pub(super) fn children_of_airplanes(&self) -> BTreeSet<LegId> {
-        let children =
-            self.children.iter().filter(|(id, _)| matches!(id, AggregateId::Airplane(_)));
-        children.map(|(_, child)| *child).collect()
+    /// Returns the assignments and maintenance periods.
+    pub(super) fn children_of_airplanes(&self) -> impl Iterator<Item = (AggregateId, LegId)> {
+        self.children.iter().copied().filter(|(id, _)| matches!(id, AggregateId::Airplane(_)))
     }
 
     pub(super) fn contains(&self, id: &AggregateId, part: Part) -> bool {
