@@ -120,7 +120,7 @@ impl Automaton {
     /// Returns the number of forks, and of edges that consume one of several characters.
     pub(super) fn choices(&self) -> usize {
         let forks = (self.forward.edges.len() + 1).saturating_sub(self.states);
-        forks + self.consumed().filter(|it| !it.set.is_one()).count()
+        forks + self.consumed().filter(|it| !it.set.is_one).count()
     }
 
     /// Returns the approximate memory in bytes.

@@ -1,8 +1,16 @@
 //! Character sets, such as a literal, `.`, `\w` or `[a-z[:alpha:]]`.
+//!
+//! To ignore case, a set gets the other cases of its characters when it is parsed. The text is compared as it is, so the
+//! `regex` crate and the automaton see the same set. As in PostgreSQL, `ſ` then matches `S`, but `s` does not match `ſ`.
 
 use std::fmt::Write as _;
 
+use crate::context::Meter;
+use crate::error::Result;
 use crate::text::case;
+
+/// No later character has another case.
+pub(super) const LAST_CASED: char = '\u{1ffff}';
 
 /// A named character class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,17 +114,14 @@ pub(super) fn is_word(it: char) -> bool {
     it == '_' || it.is_alphanumeric()
 }
 
-/// Returns a character with its lower-case and upper-case forms. Mappings to several characters are ignored.
-fn cases(it: char) -> [char; 3] {
-    let lower = case::lower(it).unwrap_or(it);
-    let upper = case::upper(it).unwrap_or(it);
-    [it, lower, upper]
+/// Returns the lower-case and upper-case forms that differ from a character. Mappings to several characters are ignored.
+pub(super) fn other_cases(it: char) -> impl Iterator<Item = char> {
+    [case::lower(it), case::upper(it)].into_iter().flatten().filter(move |other| *other != it)
 }
 
-/// Whether two characters are equal but for their case.
+/// Whether two characters have the same lower-case form.
 pub(super) fn same_letter(a: char, b: char) -> bool {
-    let b = cases(b);
-    cases(a).iter().any(|it| b.contains(it))
+    case::lower(a).unwrap_or(a) == case::lower(b).unwrap_or(b)
 }
 
 /// A set of characters.
@@ -128,14 +133,19 @@ pub(super) struct Set {
     pub(super) classes: Vec<(Class, bool)>,
     /// Whether the whole set is complemented.
     pub(super) negated: bool,
-    /// Whether matching ignores case.
-    pub(super) ignore_case: bool,
+    /// Whether the set is written as a single character.
+    pub(super) is_one: bool,
 }
 
 impl Set {
     /// Creates a set of one character.
     pub(super) fn one(it: char, ignore_case: bool) -> Self {
-        Self { ranges: vec![(it, it)], ignore_case, ..Self::default() }
+        let mut set = Self { ranges: vec![(it, it)], is_one: true, ..Self::default() };
+        if ignore_case {
+            set.ranges.extend(other_cases(it).map(|other| (other, other)));
+            set.merge_ranges();
+        }
+        set
     }
 
     /// Creates a set from a class, or from its complement if `holds` is false.
@@ -148,16 +158,39 @@ impl Set {
         Self { ranges: vec![('\n', '\n')], negated: true, ..Self::default() }
     }
 
-    /// Sorts the ranges, and merges those that overlap.
+    /// Sorts the ranges, and merges those that overlap or touch.
     pub(super) fn merge_ranges(&mut self) {
         self.ranges.sort_unstable();
         self.ranges.dedup_by(|next, kept| {
-            let overlaps = next.0 <= kept.1;
-            if overlaps {
+            let joins = u32::from(next.0) <= u32::from(kept.1) + 1;
+            if joins {
                 kept.1 = kept.1.max(next.1);
             }
-            overlaps
+            joins
         });
+    }
+
+    /// Makes a set with merged ranges ignore case.
+    pub(super) fn add_other_cases(&mut self, meter: &mut Meter<'_>) -> Result<()> {
+        let mut added = Vec::new();
+        for (low, high) in &self.ranges {
+            for it in *low..=LAST_CASED.min(*high) {
+                meter.step()?;
+                // This test is much faster than the mappings, and rules out most of a wide range.
+                if it.is_alphabetic() {
+                    added.extend(other_cases(it).filter(|other| !(low..=high).contains(&other)));
+                }
+            }
+        }
+        self.ranges.extend(added.into_iter().map(|it| (it, it)));
+        self.merge_ranges();
+
+        for (class, _) in &mut self.classes {
+            if matches!(class, Class::Upper | Class::Lower) {
+                *class = Class::Alpha;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the members among the ASCII characters, as one bit for each code.
@@ -171,33 +204,18 @@ impl Set {
             let members = (0..128_u8).filter(|code| class.contains(char::from(*code)) == *holds);
             bits = members.fold(bits, |bits, code| bits | 1 << code);
         }
-
-        if self.ignore_case {
-            let letters = (bits >> b'A' | bits >> b'a') & ((1 << 26) - 1);
-            bits |= letters << b'A' | letters << b'a';
-        }
         if self.negated { !bits } else { bits }
     }
 
-    /// Estimates the bytes of the set once the `regex` crate has compiled it. A range that ignores case counts each
-    /// character, because the crate looks up the other cases of each.
+    /// Estimates the bytes of the set once the `regex` crate has compiled it.
     pub(super) fn compiled_bytes(&self) -> usize {
-        let length = |(low, high): &(char, char)| (*low..=*high).size_hint().0;
-        let folded = if self.ignore_case { self.ranges.iter().map(length).sum() } else { 0 };
         let classes = self.classes.iter().map(|(class, _)| class.compiled_bytes());
 
         // A range beyond ASCII, which a complement always has, needs several sequences of UTF-8 bytes.
         let is_complement = self.negated || self.classes.iter().any(|(_, holds)| !holds);
         let beyond_ascii = self.ranges.iter().filter(|(low, high)| low != high && !high.is_ascii());
         let sequences = 1000 * (usize::from(is_complement) + beyond_ascii.count());
-        64 * (1 + self.ranges.len()) + 2 * folded + sequences + classes.sum::<usize>()
-    }
-
-    /// Whether the set is written as a single character.
-    pub(super) fn is_one(&self) -> bool {
-        !self.negated
-            && self.classes.is_empty()
-            && matches!(self.ranges[..], [(low, high)] if low == high)
+        64 * (1 + self.ranges.len()) + sequences + classes.sum::<usize>()
     }
 
     /// Returns the bytes of the set's lists.
@@ -205,25 +223,17 @@ impl Set {
         size_of_val(&*self.ranges) + size_of_val(&*self.classes)
     }
 
-    fn plainly_contains(&self, it: char) -> bool {
-        let candidate = self.ranges.partition_point(|(_, high)| *high < it);
-        self.ranges.get(candidate).is_some_and(|(low, _)| *low <= it)
-            || self.classes.iter().any(|(class, holds)| class.contains(it) == *holds)
-    }
-
     /// Whether a character is in the set.
     pub(super) fn contains(&self, it: char) -> bool {
-        let found = if self.ignore_case {
-            cases(it).iter().any(|it| self.plainly_contains(*it))
-        } else {
-            self.plainly_contains(it)
-        };
+        let candidate = self.ranges.partition_point(|(_, high)| *high < it);
+        let found = self.ranges.get(candidate).is_some_and(|(low, _)| *low <= it)
+            || self.classes.iter().any(|(class, holds)| class.contains(it) == *holds);
         found != self.negated
     }
 
     /// Appends the set in the `regex` crate's syntax.
     pub(super) fn syntax(&self, out: &mut String) {
-        out.push_str(if self.ignore_case { "(?i:[" } else { "[" });
+        out.push('[');
         if self.negated {
             out.push('^');
         }
@@ -239,6 +249,6 @@ impl Set {
             // An empty intersection, which matches nothing.
             out.push_str(r"\x00&&\x01");
         }
-        out.push_str(if self.ignore_case { "])" } else { "]" });
+        out.push(']');
     }
 }

@@ -204,6 +204,16 @@ impl Pattern {
 
     /// Whether the pattern matches anywhere in `text`.
     pub(crate) fn is_match(self: &Arc<Self>, context: &EvalContext, text: &str) -> Result<bool> {
+        // A small finder that decides alone needs neither the automaton nor a reservation.
+        if let Some(compiled) = self.compiled.get()
+            && let Some(Some(finder)) = compiled.finder.get()
+            && finder.exact
+            && finder.bytes() <= UNRESERVED_FINDER_BYTES_MAX
+            && let Some(found) = finder.is_match(text)
+        {
+            return Ok(found);
+        }
+
         let search = self.search(context, text)?;
         let exact = search.finder.is_some_and(|it| it.exact);
         match search.finder.and_then(|it| it.is_match(text)) {

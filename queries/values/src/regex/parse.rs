@@ -491,8 +491,7 @@ impl Parser<'_, '_> {
                 return Ok(Ast::Assert(assertion));
             }
         }
-        let mut set = Set { ignore_case: self.options.ignore_case, ..Set::default() };
-        set.negated = self.rest.next_if_eq(&'^').is_some();
+        let mut set = Set { negated: self.rest.next_if_eq(&'^').is_some(), ..Set::default() };
         let (mut first, mut merged) = (true, 0);
         loop {
             match self.element(first)? {
@@ -524,15 +523,11 @@ impl Parser<'_, '_> {
             set.ranges.push(('\n', '\n'));
         }
         set.merge_ranges();
+        if self.options.ignore_case {
+            set.add_other_cases(self.meter)?;
+        }
         set.ranges.shrink_to_fit();
         self.add_items(set.ranges.len())?;
-        if set.ignore_case {
-            for (class, _) in &mut set.classes {
-                if matches!(class, Class::Upper | Class::Lower) {
-                    *class = Class::Alpha;
-                }
-            }
-        }
         Ok(Ast::Set(set))
     }
 

@@ -280,3 +280,25 @@ fn windows_and_the_automaton_find_the_same_matches_as_one_call() {
         }
     }
 }
+
+#[test]
+fn the_finder_and_the_automaton_ignore_case_alike() {
+    let letters = "sSſkK\u{212a}iIİıσςΣßẞǅǆǄµμΜ";
+    let sets = ["[a-z]", "[^s]", "[^ſ]", "[ſ-ƀ]", "[α-ω]", "[[:ascii:]]", "[^[:lower:]]"];
+    let literals = letters.chars().map(String::from);
+
+    for source in literals.chain(sets.map(String::from)).map(|it| format!("(?i){it}")) {
+        let matched = |pattern: Arc<Pattern>| -> String {
+            let is_match = |it: &char| pattern.is_match(&context(), &it.to_string()).unwrap();
+            letters.chars().filter(is_match).collect()
+        };
+        let automaton = with_finder(&source, |finder| *finder = None);
+        assert_eq!(matched(automaton), matched(with_finder(&source, |_| {})), "{source}");
+    }
+}
+
+#[test]
+fn ranges_look_up_every_character_that_has_another_case() {
+    let skipped = ('\0'..=char::MAX).filter(|it| *it > class::LAST_CASED || !it.is_alphabetic());
+    assert_eq!(skipped.flat_map(class::other_cases).next(), None);
+}
