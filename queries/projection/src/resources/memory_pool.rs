@@ -7,8 +7,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use rotabase_values::context::MemoryShare;
 use rotabase_values::error::{Result, SqlError, error};
 
-/// Freed memory below one part in this many of the pool is left to the allocator.
-const PURGED_DIVISOR: usize = 4;
+/// The allocator is purged whenever the use has risen by one part in this many of the pool.
+const PURGING_RISE_DIVISOR: usize = 4;
 
 /// Only a share of at least one part in this many of the pool waits for a purge, so short statements never do.
 const PURGING_SHARE_DIVISOR: usize = 32;
@@ -19,7 +19,7 @@ static ALLOCATOR_PURGE: OnceLock<fn()> = OnceLock::new();
 /// Registers a function that returns the allocator's freed memory to the system. Only the first call has an effect.
 ///
 /// An allocator keeps freed memory resident for a while, and cannot reuse scattered small blocks for a large value. A
-/// pool therefore calls `purge` before it lends much of the same memory again.
+/// pool therefore calls `purge` while it lends much memory.
 pub fn set_allocator_purge(purge: fn()) {
     ALLOCATOR_PURGE.get_or_init(|| purge);
 }
@@ -39,10 +39,8 @@ pub struct MemoryPool {
     temporary: AtomicUsize,
     /// The use beyond which operators spill.
     spilling_from: AtomicUsize,
-    /// The highest use since the last purge of the allocator.
-    peak: AtomicUsize,
-    /// The largest fall of the use since the last purge. That much freed memory may still be resident.
-    freed: AtomicUsize,
+    /// The lowest use since the last purge of the allocator.
+    lowest: AtomicUsize,
     /// Evicting is safe at any point, so the cache need not restrict the auto traits of the pool.
     cache: AssertUnwindSafe<OnceLock<Weak<dyn Evictable>>>,
 }
@@ -56,8 +54,7 @@ impl MemoryPool {
             max,
             temporary: AtomicUsize::new(0),
             spilling_from: (max - max / 4).into(),
-            peak: AtomicUsize::new(0),
-            freed: AtomicUsize::new(0),
+            lowest: AtomicUsize::new(0),
             cache,
         })
     }
@@ -98,20 +95,19 @@ impl MemoryPool {
         self.spilling_from.store(from, Ordering::Relaxed);
     }
 
-    /// Records that a share has grown by `growth` to `bytes`. Returns whether the allocator must be purged, because its
-    /// freed memory and the memory in use could exceed the pool together.
+    /// Records that a share has grown by `growth` to `bytes`. Returns whether the allocator must be purged.
+    ///
+    /// The pool cannot know how much freed memory is resident, because caches and uncounted allocations also free some.
+    /// Each large rise of the use therefore purges, whatever preceded it.
     fn record_growth(&self, growth: usize, bytes: usize) -> bool {
         let used = self.used_bytes();
-        let peak = self.peak.fetch_max(used, Ordering::Relaxed);
-        let fall = peak.saturating_sub(used.saturating_sub(growth));
-        let freed = self.freed.fetch_max(fall, Ordering::Relaxed).max(fall);
+        let before = used.saturating_sub(growth);
+        let lowest = self.lowest.fetch_min(before, Ordering::Relaxed).min(before);
 
         let needs_purge = bytes >= self.max / PURGING_SHARE_DIVISOR
-            && freed >= self.max / PURGED_DIVISOR
-            && freed.saturating_add(used) > self.max;
+            && used - lowest >= self.max / PURGING_RISE_DIVISOR;
         if needs_purge {
-            self.peak.store(used, Ordering::Relaxed);
-            self.freed.store(0, Ordering::Relaxed);
+            self.lowest.store(used, Ordering::Relaxed);
         }
         needs_purge
     }
@@ -259,15 +255,16 @@ mod tests {
     }
 
     #[test]
-    fn the_allocator_is_purged_only_before_much_memory_is_lent_again() {
+    fn the_allocator_is_purged_at_each_large_rise() {
         let pool = MemoryPool::new(1000);
-        let needs_purge = |bytes| {
-            pool.used.store(bytes, Ordering::Relaxed);
-            pool.record_growth(bytes, bytes)
+        let needs_purge = |(from, to): (usize, usize)| {
+            pool.used.store(to, Ordering::Relaxed);
+            pool.record_growth(to - from, to)
         };
-        // Each share is returned before the next one is taken.
-        let sizes = [400, 400, 400, 990, 20, 100, 100];
-        assert_eq!(sizes.map(needs_purge), [false, false, false, true, false, true, false]);
+        let growing = [(0, 200), (200, 400), (400, 600), (600, 800)];
+        assert_eq!(growing.map(needs_purge), [false, true, false, true]);
+        let repeated = [(0, 200), (0, 200), (0, 200), (0, 300)];
+        assert_eq!(repeated.map(needs_purge), [false, false, false, true]);
     }
 
     #[test]

@@ -48,6 +48,25 @@ impl Allowance {
     }
 }
 
+/// Covers the copy that a buffer makes of itself if `added` items exceed its capacity. The caller counts the buffer, and
+/// keeps the returned share until it has appended the items.
+#[inline]
+pub(crate) fn cover_growth<T>(
+    context: &EvalContext,
+    items: &[T],
+    capacity: usize,
+    added: usize,
+) -> Result<Option<Box<dyn MemoryShare>>> {
+    let length = items.len().saturating_add(added);
+    let bytes = length.saturating_mul(size_of::<T>());
+    if length <= capacity || bytes < LARGE_BYTES_MIN {
+        return Ok(None);
+    }
+    let Some(mut share) = context.sources.memory_share() else { return Ok(None) };
+    share.resize(bytes)?;
+    Ok(Some(share))
+}
+
 /// A text result.
 pub(crate) struct TextOutput<'a> {
     context: &'a EvalContext,

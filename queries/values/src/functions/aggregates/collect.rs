@@ -7,12 +7,15 @@ use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState, bail};
 use crate::functions::define::aggregate;
 use crate::functions::estimate::{as_json, as_jsonb};
-use crate::functions::output::Allowance;
+use crate::functions::output::{Allowance, cover_growth};
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 use crate::json::{self, build};
 use crate::size::{heap_bytes, json_bytes};
 use crate::text::into_string;
 use crate::{ArrayValue, Datum};
+
+/// The buffer of a JSON text keeps one part in this many free, for a row that exceeds its estimate.
+const SPARE_DIVISOR: usize = 32;
 
 /// The state of `string_agg` on `text`.
 #[derive(Debug, Default)]
@@ -21,19 +24,19 @@ struct Strings {
 }
 
 impl Accumulator for Strings {
-    fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
+    fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
         if arguments.null(0) {
             return Ok(());
         }
-        match &mut self.text {
-            None => self.text = Some(arguments.text(0)?.to_owned()),
-            Some(text) => {
-                if !arguments.null(1) {
-                    text.push_str(arguments.text(1)?);
-                }
-                text.push_str(arguments.text(0)?);
-            }
-        }
+        let is_separated = self.text.is_some() && !arguments.null(1);
+        let separator = if is_separated { arguments.text(1)? } else { "" };
+        let (text, value) = (self.text.get_or_insert_default(), arguments.text(0)?);
+
+        let added = separator.len() + value.len();
+        let _copy = cover_growth(context, text.as_bytes(), text.capacity(), added)?;
+        text.reserve(added);
+        text.push_str(separator);
+        text.push_str(value);
         Ok(())
     }
 
@@ -53,19 +56,19 @@ struct Bytes {
 }
 
 impl Accumulator for Bytes {
-    fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
+    fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
         if arguments.null(0) {
             return Ok(());
         }
-        match &mut self.joined {
-            None => self.joined = Some(arguments.bytea(0)?.to_vec()),
-            Some(bytes) => {
-                if !arguments.null(1) {
-                    bytes.extend_from_slice(arguments.bytea(1)?);
-                }
-                bytes.extend_from_slice(arguments.bytea(0)?);
-            }
-        }
+        let is_separated = self.joined.is_some() && !arguments.null(1);
+        let separator: &[u8] = if is_separated { arguments.bytea(1)? } else { &[] };
+        let (bytes, value) = (self.joined.get_or_insert_default(), arguments.bytea(0)?);
+
+        let added = separator.len() + value.len();
+        let _copy = cover_growth(context, bytes, bytes.capacity(), added)?;
+        bytes.reserve(added);
+        bytes.extend_from_slice(separator);
+        bytes.extend_from_slice(value);
         Ok(())
     }
 
@@ -87,7 +90,8 @@ struct Elements {
 }
 
 impl Accumulator for Elements {
-    fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
+    fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
+        let _copy = cover_growth(context, &self.values, self.values.capacity(), 1)?;
         let value = arguments.first().cloned().unwrap_or_default();
         self.bytes += size_of::<Datum>() + heap_bytes(&value);
         self.values.push(value);
@@ -119,7 +123,7 @@ struct Arrays {
 }
 
 impl Accumulator for Arrays {
-    fn add(&mut self, _: &EvalContext, arguments: &[Datum]) -> Result<()> {
+    fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
         if arguments.null(0) {
             bail!(NULL_VALUE_NOT_ALLOWED, "cannot accumulate null arrays");
         }
@@ -138,6 +142,9 @@ impl Accumulator for Arrays {
             }
             Some(_) => {}
         }
+
+        let added = array.elements.len();
+        let _copy = cover_growth(context, &self.elements, self.elements.capacity(), added)?;
         self.bytes +=
             array.elements.iter().map(|it| size_of::<Datum>() + heap_bytes(it)).sum::<usize>();
         self.elements.extend(array.elements.iter().cloned());
@@ -167,6 +174,7 @@ struct JsonArray {
 
 impl Accumulator for JsonArray {
     fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
+        let _allowance = make_space(context, &mut self.text, arguments)?;
         if self.text.is_empty() {
             self.text.push(b'[');
         } else {
@@ -176,7 +184,6 @@ impl Accumulator for JsonArray {
             }
         }
         let value = arguments.first().unwrap_or(&Datum::Null);
-        let _allowance = cover(context, as_json(arguments))?;
         build::write_json(value, self.ty, context, &mut self.text)
     }
 
@@ -207,7 +214,10 @@ impl Accumulator for JsonbArray {
         let item = build::to_jsonb(value, self.ty, context)?;
         json::check_member_depth(&item)?;
         self.bytes += json_bytes(&item);
-        self.items.get_or_insert_default().push(item);
+
+        let items = self.items.get_or_insert_default();
+        let _copy = cover_growth(context, items, items.capacity(), 1)?;
+        items.push(item);
         Ok(())
     }
 
@@ -232,11 +242,11 @@ struct JsonObject {
 
 impl Accumulator for JsonObject {
     fn add(&mut self, context: &EvalContext, arguments: &[Datum]) -> Result<()> {
-        self.text.extend_from_slice(if self.text.is_empty() { b"{ " } else { b", " });
         if arguments.null(0) {
             bail!(INVALID_PARAMETER_VALUE, "field name must not be null");
         }
-        let _allowance = cover(context, as_json(arguments))?;
+        let _allowance = make_space(context, &mut self.text, arguments)?;
+        self.text.extend_from_slice(if self.text.is_empty() { b"{ " } else { b", " });
         let key = build::key(&arguments[0], self.types[0], context)?;
         json::write_string(&key, &mut self.text);
         self.text.extend_from_slice(b" : ");
@@ -279,7 +289,10 @@ impl Accumulator for JsonbObject {
             build::to_jsonb(arguments.get(1).unwrap_or(&Datum::Null), self.types[1], context)?;
         json::check_member_depth(&value)?;
         self.bytes += size_of::<String>() + key.len() + json_bytes(&value);
-        self.fields.get_or_insert_default().push((key, value));
+
+        let fields = self.fields.get_or_insert_default();
+        let _copy = cover_growth(context, fields, fields.capacity(), 1)?;
+        fields.push((key, value));
         Ok(())
     }
 
@@ -300,6 +313,17 @@ fn cover(context: &EvalContext, bytes: Result<usize>) -> Result<Allowance> {
     let mut allowance = Allowance::default();
     allowance.cover(context, bytes?)?;
     Ok(allowance)
+}
+
+/// Like [`cover`], for a row that is appended to a JSON text. Also grows the text's buffer to hold it.
+fn make_space(context: &EvalContext, text: &mut Vec<u8>, arguments: &[Datum]) -> Result<Allowance> {
+    let added = as_json(arguments)?;
+    // The estimate omits the names of a record's fields.
+    let space = added + text.len() / SPARE_DIVISOR;
+    let copy = cover_growth(context, text, text.capacity(), space)?;
+    text.reserve(space);
+    drop(copy);
+    cover(context, Ok(added))
 }
 
 fn ty(types: &[PgType], place: usize) -> PgType {
