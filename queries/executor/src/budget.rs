@@ -162,10 +162,16 @@ impl PlanningBudget {
         self.check_interrupt()
     }
 
-    /// Counts the memory and the work for parsing a literal as a value of type `ty`. Fails like [`Self::charge`].
+    /// Counts the memory and the work for parsing a literal as a value of type `ty`, apart from a `jsonb` tree. Fails
+    /// like [`Self::charge`].
     pub fn charge_literal(&self, ty: PgType, text: &str) -> Result<()> {
-        let Expansion { bytes, steps } = Expansion::of(ty, text);
+        let Expansion { bytes, steps } = Expansion::before_parsing(ty, text);
         self.note_work(add(&self.literal_steps, steps));
+        self.charge_bytes(bytes)
+    }
+
+    /// Counts the memory of a value in the plan. Fails like [`Self::charge`].
+    pub fn charge_bytes(&self, bytes: usize) -> Result<()> {
         self.charge(bytes / NODE_BYTES)
     }
 

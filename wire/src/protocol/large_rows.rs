@@ -5,10 +5,12 @@ use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::context::{MemoryShare, MeteredStatement};
-use rotabase_queries::types::functions::estimate::{sent_bytes, sent_growth};
+use rotabase_queries::types::functions::estimate::{
+    INLINE_VALUE_BYTES_MAX, sent_bytes, sent_growth,
+};
 use rotabase_queries::types::functions::limit::LARGE_BYTES_MIN;
+use rotabase_queries::types::size::heap_bytes;
 
-use super::limits::INLINE_VALUE_BYTES_MAX;
 use super::registry::Slot;
 use crate::session::{Formats, SessionApi};
 
@@ -18,7 +20,13 @@ const MESSAGE_BYTES_MAX: usize = (1 << 31) - 1;
 /// Whether a row is too large to be formatted on a worker.
 #[inline]
 pub(super) fn is_large(row: &[Datum], formats: &Formats) -> bool {
-    total(row, formats, sent_bytes) > INLINE_VALUE_BYTES_MAX
+    // Most rows have only values of a fixed size and short texts, which need no estimate.
+    for value in row {
+        if heap_bytes(value) > 0 {
+            return total(row, formats, sent_bytes) > INLINE_VALUE_BYTES_MAX;
+        }
+    }
+    false
 }
 
 /// Reserves the memory by which a row's message outgrows its values. Fails with 53200 if the node lacks it.

@@ -15,10 +15,6 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 0x3fff_ffff;
 /// The maximum size of a message that is decoded and handled on a runtime worker.
 pub(crate) const INLINE_MESSAGE_BYTES_MAX: usize = 256 << 10;
 
-/// The size of the largest row that is formatted on a worker, and of a parameter that is read without polling.
-/// The longest `numeric` values exceed it.
-pub(crate) const INLINE_VALUE_BYTES_MAX: usize = 32 << 10;
-
 /// The amount of buffered output that triggers a flush, even if more input is pending.
 pub(crate) const OUTPUT_BYTES: usize = 64 << 10;
 

@@ -5,12 +5,13 @@ use rotabase_queries::exec::Settings;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::binary::recode;
 use rotabase_queries::types::context::Meter;
+use rotabase_queries::types::functions::estimate::INLINE_VALUE_BYTES_MAX;
+use rotabase_queries::types::size::heap_bytes;
 use rotabase_queries::types::text::{Expansion, ReadContext};
 use rotabase_queries::types::{Datum, PgType, binary, text};
 use rotabase_raft::offload;
 
 use super::input::utf8;
-use super::limits::INLINE_VALUE_BYTES_MAX;
 use super::output::{Output, put_count};
 use crate::session::Formats;
 
@@ -19,14 +20,14 @@ pub(crate) fn type_length(ty: PgType) -> i16 {
     ty.row().length
 }
 
-/// Reads a parameter of a Bind message. Before that, it passes the estimated size of the value to `reserve`. It calls
-/// `meter` only for a value that can take long.
+/// Reads a parameter of a Bind message. It passes the size of the value to `reserve`, and calls `meter` only for a value
+/// that can take long.
 pub(crate) fn read_parameter<'a>(
     ty: PgType,
     is_binary: bool,
     bytes: &[u8],
     context: &ReadContext<'_>,
-    reserve: impl FnOnce(usize) -> Result<()>,
+    mut reserve: impl FnMut(usize) -> Result<()>,
     meter: impl FnOnce() -> Option<Meter<'a>>,
 ) -> Result<Datum> {
     let expansion = expansion(ty, is_binary, bytes);
@@ -36,16 +37,22 @@ pub(crate) fn read_parameter<'a>(
     let meter = if is_brief { None } else { meter() };
     let mut meter = meter.unwrap_or_else(|| Meter::for_input(bytes.len()));
 
-    let mut read = || decode(ty, is_binary, bytes, context, &mut meter);
-    if expansion.is_cheap() { read() } else { offload::run(read) }
+    let mut read = move || decode(ty, is_binary, bytes, context, &mut meter);
+    let value = if expansion.is_cheap() { read() } else { offload::run(&mut read) }?;
+    // The meter has covered a `jsonb` tree until now.
+    drop(read);
+    if ty == PgType::Jsonb {
+        reserve(heap_bytes(&value))?;
+    }
+    Ok(value)
 }
 
 /// Predicts the cost of reading a parameter.
 fn expansion(ty: PgType, is_binary: bool, bytes: &[u8]) -> Expansion {
-    if is_binary {
+    if is_binary && ty != PgType::Jsonb {
         binary::expansion(ty, bytes)
     } else if ty.is_array() || matches!(ty, PgType::Numeric | PgType::Jsonb | PgType::Jsonpath) {
-        Expansion::of(ty, &String::from_utf8_lossy(bytes))
+        Expansion::before_parsing(ty, &String::from_utf8_lossy(bytes))
     } else {
         Expansion::default()
     }

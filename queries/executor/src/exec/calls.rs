@@ -15,6 +15,10 @@ use crate::exec::environment::ExecState;
 /// of arguments, and takes a few milliseconds.
 const WORKER_STEPS_MAX: usize = 2 << 20;
 
+/// The work that each row adds to the budget of an evaluator, which can live as long as a subscription. Its callers keep
+/// at most 1,024 rows on a worker in one step, so they can double [`WORKER_STEPS_MAX`].
+const ROW_STEPS: usize = WORKER_STEPS_MAX / 1024;
+
 /// The kind of thread that runs a statement.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Placement {
@@ -45,6 +49,15 @@ impl WorkerBudget {
     /// Whether a call did not fit. A [brief](Placement::Brief) statement has then failed for that reason alone.
     pub(crate) fn is_exceeded(&self) -> bool {
         self.steps.load(Ordering::Relaxed) > WORKER_STEPS_MAX
+    }
+
+    /// Allows [`ROW_STEPS`] more, even after a call that did not fit.
+    #[inline]
+    pub(crate) fn begin_row(&self) {
+        let steps = self.steps.load(Ordering::Relaxed).min(WORKER_STEPS_MAX);
+        if steps > 0 {
+            self.steps.store(steps.saturating_sub(ROW_STEPS), Ordering::Relaxed);
+        }
     }
 
     /// Counts work, and returns whether the current thread may do it.
@@ -106,5 +119,26 @@ impl ExecState {
         let (mut work, mut result) = (Some(work), None);
         threads.run_blocking(&mut || result = work.take().map(|work| work()));
         result.unwrap_or_else(|| Err(refused()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cheap_rows_stay_on_the_worker_and_costly_ones_leave_it() {
+        let budget = WorkerBudget::new(Placement::Shared);
+        let admitted = |rows, steps: usize| {
+            let admits = |_: &usize| {
+                budget.begin_row();
+                budget.admits(|| steps)
+            };
+            (0..rows).filter(admits).count()
+        };
+        assert_eq!(admitted(5000, ROW_STEPS), 5000);
+        assert_eq!(admitted(5000, WORKER_STEPS_MAX / 4), 4);
+        assert_eq!(admitted(1, usize::MAX), 0);
+        assert_eq!(admitted(5000, ROW_STEPS), 5000);
     }
 }

@@ -43,6 +43,7 @@ impl Evaluator {
 
     /// Evaluates each expression over `row` and appends the results to `out`.
     pub fn evaluate(&self, row: &[Datum], out: &mut Vec<Datum>) -> Result<()> {
+        self.statement.worker.begin_row();
         self.scope(|| eval_all(&self.expressions, row, &Env::new(&self.statement), out))
     }
 

@@ -35,7 +35,7 @@ impl Slot {
         };
         match self.ty {
             PgType::Unknown => Some(Datum::text(string)),
-            ty if needs_clock(&string, ty) || !text::Expansion::of(ty, &string).is_cheap() => None,
+            ty if needs_clock(&string, ty) || !text::Expansion::is_cheap_text(ty, &string) => None,
             ty => text::read(ty, &string, &ReadContext { settings, now: 0 }).ok(),
         }
     }

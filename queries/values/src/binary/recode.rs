@@ -18,12 +18,8 @@ pub fn decode(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
     Ok(out)
 }
 
-/// Decodes a binary value whose text is in the client encoding.
-pub fn read(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Datum> {
-    read_metered(ty, bytes, encoding, &mut Meter::for_input(bytes.len()))
-}
-
-/// Like [`read`], for a statement. `meter` counts the memory of parsed JSON and JSON paths, and interrupts the decoding.
+/// Decodes a binary value whose text is in the client encoding. `meter` counts the memory of parsed JSON and JSON paths,
+/// and interrupts the decoding.
 pub fn read_metered(
     ty: PgType,
     bytes: &[u8],

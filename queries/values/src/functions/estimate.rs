@@ -18,6 +18,13 @@ const JSONB_VALUE_BYTES: usize = 48;
 /// Up to this length, one loop over a text is faster than starting several vectorized searches.
 const SHORT_TEXT_BYTES_MAX: usize = 64;
 
+/// The [size](sent_bytes) of the largest row or value that is formatted on a worker, and of a parameter that is read
+/// without polling. The longest `numeric` values exceed it.
+pub const INLINE_VALUE_BYTES_MAX: usize = 32 << 10;
+
+/// The text of a `jsonb` is at most this many times as long as its size in memory.
+const JSONB_TEXT_GROWTH_MAX: usize = 6;
+
 /// The format that a value is converted to.
 #[derive(Clone, Copy)]
 enum Format {
@@ -59,6 +66,13 @@ pub fn sent_growth(value: &Datum, is_binary: bool) -> usize {
 
 /// Estimates a result that consists of the arguments as text.
 pub(crate) fn as_text(arguments: &[Datum]) -> Result<usize> {
+    // The strings of a document need no scan if no escapes can make its text large.
+    if let [json @ Datum::Jsonb(_)] = arguments
+        && let bytes = heap_bytes(json)
+        && bytes < LARGE_BYTES_MIN / JSONB_TEXT_GROWTH_MAX
+    {
+        return Ok(bytes);
+    }
     limited(sum(arguments.iter().map(text_bytes)))
 }
 

@@ -63,23 +63,20 @@ pub(crate) fn input_function(ty: PgType) -> &'static ScalarFunction {
     FUNCTIONS.get(&ty).map_or(&FALLBACK[1], |pair| &pair[1])
 }
 
-/// Formats a value as text. The type is a const parameter, so that each instance is a plain function pointer.
-fn output<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
-    let ty = PgType::from_oid(OID).ok_or_else(|| SqlError::internal("no such type"))?;
+fn output(context: &EvalContext, arguments: &[Datum], ty: PgType) -> Result<Datum> {
     let value = arguments.first().unwrap_or(&Datum::Null);
     Ok(Datum::text(text::to_string_in(context, value, ty)?))
 }
 
-fn input<const OID: u32>(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
-    let ty = PgType::from_oid(OID).ok_or_else(|| SqlError::internal("no such type"))?;
+fn input(context: &EvalContext, arguments: &[Datum], ty: PgType) -> Result<Datum> {
     text::read_metered(ty, arguments.text(0)?, &ReadContext::of(context), &mut Meter::new(context))
 }
 
 macro_rules! conversions {
     ($($ty:ident)*) => {
         static PAIRS: &[(PgType, [ScalarFunction; 2])] = &[$((PgType::$ty, [
-            f(0, "text", &[PgType::$ty], PgType::Text, output::<{ PgType::$ty.oid() }>).stable().cheap().enlarging(as_text),
-            f(0, "cast", &[PgType::Text], PgType::$ty, input::<{ PgType::$ty.oid() }>)
+            f(0, "text", &[PgType::$ty], PgType::Text, |c, a| output(c, a, PgType::$ty)).stable().cheap().enlarging(as_text),
+            f(0, "cast", &[PgType::Text], PgType::$ty, |c, a| input(c, a, PgType::$ty))
                 .stable()
                 .cheap_if(|a| Expansion::is_cheap_text(PgType::$ty, a.text(0).unwrap_or_default()))
                 .enlarging(|a| limited(Expansion::unmetered_bytes(PgType::$ty, a.text(0)?))),

@@ -68,9 +68,13 @@ impl<'a> Lexer<'a> {
     }
 
     fn consume_while(&mut self, mut test: impl FnMut(u8) -> bool) -> usize {
-        let length = self.unread().iter().take_while(|byte| test(**byte)).count();
-        self.end += length;
-        length
+        let (bytes, start) = (self.text.as_bytes(), self.end);
+        let mut end = start;
+        while end < bytes.len() && test(bytes[end]) {
+            end += 1;
+        }
+        self.end = end;
+        end - start
     }
 
     /// Consumes one character. The end of the input makes the token invalid.

@@ -58,6 +58,17 @@ impl Expansion {
         }
     }
 
+    /// Like [`Expansion::of`], but without the bytes of a `jsonb` tree, which the parser's meter counts exactly. A caller
+    /// that keeps the value adds them afterwards.
+    #[inline]
+    pub fn before_parsing(ty: PgType, text: &str) -> Self {
+        if ty == PgType::Jsonb {
+            Self { bytes: 0, steps: Self::steps_of(ty, text) }
+        } else {
+            Self::of(ty, text)
+        }
+    }
+
     /// Whether the length of the text bounds the time for parsing it.
     pub fn is_cheap(self) -> bool {
         self.steps <= CHEAP_STEPS_MAX
@@ -65,7 +76,7 @@ impl Expansion {
 
     /// Like [`Expansion::is_cheap`], for a text whose size in memory is not needed.
     #[inline]
-    pub(crate) fn is_cheap_text(ty: PgType, text: &str) -> bool {
+    pub fn is_cheap_text(ty: PgType, text: &str) -> bool {
         Self::steps_of(ty, text) <= CHEAP_STEPS_MAX
     }
 

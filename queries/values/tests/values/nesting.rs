@@ -1,6 +1,7 @@
 //! A deeply nested binary value is an error, and does not overflow the stack.
 
 use rotabase_values::binary::recode;
+use rotabase_values::context::Meter;
 use rotabase_values::error::SqlState;
 use rotabase_values::{Encoding, PgType};
 
@@ -27,8 +28,10 @@ fn nesting_of_binary_records_is_limited_in_arrays_and_in_every_encoding() {
 fn check_limit_of_nesting() {
     for encoding in ["utf8", "latin1"].map(|name| Encoding::find(name).unwrap()) {
         for has_arrays in [false, true] {
-            let read =
-                |depth| recode::read(PgType::Record, &nested_record(depth, has_arrays), encoding);
+            let read = |depth| {
+                let bytes = nested_record(depth, has_arrays);
+                recode::read_metered(PgType::Record, &bytes, encoding, &mut Meter::unlimited())
+            };
             assert!(read(64).is_ok());
             for depth in [65, 100_000] {
                 assert_eq!(

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Batch;
 use rotabase_queries::sql::{self, CopyFormat, CopyTo, Followed};
-use rotabase_queries::types::functions::estimate::sent_bytes;
+use rotabase_queries::types::functions::estimate::{INLINE_VALUE_BYTES_MAX, sent_bytes};
 use rotabase_raft::offload;
 
 use super::messages::copy_messages_out;
@@ -25,9 +25,6 @@ use crate::statement::subscriptions::events::copy_subscription;
 use crate::statement::subscriptions::legs::copy_leg_changes;
 use crate::statement::subscriptions::view::copy_view_changes;
 use crate::transaction::StatementContext;
-
-/// The size in bytes of the largest value that is encoded on a worker.
-const INLINE_VALUE_BYTES_MAX: usize = 32 << 10;
 
 /// Starts a COPY TO STDOUT for a query, an SSIM export, schedule messages or a subscription.
 pub(crate) async fn copy_to(

@@ -14,7 +14,7 @@ pub(crate) fn read_text(
     context: &ReadContext<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<Datum> {
-    meter.count(Expansion::of(ty, field).bytes)?;
+    meter.count(Expansion::before_parsing(ty, field).bytes)?;
     text::read_metered(ty, field, context, meter)
 }
 
@@ -26,6 +26,9 @@ pub(crate) fn read_binary(
     encoding: Encoding,
     meter: &mut Meter<'_>,
 ) -> Result<Datum> {
-    meter.count(binary::expansion(ty, field).bytes)?;
+    // The parser of `jsonb` counts its tree itself.
+    if ty != PgType::Jsonb {
+        meter.count(binary::expansion(ty, field).bytes)?;
+    }
     recode::read_metered(ty, field, encoding, meter)
 }

@@ -9,6 +9,7 @@ use rotabase_values::functions::define::f;
 use rotabase_values::functions::{
     CoercionContext, CoercionStep, ScalarFunction, common_type, length_coercion, resolve_cast,
 };
+use rotabase_values::size::heap_bytes;
 use rotabase_values::text::{self, ReadContext};
 use rotabase_values::typmod::IntervalFields;
 use rotabase_values::{Datum, PgType};
@@ -220,6 +221,9 @@ impl Binder<'_> {
         }
         let value = text::read_metered(to, literal, &context, &mut Meter::new(self.budget))
             .map_err(|error| at(error, self))?;
+        if to == PgType::Jsonb {
+            self.budget.charge_bytes(heap_bytes(&value))?;
+        }
         if needs_clock(literal, to)
             && let Some(coercion) = resolve_cast(PgType::Text, to, CoercionContext::Explicit)
         {
@@ -301,7 +305,20 @@ impl Binder<'_> {
 
 /// Whether a literal must be parsed at execution. A `timetz` without an offset takes the one that its zone has today.
 pub(crate) fn needs_clock(literal: &str, ty: PgType) -> bool {
-    ty.element().unwrap_or(ty) == PgType::TimeTz || is_relative(literal, ty)
+    match ty {
+        PgType::TimeTz => !is_time_with_offset(literal),
+        PgType::TimeTzArray => true,
+        _ => is_relative(literal, ty),
+    }
+}
+
+/// Whether a literal has the form of `10:00+02`.
+fn is_time_with_offset(literal: &str) -> bool {
+    let is_numeric =
+        |part: &str| part.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b':' | b'.' | b' '));
+    literal
+        .split_once(['+', '-'])
+        .is_some_and(|(time, offset)| time.contains(':') && is_numeric(time) && is_numeric(offset))
 }
 
 /// Whether a date or time literal names a point relative to the current time, as `'today'` does.
@@ -365,4 +382,19 @@ pub(crate) fn retype(mut expr: Expr, to: PgType) -> Expr {
         _ => {}
     }
     expr
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_time_without_a_numeric_offset_needs_the_clock() {
+        for literal in ["10:00+02", "10:00:00.5 -03:30"] {
+            assert!(!needs_clock(literal, PgType::TimeTz), "{literal}");
+        }
+        for literal in ["10:00", "10:00 MSK", "10:00 America/Port-au-Prince", "now"] {
+            assert!(needs_clock(literal, PgType::TimeTz), "{literal}");
+        }
+    }
 }
