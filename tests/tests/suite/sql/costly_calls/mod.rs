@@ -3,6 +3,7 @@
 //!
 //! `CALLS_SEED` selects other arguments for the sweep.
 
+mod address_space;
 mod arguments;
 mod conversions;
 mod freed_memory;
@@ -44,14 +45,17 @@ struct Limited {
 
 impl Limited {
     async fn start() -> Self {
+        Self::start_with(&format!("--data={ADDRESS_BYTES_MAX}"), MEMORY_LIMIT_BYTES).await
+    }
+
+    /// Starts a server under an option of `prlimit`.
+    async fn start_with(cap: &str, memory_limit_bytes: u64) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let mut program = Command::new("prlimit");
-        program.args([&format!("--data={ADDRESS_BYTES_MAX}"), "--core=0"]).arg(binary());
-        // By default, the allocator reserves 1 GiB before it needs any.
-        program.env("MIMALLOC_ARENA_RESERVE", "64MiB");
+        program.args([cap, "--core=0"]).arg(binary());
 
         let (data, limit) =
-            (directory.path().join("data"), format!("memory_limit_bytes={MEMORY_LIMIT_BYTES}"));
+            (directory.path().join("data"), format!("memory_limit_bytes={memory_limit_bytes}"));
         let server = Server::try_launch(program, "127.0.0.1", 0, &data, &["--set", &limit])
             .unwrap_or_else(|printed| panic!("the server did not start: {printed}"));
         let (caller, observer) = (server.connect().await, server.connect().await);
@@ -77,6 +81,7 @@ impl Limited {
             answer = cancelled => return Err(format!("the other session got {answer}")),
             () = sleep(DEADLINE) => return Err("the statement was not cancelled".to_owned()),
         };
+        // PostgreSQL also reports an unknown kind of object with XX000.
         let is_internal_in_postgresql = sql.contains("\"acldefault\"");
         if (outcome.starts_with("XX") && !is_internal_in_postgresql)
             || outcome.starts_with("no SQLSTATE")
