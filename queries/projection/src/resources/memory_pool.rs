@@ -98,7 +98,7 @@ impl MemoryPool {
     /// Records that a share has grown by `growth` to `bytes`. Returns whether the allocator must be purged.
     ///
     /// The pool cannot know how much freed memory is resident, because caches and uncounted allocations also free some.
-    /// Each large rise of the use therefore purges, whatever preceded it.
+    /// Each large rise of the use therefore needs a purge.
     fn record_growth(&self, growth: usize, bytes: usize) -> bool {
         let used = self.used_bytes();
         let before = used.saturating_sub(growth);

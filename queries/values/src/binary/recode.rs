@@ -168,7 +168,7 @@ mod tests {
             let sent = encode(ty, &utf8, latin1).unwrap();
             assert!(sent.len() < utf8.len() && sent.windows(6).any(|it| it == b"Z\xfcrich"));
             assert_eq!(decode(ty, &sent, latin1).unwrap(), utf8);
-            assert!(read(ty, &sent, latin1).is_ok());
+            assert!(read_metered(ty, &sent, latin1, &mut Meter::unlimited()).is_ok());
         }
     }
 
