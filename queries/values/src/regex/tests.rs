@@ -122,12 +122,14 @@ fn patterns_beyond_a_limit_are_too_complex() {
         write!(pattern, r"(\{group}\{group})").unwrap();
         pattern
     });
+    // Adjacent characters would merge into one range.
+    let apart: String = ('\u{10000}'..).step_by(2).take(ITEMS_MAX + 1).collect();
     for (pattern, detail) in [
         ("a".repeat(PATTERN_BYTES_MAX + 1), "longer"),
         (".".repeat(ITEMS_MAX + 1), "items"),
         ("|".repeat(ITEMS_MAX + 1), "items"),
         (format!("***={}", "a".repeat(ITEMS_MAX + 1)), "items"),
-        (format!("[{}]", ('\u{10000}'..).take(ITEMS_MAX + 1).collect::<String>()), "items"),
+        (format!("[{apart}]"), "items"),
         ("(".repeat(DEPTH_MAX), "levels"),
         ("((a{255}){255}){255}".to_owned(), "edges"),
         (doubling, "edges"),
