@@ -62,7 +62,7 @@ impl Session {
     #[doc(hidden)]
     pub fn replaced_entries(&self) -> Vec<ScenarioEntry> {
         let transaction = self.context.transaction.open().into_iter();
-        transaction.flat_map(OpenTransaction::replaced_entries).cloned().collect()
+        transaction.flat_map(|open| open.replaced().entries).collect()
     }
 
     /// Returns the deletions of imported rows that the open transaction replaces in its scenario, given its `changed` rows.

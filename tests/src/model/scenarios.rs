@@ -3,6 +3,9 @@
 //! Statements in the scenario must behave as in a database that holds the scenario's rows. The model keeps its own
 //! entries. It does not repeat the server's search for conflicts, but checks that the result is valid and that each
 //! reported conflict has a reason.
+//!
+//! Airplanes, assignments and maintenance periods merge across entries, which the console's `move_model` predicts. Here,
+//! they must only be valid, and unchanged while neither the plan nor a conflict can affect them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +20,11 @@ use super::schema::{Column, DESIGNATOR, Key, Row, Table, Value};
 use super::statement::{Statement, agree};
 use crate::random::SplitMix;
 
-/// A row, with the rotations that are assigned to it if it is an airplane.
-type EntryRow = Option<(Row, BTreeSet<Value>)>;
+/// A row, or `None` if it is absent.
+type EntryRow = Option<Row>;
+
+/// The tables for which the model keeps no entries.
+const FLEET: [Table; 3] = [Table::Airplanes, Table::AirplaneRotations, Table::MaintenancePeriods];
 
 struct Run {
     /// Edits the plan.
@@ -30,6 +36,8 @@ struct Run {
     /// The plan's row at the last edit, and the scenario's row.
     entries: BTreeMap<Key, [EntryRow; 2]>,
     conflicts: BTreeSet<Key>,
+    /// The plan at the latest comparison.
+    compared: Schedule,
     /// The scenario's version, with the plan's rows and the entries when it got that version.
     written: (String, BTreeSet<Key>, BTreeMap<Key, [EntryRow; 2]>),
 }
@@ -59,6 +67,7 @@ pub async fn run(topology: Topology, seed: u64, steps: u32) -> Result<Coverage, 
         scenario,
         entries: BTreeMap::new(),
         conflicts: BTreeSet::new(),
+        compared: Schedule::default(),
         written: Default::default(),
     };
     let mut coverage = Coverage::default();
@@ -108,12 +117,8 @@ impl Run {
         if !agree(&prediction, &outcome) {
             return Err(format!("the model expected {prediction:?} from the last statement"));
         }
-        for (table, key) in self.scenario.changes.pop().iter().flat_map(|it| it.touched.clone()) {
-            let key = if table == Table::AirplaneRotations {
-                (Table::Airplanes, key[..1].to_vec())
-            } else {
-                (table, key)
-            };
+        let touched = self.scenario.changes.pop().into_iter().flat_map(|it| it.touched.clone());
+        for key in touched.filter(|key| !FLEET.contains(&key.0)) {
             let rows =
                 [&self.plan.model.committed, &self.scenario.committed].map(|it| row_of(it, &key));
             let rows = keeping_shared(rows, self.entries.get(&key));
@@ -178,16 +183,28 @@ impl Run {
                     |leg: &Row| DESIGNATOR.iter().all(|it| leg.get(it) == planned.get(it));
                 before.is_none()
                     && !plan.rows.contains_key(own)
-                    && after.as_ref().is_some_and(|it| is_twin(&it.0))
+                    && after.as_ref().is_some_and(is_twin)
             });
             let twin = twins.map(|(own, _)| own.clone()).min_by_key(|own| listed.contains(own));
-            if let Some([_, Some((mut leg, none))]) = twin.and_then(|own| self.entries.remove(&own))
-            {
+            if let Some([_, Some(mut leg)]) = twin.and_then(|own| self.entries.remove(&own)) {
                 leg.insert(Column::LegKey, planned[&Column::LegKey].clone());
-                self.entries.insert(key.clone(), [None, Some((leg, none))]);
+                self.entries.insert(key.clone(), [None, Some(leg)]);
             }
         }
         Ok(())
+    }
+
+    /// Returns the plan with the scenario's [`FLEET`]: the predicted one if possible, and otherwise the one that is `shown`.
+    fn plan_with_fleet(&mut self, shown: &Schedule) -> Schedule {
+        let mut schedule = self.plan.model.committed.clone();
+        let is_same_plan = std::mem::replace(&mut self.compared, schedule.clone()) == schedule;
+        let is_known = is_same_plan && self.conflicts.is_empty();
+        let mut fleet = if is_known { &self.scenario.committed } else { shown }.rows.clone();
+
+        fleet.retain(|key, _| FLEET.contains(&key.0));
+        schedule.rows.retain(|key, _| !FLEET.contains(&key.0));
+        schedule.rows.extend(fleet);
+        schedule
     }
 
     /// Compares the scenario with the model's entries, applied to the plan.
@@ -199,13 +216,15 @@ impl Run {
             keys.insert(self.key(row).await?);
         }
         self.adopt_ids(&keys).await?;
-        if listed.len() != self.entries.len() {
+        let is_fleet = |name: Option<&str>| FLEET.iter().any(|it| Some(it.name()) == name);
+        if listed.iter().filter(|row| !is_fleet(row[0].as_deref())).count() != self.entries.len() {
             return Err(format!("the entries are {listed:?}, and not {:?}", self.entries));
         }
         for row in listed.iter().filter(|row| row[2].is_some()) {
             conflicts.insert(self.key(row).await?);
         }
-        let (mut expected, mut rejected) = (self.plan.model.committed.clone(), Vec::new());
+        let shown = self.client.read_schedule(&self.plan.ids).await?;
+        let (mut expected, mut rejected) = (self.plan_with_fleet(&shown), Vec::new());
         for (key, entry) in &self.entries {
             match (applied(entry, row_of(&self.plan.model.committed, key)), conflicts.contains(key))
             {
@@ -227,40 +246,26 @@ impl Run {
             }
             coverage.constraint_conflicts += 1;
         }
-        compare(&self.client.read_schedule(&self.plan.ids).await?, &expected)
-            .map_err(|it| format!("in the scenario, {it}"))?;
+        compare(&shown, &expected).map_err(|it| format!("in the scenario, {it}"))?;
         (self.scenario, self.conflicts) = (Database::new(expected), conflicts);
         Ok(())
     }
 }
 
 fn row_of(schedule: &Schedule, key: &Key) -> EntryRow {
-    let rotations =
-        if key.0 == Table::Airplanes { schedule.rotations_of(&key.1[0]) } else { BTreeSet::new() };
-    Some((schedule.rows.get(key)?.clone(), rotations))
+    schedule.rows.get(key).cloned()
 }
 
 fn set_row(schedule: &mut Schedule, key: &Key, row: EntryRow) {
-    let is_assignment = |other: &Key| {
-        key.0 == Table::Airplanes && other.0 == Table::AirplaneRotations && other.1[0] == key.1[0]
-    };
-    schedule.rows.retain(|other, _| other != key && !is_assignment(other));
-    let Some((row, rotations)) = row else { return };
-    schedule.put(key.0, row);
-    for rotation in rotations {
-        schedule.put(
-            Table::AirplaneRotations,
-            Table::AirplaneRotations.row([key.1[0].clone(), rotation]),
-        );
+    schedule.rows.remove(key);
+    if let Some(row) = row {
+        schedule.put(key.0, row);
     }
 }
 
 /// The columns of a leg that merge as one unit.
 const ROUTE: [Column; 4] =
     [Column::DepartureAirport, Column::ArrivalAirport, Column::DepartureTime, Column::ArrivalTime];
-
-/// The ends of a maintenance period. Unless both sides give it the same times, only one of them may change each end.
-const PERIOD: [Column; 2] = [Column::StartsAt, Column::EndsAt];
 
 /// Returns the values of the unit that a column belongs to.
 fn unit(row: &Row, column: Column) -> Vec<&Value> {
@@ -272,62 +277,35 @@ fn unit(row: &Row, column: Column) -> Vec<&Value> {
 }
 
 /// Adds the changes of a row's `earlier` entry that the plan shares to its new entry.
-fn keeping_shared(mut entry: [EntryRow; 2], earlier: Option<&[EntryRow; 2]>) -> [EntryRow; 2] {
+fn keeping_shared(entry: [EntryRow; 2], earlier: Option<&[EntryRow; 2]>) -> [EntryRow; 2] {
     let Some(earlier) = earlier else { return entry };
     if entry[0] == entry[1] && applied(earlier, entry[0].clone()).as_ref() == Some(&entry[0]) {
         return earlier.clone();
     }
-    let ([Some((before, were)), Some((after, will_be))], [Some((plan, are)), Some((edited, _))]) =
-        (earlier, entry.clone())
-    else {
+    let ([Some(before), Some(after)], [Some(plan), Some(edited)]) = (earlier, &entry) else {
         return entry;
     };
-    let shares_times = PERIOD.iter().all(|it| {
-        plan.get(it) == edited.get(it) && [before.get(it), plan.get(it)].contains(&after.get(it))
-    });
-    let is_shared = |it: &Column| {
-        (shares_times || !PERIOD.contains(it))
-            && [&plan, &edited].iter().all(|row| unit(row, *it) == unit(after, *it))
-    };
+    let is_shared = |it: Column| [plan, edited].iter().all(|row| unit(row, it) == unit(after, it));
     let mut kept = plan.clone();
     kept.extend(
-        before.iter().filter(|(column, _)| is_shared(column)).map(|(it, old)| (*it, old.clone())),
+        before.iter().filter(|(column, _)| is_shared(**column)).map(|(it, old)| (*it, old.clone())),
     );
-    let rotations = if [were, will_be, &are].iter().all(|it| it.len() < 2) {
-        if are == *will_be { were.clone() } else { are.clone() }
-    } else {
-        &(&are - &(will_be - were)) | &(were - will_be)
-    };
-    let mut candidate = [Some((kept.clone(), rotations)), entry[1].clone()];
-    if applied(&candidate, entry[0].take()).as_ref() != Some(&entry[1]) {
-        candidate[0] = Some((kept, are));
-    }
-    candidate
+    [Some(kept), Some(edited.clone())]
 }
 
 /// Returns the plan's row `now` with the fields that an entry changes, or `None` if the plan has changed them too.
 fn applied([before, after]: &[EntryRow; 2], now: EntryRow) -> Option<EntryRow> {
-    let (Some((before, were)), Some((after, will_be)), Some((mut row, are))) =
-        (before, after, now.clone())
-    else {
+    let (Some(before), Some(after), Some(current)) = (before, after, &now) else {
         return applied_whole([before, after], now);
     };
-    let current = row.clone();
-    let both_change = |it| before.get(it) != after.get(it) && before.get(it) != current.get(it);
-    if PERIOD.iter().any(both_change) && PERIOD.iter().any(|it| after.get(it) != current.get(it)) {
-        return None;
-    }
+    let mut row = current.clone();
     for (column, new) in after.iter().filter(|(it, _)| unit(before, **it) != unit(after, **it)) {
-        if [before, after].iter().all(|it| unit(it, *column) != unit(&current, *column)) {
+        if [before, after].iter().all(|it| unit(it, *column) != unit(current, *column)) {
             return None;
         }
         row.insert(*column, new.clone());
     }
-    let is_single = [were, will_be, &are].iter().all(|it| it.len() < 2);
-    if is_single && were != will_be && are != *were && are != *will_be {
-        return None;
-    }
-    Some(Some((row, &(&are - &(were - will_be)) | &(will_be - were))))
+    Some(Some(row))
 }
 
 /// Like [`applied`], if one of the rows is absent. Only the rotations of two legs may differ.
@@ -335,8 +313,8 @@ fn applied_whole([before, after]: [&EntryRow; 2], now: EntryRow) -> Option<Entry
     if now == *before || now == *after {
         return Some(after.clone());
     }
-    let (mut planned, none) = now.filter(|it| it.0.contains_key(&Column::LegKey))?;
-    let (own, _) = before.as_ref().or(after.as_ref())?;
+    let mut planned = now.filter(|it| it.contains_key(&Column::LegKey))?;
+    let own = before.as_ref().or(after.as_ref())?;
     let rotation = planned.insert(Column::RotationId, own[&Column::RotationId].clone())?;
     if planned != *own {
         return None;
@@ -349,13 +327,13 @@ fn applied_whole([before, after]: [&EntryRow; 2], now: EntryRow) -> Option<Entry
     } else if rotation != Value::Null {
         return None;
     }
-    Some(Some((planned, none)))
+    Some(Some(planned))
 }
 
 /// Returns whether two rows are legs that overlap in one rotation.
 fn overlap(one: &EntryRow, other: &EntryRow) -> bool {
     use Column::{ArrivalTime, DepartureTime, LegKey, RotationId};
-    let (Some((one, _)), Some((other, _))) = (one, other) else { return false };
+    let (Some(one), Some(other)) = (one, other) else { return false };
     one.contains_key(&LegKey)
         && other.contains_key(&LegKey)
         && one[&RotationId] != Value::Null

@@ -11,6 +11,7 @@ mod restrictions;
 mod routing;
 mod scenarios;
 mod season;
+mod second_airplanes;
 mod undo;
 
 use std::str::FromStr;

@@ -15,6 +15,7 @@ use rotabase_queries::types::Datum;
 use rotabase_queries::types::wording::counted;
 use rotabase_queries::undo::Limits;
 
+use super::second_airplanes;
 use crate::state::roles::Privilege::Select;
 use crate::state::session::api::{Notice, Severity};
 use crate::state::session::outcome::{Listed, MergeOutcome, Outcome, count};
@@ -117,7 +118,9 @@ pub(super) fn merge(context: &StatementContext, arguments: &[Datum]) -> Result<C
         let outcome = Outcome::Merge(MergeOutcome { rows, appeared, ended });
         let warning = duplicates_warning(applied.duplicates(snapshot, limits)?, &readable);
         let warning = warning.map(|error| Notice { severity: Severity::Warning, error }.into());
-        let notices = warning.into_iter().chain([outcome.into()]).collect();
+        let mut notices =
+            second_airplanes::warnings(("merge", &commands), snapshot, &readable, limits)?;
+        notices.extend(warning.into_iter().chain([outcome.into()]));
         Ok(Computation { notices, ..commands.into() })
     });
     change.note = note;

@@ -8,13 +8,14 @@ use rotabase_queries::error::{Remedy, Result, SqlError, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
-use rotabase_queries::undo::{self, Obstacle, WriteKind};
+use rotabase_queries::undo::{self, Obstacle, UndoPlan, WriteKind};
 use uuid::Uuid;
 
+use super::second_airplanes;
 use crate::state::roles::Privilege;
 use crate::state::session::cause::{Cause, LastCause};
 use crate::transaction::StatementContext;
-use crate::transaction::computed::{ComputedChange, Origin};
+use crate::transaction::computed::{Computation, ComputedChange, Origin};
 use crate::transaction::leg_id_repair::is_repair;
 use crate::transaction::open::OpenTransaction;
 
@@ -30,7 +31,12 @@ pub(super) fn undo(context: &StatementContext, arguments: &[Datum]) -> Result<Co
     let mut change = ComputedChange::new(Origin::Restored, move |snapshot, limits| {
         refuse_repairs(snapshot, &ids)?;
         match undo::undo(snapshot, &ids, limits)? {
-            Ok(undoing) => Ok(undoing.commands.into()),
+            Ok(UndoPlan { commands }) => {
+                let readable: Vec<_> = privileges.readable.iter().map(|it| it.table()).collect();
+                let notices =
+                    second_airplanes::warnings(("undo", &commands), snapshot, &readable, limits)?;
+                Ok(Computation { notices, ..commands.into() })
+            }
             Err(obstacle) => {
                 let statements = undo::reversing_statements(snapshot, &ids, limits)?;
                 privileges.check(&statements)?;

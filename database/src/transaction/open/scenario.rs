@@ -10,7 +10,8 @@ use rotabase_engine::schedule::{AggregateId, Event, RowKey, ScenarioEntry, Scena
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::{Part, ReadSet};
 use rotabase_queries::planning::scenario::{
-    AppliedScenario, ScenarioView, check_size, deleted_imports, record_edits, replaced_deletions,
+    AppliedScenario, Replaced, ScenarioView, check_size, deleted_imports, record_edits,
+    replaced_deletions,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::undo::Limits;
@@ -130,8 +131,7 @@ impl OpenTransaction {
             Some(restored) => restored.clone(),
             None => deleted_imports([&base.snapshot, &view], self.draft.events(), limits)?,
         };
-        let earlier = (&base.adopted, kept.as_slice());
-        let events = record_edits([&plan, &view], scenario, &self.written_keys(), earlier, limits)?;
+        let events = record_edits(&base, &view, &self.written_keys(), &kept, limits)?;
         let versions = (plan.version(&id)?.0 + 1..).map(Version);
         let events = events.into_iter().zip(versions).map(|(event, version)| (id, version, event));
         Ok((plan, events.collect()))
@@ -148,7 +148,9 @@ impl OpenTransaction {
         let conflicts =
             base.conflicts_after(&plan, events.iter().map(|it| (it.0, &it.2)), limits)?;
         let written = self.written_keys();
-        let kept = base.conflicts.iter().filter(|it| !written.contains(&it.key));
+        // An airplane's entry keeps the conflicts of the assignments that the transaction has not written.
+        let is_kept = |key| matches!(key, RowKey::Airplane(_)) || !written.contains(&key);
+        let kept = base.conflicts.iter().filter(|it| is_kept(it.key));
         let known: BTreeSet<RowKey> =
             kept.chain(self.view.restored.iter().flatten()).map(|it| it.key).collect();
         let count = conflicts.iter().filter(|it| !known.contains(&it.key)).count();
@@ -157,11 +159,10 @@ impl OpenTransaction {
         Ok((count > 0).then(|| conflict_warning(message)))
     }
 
-    /// Returns the entries in conflict that the transaction replaces, because it has written their rows.
-    pub(crate) fn replaced_entries(&self) -> impl Iterator<Item = &ScenarioEntry> {
-        let conflicts = self.scenario().map_or(&[][..], |base| &base.conflicts);
-        let written = if conflicts.is_empty() { BTreeSet::new() } else { self.written_keys() };
-        conflicts.iter().filter(move |it| written.contains(&it.key))
+    /// Returns the changes in conflict that the transaction replaces, because it has written their rows. If they cannot be
+    /// read, there are none, and the commit reports the error.
+    pub(crate) fn replaced(&self) -> Replaced {
+        self.scenario().and_then(|base| base.replaced(self.draft.events())).unwrap_or_default()
     }
 
     /// Returns the deletions of imported rows that the transaction replaces, given its `changed` rows.
@@ -178,9 +179,9 @@ impl OpenTransaction {
         self.view.restored = Some(entries);
     }
 
-    /// Returns a warning if the transaction [replaces entries](Self::replaced_entries).
+    /// Returns a warning if the transaction [replaces entries](Self::replaced).
     pub(crate) fn replaced_conflicts(&self) -> Option<SqlError> {
-        let count = self.replaced_entries().count();
+        let count = self.replaced().rows;
         (count > 0).then(|| {
             error!(WARNING, "the edit replaces the scenario's earlier changes to {}", rows(count))
                 .with_detail("Those changes were in conflict with the plan, and had no effect.")

@@ -4,6 +4,7 @@ use std::fmt;
 
 use rotabase_engine::schedule::{ChildKey, Registration, RotationId};
 
+use super::moves::Movable;
 use crate::undo::filing::Days;
 
 /// The number of days that the conflict of a filing lists.
@@ -15,6 +16,8 @@ pub struct EntryConflict {
     /// The name of the entry's row, such as `airport FRA`.
     pub(super) row: String,
     pub(super) reason: Reason,
+    /// The number of further conflicts that an airplane's entry lists for its assignments.
+    pub(super) further: usize,
 }
 
 /// The kind of a conflict. The *rival* is the side that has also changed the row.
@@ -32,8 +35,8 @@ pub(super) enum Reason {
     Added,
     /// One side has renumbered the leg, and the other has imported another route or other times for it.
     Renumbered,
-    /// The plan has moved the named rotation or maintenance period to another airplane than the scenario.
-    Moved { moved: String, planned: Registration, own: Registration },
+    /// Both sides have changed a rotation's airplane or a maintenance period, and at least one has moved it.
+    Move { row: Movable, rival: RivalChange, own: OwnChange },
     /// The leg would not arrive after it departs.
     Times,
     /// The row refers to this rotation, which is gone.
@@ -42,13 +45,35 @@ pub(super) enum Reason {
     MissingOwner,
     /// The deleted row still has this child row.
     RemainingChild(ChildKey),
+    /// The deleted airplane still has this rotation, whose move is in conflict.
+    RemainingRotation(RotationId),
     /// The named leg or airplane still refers to the deleted rotation.
     StillNeeded(String),
     /// The leg would overlap the named leg.
     Overlap(String),
 }
 
+/// The rival's change to a rotation or a maintenance period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RivalChange {
+    MovedTo(Registration),
+    RemovedFrom(Registration),
+    Edited,
+}
+
+/// The scenario's change to a rotation or a maintenance period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OwnChange {
+    MovesTo(Registration),
+    Deletes,
+    Edits,
+}
+
 impl EntryConflict {
+    pub(super) fn new(row: String, reason: Reason) -> Self {
+        Self { row, reason, further: 0 }
+    }
+
     /// Returns the sentence for the conflict. `rival` is its subject, such as `The plan`.
     pub(super) fn describe(&self, rival: &str) -> String {
         let row = &self.row;
@@ -71,10 +96,9 @@ impl EntryConflict {
                  and the other has imported another route or other times for it. \
                  Drop this change, and make it again if it is still needed."
             ),
-            Reason::Moved { moved, planned, own } => format!(
-                "{rival} has moved {moved} to airplane {planned}, \
-                 but the scenario moves it to airplane {own}."
-            ),
+            Reason::Move { row, rival: change, own } => {
+                format!("{rival} has {}.", competing_changes(*row, *change, *own))
+            }
             Reason::Times => {
                 format!("With the plan's new times, {row} would not arrive after it departs.")
             }
@@ -82,6 +106,9 @@ impl EntryConflict {
             Reason::MissingOwner => format!("The owner of {row} no longer exists."),
             Reason::RemainingChild(child) => {
                 format!("The scenario deletes {row}, which still has the {child}.")
+            }
+            Reason::RemainingRotation(id) => {
+                format!("The scenario deletes {row}, which still has rotation {id}.")
             }
             Reason::StillNeeded(user) => {
                 format!("The scenario deletes {row}, which {user} still needs.")
@@ -93,8 +120,28 @@ impl EntryConflict {
 
 impl fmt::Display for EntryConflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.describe("The plan"))
+        f.write_str(&self.describe("The plan"))?;
+        match self.further {
+            0 => Ok(()),
+            1 => write!(f, " Another assignment of {} is in conflict too.", self.row),
+            count => write!(f, " {count} more assignments of {} are in conflict.", self.row),
+        }
     }
+}
+
+fn competing_changes(row: Movable, rival: RivalChange, own: OwnChange) -> String {
+    let rival = match rival {
+        RivalChange::MovedTo(airplane) => format!("moved {row} to airplane {airplane}"),
+        RivalChange::RemovedFrom(airplane) => format!("removed {row} from airplane {airplane}"),
+        RivalChange::Edited => format!("edited {row}"),
+    };
+    let own = match (own, row) {
+        (OwnChange::MovesTo(airplane), _) => format!("moves it to airplane {airplane}"),
+        (OwnChange::Deletes, Movable::Rotation(_)) => "deletes its assignment".to_owned(),
+        (OwnChange::Deletes, Movable::Period(_)) => "deletes it".to_owned(),
+        (OwnChange::Edits, _) => "edits it".to_owned(),
+    };
+    format!("{rival}, but the scenario {own}")
 }
 
 fn listed(days: &Days) -> String {

@@ -2,6 +2,7 @@
 //!
 //! A rejected entry leaves the plan's row in place, which can break further constraints. One pass suffices,
 //! because no check can invalidate an earlier one: new references come first, then moved legs, and deletions last.
+//! In a merge, [`moves`] checks each assignment and each moved period by itself.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,8 @@ use rotabase_values::error::Result;
 
 use super::conflict::Reason;
 use super::rows::subject_of;
-use super::{AppliedEntry, AppliedScenario};
+use super::{AppliedEntry, AppliedScenario, moves};
+use crate::undo::fields::Tolerance;
 use crate::undo::{Limits, obstacle};
 
 /// Finds the reason why an entry breaks one constraint.
@@ -22,12 +24,20 @@ type Check = fn(&AppliedScenario, &AppliedEntry, &Snapshot) -> Result<Option<Rea
 pub(super) fn enforce(
     scenario: &mut AppliedScenario,
     plan: &Snapshot,
+    tolerance: Tolerance,
     limits: &Limits,
 ) -> Result<()> {
+    let merges = tolerance == Tolerance::Merge;
     reject_all(scenario, plan, missing_rotation, limits)?;
+    if merges {
+        moves::hold_back(scenario, plan, limits)?;
+    }
     reject_all(scenario, plan, missing_owner, limits)?;
     reject_overlaps(scenario, plan, limits)?;
     reject_all(scenario, plan, remaining_child, limits)?;
+    if merges {
+        moves::apply_assignments(scenario, limits)?;
+    }
     reject_all(scenario, plan, remaining_reference, limits)
 }
 
@@ -55,6 +65,18 @@ pub(super) fn references(row: Option<&RowState>) -> &[RotationId] {
     }
 }
 
+/// Returns whether a rotation exists in the scenario.
+pub(super) fn has_rotation(
+    scenario: &AppliedScenario,
+    id: RotationId,
+    plan: &Snapshot,
+) -> Result<bool> {
+    Ok(match scenario.entry(RowKey::Rotation(id)) {
+        Some(rotation) => rotation.target.is_some(),
+        None => plan.rotation(id)?.is_some(),
+    })
+}
+
 /// Checks that a new reference is to a rotation that exists in the scenario.
 fn missing_rotation(
     scenario: &AppliedScenario,
@@ -64,11 +86,7 @@ fn missing_rotation(
     let kept = references(entry.now.as_ref());
     for id in references(entry.target.as_ref()).iter().filter(|id| kept.binary_search(id).is_err())
     {
-        let exists = match scenario.entry(RowKey::Rotation(*id)) {
-            Some(rotation) => rotation.target.is_some(),
-            None => plan.rotation(*id)?.is_some(),
-        };
-        if !exists {
+        if !has_rotation(scenario, *id, plan)? {
             return Ok(Some(Reason::MissingRotation(*id)));
         }
     }

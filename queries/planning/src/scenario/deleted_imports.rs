@@ -11,6 +11,7 @@ use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
 use super::compare;
+use super::moves::UNPLANNED_REVISION;
 use crate::undo::Limits;
 
 /// Returns whether COPY has derived a row's id. A leg from SSIM has its flight number in place of the three zero bytes,
@@ -52,6 +53,10 @@ pub fn deleted_imports(
     let mut entries = compare(base, view, &absent.collect())?;
     for entry in entries.iter_mut().filter(|it| it.before.is_none()) {
         entry.before = stored_row(first_events[&entry.key]);
+    }
+    // Without this mark, moving such a period would look like a move of one that the plan has deleted.
+    for entry in entries.iter_mut().filter(|it| matches!(it.key, RowKey::Period(..))) {
+        entry.before = entry.before.take().map(|row| row.with_revision(UNPLANNED_REVISION));
     }
     entries.retain(ScenarioEntry::is_change);
     Ok(entries)

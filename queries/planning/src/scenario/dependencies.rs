@@ -1,35 +1,67 @@
 //! Finds the entries whose effect can depend on a changed row, and the entries that those depend on in turn.
 //!
 //! This module mirrors [`super::constraints`], [`super::adoption`], [`super::renumbered_legs`] and
-//! [`super::competing_moves`]: it must reach every entry that they look up. The earlier view serves as the index of the
+//! [`super::moves`]: it must reach every entry that they look up. The earlier view serves as the index of the
 //! entries' targets. It lacks the entries in conflict, so the caller lists those as changed.
+//!
+//! Following every move of an airplane would reach the whole fleet. A move that applies needs only one of its entries,
+//! so the other entries of a rotation are read only if it has changed or is held back.
 
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::Snapshot;
+use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
-use super::competing_moves::{SharedMove, can_move, shared_moves};
 use super::constraints::references;
+use super::moves::{Movable, MoveIndex};
 use super::rows::{leg_in, states, subject_of};
-use super::target;
+use super::{AppliedScenario, adoption, target};
 use crate::undo::Limits;
 use crate::undo::fields::Tolerance;
 use crate::undo::filing::effective_legs;
 
-/// Returns the entries of the `changed` rows and of their transitive neighbours, sorted by key. Applying only these to
-/// `plan` gives them the same effects as applying all entries.
-pub(super) fn dependent_entries(
+/// The number of times that entries are applied to find the moves that are held back. Each time adds their other entries.
+const ROUNDS_MAX: usize = 3;
+
+/// Applies the entries that depend on the `changed` rows, with the same effects as among all entries. Returns `None` if all
+/// entries must be applied, as when a leg adopts an id.
+pub(super) fn apply_dependent(
+    snapshots @ [plan, _]: [&Snapshot; 2],
+    scenario: &ScenarioRow,
+    index: &MoveIndex,
+    mut changed: BTreeSet<RowKey>,
+    limits: &Limits,
+) -> Result<Option<AppliedScenario>> {
+    for _ in 0..ROUNDS_MAX {
+        let entries = dependent_entries(snapshots, scenario.id(), index, &changed, limits)?;
+        let adoption = adoption::adopt(plan, scenario, entries, limits)?;
+        if !adoption.edits.is_empty() {
+            return Ok(None);
+        }
+
+        let applied = AppliedScenario::new(plan, adoption.entries, Tolerance::Merge, limits)?;
+        let held = applied.fleet.held.keys().flat_map(|row| index.keys(*row));
+        let missing: Vec<_> = held.filter(|key| applied.entry(*key).is_none()).collect();
+        if missing.is_empty() {
+            return Ok(Some(applied));
+        }
+        changed.extend(missing);
+    }
+    Ok(None)
+}
+
+/// Returns the entries of the `changed` rows and of their transitive neighbours, sorted by key.
+fn dependent_entries(
     snapshots @ [plan, _]: [&Snapshot; 2],
     scenario: ScenarioId,
+    index: &MoveIndex,
     changed: &BTreeSet<RowKey>,
     limits: &Limits,
 ) -> Result<Vec<ScenarioEntry>> {
     let (mut seen, mut entries) = (changed.clone(), Vec::new());
     let mut waiting: Vec<RowKey> = changed.iter().copied().collect();
-    let mut has_moves = false;
     while let Some(key) = waiting.pop() {
         limits.check()?;
         let entry = plan.scenario_entry(scenario, key)?;
@@ -38,12 +70,13 @@ pub(super) fn dependent_entries(
             waiting.extend(found.into_iter().filter(|it| seen.insert(*it)));
         }
 
-        // No snapshot links a rotation or period to an airplane that both sides have removed it from.
-        if can_move(key) && !has_moves {
-            has_moves = true;
-            let moves = shared_moves(plan, &plan.scenario_fleet_entries(scenario)?, limits)?;
-            waiting.extend(moves.iter().flat_map(SharedMove::keys).filter(|it| seen.insert(*it)));
-        }
+        let moved = match key {
+            RowKey::Period(_, id) => Some(Movable::Period(id)),
+            RowKey::Rotation(id) if changed.contains(&key) => Some(Movable::Rotation(id)),
+            _ => None,
+        };
+        let related = moved.into_iter().flat_map(|row| index.keys(row));
+        waiting.extend(related.filter(|it| seen.insert(*it)));
 
         // A file that agrees with a retiming changes only the filing, and can put a renumbering in conflict.
         if let RowKey::Filing(flight) = key
@@ -84,7 +117,8 @@ fn neighbours(
     }
     let mut rows = vec![now, wanted.clone(), shown.row(key)];
     rows.dedup();
-    for row in &rows {
+    let own = entry.filter(|_| matches!(key, RowKey::Airplane(_))).map(|it| &it.after);
+    for row in rows.iter().chain(own) {
         keys.extend(references(row.as_ref()).iter().copied().map(RowKey::Rotation));
     }
     for snapshot in [plan, view] {

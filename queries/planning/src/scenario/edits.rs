@@ -10,10 +10,10 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, error};
 
-use super::competing_moves::{can_move, settle_moves};
 use super::filed_change::FiledChange;
+use super::moves::{self, airplane_of};
 use super::rows::{filing_of, filing_row};
-use super::{AppliedScenario, ENTRIES_MAX, adoption, compare, merge_filing, target};
+use super::{AppliedScenario, ENTRIES_MAX, ScenarioView, adoption, compare, merge_filing, target};
 use crate::undo::fields::{Tolerance, without_shared};
 use crate::undo::filing::Days;
 use crate::undo::state::State;
@@ -29,23 +29,27 @@ fn event((key, entry): (RowKey, Option<ScenarioEntry>)) -> Event {
     entry.map_or(Event::ScenarioEntryRemoved(key), |it| Event::ScenarioEntryStored(Box::new(it)))
 }
 
-/// Returns the events that record the rows `written` of `view`, and the `adopted` ids, in a scenario of `plan`. A row that
+/// Returns the events that record the rows `written` of `view`, and the adopted ids, in the scenario `base`. A row that
 /// equals the plan's gets its entry in `restored`, if any. Fails with 54000 if the scenario would have too many entries.
 pub fn record_edits(
-    [plan, view]: [&Snapshot; 2],
-    scenario: &ScenarioRow,
+    base: &ScenarioView,
+    view: &Snapshot,
     written: &BTreeSet<RowKey>,
-    (adopted, restored): (&Edits, &[ScenarioEntry]),
+    restored: &[ScenarioEntry],
     limits: &Limits,
 ) -> Result<Vec<Event>> {
-    let restored: BTreeMap<_, _> = restored.iter().map(|it| (it.key, it)).collect();
+    let (plan, scenario, adopted) = (base.snapshot.plan(), &base.scenario, &base.adopted);
+    let (fleet, written) = written.iter().partition(|key| airplane_of(**key).is_some());
     let (mut count, mut edits) = (scenario.entries, adopted.clone());
-    for (key, entry) in adopted {
+    edits.extend(moves::record(base, view, &fleet, restored, limits)?);
+    for (key, entry) in &edits {
         limits.check()?;
         let is_stored = plan.scenario_entry(scenario.id(), *key)?.is_some();
         count = count + u64::from(entry.is_some()) - u64::from(is_stored);
     }
-    for entry in compare(plan, view, written)? {
+
+    let restored: BTreeMap<_, _> = restored.iter().map(|it| (it.key, it)).collect();
+    for entry in compare(plan, view, &written)? {
         limits.check()?;
         let key = entry.key;
         let earlier = match adopted.get(&key) {
@@ -61,15 +65,6 @@ pub fn record_edits(
         }
     }
 
-    // A write that repeats an entry in conflict adds nothing to `edits`.
-    if written.iter().any(|key| can_move(*key)) {
-        let removals =
-            |edits: &Edits| edits.values().map(|it| u64::from(it.is_none())).sum::<u64>();
-        count += removals(&edits);
-        settle_moves([plan, view], scenario.id(), &mut edits, limits)?;
-        count -= removals(&edits);
-    }
-
     if count > ENTRIES_MAX {
         let idle = idle_deletions(plan, scenario, &edits)?;
         return Err(too_large(scenario, &count.to_string(), idle));
@@ -78,7 +73,10 @@ pub fn record_edits(
 }
 
 /// Adds the changes of the row's `earlier` entry that the plan shares for the moment, so that they outlast the plan's.
-fn keeping_shared(mut entry: ScenarioEntry, earlier: Option<&ScenarioEntry>) -> ScenarioEntry {
+pub(super) fn keeping_shared(
+    mut entry: ScenarioEntry,
+    earlier: Option<&ScenarioEntry>,
+) -> ScenarioEntry {
     let Some(earlier) = earlier.filter(|it| it.before != entry.before) else { return entry };
     let (key, plan) = (entry.key, entry.before.as_ref());
     if !entry.is_change() && target(earlier, plan, Tolerance::Merge).as_ref() == Ok(&entry.before) {
@@ -178,7 +176,8 @@ fn too_large(scenario: &ScenarioRow, rows: &str, idle_deletions: usize) -> SqlEr
 }
 
 /// Returns the events that drop an entry, or `None` if there is no such entry. Of a filing that is in conflict, only the
-/// days in conflict are dropped, together with the import's changes to their legs.
+/// days in conflict are dropped, together with the import's changes to their legs. Of an airplane or a period that is in
+/// conflict, only the rows in conflict are dropped, together with the other entries of their moves.
 pub fn drop_entry(
     plan: &Snapshot,
     scenario: &ScenarioRow,
@@ -186,11 +185,15 @@ pub fn drop_entry(
     limits: &Limits,
 ) -> Result<Option<Vec<Event>>> {
     let mut parsed = RowKey::parse(relation, key);
-    // While the plan has not changed, there is no id to adopt, so a series of drops reads all entries only once.
+    let dropped = |entry: &ScenarioEntry| match airplane_of(entry.key) {
+        Some(_) => moves::dropped(plan, scenario, entry, limits),
+        None => Ok(Edits::from([(entry.key, None)])),
+    };
+    // While the plan has not changed, there is no id to adopt, so a series of drops reads the legs' entries only once.
     if let Some(key) = parsed.filter(|_| plan.newest() <= scenario.changed_at)
-        && plan.scenario_entry(scenario.id(), key)?.is_some()
+        && let Some(entry) = plan.scenario_entry(scenario.id(), key)?
     {
-        return Ok(Some(vec![Event::ScenarioEntryRemoved(key)]));
+        return Ok(Some(dropped(&entry)?.into_iter().map(event).collect()));
     }
     let adoption::Adoption { entries, mut edits, ids } = adoption::entries(plan, scenario, limits)?;
     if let Some(RowKey::Leg(id)) = &mut parsed {
@@ -200,7 +203,8 @@ pub fn drop_entry(
     let is_meant =
         |it: &ScenarioEntry| parsed.map_or_else(|| is_named(it.key), |key| key == it.key);
     let Some(entry) = entries.iter().find(|it| is_meant(it)).cloned() else { return Ok(None) };
-    let (key, mut rest) = (entry.key, None);
+    let key = entry.key;
+    edits.extend(dropped(&entry)?);
     if let RowKey::Filing(flight) = key {
         let now = plan.filing(flight)?;
         let (_, days) = merge_filing(&entry, filing_row(now.clone()).as_ref());
@@ -211,10 +215,10 @@ pub fn drop_entry(
         );
         let [before, after] = [entry.before, entry.after]
             .map(|row| filing_row(filing::with_days(&filing_of(row.as_ref()), &now, &days)));
-        rest = Some(ScenarioEntry { key, before, after })
+        let rest = Some(ScenarioEntry { key, before, after })
             .filter(|it| !days.is_empty() && it.is_change());
+        edits.insert(key, rest);
     }
-    edits.insert(key, rest);
     Ok(Some(edits.into_iter().map(event).collect()))
 }
 

@@ -12,7 +12,6 @@
 //! and variation, because repairs and files change them without changing the flight.
 
 mod adoption;
-mod competing_moves;
 mod conflict;
 mod constraints;
 mod deleted_imports;
@@ -21,6 +20,7 @@ mod edits;
 mod exports;
 mod filed_change;
 mod moved_legs;
+mod moves;
 mod renumbered_legs;
 pub mod replay;
 mod rows;
@@ -36,6 +36,8 @@ use conflict::Reason;
 pub use deleted_imports::{deleted_imports, replaced_deletions};
 pub use edits::{Edits, check_size, drop_entry, record_edits};
 pub use exports::{Staleness, export_staleness};
+use moves::{FleetConflicts, own_row};
+pub use moves::{SecondAirplane, second_airplanes};
 use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};
 use rotabase_executor::tables::CommandRequest;
 use rotabase_projection::history::Subject;
@@ -43,7 +45,7 @@ use rotabase_projection::memory::Reservation;
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rows::{child_of, filing_of, filing_row, leg_in, name, states, subject_of};
-pub use view::ScenarioView;
+pub use view::{Replaced, ScenarioView};
 
 use crate::undo::commands::valid_commands;
 use crate::undo::fields::{Conflict, Tolerance, revert_child};
@@ -76,7 +78,8 @@ pub fn find(snapshot: &Snapshot, name: &str) -> Result<ScenarioRow> {
 pub struct AppliedEntry {
     /// The entry. A leg that the plan has also added has the plan's id.
     pub entry: ScenarioEntry,
-    /// The reason why the entry has no effect. A filing still has an effect on its other days.
+    /// The reason why the entry has no effect. A filing still has an effect on its other days, and an airplane on
+    /// its other assignments.
     pub conflict: Option<EntryConflict>,
     /// The plan's row.
     now: Option<RowState>,
@@ -97,7 +100,7 @@ impl AppliedEntry {
             }
         };
         let mut applied = Self { entry, conflict: None, now, target };
-        applied.conflict = reason.map(|reason| EntryConflict { row: applied.name(), reason });
+        applied.conflict = reason.map(|reason| EntryConflict::new(applied.name(), reason));
         applied
     }
 
@@ -110,7 +113,7 @@ impl AppliedEntry {
     fn reject(&mut self, reason: Reason) {
         self.target.clone_from(&self.now);
         let row = self.name();
-        self.conflict.get_or_insert(EntryConflict { row, reason });
+        self.conflict.get_or_insert(EntryConflict::new(row, reason));
     }
 
     /// Returns the row that the scenario shows. Its revision counts the edits of the plan and those of the scenario.
@@ -139,7 +142,8 @@ fn added_twice(rows: [Option<&RowState>; 3]) -> Option<RowState> {
     (fits && is_equivalent(added, leg)).then(|| RowState::Leg(own.or(*planned), leg.clone()))
 }
 
-/// Returns the result of applying an entry to the plan's row `now`, or the reason for a conflict.
+/// Returns the result of applying an entry to the plan's row `now`, or the reason for a conflict. In a merge, an airplane's
+/// result has no assignments, because [`moves`] applies those.
 fn target(
     entry: &ScenarioEntry,
     now: Option<&RowState>,
@@ -162,6 +166,14 @@ fn target(
         return Ok(row.map_err(explain)?.map(RowState::Child));
     }
     let mut states = rows.map(|row| State::of_row(key, row));
+    if let (RowKey::Airplane(_), Tolerance::Merge) = (key, tolerance) {
+        let [after, before, now] = rows.map(own_row);
+        let own = ScenarioEntry { key, before, after };
+        if !own.is_change() {
+            return Ok(now);
+        }
+        states = [own.after, own.before, now].map(|row| State::of_row(key, row.as_ref()));
+    }
     if tolerance == Tolerance::Merge {
         if let Some(leg) = added_twice(rows) {
             return Ok(Some(leg));
@@ -187,6 +199,7 @@ pub struct AppliedScenario {
     states: BTreeMap<Subject, State>,
     /// The differences between `entries` and the stored entries, which the next write to the scenario must store.
     pub adopted: Edits,
+    fleet: FleetConflicts,
     _memory: Reservation,
 }
 
@@ -219,9 +232,6 @@ impl AppliedScenario {
                     rejected.insert(entry.key, Reason::Renumbered);
                 }
             }
-            for shared in competing_moves::shared_moves(plan, &stored, limits)? {
-                rejected.extend(shared.conflicts());
-            }
         }
 
         let apply = |entry: ScenarioEntry| -> Result<AppliedEntry> {
@@ -234,8 +244,17 @@ impl AppliedScenario {
             Ok(applied)
         };
         let entries = stored.into_iter().map(apply).collect::<Result<_>>()?;
-        let mut applied = Self { entries, states, adopted: Edits::new(), _memory: memory };
-        constraints::enforce(&mut applied, plan, limits)?;
+        let (adopted, fleet) = (Edits::new(), FleetConflicts::default());
+        let mut applied = Self { entries, states, adopted, fleet, _memory: memory };
+        if tolerance == Tolerance::ExpectedOrTarget {
+            let mut contested = moves::contested(&applied, plan, limits)?;
+            for it in &mut applied.entries {
+                if let Some(reason) = contested.remove(&it.entry.key) {
+                    it.reject(reason);
+                }
+            }
+        }
+        constraints::enforce(&mut applied, plan, tolerance, limits)?;
         Ok(applied)
     }
 

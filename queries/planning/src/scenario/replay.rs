@@ -7,9 +7,9 @@ use rotabase_executor::tables::CommandRequest;
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, SqlState};
 
-use super::competing_moves::{SharedMove, shared_moves};
 use super::constraints::references;
 use super::filed_change::FiledChange;
+use super::moves::{airplane_of, prevailing};
 use super::rows::{filing_of, filing_row, states, subject_of};
 use super::{AppliedScenario, adoption, merge_filing, renumbered_legs};
 use crate::undo::Limits;
@@ -51,13 +51,16 @@ impl Replay {
                 let edited: BTreeSet<RowKey> = entries.iter().map(|it| it.key).collect();
                 let is_chosen =
                     |key: RowKey| keys.contains(&(key.table().to_owned(), key.to_string()));
-                let mut moves = shared_moves(view.plan(), &entries, limits)?;
-                moves.retain(|it| it.conflicts().iter().any(|(key, _)| is_chosen(*key)));
+                let is_fleet = |key: RowKey| airplane_of(key).is_some();
+                let mut fleet = entries.clone();
+                fleet.retain(|it| is_fleet(it.key) || matches!(it.key, RowKey::Rotation(_)));
+                let fleet = AppliedScenario::new(view.plan(), fleet, Tolerance::Merge, limits)?;
 
-                entries.retain(|it| is_chosen(it.key));
+                entries.retain(|it| is_chosen(it.key) && !is_fleet(it.key));
+                entries.extend(prevailing(view, &fleet, &is_chosen)?);
                 entries.extend(reverted_imports(view, &entries, &edited)?);
                 (
-                    with_consequences(view, entries, &moves, limits)?,
+                    with_consequences(view, entries, limits)?,
                     Tolerance::Any,
                     "the scenario's values cannot be kept",
                 )
@@ -133,11 +136,10 @@ fn reverted_imports(
 }
 
 /// Adds the entries that let `entries` apply: legs in the way become open, a deleted row takes its assignments and child
-/// rows along, a missing rotation returns without a name, and the `moves` replace those of the plan.
+/// rows along, and a missing rotation returns without a name.
 fn with_consequences(
     view: &Snapshot,
     entries: Vec<ScenarioEntry>,
-    moves: &[SharedMove],
     limits: &Limits,
 ) -> Result<Vec<ScenarioEntry>> {
     let shown = states(view, entries.iter().map(|it| it.key))?;
@@ -147,8 +149,7 @@ fn with_consequences(
         None => states(view, [key].into_iter()).map(|it| it[&subject_of(key)].row(key)),
     };
 
-    let mut yielding: Vec<_> = moves.iter().flat_map(SharedMove::rival_rows).collect();
-    let mut chosen = Vec::new();
+    let (mut yielding, mut chosen) = (Vec::new(), Vec::new());
     for mut entry in entries {
         limits.check()?;
         let now = row_of(entry.key)?;

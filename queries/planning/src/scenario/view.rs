@@ -2,17 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event, RowKey, RowState, ScenarioEntry};
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::state::HistoricalState;
 use rotabase_projection::{Commits, Count, ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
-use super::dependencies::dependent_entries;
+use super::dependencies::apply_dependent;
+use super::moves::{self, FleetConflicts, MoveIndex, airplane_of};
 use super::rows::{states, subject_of};
-use super::{AppliedScenario, ENTRY_BYTES, Edits, adoption};
+use super::{AppliedScenario, ENTRY_BYTES, Edits};
 use crate::undo::Limits;
-use crate::undo::fields::Tolerance;
 use crate::undo::state::State;
 
 /// The number of events that even an empty scenario follows one by one.
@@ -34,6 +35,17 @@ pub struct ScenarioView {
     pub adopted: Edits,
     /// A number of events in the log, after which no event has changed an entry, its row or its conflict.
     pub unchanged_since: u64,
+    pub(super) fleet: FleetConflicts,
+    pub(super) index: MoveIndex,
+}
+
+/// The changes in conflict that a transaction replaces, because it has written their rows.
+#[derive(Debug, Default)]
+pub struct Replaced {
+    /// The number of those rows.
+    pub rows: usize,
+    /// Their entries. An airplane's entry has only the replaced parts.
+    pub entries: Vec<ScenarioEntry>,
 }
 
 impl ScenarioView {
@@ -48,14 +60,17 @@ impl ScenarioView {
             scenario,
             snapshot: plan.with_states(plan, &Commits::default(), targets, limits)?,
             conflicts: applied.conflicts(),
+            index: MoveIndex::of(applied.entries.iter().map(|it| &it.entry)),
             adopted: applied.adopted,
+            fleet: applied.fleet,
             unchanged_since: plan.count(Count::Events)?,
         })
     }
 
     /// Returns the approximate memory use in bytes.
     pub fn bytes(&self) -> usize {
-        self.snapshot.own_bytes() + (self.conflicts.len() + self.adopted.len()) * ENTRY_BYTES
+        let entries = self.conflicts.len() + self.adopted.len() + self.fleet.held.len();
+        self.snapshot.own_bytes() + self.index.bytes() + entries * ENTRY_BYTES
     }
 
     /// Returns the number of events beyond which [`Self::new`] is faster than [`Self::advanced`].
@@ -83,7 +98,7 @@ impl ScenarioView {
                 [&planned, &shown].iter().flat_map(|it| it[&subject_of(key)].child_keys(key)),
             );
         }
-        let Some(applied) = self.reapplied(plan, &scenario, &changed, limits)? else {
+        let Some((applied, index)) = self.reapplied(plan, &scenario, &changed, limits)? else {
             return Ok(None);
         };
         shown.extend(states(&self.snapshot, applied.entries.iter().map(|it| it.entry.key))?);
@@ -102,6 +117,8 @@ impl ScenarioView {
             } else {
                 plan.count(Count::Events)?
             },
+            fleet: applied.fleet,
+            index,
         }))
     }
 
@@ -115,11 +132,31 @@ impl ScenarioView {
         let scenario = ScenarioRow { changed_at: plan.newest(), ..self.scenario.clone() };
         let changed = self.changed_rows(events).filter(|it| it.len() <= self.followed_events_max());
         if let Some(changed) = changed
-            && let Some(applied) = self.reapplied(plan, &scenario, &changed, limits)?
+            && let Some((applied, _)) = self.reapplied(plan, &scenario, &changed, limits)?
         {
             return Ok(applied.conflicts());
         }
         Ok(AppliedScenario::of(plan, &scenario, limits)?.conflicts())
+    }
+
+    /// Returns the changes in conflict that a transaction with `events` replaces.
+    pub fn replaced(&self, events: &[(AggregateId, Version, Event)]) -> Result<Replaced> {
+        if self.conflicts.is_empty() {
+            return Ok(Replaced::default());
+        }
+        let written = events.iter().filter_map(|(id, _, event)| RowKey::of(*id, event));
+        let (fleet, others): (BTreeSet<_>, _) = written.partition(|it| airplane_of(*it).is_some());
+        let entries = self.conflicts.iter().filter(|it| others.contains(&it.key));
+        let mut entries: Vec<_> = entries.cloned().collect();
+
+        let mut rows = entries.len();
+        if !fleet.is_empty() && self.conflicts.iter().any(|it| airplane_of(it.key).is_some()) {
+            let view = self.snapshot.with(self.snapshot.newest(), events)?;
+            let (count, parts) = moves::replaced(self, &view, &fleet)?;
+            rows += count;
+            entries.extend(parts);
+        }
+        Ok(Replaced { rows, entries })
     }
 
     /// Returns the rows whose entries or whose values in the plan `events` change, or `None` if they empty the scenario.
@@ -139,23 +176,26 @@ impl ScenarioView {
         Some(keys)
     }
 
-    /// Applies the entries that are in conflict or depend on the `changed` rows. Returns `None` if they differ from the
-    /// stored entries, as when a leg adopts an id.
+    /// Applies the entries that are in conflict or depend on the `changed` rows, and returns them with the index for
+    /// `plan`. Returns `None` if all entries must be applied.
     fn reapplied(
         &self,
         plan: &Snapshot,
         scenario: &ScenarioRow,
         changed: &BTreeSet<RowKey>,
         limits: &Limits,
-    ) -> Result<Option<AppliedScenario>> {
+    ) -> Result<Option<(AppliedScenario, MoveIndex)>> {
         if !self.adopted.is_empty() {
             return Ok(None);
         }
-        let keys = changed.iter().copied().chain(self.conflicts.iter().map(|it| it.key)).collect();
-        let entries = dependent_entries([plan, &self.snapshot], scenario.id(), &keys, limits)?;
-        let adoption = adoption::adopt(plan, scenario, entries, limits)?;
-        let apply = || AppliedScenario::new(plan, adoption.entries, Tolerance::Merge, limits);
-        adoption.edits.is_empty().then(apply).transpose()
+        let plans = [self.snapshot.plan(), plan];
+        let (index, moved) = self.index.advanced(plans, scenario.id(), changed)?;
+        let mut keys = changed.clone();
+        keys.extend(self.conflicts.iter().map(|it| it.key));
+        keys.extend(moved.iter().chain(self.fleet.held.keys()).flat_map(|row| index.keys(*row)));
+
+        let applied = apply_dependent([plan, &self.snapshot], scenario, &index, keys, limits)?;
+        Ok(applied.map(|applied| (applied, index)))
     }
 }
 

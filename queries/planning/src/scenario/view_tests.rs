@@ -130,7 +130,7 @@ fn advancing_equals_applying_all_entries() {
 }
 
 #[test]
-fn a_rejected_new_airplane_takes_its_periods_along() {
+fn a_new_airplane_follows_the_deletion_of_its_rotation() {
     let period = Action::SetPeriod { airplane: 0, id: 0, airport: 3, start: 1, minutes: 9 };
     let edits = [Action::RegisterAirplane(0, 0), Action::Add(0, 0), period];
     let steps = edits.into_iter().map(|it| (it, Side::Scenario));

@@ -325,7 +325,7 @@ fn revert_times(change: &RowVersions<'_, MaintenancePeriod>, back: &mut Maintena
 }
 
 /// Reverts an airplane's assignments. With at most one rotation, the assignment is a single field. With several, each
-/// assignment is reverted independently.
+/// assignment is reverted independently. A merge [applies assignments](crate::scenario) by itself.
 fn revert_rotations(change: &RowVersions<'_, OwnerRow>, back: &mut OwnerRow) -> bool {
     let RowState::Airplane { rotations: back, .. } = &mut back.row else { return true };
     let [found, left, now] = [change.found, change.left, change.now].map(OwnerRow::rotations);
@@ -350,7 +350,7 @@ pub(crate) fn difference<'a>(
 }
 
 /// Sorts rotations and removes duplicates.
-pub(super) fn sorted(rotations: impl IntoIterator<Item = RotationId>) -> Vec<RotationId> {
+pub(crate) fn sorted(rotations: impl IntoIterator<Item = RotationId>) -> Vec<RotationId> {
     rotations.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
 }
 

@@ -1,8 +1,11 @@
 //! The stored maintenance periods and ground time rules: their encodings and lookups.
 
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
 use rotabase_engine::schedule::{
     AggregateId, AircraftType, AirportCode, BlockTime, ChildKey, ChildRow, Children,
-    GroundTimeRule, MaintenancePeriod, MinimumGroundTime, UtcTime,
+    GroundTimeRule, MaintenancePeriod, MinimumGroundTime, PeriodId, Registration, UtcTime,
 };
 
 use super::short_turn::AirportMinimum;
@@ -10,7 +13,7 @@ use crate::layout::count::Count;
 use crate::layout::encoded::{PeriodKey, RuleKey};
 use crate::layout::key::{Key, REGISTRATION_BYTES, table};
 use crate::layout::row::{AirportRow, Fields, corrupted, rotation_name};
-use crate::layout::rows::{Range, ReadRows, Result};
+use crate::layout::rows::{Direction, Range, ReadRows, Result};
 use crate::store::snapshot::Snapshot;
 
 /// Returns the key prefix of an aggregate's child rows and the counter of their table, if it can have any.
@@ -157,6 +160,30 @@ impl Snapshot {
     pub fn has_child(&self, owner: AggregateId, key: ChildKey) -> Result<bool> {
         let Some((prefix, _)) = prefix_of(owner) else { return Ok(false) };
         Ok(self.get(&key_of(prefix, key), |_| Ok(()))?.is_some())
+    }
+
+    /// Returns the airplanes that have a maintenance period with one of these ids, ordered by registration. Periods have no
+    /// index by id, so this reads the keys of all periods.
+    pub fn airplanes_of_periods(
+        &self,
+        ids: &BTreeSet<PeriodId>,
+    ) -> Result<Vec<(Registration, PeriodId)>> {
+        let mut found = Vec::new();
+        if ids.is_empty() {
+            return Ok(found);
+        }
+        self.visit(
+            &Range::prefix(Key::table(table::PERIODS)),
+            Direction::Forward,
+            &mut |key, _| {
+                let id = PeriodKey(key).id()?;
+                if ids.contains(&id) {
+                    found.push((Fields(&key[1..]).code(REGISTRATION_BYTES)?, id));
+                }
+                Ok(ControlFlow::Continue(()))
+            },
+        )?;
+        Ok(found)
     }
 
     /// Returns an airport's minimum ground times for all aircraft types.

@@ -306,6 +306,16 @@ fn keeping_a_move_takes_the_row_from_the_plans_airplane() {
         asked(&server, &format!("UPDATE {table} SET registration = 'X-C'"));
         assert_eq!(asked(&server, CONFLICTS), "1");
 
+        // Undoing the decision restores both entries of the move.
+        let kept = decide(&client, "keep");
+        let (_, step) = kept.0.body.split_once("name=\"undo\" value=\"").expect("the button");
+        let form = format!("undo={}", step.split('"').next().unwrap());
+        client.submit_form("/scenario:s/scenario/decide", &form);
+        assert_eq!(
+            asked(&server, "SELECT count(*), count(conflict) FROM scenario_changes('s')"),
+            "2|1"
+        );
+
         decide(&client, "keep").shows(&["Saved in the scenario"]);
         asked(&server, "CALL merge_scenario('s')");
         assert_eq!(asked(&server, &format!("SELECT registration FROM {table}")), "X-B");

@@ -1,0 +1,127 @@
+//! Decides the conflicts that an airplane's or a period's entry lists: for the plan, or for the scenario.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{RowKey, ScenarioEntry};
+use rotabase_projection::{ScenarioRow, Snapshot};
+use rotabase_values::error::Result;
+
+use super::airplane_entry::{AirplaneEntry, displaced, own_row, with_rotations};
+use super::conflicts::HeldMove;
+use super::{Movable, MoveIndex, parts};
+use crate::scenario::constraints::references;
+use crate::scenario::dependencies::apply_dependent;
+use crate::scenario::{AppliedScenario, Edits, compare, target};
+use crate::undo::Limits;
+use crate::undo::fields::Tolerance;
+
+/// Returns the edits that drop the conflicts which `entry` lists, or the whole entry if it lists none.
+pub(in crate::scenario) fn dropped(
+    plan: &Snapshot,
+    scenario: &ScenarioRow,
+    entry: &ScenarioEntry,
+    limits: &Limits,
+) -> Result<Edits> {
+    let index = MoveIndex::of(plan.scenario_fleet_entries(scenario.id())?.iter());
+    let related = parts(entry).into_iter().flat_map(|(row, _)| index.keys(row));
+    let keys = related.chain([entry.key]).collect();
+    let applied = match apply_dependent([plan, plan], scenario, &index, keys, limits)? {
+        Some(applied) => applied,
+        None => AppliedScenario::of(plan, scenario, limits)?,
+    };
+
+    let mut held = applied.fleet.held.clone();
+    held.retain(|_, it| it.listed_at == entry.key);
+    let is_rejected = applied.fleet.rejected.contains(&entry.key);
+    if held.is_empty() && !is_rejected {
+        return Ok(Edits::from([(entry.key, None)]));
+    }
+
+    let keys: BTreeSet<_> = held.values().flat_map(|it| it.parts.keys()).collect();
+    let mut edits = Edits::new();
+    for it in applied
+        .entries
+        .iter()
+        .filter(|it| it.entry.key == entry.key || keys.contains(&it.entry.key))
+    {
+        let key = it.entry.key;
+        let RowKey::Airplane(_) = key else {
+            edits.insert(key, None);
+            continue;
+        };
+        let mut rest = AirplaneEntry::new(key, Some(&it.entry), it.now.as_ref());
+        rest.retain(|id| !held.contains_key(&Movable::Rotation(id)));
+        if key == entry.key && is_rejected {
+            rest.drop_own(it.now.as_ref());
+        }
+        edits.insert(key, rest.joined());
+    }
+    Ok(edits)
+}
+
+/// Returns the changes of `view` that decide the conflicts of the chosen airplanes and periods for the scenario. `applied`
+/// has all entries of airplanes, periods and rotations.
+pub(in crate::scenario) fn prevailing(
+    view: &Snapshot,
+    applied: &AppliedScenario,
+    is_chosen: &dyn Fn(RowKey) -> bool,
+) -> Result<Vec<ScenarioEntry>> {
+    let held: Vec<&HeldMove> =
+        applied.fleet.held.values().filter(|it| is_chosen(it.listed_at)).collect();
+    let rejected: Vec<_> = applied.fleet.rejected.iter().filter(|key| is_chosen(**key)).collect();
+    let mut keys: BTreeSet<RowKey> = rejected.iter().map(|key| **key).collect();
+    for it in &held {
+        keys.extend(it.parts.keys().chain(it.rivals.iter().map(|at| it.parts.row.key(*at))));
+    }
+    let mut changes: BTreeMap<_, _> =
+        compare(view, view, &keys)?.into_iter().map(|it| (it.key, it)).collect();
+
+    for own in rejected.into_iter().filter_map(|key| applied.entry(*key)).map(|it| &it.entry) {
+        let Some(change) = changes.get_mut(&own.key) else { continue };
+        if let RowKey::Airplane(_) = own.key {
+            let [before, after, shown] =
+                [&own.before, &own.after, &change.before].map(|row| own_row(row.as_ref()));
+            let own = ScenarioEntry { key: own.key, before, after };
+            let row = target(&own, shown.as_ref(), Tolerance::Any).unwrap_or(own.after);
+            let rotations = references(change.before.as_ref()).iter().copied();
+            change.after = with_rotations(row.as_ref(), rotations);
+        } else {
+            change.clone_from(own);
+        }
+    }
+
+    for it in held {
+        let row = it.parts.row;
+        for at in it.parts.from.iter().chain(&it.rivals) {
+            changes.entry(row.key(*at)).and_modify(|change| remove(row, change));
+        }
+        for key in it.parts.to.iter().chain(&it.parts.edited).map(|at| row.key(*at)) {
+            if let Some((change, own)) = changes.get_mut(&key).zip(applied.entry(key)) {
+                let is_displaced = displaced(&own.entry, own.now.as_ref()).is_some();
+                add(row, change, &own.entry, is_displaced);
+            }
+        }
+    }
+    Ok(changes.into_values().filter(ScenarioEntry::is_change).collect())
+}
+
+/// Makes a change take `row` from its airplane.
+fn remove(row: Movable, change: &mut ScenarioEntry) {
+    let shown = change.after.take();
+    if let Movable::Rotation(id) = row {
+        let others = references(shown.as_ref()).iter().copied().filter(|other| *other != id);
+        change.after = with_rotations(shown.as_ref(), others);
+    }
+}
+
+/// Makes a change give `row` to its airplane, as the scenario's entry `own` does. A deleted airplane returns.
+fn add(row: Movable, change: &mut ScenarioEntry, own: &ScenarioEntry, is_displaced: bool) {
+    change.after = match row {
+        Movable::Period(_) => own.after.clone(),
+        Movable::Rotation(id) => {
+            let others = references(change.after.as_ref()).iter().copied();
+            let airplane = change.after.as_ref().or(own.after.as_ref());
+            with_rotations(airplane, others.filter(|_| !is_displaced).chain([id]))
+        }
+    };
+}
