@@ -19,6 +19,7 @@ mod import_page;
 mod live;
 mod locking_roles;
 mod modules;
+mod move_model;
 mod nginx;
 mod nodes;
 mod null_values;
