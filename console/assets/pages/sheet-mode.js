@@ -34,6 +34,8 @@ function cancellations(result) {
 export class SheetMode {
     #isChosen = false;
     #isPeriodTyped = false;
+    /** Whether the default adds the rows, and also files them as a baseline. */
+    #isFirstVersion = false;
 
     /** @param {HTMLFormElement} form */
     constructor(form) {
@@ -83,7 +85,10 @@ export class SheetMode {
      * @param {string} type @param {URLSearchParams} options
      */
     query(type, options) {
-        return queryFor(options, this.#kind(type), this.#period());
+        const kind = this.#kind(type);
+        const query = queryFor(options, kind, this.#period());
+        if (kind === 'table' && this.#isFirstVersion && !this.#isChosen) query.set('first_version', this.#period());
+        return query;
     }
 
     /**
@@ -106,6 +111,14 @@ export class SheetMode {
         this.#fillPeriod(ordinary);
 
         const mode = ordinary.getAttribute('data-mode');
+        this.#isFirstVersion = false;
+        if (mode === 'first_version') {
+            const filed = await request(new URLSearchParams([...queryFor(options, 'table', ''), [mode, this.#period()]]));
+            this.#isFirstVersion = filed.matches('[data-state=tried]');
+            this.field.value = '';
+            return this.#isFirstVersion ? filed : ordinary;
+        }
+
         const complete = mode ? await request(queryFor(options, 'complete', this.#period())) : null;
         if (mode === 'complete' && complete?.getAttribute('data-cancelled') === '0') {
             this.field.value = mode;

@@ -25,7 +25,7 @@ pub(crate) async fn load(
     Query(options): Query<ImportOptions>,
     body: Body,
 ) -> Result<Response> {
-    let (mut upload, _request) = Upload::open(&options, body).await?;
+    let (mut upload, _request) = Upload::open(&options, None, body).await?;
     let (report, is_preview) = (Arc::clone(&upload.report), options.preview);
     let transaction = Transaction {
         begin: is_preview.then_some("BEGIN"),

@@ -31,4 +31,6 @@ pub(crate) use effects::{Detail, Effects};
 pub(crate) use fixes::{DayFix, FIXES, SeriesFix};
 pub(crate) use history::{CHANGES, ChangeRow, Extent, IMPORT_NOTE, LEGS_MAX};
 pub(crate) use overruled::{Authors, EditBase, Overruled, overruled_by_transaction};
-pub(crate) use save::{Applied, Ending, Transaction, mark_by_hand, preview_or_save};
+pub(crate) use save::{
+    Applied, BEGIN_SNAPSHOT, Ending, Transaction, mark_by_hand, preview_or_save,
+};

@@ -22,7 +22,7 @@ use crate::sessions::{
 const CORRELATION: &str = "rotabase.correlation_id";
 
 /// Begins a transaction whose snapshot keeps other users' changes out of its measurements.
-pub(super) const BEGIN_SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
+pub(crate) const BEGIN_SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
 
 /// The transaction of a change.
 pub(crate) struct Transaction {

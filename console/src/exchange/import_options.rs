@@ -120,6 +120,11 @@ impl ImportOptions {
         Ok((format, format!("COPY schedule FROM STDIN WITH ({})", options.join(", "))))
     }
 
+    /// Returns the options that file the same reading as the baseline of a period.
+    pub(crate) fn as_baseline(&self, period: &str) -> Self {
+        Self { baseline: Some(period.to_owned()), ..self.clone() }
+    }
+
     /// Returns whether the user has chosen a complete schedule or a previous version, but no period yet.
     pub(crate) fn lacks_period(&self) -> bool {
         self.complete.iter().chain(&self.baseline).any(String::is_empty)

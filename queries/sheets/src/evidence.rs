@@ -46,6 +46,13 @@ impl Sheet<'_> {
             return;
         }
 
+        if self.table.has_legs()
+            && self.findings.borrow().has_open_questions()
+            && self.has_only_airplanes_and_dates()
+        {
+            return self.ask_for_table();
+        }
+
         let objection = self.objection(rows);
         if is_inferred && (objection.is_some() || !self.has_evidence()) {
             self.ask_for_table();
@@ -81,6 +88,22 @@ impl Sheet<'_> {
             && !self.has(ColumnId::Revision)
             && airplanes.all(|it| fleet.has(it.text()))
             && listed_periods(rows).all(|it| it.start < it.end)
+    }
+
+    /// Returns whether the sheet has registrations and dates, but neither flights nor routes, as a list of checks does.
+    fn has_only_airplanes_and_dates(&self) -> bool {
+        let count = |test: &dyn Fn(&Field<'_>) -> bool| {
+            self.fields.iter().filter(|it| !it.is_empty() && test(it)).count()
+        };
+        let has_routes = count(&|it| it.is_mostly(|text| codes::airport(text).is_some())) > 1
+            || count(&|it| it.is_mostly(|text| codes::route(text).is_some())) > 0;
+        let has_flights = self.has(ColumnId::FlightNumber)
+            || self.unused_like(ColumnId::FlightNumber).next().is_some();
+
+        self.has(ColumnId::Registration)
+            && count(&|it| it.is_dated(&self.calendar)) > 0
+            && !has_routes
+            && !has_flights
     }
 
     fn has_evidence(&self) -> bool {

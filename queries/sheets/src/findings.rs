@@ -73,6 +73,8 @@ pub enum SheetCause {
 pub(crate) struct Findings {
     /// The sentences that state how times and dates were read.
     pub(crate) readings: List,
+    /// The one of these sentences that states the days of a timetable.
+    pub(crate) days: Option<String>,
     /// The clocks in which times were read, such as `UTC`.
     pub(crate) time_modes: BTreeSet<String>,
     pub(crate) ignored: List,

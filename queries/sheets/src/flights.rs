@@ -35,7 +35,9 @@ impl<'s> Flights<'s> {
             .as_deref()
             .map(|it| it.trim().parse().map_err(|_| invalid(it)))
             .transpose()?;
-        let mut carriers = sheet.parse(ColumnId::Carrier, CARRIER, |text| text.parse().ok());
+        let mut carriers = sheet.parse(ColumnId::Carrier, CARRIER, |text| {
+            text.parse().ok().or_else(|| codes::named_carrier(text))
+        });
         let numbers_all = sheet.numbers_flights() && flights.field.is_none_or(Field::is_empty);
         let needs_carrier =
             |row| numbers_all || flights.valid(row).is_some_and(|it| it.carrier.is_none());
@@ -45,7 +47,7 @@ impl<'s> Flights<'s> {
         };
         if carrier.is_none() && carriers.field.is_none() && lacking(&carriers).is_some() {
             // The statistics of regulators name only the airline that flies.
-            carriers = sheet.parse(ColumnId::OperatingCarrier, CARRIER, codes::carrier);
+            carriers = sheet.parse(ColumnId::OperatingCarrier, CARRIER, codes::named_carrier);
         }
         if !sheet.has(ColumnId::Carrier) {
             sheet.check_assumed_carriers(|row| {

@@ -49,6 +49,11 @@ pub(crate) fn score(grid: &Grid, row: usize, layout: &Layout) -> usize {
     texts.iter().map(points).sum()
 }
 
+/// Returns whether a row scores as three known headings do, which the values of a flight cannot.
+pub(crate) fn are_headings(grid: &Grid, row: usize) -> bool {
+    score(grid, row, &Layout::default()) >= 9
+}
+
 /// Returns the row of the headings: the first one with the best score, or else the first of the widest.
 pub(crate) fn heading_row(grid: &Grid, layout: &Layout) -> Option<usize> {
     let rows = (0..grid.lines.len()).take(TITLE_ROWS_MAX);
@@ -127,6 +132,7 @@ pub(crate) struct Matcher<'m> {
     pub(crate) fields: &'m [Field<'m>],
     pub(crate) calendar: &'m Calendar,
     pub(crate) fleet: &'m Fleet,
+    pub(crate) layout: &'m Layout,
     /// The rows below the headings.
     pub(crate) rows: Range<usize>,
 }
@@ -149,11 +155,42 @@ impl Matcher<'_> {
         self.release_unneeded(table, &mut roles);
         let is_doubtful = |at: &usize| ranks[*at].is_some_and(|it| it.tier == Tier::Doubtful);
         let doubtful = (0..roles.len()).filter(is_doubtful).collect();
-        let fit = fit_of(table, &roles, &ranks);
+        let mut fit = fit_of(table, &roles, &ranks);
+        if let Some((at, days)) = self.unreadable_days(table, &roles) {
+            // Beside a date, such a column must not turn a sheet of legs into a timetable.
+            fit.unknown.0 -= usize::from(self.lacks_dates(&roles));
+            roles[at] = Role::Used(days);
+        }
         if table.has_legs() {
             self.assign_by_values(table, &mut roles);
         }
         Assignment { table, roles, ties, doubtful, fit, is_inferred: false }
+    }
+
+    /// Returns the only source of a timetable's days, if most of its cells are no usual days. Ignoring it would make all
+    /// flights daily.
+    fn unreadable_days(&self, table: &Table, roles: &[Role]) -> Option<(usize, &'static Column)> {
+        let has_days = self.layout.days.is_some()
+            || WEEKDAY_COLUMNS.iter().any(|id| user_of(roles, *id).is_some());
+        if table.id != TableId::Timetable || has_days {
+            return None;
+        }
+
+        let names_days = |at: usize| self.fields[at].meaning.has_any(&["day", "frequency"]);
+        roles.iter().enumerate().find_map(|(at, role)| match *role {
+            Role::Unfit(column) if column.kind == Kind::Days && names_days(at) => {
+                Some((at, column))
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns whether neither the cells of a timetable nor the option `DATE` give the dates of its flights.
+    fn lacks_dates(&self, roles: &[Role]) -> bool {
+        let departures = self.used(roles, ColumnId::DepartureTime);
+        user_of(roles, ColumnId::PeriodFrom).is_none()
+            && departures.is_none_or(|it| !it.is_dated(self.calendar))
+            && self.calendar.period.is_none_or(|(first, last)| first < last)
     }
 
     /// Uses a field whose heading only hints at a missing column, if it is the only one whose cells all confirm that.

@@ -245,7 +245,12 @@ impl File {
     }
 
     fn recognise(&self, options: &Options, fleet: &Fleet) -> Result<Vec<Recognised<'_>>> {
-        recognise(&self.sheets, (&options.layout, &self.layouts), &self.calendar, fleet)
+        let layouts = (&options.layout, self.layouts.as_slice());
+        let mut found = recognise(&self.sheets, layouts, &self.calendar, fleet)?;
+        for sheet in &mut found {
+            sheet.prefer_days_in_clock_of_times(options.time_mode)?;
+        }
+        Ok(found)
     }
 }
 
@@ -331,22 +336,17 @@ pub fn read(
             legs::check_versions(&sheet, &rows, (earlier, *name));
         }
         names.push(name);
-        let findings = sheet.findings.take();
+        let mut findings = sheet.findings.take();
         if !options.skips_errors && !findings.has_open_questions() {
             errors.extend(findings.error().map(|it| in_sheet(name, it)));
         }
         let summary = summary(&sheet, &rows, &findings.readings, report.format);
         let messages = findings.messages(&known.given_layout(options));
         import.messages.extend([summary].into_iter().chain(messages).map(|it| in_sheet(name, it)));
-        import.causes.extend(findings.causes);
+        import.causes.append(&mut findings.causes);
         report.flights.add(&sheet, &rows);
         import.sheets.push(Rows { sheet: index, ..rows });
-
-        report.note_skipped_rows(index, findings.bad_rows);
-        report.questions.extend(findings.questions);
-        report.suggestions.extend(findings.suggestions);
-        report.confirmations.extend(findings.confirmations);
-        report.time_modes.extend(findings.time_modes);
+        report.add_findings(index, name, findings);
     }
     if options.is_complete {
         legs::join_across_sheets(&mut import.sheets);

@@ -89,9 +89,9 @@ fn parse<'s>(
         Kind::Number => {
             with("a whole number", &|text| whole_number(text).parse().ok().map(Datum::Int4))
         }
-        Kind::Carrier => {
-            with("an airline's code such as RB", &|text| codes::carrier(text).map(|it| code(&it)))
-        }
+        Kind::Carrier => with("an airline's code such as RB", &|text| {
+            codes::named_carrier(text).map(|it| code(&it))
+        }),
         Kind::Airport => with(AIRPORT, &|text| codes::airport(text).map(|it| code(&it))),
         Kind::Letter => with("one letter", &|text| {
             text.parse::<char>().ok().filter(char::is_ascii_alphabetic).map(|it| code(&it))

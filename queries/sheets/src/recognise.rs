@@ -221,7 +221,7 @@ impl<'g> Recognised<'g> {
             }
         }
         let matcher =
-            Matcher { fields: &fields, calendar, fleet, rows: head_rows..grid.lines.len() };
+            Matcher { fields: &fields, calendar, fleet, layout, rows: head_rows..grid.lines.len() };
         let is_derived = name.is_some_and(|it| folded(it) == "violations");
         let (assignment, reserve) = match layout.table.as_deref() {
             Some(IGNORED) => (Err("it is not selected"), None),

@@ -8,6 +8,7 @@ use rotabase_values::error::{SqlError, SqlState};
 
 use crate::complete::FlightFacts;
 use crate::field::Field;
+use crate::findings::Findings;
 use crate::format::Format;
 use crate::layout::{CODE_PLACEHOLDER, ColumnLayout, IGNORED, Layout, ZONE_PLACEHOLDER};
 use crate::options::{DateOrder, TimeMode};
@@ -65,6 +66,8 @@ pub struct Report {
     pub layout: Layout,
     /// The clocks in which the sheets' times were read, such as `UTC` or `local time`.
     pub time_modes: BTreeSet<String>,
+    /// The name of each timetable's sheet, and a sentence with examples of its days of operation.
+    pub days_as_read: Vec<(Option<String>, String)>,
 }
 
 impl Report {
@@ -80,6 +83,7 @@ impl Report {
             confirmations: Vec::new(),
             layout: Layout::default(),
             time_modes: BTreeSet::new(),
+            days_as_read: Vec::new(),
         }
     }
 
@@ -94,11 +98,16 @@ impl Report {
         sheet.table = Err(UNCERTAIN);
     }
 
-    /// Records the number of bad rows in the sheet at `index`.
-    pub(crate) fn note_skipped_rows(&mut self, index: usize, rows: u64) {
+    /// Adds the findings about the sheet at `index`.
+    pub(crate) fn add_findings(&mut self, index: usize, name: Option<&str>, findings: Findings) {
         for sheet in self.sheets.iter_mut().filter(|it| it.index == index) {
-            sheet.counts.skipped = rows;
+            sheet.counts.skipped = findings.bad_rows;
         }
+        self.questions.extend(findings.questions);
+        self.suggestions.extend(findings.suggestions);
+        self.confirmations.extend(findings.confirmations);
+        self.time_modes.extend(findings.time_modes);
+        self.days_as_read.extend(findings.days.map(|it| (name.map(str::to_owned), it)));
     }
 
     /// Describes the sheets of a file, and completes the user's `layout` with their tables and columns.

@@ -25,7 +25,8 @@ impl Sheet<'_> {
         let is_numbered = |id| id == ColumnId::FlightNumber && self.numbers_flights();
         let missing = self.table.missing(|id| self.has(id) || is_numbered(id));
         if !missing.is_empty() {
-            let matcher = Matcher { fields: &self.fields, calendar: &self.calendar, fleet, rows };
+            let Self { fields, calendar, layout, .. } = self;
+            let matcher = Matcher { fields, calendar, fleet, layout, rows };
             let tables = TABLES.iter().filter(|it| self.could_fill(it, &matcher, missing.len()));
             let tables: Vec<Choice> = tables.map(|it| self.choice_of_table(it)).collect();
             self.ask_for_columns(&missing, &tables);

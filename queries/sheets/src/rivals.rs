@@ -109,6 +109,7 @@ fn contradicts(kind: Kind, used: &str, rival: &str) -> bool {
 fn differs(kind: Kind, one: &str, other: &str) -> bool {
     match kind {
         Kind::Airport => codes::airport(one) != codes::airport(other),
+        Kind::Carrier => codes::named_carrier(one) != codes::named_carrier(other),
         _ => one != other,
     }
 }

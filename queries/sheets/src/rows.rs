@@ -77,6 +77,8 @@ pub struct Rows {
     pub export: Export,
     /// Whether the dates of all legs are written in UTC.
     pub has_utc_dates: bool,
+    /// The first day of a timetable's earliest period, on which no flight need operate.
+    pub timetable_start: Option<i64>,
     /// The columns of a complete schedule that could have further legs, but that are ignored.
     pub discarded: Option<Discarded>,
     /// The line of each row of the sheet.
@@ -102,6 +104,7 @@ impl Rows {
             columns,
             export: Export::default(),
             has_utc_dates: true,
+            timetable_start: None,
             discarded: None,
             lines: Vec::new(),
             values: Vec::new(),

@@ -9,8 +9,10 @@ use crate::findings::quoted;
 use crate::layout::{ColumnLayout, ZONE_PLACEHOLDER, invalid};
 use crate::options::TimeMode;
 use crate::parsed::{Parsed, names};
+use crate::recognise::Recognised;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
+use crate::tables::{ColumnId, Kind};
 use crate::values::times::{Moment, TimeBase};
 use crate::values::{clock_text, offsets};
 use crate::words::Meaning;
@@ -63,6 +65,38 @@ pub(crate) fn ends_in_half_day(text: &str) -> bool {
     letters.next() == Some(b'm')
         && matches!(letters.next(), Some(b'a' | b'p'))
         && letters.next().is_none_or(|it| !it.is_ascii_alphabetic())
+}
+
+impl Recognised<'_> {
+    /// Of several columns of days, uses the one in the clock of the departures, or else one that names no clock.
+    pub(crate) fn prefer_days_in_clock_of_times(&mut self, option: Option<TimeMode>) -> Result<()> {
+        let position =
+            |id| self.fields.iter().position(|it| it.column().is_some_and(|it| it.id == id));
+        let (Some(used), Some(times)) =
+            (position(ColumnId::DaysOfOperation), position(ColumnId::DepartureTime))
+        else {
+            return Ok(());
+        };
+        let of_layout = self.layout.time_mode.as_deref().map(parse).transpose()?;
+        let base = own_base(&self.fields[times])?.or(of_layout).or(option.map(of_option));
+
+        let rank = |it: &Field<'_>| (it.meaning.base != base, it.meaning.base.is_some());
+        let (own, role) = (rank(&self.fields[used]), self.fields[used].role);
+        let is_chosen = self.fields[used].choices.column.is_some();
+        let twins = self.fields.iter_mut().filter(|field| {
+            matches!(field.role, Role::Twin(it) if it.kind == Kind::Days) && !field.is_empty()
+        });
+        if let Some(twin) = twins.min_by_key(|it| rank(it))
+            && base.is_some()
+            && !is_chosen
+            && own.1
+            && rank(twin) < own
+        {
+            let unused = std::mem::replace(&mut twin.role, role);
+            self.fields[used].role = unused;
+        }
+        Ok(())
+    }
 }
 
 impl Sheet<'_> {

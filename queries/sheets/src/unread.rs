@@ -1,6 +1,6 @@
 //! Refuses a complete schedule with an unread row that looks like a flight, because the merge would cancel that flight.
 //!
-//! One test applies to every row that the user has not excluded: titles, headings, notes, totals and skipped sheets.
+//! One test applies to every row that the user has not excluded: titles, unknown headings, notes, totals and skipped sheets.
 
 use rotabase_values::error::{Result, SqlState};
 
@@ -8,6 +8,7 @@ use crate::bad_file;
 use crate::field::Field;
 use crate::findings::quoted;
 use crate::grid::Grid;
+use crate::headings::are_headings;
 use crate::layout::{IGNORED, Layout};
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice, Question};
@@ -123,7 +124,12 @@ impl Sheet<'_> {
     /// Fails if an unread row looks like a flight. `head_rows` counts the rows up to and including the headings.
     pub(crate) fn check_unread_rows(&self, head_rows: usize) -> Result<()> {
         let flights = self.field(ColumnId::FlightNumber).filter(|_| self.table.has_legs());
+        let headings = head_rows.checked_sub(1).filter(|row| are_headings(self.grid, *row));
+        let headings = headings.map(|row| texts(self.grid, row));
         let is_flight = |row: usize| {
+            if headings.as_ref() == Some(&texts(self.grid, row)) {
+                return false;
+            }
             let is_total = self.begins_like_total(row);
             let has_number = flights.and_then(|it| codes::flight(it.value(row).text())).is_some();
             (has_number && row >= head_rows && !is_total)

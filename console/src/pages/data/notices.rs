@@ -6,10 +6,10 @@ use rotabase_database::session::{Severity, TypedNotice};
 use rotabase_database::unstable::{ExportProblem, NoticeCause};
 use rotabase_engine::schedule::{AggregateId, AircraftType, UtcTime};
 use rotabase_queries::planning::merge::FlightList;
-use rotabase_queries::types::wording::{date, first_lines, listed, utc};
+use rotabase_queries::types::wording::{and_more, date, first_lines, listed, utc};
 use rotabase_sheets::SheetCause;
 
-use crate::format::{counted, time};
+use crate::format::{Address, counted, time};
 use crate::pages::common::wording::capitalised;
 
 /// The maximum number of flights in a list.
@@ -68,6 +68,34 @@ pub(super) fn render(typed: &TypedNotice) -> Markup {
     }
 }
 
+/// Renders the legs that a partial schedule may replace, with a link to each flight's days on the page `flights`.
+pub(super) fn render_outdated(list: &FlightList, flights: &Address) -> Markup {
+    let links = list.flights().take(FLIGHTS_MAX).map(|(flight, span)| {
+        let (name, first, last) =
+            (AggregateId::Flight(*flight).to_string(), date(span.first), date(span.last));
+        let address = flights.clone().and([("flight", &name), ("from", &first), ("to", &last)]);
+        let legs = counted(span.legs, "leg");
+        (address, format!("{name}: {legs} on {}, {}", span.weekdays(), time::period(&first, &last)))
+    });
+    let more = and_more(list.flights().len().saturating_sub(FLIGHTS_MAX));
+
+    html! {
+        div.notice {
+            p { "Warning: " (outdated(list).sentence) }
+            p.detail { @for (address, text) in links { a href=(address) target="_blank" { (text) } br; } @if let Some(more) = more { (more) } }
+            p.hint { (outdated(list).advice) }
+        }
+    }
+}
+
+fn outdated(list: &FlightList) -> Text {
+    Text::of_flights("The partial schedule keeps", list, "that it may replace").advice(
+        "Cancel these legs if they no longer operate, or import the whole schedule as \
+         \"Complete schedule\". With this file, that choice would also cancel the flights that it \
+         omits.",
+    )
+}
+
 /// Like [`render`], for an export that omits only ferry flights from its period.
 pub(super) fn render_without_ferries(typed: &TypedNotice) -> Markup {
     if !matches!(NoticeCause::of(typed), Some(NoticeCause::IncompletePeriod)) {
@@ -102,6 +130,12 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
         NoticeCause::KeptOmittedLegs(list) => {
             Text::of_flights("The import keeps", list, "that the file omits").advice(hint)
         }
+        NoticeCause::KeptOutdatedLegs(list) => outdated(list),
+        NoticeCause::Boundary(lines) => Text::new(
+            "The import changes flights that may continue across the boundary of its period.",
+        )
+        .detail(lines)
+        .advice(hint),
         NoticeCause::UncheckedEdits(list) => {
             Text::of_flights("The file overwrites", list, "that planners may have edited")
                 .advice(hint)
@@ -148,6 +182,10 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
                  To protect the flights of adjacent days, export in local time. \
                  To protect the others, export without a filter.",
             )
+        }
+        NoticeCause::OmittedFerries => {
+            Text::new("The file omits the ferry flights that \"Plan season\" has added.")
+                .advice(detail)
         }
         NoticeCause::ExportReview { problems, types_without_seats } => {
             of_review(problems, types_without_seats)

@@ -14,6 +14,10 @@ pub enum NoticeCause {
     CancelledLegs(FlightList),
     /// A replacing file keeps the omitted legs that have no filing.
     KeptUnfiledLegs(FlightList),
+    /// A partial sheet keeps omitted legs that its rows probably replace.
+    KeptOutdatedLegs(FlightList),
+    /// An import changes flights that the adjacent period may have. The lines name them without ids and times.
+    Boundary(String),
     /// An ordinary sheet keeps the legs that it omits.
     KeptOmittedLegs(FlightList),
     /// An ordinary sheet changes legs that planners may have edited.
@@ -40,6 +44,8 @@ pub enum NoticeCause {
     Sheet(SheetCause),
     /// The period of an SSIM export may include legs that the file omits.
     IncompletePeriod,
+    /// The complete days of an SSIM export lack their automatic ferry flights.
+    OmittedFerries,
     /// The exported legs need a review.
     ExportReview {
         /// The problems that occur, each with examples.

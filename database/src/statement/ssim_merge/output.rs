@@ -102,12 +102,21 @@ pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
             output
                 .notice_with_cause(notice, NoticeCause::KeptUnfiledLegs(omissions.unfiled.clone()));
         }
+        if let Some(warning) = omissions.outdated_warning() {
+            let cause = NoticeCause::KeptOutdatedLegs(omissions.outdated.clone());
+            output.notice_with_cause(warning, cause);
+        }
 
         if let Some(notice) = edits_notice(&report) {
             output.notice(Severity::Notice, notice);
         }
         for warning in report.warnings {
-            output.notice(Severity::Warning, warning);
+            match report.boundary.as_ref().filter(|it| it.0 == warning) {
+                Some((_, lines)) => {
+                    output.notice_with_cause(warning, NoticeCause::Boundary(lines.clone()));
+                }
+                None => output.notice(Severity::Warning, warning),
+            }
         }
     } else if let Some(mut warning) = report.suppression_summary {
         let detail = warning.detail.get_or_insert_default();

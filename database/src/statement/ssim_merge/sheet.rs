@@ -71,7 +71,7 @@ impl CompleteFlights {
             return Ok(legs);
         };
         if !overwrite {
-            self.check_filed(&merge.survey, may_read)?;
+            self.check_filed(&merge, may_read)?;
         }
         check_neighbours(&merge.survey, may_read)?;
 
@@ -134,8 +134,10 @@ impl CompleteFlights {
     }
 
     /// Fails if the merge lacks a base for most legs. It would revert their edits, and keep the dropped flights.
-    fn check_filed(&self, survey: &SheetSurvey, may_read: bool) -> Result<()> {
-        if survey.unfiled <= survey.filed {
+    /// A partial sheet can consist of a planner's flights, so the carrier's other legs must lack a base too.
+    fn check_filed(&self, merge: &SheetMerge<'_>, may_read: bool) -> Result<()> {
+        let (survey, is_partial) = (&merge.survey, self.sheet.period.is_none());
+        if survey.unfiled <= survey.filed || (is_partial && !merge.has_unfiled_carrier()?) {
             return Ok(());
         }
 

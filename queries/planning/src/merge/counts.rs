@@ -140,6 +140,7 @@ impl ImportCounts {
             affected_edits: self.affected_edits,
             affected_count: self.affected_count,
             suppression_summary: self.warnings.suppression_summary(input),
+            boundary: self.warnings.boundary(input),
             warnings: self.warnings.into_errors(input).collect(),
             omissions: Omissions::default(),
         }

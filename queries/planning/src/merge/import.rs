@@ -151,6 +151,26 @@ impl<'a> Import<'a> {
         Ok((inputs.stored, matched))
     }
 
+    /// Returns the legs of a flight that the file would cancel if it replaced the schedule within `coverage`.
+    pub(super) fn cancelled_within(
+        &self,
+        flight: FlightId,
+        coverage: &Coverage,
+    ) -> Result<Vec<Leg>> {
+        let options =
+            MergeOptions { replace: true, coverage: coverage.clone(), ..MergeOptions::default() };
+        let before = self.snapshot.filing(flight)?;
+        let inputs =
+            self.inputs(&options, flight, &filing::dated(&before)?, self.file_legs(flight))?;
+        let merged = MergedFlight { compared: inputs.merge(), before, filing: None };
+        Ok(merged.cancelled().copied().collect())
+    }
+
+    /// Returns whether a sheet has rows of a flight.
+    pub(super) fn has_rows_of(&self, flight: FlightId) -> bool {
+        self.dated.contains_key(&flight)
+    }
+
     /// Returns whether the file can cancel stored legs of a flight by omitting it.
     pub(super) fn replaces(&self, flight: FlightId) -> bool {
         !self.is_empty && self.carriers[&flight.carrier].replace

@@ -1,11 +1,16 @@
-//! Finds the rows of a partial sheet whose meaning depends on a leg that it omits.
+//! Finds the rows of a partial sheet whose meaning depends on a leg that it omits, and the legs that it may double.
 //!
 //! An omitted leg keeps its day and its sequence, so the merge can neither replace it nor rebuild a flight around it.
 
-use rotabase_engine::schedule::Leg;
+use rotabase_engine::schedule::{AirportCode, FlightId, Leg, LegId, UtcTime};
 use rotabase_ssim::RETIMING_MICROSECONDS_MAX;
+use rotabase_values::error::Result;
+use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::filing::{FileLeg, on_day};
+use super::coverage::Coverage;
+use super::filing::{self, FileLeg, on_day};
+use super::import::Import;
+use super::omissions::FlightList;
 use super::sheet::FLIGHT_DAYS_MAX;
 use super::sheet_flight::{distance, is_scheduled};
 
@@ -19,6 +24,50 @@ pub struct OmittedNeighbour {
     pub stated: Leg,
     /// The filed leg.
     pub omitted: Leg,
+}
+
+/// The route and the departure time of a leg.
+pub(super) type Slot = ([AirportCode; 2], UtcTime);
+
+pub(super) fn slot(leg: &Leg) -> Slot {
+    ([leg.designator.departure_airport, leg.arrival_airport], leg.block.departure())
+}
+
+/// Returns the omitted legs that a partial sheet probably replaces: those of its own flights that it would cancel if
+/// it were complete within `coverage`, and those of other flights that have the slot of an `added` leg.
+pub(super) fn outdated_legs(
+    import: &Import<'_>,
+    coverage: &Coverage,
+    added: &FxHashSet<Slot>,
+) -> Result<FlightList> {
+    let mut outdated = FlightList::default();
+    for flight in import.flights()? {
+        import.cancel.check()?;
+        if import.has_rows_of(flight) {
+            import.cancelled_within(flight, coverage)?.iter().for_each(|leg| outdated.add(leg));
+        } else if !added.is_empty() {
+            for (now, filed) in with_filed_values(import, flight)? {
+                if filed.is_some_and(|it| added.contains(&slot(&it)) || added.contains(&slot(&now)))
+                {
+                    outdated.add(&now);
+                }
+            }
+        }
+    }
+    Ok(outdated)
+}
+
+/// Returns the stored legs of a flight, each with its filed values if it has any.
+pub(super) fn with_filed_values(
+    import: &Import<'_>,
+    flight: FlightId,
+) -> Result<Vec<(Leg, Option<Leg>)>> {
+    let filed = filing::dated(&import.snapshot.filing(flight)?)?;
+    let effective = filed.iter().filter(|it| it.layer().is_effective());
+    let filed: FxHashMap<LegId, Leg> = effective.map(|it| (it.leg.id, it.leg)).collect();
+
+    let stored = import.snapshot.legs_of_flight(flight)?;
+    Ok(stored.iter().map(|row| (row.leg, filed.get(&row.leg.id).copied())).collect())
 }
 
 /// Compares the filing of a flight number `before` a merge, ordered by day, with that `after` it.

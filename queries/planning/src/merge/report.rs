@@ -24,9 +24,11 @@ pub struct MergeReport {
     pub affected_count: u64,
     /// The results that a planner should review. They reveal stored legs.
     pub warnings: Vec<SqlError>,
+    /// The one of `warnings` about the boundary of the period, and its detail without ids and times.
+    pub boundary: Option<(SqlError, String)>,
     /// A substitute for `warnings` that reveals only the number of changes that ASMs suppress, if there are any.
     pub suppression_summary: Option<SqlError>,
-    /// The stored legs that the file lacks, if it replaces the schedule.
+    /// The stored legs that the file lacks, if it replaces the schedule or is a partial sheet.
     pub omissions: Omissions,
 }
 

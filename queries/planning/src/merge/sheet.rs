@@ -30,7 +30,9 @@ use super::import::{Import, MergedFlight};
 use super::known::movement;
 use super::omissions::FlightList;
 use super::options::FileOptions;
-use super::partial_sheet::{OmittedNeighbour, omitted_neighbour};
+use super::partial_sheet::{
+    OmittedNeighbour, omitted_neighbour, outdated_legs, slot, with_filed_values,
+};
 use super::report::MergeReport;
 use super::sheet_doubts::{
     other_carriers, warn_of_cut_legs, warn_of_earlier_legs, warn_of_inherited_values,
@@ -38,6 +40,7 @@ use super::sheet_doubts::{
 };
 use super::sheet_flight::{SheetFlight, SheetLeg, without_attributes};
 use super::warnings::{Input, LegWarnings};
+use crate::season::is_automatic;
 
 /// The maximum number of days between a flight's day of origin and the departure of its last leg.
 pub(super) const FLIGHT_DAYS_MAX: i32 = 2;
@@ -50,6 +53,8 @@ pub struct CompleteSheet {
     pub period: Option<(i32, i32)>,
     /// Whether these are UTC dates. Otherwise they are days of origin.
     pub utc: bool,
+    /// The first day of the earliest period, if the file has a timetable.
+    pub timetable_start: Option<i32>,
     /// Whether a sheet has the headings of an export, and so probably contains planners' edits.
     pub has_export_headings: bool,
     /// Returns the id that an ordinary sheet gives to a new leg.
@@ -79,8 +84,9 @@ pub struct SheetMerge<'a> {
     period: Period,
     ordinary_id: fn(&FlightDesignator) -> LegId,
     carriers: BTreeSet<Carrier>,
-    /// The earliest date of the sheet's flights, in the period's time mode.
-    first_date: i32,
+    /// The dates of the sheet's flights, in the period's time mode.
+    dates: BTreeSet<i32>,
+    timetable_start: Option<i32>,
     /// The warnings about the values that rows take from stored legs.
     inherited: LegWarnings,
     /// The facts that a caller checks before it merges the sheet.
@@ -115,7 +121,8 @@ impl<'a> SheetMerge<'a> {
             period,
             ordinary_id: sheet.ordinary_id,
             carriers,
-            first_date: i32::MAX,
+            dates: BTreeSet::new(),
+            timetable_start: sheet.timetable_start,
             inherited: LegWarnings::default(),
             survey: SheetSurvey::default(),
         };
@@ -147,7 +154,7 @@ impl<'a> SheetMerge<'a> {
             }
 
             leg.record = row.line;
-            self.first_date = self.first_date.min(self.period.date_of(&leg.leg));
+            self.dates.insert(if self.period.utc { date.utc } else { date.day });
             self.survey.legs += 1;
             if !self.period.includes(date) {
                 self.survey.outside.add(&leg.leg);
@@ -230,11 +237,14 @@ impl<'a> SheetMerge<'a> {
         output: &mut dyn MergeSink,
         check_cancelled: &dyn Fn(&Leg) -> Result<()>,
     ) -> Result<MergeReport> {
-        let mut doubts = LegWarnings::default();
+        let (mut doubts, mut added) = (LegWarnings::default(), FxHashSet::default());
+        let first_date = self.dates.first().copied().unwrap_or(i32::MAX);
+        let is_partial = self.period.complete_days.is_none();
         let mut inspect = |flight: FlightId, merged: &MergedFlight| {
             merged.cancelled().try_for_each(check_cancelled)?;
+            added.extend(merged.scheduled().filter(|_| is_partial).map(slot));
             warn_of_cut_legs(self.period, merged, &mut doubts);
-            warn_of_earlier_legs(self.period, self.first_date, merged, &mut doubts);
+            warn_of_earlier_legs(self.period, first_date, merged, &mut doubts);
             warn_of_new_legs(self.import.snapshot, self.period, flight, merged, &mut doubts)
         };
 
@@ -242,7 +252,39 @@ impl<'a> SheetMerge<'a> {
             merge_flights(&self.import, self.survey.legs, threads, output, &mut inspect)?;
         doubts.add(self.inherited.clone());
         report.warnings.splice(0..0, doubts.into_errors(Input::File));
+        if is_partial && !self.import.is_empty {
+            let coverage = self.implied_coverage(first_date);
+            report.omissions.outdated = outdated_legs(&self.import, &coverage, &added)?;
+        }
         Ok(report)
+    }
+
+    /// Returns the dates for which a partial sheet seems to have all legs of its flights. A timetable has no last one,
+    /// because all its periods may have been shortened.
+    fn implied_coverage(&self, first_date: i32) -> Coverage {
+        let dates = match self.timetable_start {
+            Some(start) => (start.min(first_date), self.period.to),
+            None => (first_date, self.dates.last().copied().unwrap_or(first_date)),
+        };
+        let utc = self.period.utc;
+        let periods = vec![Period::complete(dates, utc)];
+        Coverage { periods, utc, is_partial_outside: true, ..Coverage::default() }
+    }
+
+    /// Returns whether most of a carrier's stored legs on the sheet's dates have no filing. Automatic ferry flights do
+    /// not count.
+    pub fn has_unfiled_carrier(&self) -> Result<bool> {
+        let mut surplus: BTreeMap<Carrier, i64> = BTreeMap::new();
+        for flight in self.import.flights()? {
+            self.import.cancel.check()?;
+            for (leg, filed) in with_filed_values(&self.import, flight)? {
+                if self.dates.contains(&self.period.date_of(&leg)) && !is_automatic(&leg) {
+                    *surplus.entry(flight.carrier).or_default() +=
+                        if filed.is_some() { -1 } else { 1 };
+                }
+            }
+        }
+        Ok(surplus.values().any(|unfiled| *unfiled > 0))
     }
 
     /// Returns the carriers that have filed legs in the period, but no row in the sheet.

@@ -157,8 +157,9 @@ impl LegWarning {
         }
     }
 
+    /// Names stored legs with `describe`, and those of the input with `without_id`.
     #[expect(clippy::too_many_lines, reason = "one short arm for each warning")]
-    fn line(&self) -> String {
+    fn line(&self, describe: fn(&Leg) -> String, without_id: fn(&Leg) -> String) -> String {
         let (leg, result) = match self {
             Self::CancellationSkipped { now, filed } => {
                 (now, format!("stays, although the file cancels {}", former(now, filed)))
@@ -314,13 +315,15 @@ impl Topic {
                  RPL message with the leg's own values.",
             ),
             Self::Boundary if input == Input::Messages => (
-                "flights may have been retimed across the boundary of the messages' periods",
-                "Check these legs, or undo the import \
+                "the messages change flights that may continue across the boundary of their periods",
+                "A cancellation matters only if the adjacent period has the flight, as after a \
+                 retiming. If so, undo the import \
                  and apply the messages for the old and the new dates together.",
             ),
             Self::Boundary => (
-                "flights may have been retimed across the boundary of the file's period",
-                "Check these legs, or undo the import \
+                "the file changes flights that may continue across the boundary of its period",
+                "A cancellation matters only if the adjacent period has the flight, as after a \
+                 retiming. If so, undo the import \
                  and load a file that covers the dates on both sides of the boundary.",
             ),
             Self::Deletion => (
@@ -396,26 +399,36 @@ impl Topic {
     }
 }
 
-/// The first lines of each topic, and the number of all its lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct LegWarnings(BTreeMap<Topic, (Vec<String>, usize)>);
+pub(super) struct LegWarnings {
+    /// The first lines of each topic, and the number of all its lines.
+    topics: BTreeMap<Topic, (Vec<String>, usize)>,
+    /// The first lines about the boundary, without ids and times.
+    brief_lines: Vec<String>,
+}
 
 impl LegWarnings {
     pub(super) fn push(&mut self, warning: &LegWarning) {
-        let (lines, count) = self.0.entry(warning.topic()).or_default();
+        let (lines, count) = self.topics.entry(warning.topic()).or_default();
         *count += 1;
         if lines.len() < warning.topic().lines_max() {
-            lines.push(warning.line());
+            lines.push(warning.line(describe, without_id));
+            if warning.topic() == Topic::Boundary {
+                let label = |leg: &Leg| leg.label().to_string();
+                self.brief_lines.push(warning.line(label, label));
+            }
         }
     }
 
     pub(super) fn concern_boundary(&self) -> bool {
-        self.0.contains_key(&Topic::Boundary)
+        self.topics.contains_key(&Topic::Boundary)
     }
 
     pub(super) fn add(&mut self, other: Self) {
-        for (topic, (more_lines, more)) in other.0 {
-            let (lines, count) = self.0.entry(topic).or_default();
+        self.brief_lines.extend(other.brief_lines);
+        self.brief_lines.truncate(LINES_MAX);
+        for (topic, (more_lines, more)) in other.topics {
+            let (lines, count) = self.topics.entry(topic).or_default();
             *count += more;
             lines.extend(more_lines);
             lines.truncate(topic.lines_max());
@@ -424,14 +437,22 @@ impl LegWarnings {
 
     /// Returns the warning about the changes that ASMs suppress, with their number in place of their lines.
     pub(super) fn suppression_summary(&self, input: Input) -> Option<SqlError> {
-        let (_, count) = self.0.get(&Topic::Precedence)?;
+        let (_, count) = self.topics.get(&Topic::Precedence)?;
         let changes = counted(count, "change is", "changes are");
         Some(Topic::Precedence.warning(input).with_detail(format!("{changes} suppressed.")))
     }
 
+    /// Returns the warning about the boundary, and its detail without ids and times.
+    pub(super) fn boundary(&self, input: Input) -> Option<(SqlError, String)> {
+        let (lines, count) = self.topics.get(&Topic::Boundary)?;
+        let warning =
+            Topic::Boundary.warning(input).with_detail(first_lines(lines.clone(), *count));
+        Some((warning, first_lines(self.brief_lines.clone(), *count)))
+    }
+
     /// Returns one warning per topic.
     pub(super) fn into_errors(self, input: Input) -> impl Iterator<Item = SqlError> {
-        let topics = self.0.into_iter();
+        let topics = self.topics.into_iter();
         topics.map(move |(topic, (lines, count))| {
             topic.warning(input).with_detail(first_lines(lines, count))
         })

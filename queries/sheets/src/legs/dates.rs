@@ -9,7 +9,7 @@ use crate::layout::ColumnLayout;
 use crate::parsed::Parsed;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
-use crate::tables::ColumnId;
+use crate::tables::{ColumnId, TableId};
 use crate::values::dates::{Calendar, date_text, month, weekday};
 use crate::values::times::{Moment, moment};
 use crate::values::whole_number;
@@ -148,6 +148,13 @@ impl<'s> Dates<'s> {
             }),
             _ => {}
         }
+    }
+
+    /// Returns the first day of a timetable's earliest period.
+    pub(super) fn timetable_start(&self) -> Option<i64> {
+        let is_given = self.is_given && self.sheet.table.id == TableId::Timetable;
+        let periods = self.first.values.iter().flatten().map(|(first, _)| *first);
+        periods.min().or(self.sheet.calendar.period.filter(|_| is_given).map(|(first, _)| first))
     }
 
     /// Returns the first row whose period has no end.

@@ -3,6 +3,7 @@
 mod cell_dates;
 mod checks;
 mod dates;
+mod day_reports;
 mod discarded;
 mod fitting_mode;
 mod further;
@@ -70,6 +71,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     let mut checks = Checks::new(sheet, &times, &dates)?;
     let mut rows = Rows::new(sheet.table, LEG_COLUMNS.into_iter().chain(plain.ids()).collect());
     rows.has_suffixes = flights.have_suffixes() || !sheet.has(ColumnId::Id);
+    rows.timetable_start = dates.timetable_start();
     sheet.ask_zones(times.missing_zones());
     if sheet.findings.borrow().has_open_questions() {
         return Ok(rows);

@@ -7,7 +7,7 @@ use rotabase_values::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
 use rotabase_values::error::{Result, bail};
 
 use super::dates::date;
-use super::{cell_dates, fitting_mode};
+use super::{cell_dates, fitting_mode, weekdays};
 use crate::Known;
 use crate::grid::CellKind;
 use crate::parsed::Parsed;
@@ -129,6 +129,8 @@ pub(super) struct TimeColumns<'s> {
     pub(super) zones: Zones,
     /// The clock of the row's date, if it need not be that of the departure.
     pub(super) date_base: Option<TimeBase>,
+    /// Whether only the heading of the days names that clock.
+    is_base_of_days: bool,
     /// Whether the row's date is the day of origin.
     pub(super) is_origin: bool,
     has_ids: bool,
@@ -170,6 +172,9 @@ impl<'s> TimeColumns<'s> {
         let dated = sheet.field(ColumnId::DayOfOrigin).or(sheet.field(ColumnId::PeriodFrom));
         let is_origin =
             dated.is_some_and(|it| folded(it.heading) == folded(ColumnId::DayOfOrigin.name()));
+        let of_dates = dated.map(own_base).transpose()?.flatten();
+        let of_dates = of_dates.or(is_origin.then_some(TimeBase::Local));
+        let of_days = weekdays::own_base(sheet, of_dates.as_ref())?;
         warn_of_actual_times(sheet, &times);
         Ok(Self {
             sheet,
@@ -190,11 +195,8 @@ impl<'s> TimeColumns<'s> {
                 &OFFSETS,
             )?,
             zones,
-            date_base: dated
-                .map(own_base)
-                .transpose()?
-                .flatten()
-                .or(is_origin.then_some(TimeBase::Local)),
+            is_base_of_days: of_days.is_some() && of_days != of_dates,
+            date_base: of_days.or(of_dates),
             is_origin,
             has_ids: sheet.has(ColumnId::Id),
         })
@@ -226,7 +228,8 @@ impl<'s> TimeColumns<'s> {
                 && moment.date.is_none()
                 && moment.days.is_none()
                 && self.days[0].field.is_none()
-                && self.date_base == Some(TimeBase::Local);
+                && self.date_base == Some(TimeBase::Local)
+                && !self.is_base_of_days;
             // Earlier releases took the day of origin at such an airport as a date in UTC.
             if is_local || has_local_date && !(self.is_origin && self.sheet.options.assumes_answers)
             {

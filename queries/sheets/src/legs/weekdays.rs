@@ -4,14 +4,19 @@ use std::collections::BTreeMap;
 
 use rotabase_values::error::{Result, SqlState};
 
+use super::day_reports;
 use crate::field::{Distinct, Field, Role};
 use crate::findings::quoted;
 use crate::layout::{ColumnLayout, IGNORED, Layout, invalid};
 use crate::notation::MIXED;
 use crate::parsed::Parsed;
 use crate::sheet::{First, Sheet};
-use crate::tables::{ColumnId, WEEKDAY_COLUMNS};
-use crate::values::days::{DAYS, EVERY_DAY, LANGUAGES, day_named, days_text, is_doubtful, mark};
+use crate::tables::{ColumnId, TableId, WEEKDAY_COLUMNS};
+use crate::time_modes;
+use crate::values::days::{
+    DAYS, EVERY_DAY, LANGUAGES, day_named, days_text, in_timetable, is_doubtful, mark,
+};
+use crate::values::times::TimeBase;
 use crate::values::whole_number;
 
 pub(super) enum Weekdays<'s> {
@@ -28,22 +33,23 @@ impl<'s> Weekdays<'s> {
         if !has_periods {
             return Ok(Self::Fixed(EVERY_DAY));
         }
-        let marks = WEEKDAY_COLUMNS.iter().filter(|id| sheet.has(**id)).count();
-        if marks == WEEKDAY_COLUMNS.len() || marks > 0 && !sheet.has(ColumnId::DaysOfOperation) {
-            return Ok(Self::Marked(Box::new(read_marks(sheet))));
+
+        let weekdays = Self::of_timetable(sheet)?;
+        day_reports::state_days(sheet, &weekdays);
+        day_reports::warn_of_restrictions(sheet);
+        Ok(weekdays)
+    }
+
+    fn of_timetable(sheet: &'s Sheet<'s>) -> Result<Self> {
+        if let Some(field) = list_of_days(sheet) {
+            return read_list(sheet, field).map(Self::Listed);
         }
-        if let Some(field) = sheet.field(ColumnId::DaysOfOperation) {
-            check_numbering(sheet, field);
-            let [days] = sheet.parse_together([ColumnId::DaysOfOperation], &DAYS)?;
-            for value in field.texts().filter(|it| is_doubtful(it.text())) {
-                if let Some(read) = days.valid(value.row) {
-                    days.doubt(value.row, || doubt_of(value.text(), *read));
-                }
-            }
-            return Ok(Self::Listed(days));
+        if WEEKDAY_COLUMNS.iter().any(|id| sheet.has(*id)) {
+            return Ok(Self::Marked(Box::new(read_marks(sheet))));
         }
         if let Some(text) = &sheet.layout.days {
             let days = (DAYS.plain)(text, &sheet.calendar)
+                .or_else(|| in_timetable(text, MIXED, &sheet.calendar))
                 .or_else(|| DAYS.read_as(MIXED, text, &sheet.calendar))
                 .ok_or_else(|| invalid(&format!("{} is not {}", quoted(text), DAYS.expected)))?;
             if is_doubtful(text) {
@@ -55,6 +61,7 @@ impl<'s> Weekdays<'s> {
             sheet.choice(text, Layout { days: Some(days.to_owned()), ..Layout::default() })
         };
         let daily = on("The flights operate on every day of their periods", "daily");
+        let marks = day_reports::offer_unused_marks(sheet);
         if let Some(name) =
             sheet.name.filter(|it| it.len() > 2 && (DAYS.plain)(it, &sheet.calendar).is_some())
         {
@@ -65,7 +72,8 @@ impl<'s> Weekdays<'s> {
             sheet.field(ColumnId::PeriodFrom).filter(|_| !sheet.rows.is_empty())
         {
             let text = format!("a timetable needs the column Days beside {}", field.name());
-            sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, vec![daily], First::NotCustomary);
+            let choices = marks.into_iter().chain([daily]).collect();
+            sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::NotCustomary);
         } else if sheet.calendar.period.is_some_and(|(first, last)| first < last) {
             check_daily(sheet);
         }
@@ -81,6 +89,55 @@ impl<'s> Weekdays<'s> {
             }),
         }
     }
+}
+
+/// Returns the column Days, unless each weekday has a column of marks.
+fn list_of_days<'s>(sheet: &'s Sheet<'_>) -> Option<&'s Field<'s>> {
+    let has_marks = WEEKDAY_COLUMNS.iter().all(|id| sheet.has(*id));
+    sheet.field(ColumnId::DaysOfOperation).filter(|_| !has_marks)
+}
+
+/// Returns the clock that the days of a timetable have by their heading or layout. It overrules that of the `dates`.
+pub(super) fn own_base(sheet: &Sheet<'_>, dates: Option<&TimeBase>) -> Result<Option<TimeBase>> {
+    let field = list_of_days(sheet).filter(|_| sheet.table.id == TableId::Timetable);
+    let Some(field) = field else { return Ok(None) };
+    let Some(base) = time_modes::own_base(field)? else { return Ok(None) };
+
+    let (name, title) = (field.name(), base.title());
+    sheet.state_reading(format!("The days in {name} and their periods are in {title}."));
+    if dates.is_some_and(|it| *it != base) {
+        sheet.doubt(|| {
+            format!("the periods were read in {title}, as {name} is, despite their heading")
+        });
+    }
+    Ok(Some(base))
+}
+
+fn read_list<'s>(sheet: &'s Sheet<'s>, field: &'s Field<'s>) -> Result<Parsed<'s, u8>> {
+    check_numbering(sheet, field);
+    let [mut days] = sheet.parse_together([ColumnId::DaysOfOperation], &DAYS)?;
+    let notation = field.choices.notation.as_deref();
+
+    for value in field.texts() {
+        let (text, id) = (value.text(), field.id(value.row));
+        let respelled = in_timetable(text, notation.unwrap_or(MIXED), &sheet.calendar);
+        days.values[id] = respelled.or(days.values[id]);
+        let Some(read) = days.values[id] else { continue };
+
+        if is_doubtful(text) {
+            days.doubt(value.row, || doubt_of(text, read));
+        }
+        let count = text
+            .split_once('/')
+            .filter(|(count, week)| count.trim().len() == 1 && week.trim() == "7");
+        if count.is_some() && notation.is_none() && field.meaning.has("frequency") {
+            let (text, read) = (quoted(text), days_text(read));
+            days.doubt(value.row, || {
+                format!("{text} was read as {read}, but can be a number of days per week")
+            });
+        }
+    }
+    Ok(days)
 }
 
 fn doubt_of(text: &str, days: u8) -> String {
@@ -154,7 +211,10 @@ fn check_numbering(sheet: &Sheet<'_>, field: &Field<'_>) {
         None if is_count => format!("{} can have weekdays or numbers of flights", field.name()),
         None => return,
     };
-    let read = |name, text| DAYS.read_as(name, text, &sheet.calendar);
+    let read = |name, text| {
+        in_timetable(text, name, &sheet.calendar)
+            .or_else(|| DAYS.read_as(name, text, &sheet.calendar))
+    };
     let notations = DAYS.all.iter().filter(|notation| {
         (legend.is_some() || notation.name == "digits")
             && cells().all(|it| read(notation.name, it.text()).is_some())
@@ -196,6 +256,11 @@ impl Mark {
             None => None,
         }
     }
+}
+
+/// Returns whether a text can stand in the column of a weekday.
+pub(super) fn is_mark(text: &str, day: usize) -> bool {
+    Mark::parse(text, day).is_some()
 }
 
 /// Reads the seven columns of marks together.

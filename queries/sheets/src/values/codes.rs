@@ -65,6 +65,15 @@ pub(crate) fn carrier(text: &str) -> Option<Carrier> {
     text.parse().ok().filter(|_| !is_digits(text))
 }
 
+/// Parses an airline's code, or its IATA code beside its name, as in `RB : Rota Air` or `Rota Air (RB)`. A name such as
+/// `BA CityFlyer` can begin like the code of another airline, so a sign must set the code off.
+pub(crate) fn named_carrier(text: &str) -> Option<Carrier> {
+    let is_code = |it: &&str| it.len() == 2 && !it.contains(char::is_lowercase);
+    let parts = text.split([':', '(', ')', '–']).flat_map(|it| it.split(" - "));
+    let mut found = parts.map(str::trim).filter(is_code).filter_map(carrier);
+    carrier(text).or_else(|| found.next().filter(|_| found.next().is_none()))
+}
+
 /// Parses an IATA code, or an ICAO code in the bundled list. `Rome` is not an ICAO code.
 fn code(text: &str) -> Option<AirportCode> {
     let is_one_case = !text.contains(char::is_lowercase) || !text.contains(char::is_uppercase);
@@ -173,6 +182,16 @@ mod tests {
         ] {
             let flight = (FLIGHTS.plain)(text, &Calendar::default()).or_else(|| designator(text));
             assert_eq!(flight.as_ref().map(FLIGHTS.show).unwrap_or_default(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_carrier_is_found_beside_its_name() {
+        for text in ["rb", "RB : Rota Air", "RB - Rota Air", "Rota Air (RB)"] {
+            assert_eq!(named_carrier(text), "RB".parse().ok(), "{text}");
+        }
+        for text in ["Rota Air", "BA CityFlyer", "KLM - Royal Dutch", "RB (LH)", "10:30"] {
+            assert_eq!(named_carrier(text), None, "{text}");
         }
     }
 

@@ -88,9 +88,10 @@ pub(super) fn parse(text: &str, names: &Names) -> Option<NamedDays> {
     let is_positional =
         |first: &usize| words.is_packed_week(*first) || is_separated_week(text, names, *first);
     if FIRST_DAYS.iter().any(is_positional) {
-        // `Mo-WeTh` can also have a range.
+        // `Mo-WeTh` can also have a range, and `Mon....Sat.` an ellipsis between abbreviations.
         let signs: String = words.gaps.concat();
-        let is_doubtful = signs.chars().count() == 1 && words.days.len() < 6;
+        let is_doubtful =
+            (signs.chars().count() == 1 && words.days.len() < 6) || words.gaps == ["", "....", "."];
         return Some(NamedDays { days: words.listed(), is_doubtful });
     }
     words.with_ranges()
@@ -309,6 +310,7 @@ mod tests {
         assert_all(&["Mo......Fr", "Mon.........Fri", "Mo .. .. .. Fr"], Some("Mon Fri"));
         assert_all(&["Mo....Do"], Some("Mon Thu?"));
         assert_all(&["Mo..We"], Some("Mon Wed?"));
+        assert_all(&["Mon....Sat."], Some("Mon Sat?"));
         assert_all(&["Mon...Wed"], Some("Mon Tue Wed?"));
         assert_all(&["Mo.Di...Do.Fr."], Some("Mon Tue Thu Fri?"));
         assert_all(&["Mon...Sat"], Some("Mon Tue Wed Thu Fri Sat"));

@@ -2,6 +2,7 @@
 
 use super::{day_names, is_digits, whole_number};
 use crate::notation::{Notations, Reading, fallback, likely_if, notation};
+use crate::values::dates::Calendar;
 use crate::words::folded;
 
 pub(crate) const EVERY_DAY: u8 = 0x7f;
@@ -76,6 +77,45 @@ pub(crate) fn days_text(days: u8) -> String {
         .map(|(_, name)| name)
         .collect::<Vec<_>>()
         .join(" ")
+}
+
+/// Parses the spellings that only the days of a timetable can have, such as `Daily except Sat`, with digits in a
+/// `notation`. They are not among [`DAYS`], because any other column with such values would then raise a question.
+pub(crate) fn in_timetable(text: &str, notation: &str, calendar: &Calendar) -> Option<u8> {
+    const EXCEPT: &str = "except";
+    let read = |text: &str| {
+        let days = (DAYS.plain)(text, calendar).or_else(|| DAYS.read_as(notation, text, calendar));
+        days.filter(|_| !is_doubtful(text))
+    };
+    let Some(at) = text.to_ascii_lowercase().find(EXCEPT) else { return read(&respelled(text)?) };
+
+    let [all, excepted] = [&text[..at], &text[at + EXCEPT.len()..]]
+        .map(|it| it.trim_matches([' ', ',', ':', '(', ')']));
+    let read = |text: &str| read(&respelled(text).unwrap_or_else(|| text.to_owned()));
+    let all = if all.is_empty() { EVERY_DAY } else { read(all)? };
+    Some(all & !read(excepted)?).filter(|days| *days != 0)
+}
+
+/// Rewrites `M-F`, `Mon thru Fri`, `1-2-3-4-5`, `1 - 3 - 5 - -` and `1234…` as [`DAYS`] has them.
+fn respelled(text: &str) -> Option<String> {
+    let is_thru = |word: &str| ["thru", "through"].iter().any(|it| it.eq_ignore_ascii_case(word));
+    let words: Vec<&str> =
+        text.split_whitespace().map(|it| if is_thru(it) { "to" } else { it }).collect();
+    let packed = words.concat().replace('–', "-");
+    let mut digits = packed.split('-');
+
+    if matches!(packed.to_ascii_lowercase().as_str(), "m-f" | "mtof") {
+        Some("Mon-Fri".to_owned())
+    } else if digits.clone().count() > 2 && digits.all(|it| it.len() == 1 && is_digits(it)) {
+        Some(packed.replace('-', ","))
+    } else if words.len() == 7 && packed.len() == 7 && packed.contains('-') {
+        Some(packed)
+    } else if text.contains('…') {
+        // A spreadsheet replaces three full stops as they are typed.
+        Some(text.replace('…', "...")).filter(|it| it.len() == 7)
+    } else {
+        text.split_whitespace().any(is_thru).then(|| words.join(" "))
+    }
 }
 
 /// Returns the only day whose name begins with `word`.
@@ -179,7 +219,6 @@ pub(crate) fn mark(text: &str, day: usize) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::values::dates::Calendar;
 
     fn read(cells: &[&str]) -> String {
         let calendar = Calendar::default();
@@ -218,6 +257,32 @@ mod tests {
         assert_eq!(read(&["30500"]), "Wed Fri");
         for text in ["8", "weekly", "1-3-5", ".......", "1223"] {
             assert_eq!(read(&[text]), "", "{text}");
+        }
+    }
+
+    #[test]
+    fn a_timetable_has_further_spellings() {
+        let read = |text, notation| in_timetable(text, notation, &Calendar::default());
+        for text in [
+            "M-F",
+            "m – f",
+            "M thru F",
+            "Mon THRU Fri",
+            "1 through 5",
+            "1-2-3-4-5",
+            "1 2 3 4 5 - -",
+            "Daily except Sat, Sun",
+            "daily (except 6-7)",
+            "Except SaSu",
+            "Mon thru Sat, except Sat",
+        ] {
+            assert_eq!(read(text, "digits"), Some(0b001_1111), "{text}");
+        }
+        assert_eq!(read("1…5..", "digits"), Some(0b001_0001));
+        assert_eq!(read("1 2 3 - 5 6 7", "digits"), Some(0b111_0111));
+        assert_eq!(read("2-3-4", "sunday_1"), Some(0b000_0111));
+        for text in ["1…5", "M-W", "1-2-2", "except daily", "except 6 Sep", "except Mon÷Fri"] {
+            assert_eq!(read(text, "digits"), None, "{text}");
         }
     }
 

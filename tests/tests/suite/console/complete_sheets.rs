@@ -228,7 +228,7 @@ fn the_default_mode_depends_on_the_legs_of_the_files_carriers_and_dates() {
         (sheet(&[2]).replace("RB", "LH"), Some("complete")),
         (sheet(&[3]), Some("complete")),
         (sheet(&[3, 5]), None),
-        (assigned, None),
+        (assigned, Some("first_version")),
         (export(&client, "legs.csv").body, None),
         (export(&client, "timetable.csv").body, None),
     ] {
@@ -296,4 +296,117 @@ fn skipped_legs_and_questions_have_readable_dates() {
         b"Registration,Start,End,Airport\nD-A,2027-11-02 20:00:00.000,2027-11-03 02:00:00.000,FRA";
     let page = on_page(&client, "ask=true", check);
     assert!(page.contains("2027-11-02 20:00&quot; in line 2"), "{page}");
+}
+
+#[test]
+fn a_preview_has_the_days_as_read_and_links_to_the_legs_that_a_partial_schedule_keeps() {
+    let (_server, client) = empty();
+    let timetable = |days: &str| {
+        format!(
+            "Flight,From,To,STD (UTC),STA (UTC),Period,Days\nRB1,FRA,MUC,08:00,09:00,2027-11-01/2027-11-07,{days}"
+        )
+    };
+    assert_eq!(upload(&client, COMPLETE, timetable("1...5..").as_bytes()).status, 200);
+
+    let page = on_page(&client, "preview=true&partial=true", timetable(".2..5..").as_bytes());
+    let visible = page.split("How the file was read").next().unwrap();
+    for expected in
+        ["&quot;.2..5..&quot; as Tue, Fri", "keeps 1 leg that it may", "RB1: 1 leg on Mon"]
+    {
+        assert!(visible.contains(expected), "{expected}: {page}");
+    }
+    let link = page.split('"').find(|it| it.starts_with("/flights?")).expect(&page);
+    client.open(&link.replace("&amp;", "&")).shows(&["RB1", "FRA"]);
+}
+
+#[test]
+fn the_warning_about_a_boundary_has_no_ids_and_no_claim_of_a_retiming() {
+    let (server, client) = empty();
+    let first = sheet(&[1]) + "RB9,2027-11-07,FRA,MUC,22:50,23:50";
+    assert_eq!(upload(&client, COMPLETE, first.as_bytes()).status, 200);
+    asked(&server, "UPDATE legs SET aircraft_type = '321' WHERE flight_number = 9");
+
+    let page = on_page(&client, &format!("preview=true&{COMPLETE}"), sheet(&[1]).as_bytes());
+    for expected in ["RB9/07NOV27 FRA-MUC is cancelled, and", "matters only if the adjacent period"]
+    {
+        assert!(page.contains(expected), "{expected}: {page}");
+    }
+}
+
+const ASSIGNED: &str = "Flight,Date,From,To,STD (local),STA (local),Registration
+RB1,2027-11-01,FRA,MUC,08:00,09:00,D-RBAA
+RB2,2027-11-01,MUC,FRA,10:00,11:00,D-RBAA
+";
+
+/// Counts the assigned legs, the filed ones and the changes.
+const FILED: &str = "SELECT (SELECT count(*) FROM airplane_legs), (SELECT count(*) FROM filed_legs), (SELECT count(*) FROM changes)";
+
+#[test]
+fn the_form_files_a_first_sheet_with_registrations_if_it_can_be_a_baseline() {
+    for (file, expected) in
+        [(ASSIGNED.to_owned(), "2|2|1"), (format!("{ASSIGNED}RB3 FRA-MUC 12:00 13:00\n"), "2|0|1")]
+    {
+        let (server, _client) = empty();
+        let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
+        browser.press("Data");
+        choose(&browser, &directory, "first.csv", &file);
+        assert_eq!(mode(&browser), "");
+        browser.click("#decision:not([hidden]) #accept");
+        browser.wait("location.pathname === '/'");
+        assert_eq!(asked(&server, FILED), expected);
+    }
+}
+
+#[test]
+fn a_first_version_is_filed_only_on_request_and_never_beside_other_legs() {
+    const FIRST: &str = "first_version=2027-11-01/2027-11-07";
+    let (server, client) = empty();
+    on_page(&client, "", ASSIGNED.as_bytes());
+    assert_eq!(asked(&server, FILED), "2|0|1");
+
+    let other = ASSIGNED.replace("RB1,", "RB3,").replace("RB2,", "RB4,").replace("11-01", "11-02");
+    let page = on_page(&client, FIRST, other.as_bytes());
+    assert!(page.contains("other legs than the file"), "{page}");
+    assert_eq!(asked(&server, FILED), "2|0|1");
+
+    let page = on_page(&client, "first_version=2027-11-02/2027-11-02", other.as_bytes());
+    assert!(page.contains("first version") && !page.contains("ignores"), "{page}");
+    assert_eq!(asked(&server, FILED), "4|2|2");
+}
+
+#[test]
+fn an_export_without_automatic_ferry_flights_has_complete_days() {
+    let (server, client) = empty();
+    let file =
+        sheet(&[1, 2, 3]).replace("STA (local)", "STA (local),Type").replace("09:00", "09:00,320");
+    assert_eq!(upload(&client, COMPLETE, file.as_bytes()).status, 200);
+    asked(&server, "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320')");
+    asked(&server, "CALL plan_season(ferry_cost => 40)");
+    let legs = || asked(&server, "SELECT * FROM legs ORDER BY id");
+    let before = legs();
+
+    let exported =
+        |clauses: &str| server.psql_with(&["-qAt"], &format!("COPY ssim TO STDOUT {clauses};"));
+    let reload = |text: &str| {
+        assert_eq!(upload(&client, "replace=true", text.as_bytes()).status, 200);
+    };
+    for clauses in [
+        "WHERE service_type <> 'P'",
+        "(TIME_MODE utc) WHERE service_type = 'J' AND day_of_origin BETWEEN '2027-11-01' AND '2027-11-03'",
+    ] {
+        let output = exported(clauses);
+        assert!(!output.out.contains("INCOMPLETE"), "{output:?}");
+        assert_eq!(output.out.lines().filter(|it| it.starts_with('2')).count(), 1, "{output:?}");
+        assert!(output.err.contains("may cancel such flights"), "{output:?}");
+        reload(&output.out);
+        assert_eq!(legs(), before);
+    }
+    assert!(exported("WHERE departure_airport = 'FRA'").out.contains("INCOMPLETE"));
+
+    // This files the ferry flights, so a later file could cancel them.
+    reload(&exported("").out);
+    let output = exported("WHERE service_type <> 'P'");
+    assert!(output.out.contains("INCOMPLETE"), "{output:?}");
+    reload(&output.out);
+    assert_eq!(legs(), before);
 }

@@ -29,9 +29,9 @@ use serde::Deserialize;
 use self::flights::Flights;
 use self::mode::DefaultMode;
 use crate::changes::{
-    Applied, BreachChanges, Departed, Detail, EditBase, Effects, Ending, IMPORT_NOTE, Overruled,
-    Transaction, ViolationSeries, describe_save, overruled_by_transaction, preview_or_save,
-    record_failure, scenarios,
+    Applied, BEGIN_SNAPSHOT, BreachChanges, Departed, Detail, EditBase, Effects, Ending,
+    IMPORT_NOTE, Overruled, Transaction, ViolationSeries, describe_save, overruled_by_transaction,
+    preview_or_save, record_failure, scenarios,
 };
 use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
@@ -60,6 +60,8 @@ pub(super) struct FormParams {
     file: Option<String>,
     /// Whether a preview also reports the default of "Import as", because the user has not chosen yet.
     default_mode: bool,
+    /// The period for which an ordinary import also files its rows as a baseline.
+    first_version: Option<String>,
 }
 
 /// The changes that an import would make.
@@ -108,7 +110,8 @@ pub(super) async fn answer(
         };
         Part { status: refusal.status, ..part }
     };
-    let (upload, _request) = match Upload::open(&options, body).await {
+    let baseline = form.first_version.as_deref().map(|period| options.as_baseline(period));
+    let (upload, _request) = match Upload::open(&options, baseline.as_ref(), body).await {
         Ok(opened) => opened,
         Err(error) => return fail(&error.into(), None).respond(None, None),
     };
@@ -241,7 +244,8 @@ async fn load(
     let is_first = !is_preview && request.has_no_legs().await.unwrap_or(false);
     let seen = form.seen.filter(|_| !is_preview);
     let carriers = (is_preview || seen.is_some()).then_some(form.carriers);
-    let transaction = Transaction { begin: None, settings, is_preview, seen };
+    let begin = upload.has_baseline().then_some(BEGIN_SNAPSHOT);
+    let transaction = Transaction { begin, settings, is_preview, seen };
     let result =
         preview_or_save(request, transaction, |session| Box::pin(apply(session, upload, carriers)))
             .await?;
@@ -278,8 +282,12 @@ async fn apply(
     carriers: Option<String>,
 ) -> SqlResult<Applied<Imported>> {
     let rows = upload.store(session).await?;
+    let mut notices = Vec::new();
+    if upload.has_baseline() {
+        notices = mode::file_first_version(session, &mut upload).await?;
+    }
     let Some(carriers) = carriers else {
-        return Ok(Applied::new(Imported { rows, notices: Vec::new(), preview: None }, None));
+        return Ok(Applied::new(Imported { rows, notices, preview: None }, None));
     };
     let report = upload.report.lock().clone();
     let effects = Effects::read(session, Detail::Violations).await?;
@@ -294,7 +302,7 @@ async fn apply(
     if before.is_some() {
         after = flights::read(session, Side::After, &carriers).await?;
     }
-    let notices = session.take_typed_notices();
+    notices.extend(session.take_typed_notices());
     let is_unchecked = notices.iter().any(notices::reports_reverted_edits);
     let base = if is_unchecked { EditBase::FilingOrCreation } else { EditBase::Filing };
     let overruled = overruled_by_transaction(session, base).await?;
@@ -364,6 +372,9 @@ fn render(
             (None, sheets) => (sheet_table(sheets)),
         }
         @if summary.is_some() { (other_tables(report)) }
+        @for (sheet, days) in &report.days_as_read {
+            p.quiet { @if let Some(sheet) = sheet { "Sheet \"" (sheet) "\": " } (days) }
+        }
         @if let Some(preview) = preview { (overruled::render(&preview.overruled)) }
         @for it in notices.iter().filter(|it| notices::reports_reverted_edits(it)) { (notices::render(it)) }
         @if let Some(preview) = preview {
@@ -371,7 +382,7 @@ fn render(
             div.questions { @for it in questions::applicable(report) { (questions::suggestion(report, it)) } }
             (missing_airports::form(&preview.missing_airports))
         }
-        (render_notices(notices, report, preview))
+        (render_notices(request, notices, report, preview))
         @if let Some(import) = import_outcome(notices) { (affected_edits::render(import)) }
         @if let Some(Preview { violations, breaches, flights, checksum, .. }) = preview {
             input type="hidden" name="seen" value=(checksum);
@@ -417,7 +428,12 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
     html! { @if !losses.is_empty() { ul.figures { @for it in losses { li.loss { b { (it) } } } } } }
 }
 
-fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Preview>) -> Markup {
+fn render_notices(
+    request: &AuthenticatedRequest,
+    notices: &[TypedNotice],
+    report: &Report,
+    preview: Option<&Preview>,
+) -> Markup {
     let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
     let is_among_questions = |it: &TypedNotice| {
         preview.is_some() && questions::applicable(report).any(|own| own.warning == it.notice.error)
@@ -449,7 +465,10 @@ fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Pre
         .filter(|it| about_airports(it).is_none() && !is_for_sql(it) && !is_among_questions(it))
         .partition(is_harmless);
     html! {
-        @for it in shown { (notices::render(it)) }
+        @for it in shown {
+            @if let Some(NoticeCause::KeptOutdatedLegs(list)) = NoticeCause::of(it) { (notices::render_outdated(list, &request.link("/flights"))) }
+            @else { (notices::render(it)) }
+        }
         @if let Some(import) = import_outcome(notices).filter(|it| it.released.count > 0) {
             details {
                 summary { "Legs that become unassigned" }

@@ -2,21 +2,26 @@
 //!
 //! No default may cancel a leg: a preview has no cancellation limit, and a sheet of one fleet looks like a next version.
 
-use rotabase_database::session::TypedNotice;
+use rotabase_database::session::{Notice, Session, Severity, TypedNotice};
 use rotabase_database::unstable::NoticeCause;
 use rotabase_engine::schedule::Carrier;
+use rotabase_queries::error::error;
 use rotabase_sheets::tables::{ColumnId, TableId};
 use rotabase_sheets::{FlightFacts, Report};
 
-use crate::error::Result;
+use crate::error::{Result, SqlResult};
+use crate::exchange::upload::Upload;
 use crate::pages::data::notices::reports_reverted_edits;
 use crate::sessions::{AuthenticatedRequest, array};
 
-/// A default other than "Add or update rows".
+/// A default other than an ordinary import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DefaultMode {
     /// The period has no legs. The script selects "Complete schedule" if the preview of that succeeds.
     Complete,
+    /// The same for a sheet with assignments, which "Complete schedule" ignores. The script adds the rows and files them
+    /// as a baseline if the preview of that succeeds.
+    FirstVersion,
     /// The period has filed legs, and only the user knows whether the file has all flights.
     Ask,
 }
@@ -26,6 +31,7 @@ impl DefaultMode {
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Complete => "complete",
+            Self::FirstVersion => "first_version",
             Self::Ask => "ask",
         }
     }
@@ -46,7 +52,8 @@ impl DefaultMode {
             return Ok(Some(Self::Ask));
         }
         let has_legs = finds_in_period(request, report, |it| any_of("legs", it)).await?;
-        Ok((has_legs == Some(false) && !facts.has_assignments).then_some(Self::Complete))
+        let mode = if facts.has_assignments { Self::FirstVersion } else { Self::Complete };
+        Ok((has_legs == Some(false)).then_some(mode))
     }
 }
 
@@ -72,6 +79,31 @@ async fn finds_in_period(
     let sql = query(&format!("carrier = ANY ($1) AND {day} BETWEEN $2::date AND $3::date"));
     let carriers = array(facts.carriers.iter().map(Carrier::as_str)).unwrap_or_default();
     Ok(Some(request.finds(&sql, &[carriers.as_str(), first.as_str(), last.as_str()]).await?))
+}
+
+/// Files the rows that `upload` has just stored. Returns the notices of that import, without those of the baseline.
+pub(super) async fn file_first_version(
+    session: &mut Session,
+    upload: &mut Upload,
+) -> SqlResult<Vec<TypedNotice>> {
+    let mut notices = session.take_typed_notices();
+    upload.store_baseline(session).await?;
+
+    // The baseline would take the filings from the legs that another user has imported since the first preview.
+    let differs =
+        |it: &TypedNotice| matches!(NoticeCause::of(it), Some(NoticeCause::BaselineDiffers(_)));
+    if session.take_typed_notices().iter().any(differs) {
+        return Err(error!(SERIALIZATION_FAILURE, "the period has other legs than the file")
+            .with_hint("Choose the file again."));
+    }
+
+    let error =
+        error!(SUCCESSFUL_COMPLETION, "the file also counts as the first version of the schedule")
+            .with_hint(
+                "A complete or partial schedule with its next version will keep planners' edits.",
+            );
+    notices.push(Notice { severity: Severity::Notice, error }.into());
+    Ok(notices)
 }
 
 /// Replaces the hints of an ordinary sheet's warnings with the choices of the form that avoid them.

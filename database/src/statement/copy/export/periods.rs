@@ -1,13 +1,18 @@
 //! Finds the dates for which an SSIM export is the complete schedule: it covers the dates that legs have left, but no day
 //! of a leg that its condition omits.
+//!
+//! A condition on the service type can omit automatic ferry flights without a filing, because no import cancels those.
+//! Otherwise each day with a ferry flight would begin a new carrier record.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{Carrier, DayOfOrigin, FlightId, LegId, UtcTime};
+use rotabase_engine::schedule::{Carrier, DayOfOrigin, FlightId, Leg, LegId, UtcTime};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{Evaluator, ExecContext};
 use rotabase_queries::optimize::ScanRestrictions;
 use rotabase_queries::plan::{Expr, Plan, references, walk};
+use rotabase_queries::planning::merge::filed_legs;
+use rotabase_queries::planning::season::is_automatic;
 use rotabase_queries::projection::Days;
 use rotabase_queries::relation::{AccessPath, Relation};
 use rotabase_queries::sql::selects_schedule;
@@ -45,6 +50,10 @@ struct LegDates {
 pub(super) struct SelectedDates {
     selected: LegDates,
     omitted: LegDates,
+    /// Whether the condition refers to the service type, so that ferry flights need not count as `omitted`.
+    spares_ferries: bool,
+    /// The days of the ferry flights that do not count.
+    ferries: BTreeSet<(Carrier, DayOfOrigin)>,
     /// Whether the condition selects flights by number. The dates are then unknown.
     pub(super) selects_flights: bool,
 }
@@ -55,6 +64,9 @@ impl SelectedDates {
         exec.eval.cancel.check()?;
         for row in exec.snapshot.legs(ids)?.into_iter().flatten() {
             let is_selected = holds(condition, &legs::leg_row(&row.leg, row.rotation()))?;
+            if !is_selected && self.spare_ferry(exec, &row.leg)? {
+                continue;
+            }
             let side = if is_selected { &mut self.selected } else { &mut self.omitted };
             side.insert(
                 row.leg.carrier(),
@@ -63,6 +75,32 @@ impl SelectedDates {
             );
         }
         Ok(())
+    }
+
+    /// Records an omitted leg if it is a ferry flight that leaves its day complete. Returns whether it is.
+    fn spare_ferry(&mut self, exec: &ExecContext, leg: &Leg) -> Result<bool> {
+        let is_spared = self.spares_ferries
+            && is_automatic(leg)
+            && filed_legs(&exec.snapshot.filing(leg.designator.flight)?)?
+                .iter()
+                .all(|it| it.id != leg.id);
+        if is_spared {
+            self.ferries.insert((leg.carrier(), leg.designator.day_of_origin));
+        }
+        Ok(is_spared)
+    }
+
+    /// Returns the notice for a file that omits automatic ferry flights within its carriers' days.
+    pub(super) fn ferry_notice(&self) -> Option<TypedNotice> {
+        let days = &self.selected.days;
+        let is_within = |ferry: &(Carrier, DayOfOrigin)| {
+            let neighbours = [days.range(..=ferry).next_back(), days.range(ferry..).next()];
+            neighbours.iter().all(|it| it.is_some_and(|(carrier, _)| *carrier == ferry.0))
+        };
+        let error = error!(SUCCESSFUL_COMPLETION, "the file omits automatic ferry flights")
+            .with_detail("A receiver may cancel such flights that it has from earlier files.");
+        let notice = TypedNotice::new(error, Some(NoticeCause::OmittedFerries));
+        self.ferries.iter().any(is_within).then_some(notice)
     }
 
     /// Returns whether only some legs of a carrier's day of origin are selected.
@@ -118,10 +156,12 @@ pub(super) fn declare_periods(
     }
 
     let Some(condition) = condition else { return Ok(SelectedDates::default()) };
-    let dates = match dated {
-        Some(dated) => dated.selected_dates(exec, &condition, utc)?,
-        None => selected_dates(exec, relation, &condition, used)?,
-    };
+    let spares_ferries = names().any(|it| it == "service_type");
+    let mut dates = SelectedDates { spares_ferries, ..SelectedDates::default() };
+    match dated {
+        Some(dated) => dated.add_dates(exec, &condition, utc, &mut dates)?,
+        None => add_all_dates(exec, relation, &condition, used, &mut dates)?,
+    }
     for (carrier, day) in &dates.omitted.days {
         writer.omit(*carrier, *day);
     }
@@ -185,19 +225,19 @@ impl DatedLegs {
         Ok(ids.map(|ids| Self { days, ids }))
     }
 
-    /// Returns the dates of these legs, and of those other legs that affect a file in UTC.
-    fn selected_dates(
+    /// Adds the dates of these legs, and of those other legs that affect a file in UTC.
+    fn add_dates(
         self,
         exec: &ExecContext,
         condition: &Evaluator,
         utc: bool,
-    ) -> Result<SelectedDates> {
-        let mut dates = SelectedDates::default();
+        dates: &mut SelectedDates,
+    ) -> Result<()> {
         for ids in Vec::from_iter(self.ids).chunks(SCAN_ROWS) {
             dates.add_legs(exec, condition, ids)?;
         }
         if !utc {
-            return Ok(dates);
+            return Ok(());
         }
 
         let (carriers, departures): (BTreeSet<Carrier>, BTreeSet<Days>) =
@@ -212,25 +252,25 @@ impl DatedLegs {
             let other = exec.snapshot.day_outside(carrier, self.days)?;
             dates.omitted.days.extend(other.map(|day| (carrier, day)));
         }
-        Ok(dates)
+        Ok(())
     }
 }
 
 /// Scans all legs. `used` has the columns of `condition`.
-fn selected_dates(
+fn add_all_dates(
     exec: &ExecContext,
     relation: &dyn Relation,
     condition: &Evaluator,
     mut used: BTreeSet<usize>,
-) -> Result<SelectedDates> {
+    dates: &mut SelectedDates,
+) -> Result<()> {
     let names = Target::Legs.columns();
-    let dating =
-        COLUMNS.map(|name| names.iter().position(|it| *it == name).expect("a column of legs"));
-    used.extend(dating);
+    let position = |name| names.iter().position(|it| *it == name).expect("a column of legs");
+    let (dating, service_type) = (COLUMNS.map(position), position("service_type"));
+    used.extend(dating.into_iter().chain(dates.spares_ferries.then_some(legs::ID)));
     let columns = Vec::from_iter(used);
     let mut scan = relation.scan(exec, &AccessPath::Full, &columns)?;
 
-    let mut dates = SelectedDates::default();
     let mut row = vec![Datum::Null; relation.schema().columns.len()];
     let mut batch = Vec::new();
     let mut has_more = true;
@@ -243,12 +283,21 @@ fn selected_dates(
             for (column, value) in columns.iter().zip(values) {
                 row[*column].clone_from(value);
             }
-            let side =
-                if holds(condition, &row)? { &mut dates.selected } else { &mut dates.omitted };
+            let is_selected = holds(condition, &row)?;
+            if let (Datum::Text(service), Datum::Uuid(id)) = (&row[service_type], &row[legs::ID])
+                && !is_selected
+                && &**service == "P"
+                && let Some(stored) = exec.snapshot.leg(LegId(*id))?
+                && dates.spare_ferry(exec, &stored.leg)?
+            {
+                continue;
+            }
+
+            let side = if is_selected { &mut dates.selected } else { &mut dates.omitted };
             side.add(dating.map(|column| &row[column]))?;
         }
     }
-    Ok(dates)
+    Ok(())
 }
 
 fn holds(condition: &Evaluator, row: &[Datum]) -> Result<bool> {

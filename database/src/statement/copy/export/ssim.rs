@@ -77,6 +77,7 @@ pub(crate) async fn copy_ssim_out(
         let restriction = condition.as_ref().zip(selection.as_deref());
         let selected = declare_periods(&exec, &*legs, restriction, &exported, utc, &mut writer)?;
         let mut written = write(&legs, selection, &exec, writer, defaults, pieces, &entry)?;
+        written.notices.splice(0..0, selected.ferry_notice());
         if (selected.selects_flights && written.legs > 0)
             || selected.divides_days()
             || (utc && selected.divides_utc_dates())

@@ -260,7 +260,7 @@ fn check_successive_exports(seed: u64) {
         let mut warnings = notices.lines().filter(|line| line.contains("WARNING"));
         assert!(
             warnings.all(|line| line.contains("moved by more than 12 hours")
-                || line.contains("retimed across the boundary")),
+                || line.contains("continue across the boundary")),
             "seed {seed}, round {round}: {notices}\n{}",
             export.out
         );

@@ -73,6 +73,18 @@ impl Database {
             .await
     }
 
+    /// Imports a partial sheet, unless it omits a leg on which one of its rows depends.
+    pub(super) async fn import_partial(&self, sheet: &str) -> Option<Report> {
+        let Err(error) = self.client.copy("COPY schedule FROM STDIN (PARTIAL)", sheet).await else {
+            return Some(self.report());
+        };
+        let error = format!("{error:?}");
+        let causes = ["omits a leg of a flight that it changes", "cannot cancel legs"];
+        assert!(causes.iter().any(|it| error.contains(it)), "{error}\n{sheet}");
+        self.client.notices();
+        None
+    }
+
     pub(super) async fn send(&self, messages: &str, options: &str) -> Report {
         self.copy(&format!("COPY schedule_messages FROM STDIN {options}"), messages).await
     }
@@ -80,7 +92,11 @@ impl Database {
     async fn copy(&self, statement: &str, input: &str) -> Report {
         let loaded = self.client.copy(statement, input).await;
         loaded.unwrap_or_else(|error| panic!("{error:?}\n{input}"));
+        self.report()
+    }
 
+    /// Takes the notices of the latest import.
+    fn report(&self) -> Report {
         let notices = self.client.notices();
         let mut clauses = notices.iter().flat_map(|it| it.message().split("; "));
         let count = clauses.find_map(|it| it.strip_suffix(" with planners' edits overruled"));

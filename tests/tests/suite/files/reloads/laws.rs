@@ -9,7 +9,7 @@ use rotabase_tests::random::SplitMix;
 use super::absences::Absences;
 use super::database::{Database, Legs, sql_date, sql_time, values};
 use super::edit::{Action, Edit};
-use super::sheets::{Arrivals, Formats};
+use super::sheets::{Arrivals, Formats, without_title};
 use super::timetable::{DAY, Dates, Leg, Mode, SEASON, Timetable, between, date};
 
 /// Returns whether two legs are equal in one field.
@@ -164,6 +164,9 @@ impl Airline {
             self.send_night_message(days).await;
         }
         self.change_timetable(days);
+        if self.formats == Formats::WithPartial {
+            self.check_partial_sheet(days).await;
+        }
 
         let mode = self.mode();
         let before = Before::read(&self.database).await;
@@ -214,7 +217,52 @@ impl Airline {
         self.database.load(&file, options).await;
         self.require_legs("law 3: twice equals once", &after).await;
         self.last_file = Some((file, options));
+        self.note_hidden();
+    }
 
+    /// Laws 2 to 4 for a sheet with the next version of one flight, which cancels no leg.
+    async fn check_partial_sheet(&mut self, days: Dates) {
+        let (mode, number) = (self.mode(), between(&self.random, (1, 2)));
+        let from = between(&self.random, (days.0 - 1, days.1));
+        let period = (from, between(&self.random, (from, days.1 + 1)));
+        self.steps.push(format!("partial sheet of flight {number} {mode:?} {period:?}"));
+
+        let mut part = self.timetable.clone();
+        let has_sequences = self.arrivals.borrow_mut().add(&part);
+        part.0.retain(|it| {
+            it[0].number == number && (period.0..=period.1).contains(&mode.date(&it[0]))
+        });
+        if part.0.is_empty() {
+            return;
+        }
+        let sheet = part.sheet(&self.database.carrier, mode, period, has_sequences);
+        let sheet = without_title(&sheet);
+
+        let (before, baseline) = (Before::read(&self.database).await, self.baseline().await);
+        let Some(report) = self.database.import_partial(sheet).await else {
+            self.steps.push("refused".to_owned());
+            return self.require_legs("a refused sheet changes no leg", &before.legs).await;
+        };
+        self.absences.note(&before.legs, &before.filed);
+        self.check_affected_edits(&baseline, &report).await;
+
+        let after = self.database.legs().await;
+        for (id, leg) in &before.legs {
+            if after.get(id).is_none_or(|it| it != leg && leg.number != number) {
+                self.violate("a partial sheet keeps the omitted legs", &(leg, after.get(id)));
+            }
+        }
+        self.check_outside(&before, &after, mode, &[period]);
+        self.check_added(&before, &after, mode, &[period]);
+        self.check_edits(&before, &after, report.overruled).await;
+
+        self.database.import_partial(sheet).await;
+        self.require_legs("law 3: twice equals once", &after).await;
+        self.note_hidden();
+    }
+
+    /// Records that the timetable's flights can now be filed beneath their ASMs.
+    fn note_hidden(&mut self) {
         let ad_hoc: BTreeSet<i64> = self.hidden.iter().map(|it| it.number).collect();
         let firsts = self.timetable.0.iter().map(|it| &it[0]);
         self.hidden.extend(firsts.filter(|it| ad_hoc.contains(&it.number)).cloned());
@@ -419,7 +467,7 @@ impl Airline {
     pub(super) fn file_of(&self, timetable: &Timetable, mode: Mode, periods: &[Dates]) -> String {
         let is_sheet = match self.formats {
             Formats::Ssim => false,
-            Formats::Sheets => true,
+            Formats::Sheets | Formats::WithPartial => true,
             Formats::InTurn => !self.has_sent_sheet.get(),
         };
         self.has_sent_sheet.set(is_sheet);

@@ -1,4 +1,4 @@
-//! The laws for a carrier that sends complete sheets, alone or in turn with SSIM files.
+//! The laws for a carrier that sends complete sheets: alone, in turn with SSIM files, or with partial sheets.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -15,6 +15,8 @@ pub(super) enum Formats {
     Ssim,
     Sheets,
     InTurn,
+    /// Complete sheets, and partial ones between them.
+    WithPartial,
 }
 
 /// The airports at which each flight number has arrived in any version of the timetable.
@@ -83,6 +85,11 @@ fn row(mode: Mode, leg: &Leg) -> String {
     )
 }
 
+/// Returns a sheet without its title, which would make it the complete schedule.
+pub(super) fn without_title(sheet: &str) -> &str {
+    sheet.split_once('\n').expect("a title").1
+}
+
 /// Returns the statement that imports a file, if that is a sheet.
 pub(super) fn statement_for(file: &str) -> Option<String> {
     let period = file.strip_prefix(TITLE)?.lines().next()?;
@@ -93,6 +100,7 @@ pub(super) fn statement_for(file: &str) -> Option<String> {
 async fn the_laws_hold_for_a_few_seeds() {
     check_seeds(0..2, Formats::Sheets).await;
     check_seeds(2..4, Formats::InTurn).await;
+    check_seeds(4..6, Formats::WithPartial).await;
 }
 
 /// The seed moves a night flight across the clock change, onto the departure that was filed for the day before.
@@ -111,4 +119,10 @@ async fn many_seeds_obey_the_laws_with_sheets() {
 #[ignore = "slow"]
 async fn many_seeds_obey_the_laws_with_both_formats_in_turn() {
     check_seeds(many_seeds("0..500"), Formats::InTurn).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn many_seeds_obey_the_laws_with_partial_sheets() {
+    check_seeds(many_seeds("0..500"), Formats::WithPartial).await;
 }

@@ -29,14 +29,14 @@ fn timetable(headings: &str, cells: &str) -> String {
 }
 
 #[track_caller]
-fn refusal(server: &Server, text: &str, option: &str, cause: &str) -> ProgramOutput {
+pub(super) fn refusal(server: &Server, text: &str, option: &str, cause: &str) -> ProgramOutput {
     let output = load(server, text, option, "");
     assert!(!output.success && output.err.contains(cause), "{text}\n{}", output.err);
     output
 }
 
 #[track_caller]
-fn assert_warns(server: &Server, text: &str, option: &str, warning: &str, legs: &str) {
+pub(super) fn assert_warns(server: &Server, text: &str, option: &str, warning: &str, legs: &str) {
     let output = load(server, text, option, COUNT);
     assert!(output.success && output.err.contains(warning), "{text}\n{}", output.err);
     assert_eq!(output.out.trim_end(), legs, "{text}\n{}", output.err);
@@ -44,7 +44,7 @@ fn assert_warns(server: &Server, text: &str, option: &str, warning: &str, legs: 
 
 /// Returns the layout of the first choice that has `words`.
 #[track_caller]
-fn answer<'o>(output: &'o ProgramOutput, words: &str) -> &'o str {
+pub(super) fn answer<'o>(output: &'o ProgramOutput, words: &str) -> &'o str {
     let line = output.err.lines().find(|it| it.contains(words)).expect(&output.err);
     &line[line.find("LAYOUT '").expect(line)..]
 }
@@ -195,7 +195,7 @@ fn an_export_is_refused_without_the_advice_to_disguise_it() {
 fn a_question_about_missing_columns_offers_other_tables() {
     let server = server_with(&file("fleet"), "");
     let text = file("14-checks-with-finish");
-    let asked = refusal(&server, &text, "TIME_MODE utc", "needs the column");
+    let asked = refusal(&server, &text, "TIME_MODE utc", "the table of the rows is not certain");
     assert!(asked.err.contains("Load them as Fleet"), "{}", asked.err);
 
     let options = format!("TIME_MODE utc, {}", answer(&asked, "Load them as Maintenance"));

@@ -5,6 +5,7 @@ mod days;
 mod lists;
 mod readings;
 mod statement;
+mod timetables;
 mod workbooks;
 
 use rotabase_tests::files::in_repository;

@@ -84,6 +84,7 @@ pub(crate) fn take_flights(
             import.messages.push(in_sheet(name, notice));
         }
     }
+    let timetable_start = import.sheets.iter().filter_map(|it| it.timetable_start).min();
     import.sheets.retain(|it| !it.table.has_legs() && !is_baseline);
 
     let Some((first, last)) = &report.flight_dates else {
@@ -108,6 +109,7 @@ pub(crate) fn take_flights(
         legs,
         period,
         utc,
+        timetable_start: timetable_start.map(day).transpose()?,
         has_export_headings,
         ordinary_id: |designator| LegId(leg_id(designator, 0)),
     })
