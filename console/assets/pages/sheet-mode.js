@@ -113,7 +113,9 @@ export class SheetMode {
         const mode = ordinary.getAttribute('data-mode');
         this.#isFirstVersion = false;
         if (mode === 'first_version') {
-            const filed = await request(new URLSearchParams([...queryFor(options, 'table', ''), [mode, this.#period()]]));
+            const filed = await request(
+                new URLSearchParams([...queryFor(options, 'table', ''), [mode, this.#period()]]),
+            );
             this.#isFirstVersion = filed.matches('[data-state=tried]');
             this.field.value = '';
             return this.#isFirstVersion ? filed : ordinary;
