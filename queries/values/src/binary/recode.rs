@@ -18,8 +18,12 @@ pub fn decode(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Vec<u8>> {
     Ok(out)
 }
 
-/// Decodes a binary value whose text is in the client encoding. `meter` counts the memory of parsed JSON and JSON paths,
-/// and interrupts the decoding.
+/// Decodes a binary value whose text is in the client encoding.
+pub fn read(ty: PgType, bytes: &[u8], encoding: Encoding) -> Result<Datum> {
+    read_metered(ty, bytes, encoding, &mut Meter::for_input(bytes.len()))
+}
+
+/// Like [`read`], for a statement. `meter` counts the memory of parsed JSON and JSON paths, and interrupts the decoding.
 pub fn read_metered(
     ty: PgType,
     bytes: &[u8],
@@ -168,7 +172,7 @@ mod tests {
             let sent = encode(ty, &utf8, latin1).unwrap();
             assert!(sent.len() < utf8.len() && sent.windows(6).any(|it| it == b"Z\xfcrich"));
             assert_eq!(decode(ty, &sent, latin1).unwrap(), utf8);
-            assert!(read_metered(ty, &sent, latin1, &mut Meter::unlimited()).is_ok());
+            assert!(read(ty, &sent, latin1).is_ok());
         }
     }
 
