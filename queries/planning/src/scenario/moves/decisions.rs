@@ -6,9 +6,10 @@ use rotabase_engine::schedule::{RowKey, ScenarioEntry};
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
-use super::airplane_entry::{AirplaneEntry, displaced, own_row, with_rotations};
+use super::airplane_entry::{AirplaneEntry, own_row, with_rotations};
 use super::conflicts::HeldMove;
 use super::{Movable, MoveIndex, parts};
+use crate::scenario::conflict::Reason;
 use crate::scenario::constraints::references;
 use crate::scenario::dependencies::apply_dependent;
 use crate::scenario::{AppliedScenario, Edits, compare, target};
@@ -97,7 +98,9 @@ pub(in crate::scenario) fn prevailing(
         }
         for key in it.parts.to.iter().chain(&it.parts.edited).map(|at| row.key(*at)) {
             if let Some((change, own)) = changes.get_mut(&key).zip(applied.entry(key)) {
-                let is_displaced = displaced(&own.entry, own.now.as_ref()).is_some();
+                // The plan's rotation yields only if the listed conflict is about it.
+                let is_displaced =
+                    key == it.listed_at && matches!(it.reason, Some(Reason::Field(_)));
                 add(row, change, &own.entry, is_displaced);
             }
         }
