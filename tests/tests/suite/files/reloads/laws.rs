@@ -252,7 +252,13 @@ impl Airline {
                 self.violate("a partial sheet keeps the omitted legs", &(leg, after.get(id)));
             }
         }
-        self.check_outside(&before, &after, mode, &[period]);
+
+        // The sheet has no period, so a row also retimes the flight of its day of origin from another UTC date.
+        let firsts = before.firsts.iter().flat_map(BTreeMap::values);
+        let stated = firsts.filter(|it| part.0.iter().any(|flight| flight[0].has_day_of(it)));
+        let mut dates: Vec<Dates> = stated.map(|it| (mode.date(it), mode.date(it))).collect();
+        dates.push(period);
+        self.check_outside(&before, &after, mode, &dates);
         self.check_added(&before, &after, mode, &[period]);
         self.check_edits(&before, &after, report.overruled).await;
 
