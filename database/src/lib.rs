@@ -135,9 +135,7 @@ pub mod unstable {
     pub use crate::state::cluster::security::peer_security;
     pub use crate::state::node::creation::CREATION_MARKER;
     pub use crate::state::node::files::unopened_log;
-    pub use crate::state::node::host_memory::available_bytes as available_memory_bytes;
     pub use crate::state::node::monitoring::{CertificateReport, publish_certificates};
-    pub use crate::state::node::owner::new_server_runtime;
     pub use crate::state::session::notice_cause::{ExportProblem, NoticeCause};
     pub use crate::state::tls::{CertificateFiles, CertificateLoader, Credentials, HandshakeLog};
     pub use crate::transaction::rehearsals::{record_rehearsals, take_rehearsals};

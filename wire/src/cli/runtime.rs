@@ -1,10 +1,8 @@
 //! Builds the Tokio runtime for the server and the other subcommands.
 
-use std::io;
 use std::panic::resume_unwind;
 use std::thread;
 
-use rotabase_database::unstable::new_server_runtime;
 use rotabase_queries::exec::EXEC_STACK_BYTES;
 use tokio::runtime::Runtime;
 
@@ -19,20 +17,10 @@ const WORKERS_MAX: usize = 1024;
 
 /// Creates a runtime that can run statements.
 pub(crate) fn new() -> Result<Runtime, CliError> {
-    build(|workers| workers.map_or_else(new_runtime, new_runtime_with_workers))
-}
-
-/// Creates the runtime of a server, whose threads share the address space with `memory_limit_bytes`.
-pub(crate) fn for_server(memory_limit_bytes: u64) -> Result<Runtime, CliError> {
-    build(|workers| new_server_runtime(memory_limit_bytes, workers))
-}
-
-fn build(create: impl FnOnce(Option<usize>) -> io::Result<Runtime>) -> Result<Runtime, CliError> {
-    let requested = requested_workers();
-    let runtime = create(requested).map_err(|error| CliError::io("start threads", error))?;
-    if requested.is_some() {
-        tracing::info!(workers = runtime.metrics().num_workers(), "applied {WORKERS_VARIABLE}");
-    }
+    let failed = |error| CliError::io("start threads", error);
+    let Some(requested) = requested_workers() else { return new_runtime().map_err(failed) };
+    let runtime = new_runtime_with_workers(requested).map_err(failed)?;
+    tracing::info!(workers = runtime.metrics().num_workers(), "applied {WORKERS_VARIABLE}");
     Ok(runtime)
 }
 

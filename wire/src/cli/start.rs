@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     let peer = peer.map(|(address, join)| PeerOptions { address, join, security });
 
     let mut addresses = None;
-    let served = runtime::for_server(config.memory_limit_bytes)?.block_on(async {
+    let served = runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_end_of_input(arguments.stop_on_stdin_close)?;
         let hangups = hangups()?;
         let random = Arc::new(SystemRandom::new());

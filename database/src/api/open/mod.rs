@@ -39,8 +39,6 @@ use super::open::repair::{Corruption, repair, wait_until_released};
 use crate::api::backup::promotion::{convert_with_archive, is_left_torn};
 use crate::state::env::are_on_one_disk;
 use crate::state::node::acknowledged::Acknowledged;
-use crate::state::node::address_space::AddressSpace;
-use crate::state::node::advisory_locks::AdvisoryLocks;
 use crate::state::node::channels::Channels;
 use crate::state::node::config::{DatabaseConfig, QUERIES_MAX};
 use crate::state::node::copy_progress::Progress;
@@ -415,8 +413,6 @@ impl Database {
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
         let (guard, memory) = MemoryGuard::with_pool(&config, &failures, &sessions, &projections);
-        let space = AddressSpace::of_process().filter(|_| failures.may_abort());
-        let waiters_max = space.map(|it| it.waiters_max(config.memory_limit_bytes));
         let scenarios = ScenarioViews::new(&projections, &memory);
         let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
         let watcher = || {
@@ -465,7 +461,7 @@ impl Database {
             copies: Progress::default(),
             sessions,
             channels,
-            advisory: Arc::new(AdvisoryLocks::new(waiters_max)),
+            advisory: Arc::default(),
             memory,
             scenarios,
             templates: Templates::new(config.memory_scale()),

@@ -27,8 +27,6 @@ pub(crate) struct AdvisoryLocks {
     released: Condvar,
     /// The number of transaction-level acquisitions. While it is zero, ending a transaction skips the mutex.
     of_transactions: AtomicUsize,
-    /// The maximum number of waiting sessions, on a node with few threads. Each one occupies a thread.
-    waiters_max: Option<usize>,
 }
 
 #[derive(Debug, Default)]
@@ -124,11 +122,6 @@ impl Locks {
 }
 
 impl AdvisoryLocks {
-    /// Creates an empty table, in which at most `waiters_max` sessions can wait.
-    pub(crate) fn new(waiters_max: Option<usize>) -> Self {
-        Self { waiters_max, ..Self::default() }
-    }
-
     /// Returns the guard for the locks of session `pid`.
     pub(crate) fn of_session(self: &Arc<Self>, pid: i32) -> SessionLocks {
         let first_use = Arc::default();
@@ -143,8 +136,7 @@ impl AdvisoryLocks {
         Ok(taken)
     }
 
-    /// Blocks until the lock is acquired. Fails with 40P01 on deadlock, with 55P03 after `timeout`, and with 53400 if
-    /// too many sessions wait.
+    /// Blocks until the lock is acquired. Fails with 40P01 on deadlock and with 55P03 after `timeout`.
     pub(crate) fn lock(
         &self,
         pid: i32,
@@ -167,14 +159,6 @@ impl AdvisoryLocks {
                     .with_detail("The sessions wait for each other's advisory locks."));
             }
 
-            if let Some(max) = self.waiters_max.filter(|max| state.waiting.len() > *max) {
-                break Err(error!(
-                    CONFIGURATION_LIMIT_EXCEEDED,
-                    "too many sessions wait for advisory locks"
-                )
-                .with_detail(format!("The server's address space has threads for {max} of them."))
-                .with_hint("Raise `ulimit -v` and `ulimit -d`, or lower memory_limit_bytes."));
-            }
             if let Err(error) = cancel.check() {
                 break Err(error);
             }

@@ -9,7 +9,7 @@ const FALLBACK_BYTES: u64 = 4 << 30;
 
 /// Returns the memory available to this process: the least of the host's memory, the limits of its cgroups and its
 /// resource limits.
-pub fn available_bytes() -> u64 {
+pub(crate) fn available_bytes() -> u64 {
     let cgroups = std::fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let limits = [
         kilobytes("/proc/meminfo", "MemTotal:"),
@@ -19,20 +19,6 @@ pub fn available_bytes() -> u64 {
         getrlimit(Resource::Data).current.map(|bytes| bytes / 2),
     ];
     limits.into_iter().flatten().min().unwrap_or(FALLBACK_BYTES)
-}
-
-/// Returns the address space that `ulimit -v` and `ulimit -d` leave for the heap and the stacks, if either is set.
-pub(crate) fn mappable_bytes() -> Option<u64> {
-    // Only `ulimit -v` counts the code of the program and its libraries.
-    let without_code = |bytes: u64| {
-        let code = kilobytes("/proc/self/status", "VmSize:")
-            .zip(kilobytes("/proc/self/status", "VmData:"))
-            .map_or(0, |(all, data)| all.saturating_sub(data));
-        bytes.saturating_sub(code)
-    };
-    let limits =
-        [getrlimit(Resource::As).current.map(without_code), getrlimit(Resource::Data).current];
-    limits.into_iter().flatten().min()
 }
 
 /// Returns the lowest memory limit of the cgroups that `/proc/self/cgroup` lists, and of their ancestors.

@@ -2,7 +2,6 @@
 
 use rotabase_engine::memory_scale::MemoryScale;
 
-use super::address_space::AddressSpace;
 use super::config::DatabaseConfig;
 use super::host_memory::{available_bytes, disable_huge_pages};
 
@@ -24,35 +23,16 @@ const BASE_BYTES: usize = 128 << 20;
 /// A server with a lower limit uses no transparent huge pages. Partly used ones take about 100 MiB.
 const HUGE_PAGES_LIMIT_MIN: u64 = 2 << 30;
 
-/// Returns the memory limit of a server whose `memory_limit_bytes` is `configured`.
-pub(super) fn server_limit(configured: u64, space: AddressSpace) -> u64 {
-    if configured == 0 { space.fit_default(available_bytes()) } else { configured }
-}
-
 impl DatabaseConfig {
     /// Replaces each memory size that is 0 by its default, and prepares a server's process for the limit.
     pub(crate) fn fit_to_memory(&mut self, is_server: bool) {
         let available = available_bytes();
-        let space = AddressSpace::of_process().filter(|_| is_server);
-        if let Some(space) = space {
-            self.memory_limit_bytes = server_limit(self.memory_limit_bytes, space);
-        }
         self.derive_sizes(available, is_server);
         if is_server && self.memory_limit_bytes < HUGE_PAGES_LIMIT_MIN {
             disable_huge_pages();
         }
-
         let (memory_limit_bytes, needed_bytes) = (self.memory_limit_bytes, self.needed_bytes());
-        if let Some(fitting_bytes) = space.map(AddressSpace::limit_max)
-            && memory_limit_bytes > fitting_bytes
-        {
-            tracing::warn!(
-                memory_limit_bytes,
-                fitting_bytes,
-                "the memory limit does not fit in the address space, so a statement can abort the server; \
-                 raise `ulimit -v` and `ulimit -d`, or lower memory_limit_bytes"
-            );
-        } else if memory_limit_bytes > available {
+        if memory_limit_bytes > available {
             tracing::warn!(
                 memory_limit_bytes,
                 available_bytes = available,

@@ -1,7 +1,6 @@
 //! The state that all sessions of one node share, behind the handle [`Database`].
 
 pub(crate) mod acknowledged;
-pub(crate) mod address_space;
 pub(crate) mod advisory_locks;
 pub(crate) mod archive_options;
 pub(crate) mod catalog_barrier;

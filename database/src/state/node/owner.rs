@@ -11,12 +11,9 @@ use std::thread::JoinHandle;
 use rotabase_engine::env::Random as _;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::EXEC_STACK_BYTES;
-use rotabase_queries::projection::limit_readers;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
 
-use super::address_space::{AddressSpace, ThreadCounts};
-use super::memory_limit::server_limit;
 use crate::state::env::SystemRandom;
 
 /// The maximum number of threads for blocking work: queries and file access. Each session that waits for an advisory
@@ -25,47 +22,16 @@ const BLOCKING_THREADS_MAX: usize = 16_384;
 
 /// Creates a runtime that can run statements, with one worker per core and at least two.
 pub fn new_runtime() -> std::io::Result<Runtime> {
-    new_runtime_with_workers(cores().max(2))
+    let cores = std::thread::available_parallelism().map_or(2, usize::from);
+    new_runtime_with_workers(cores.max(2))
 }
 
 /// Like [`new_runtime`], with a positive number of workers.
 #[doc(hidden)]
 pub fn new_runtime_with_workers(workers: usize) -> std::io::Result<Runtime> {
-    build_runtime(workers, BLOCKING_THREADS_MAX)
-}
-
-/// Like [`new_runtime`], for a server with the given `memory_limit_bytes`. Under `ulimit -v` or `ulimit -d`, the process
-/// gets only the threads whose stacks fit beside that memory. `workers` overrides their default number.
-pub fn new_server_runtime(
-    memory_limit_bytes: u64,
-    workers: Option<usize>,
-) -> std::io::Result<Runtime> {
-    let Some(space) = AddressSpace::of_process() else {
-        return workers.map_or_else(new_runtime, new_runtime_with_workers);
-    };
-    let memory_limit_bytes = server_limit(memory_limit_bytes, space);
-    let ThreadCounts { workers, readers, blocking } =
-        space.threads(memory_limit_bytes, cores(), workers);
-    tracing::info!(
-        memory_limit_bytes,
-        workers,
-        scan_threads = readers,
-        blocking_threads = blocking,
-        "limited the threads to fit in `ulimit -v` and `ulimit -d`"
-    );
-
-    limit_readers(readers);
-    build_runtime(workers, blocking.min(BLOCKING_THREADS_MAX))
-}
-
-fn cores() -> usize {
-    std::thread::available_parallelism().map_or(2, usize::from)
-}
-
-fn build_runtime(workers: usize, blocking_threads: usize) -> std::io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(workers)
-        .max_blocking_threads(blocking_threads)
+        .max_blocking_threads(BLOCKING_THREADS_MAX)
         // Worker and blocking threads recurse when they bind, run or drop deep plans.
         .thread_stack_size(EXEC_STACK_BYTES)
         .thread_name("rotabase")

@@ -4,7 +4,7 @@
 //! reads parts of a large table in parallel and passes the results to the statement's thread.
 
 use std::cell::Cell;
-use std::sync::{LazyLock, OnceLock};
+use std::sync::LazyLock;
 
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
@@ -14,18 +14,10 @@ pub const EXEC_STACK_BYTES: usize = 64 << 20;
 /// The minimum row count for a parallel scan. Scanning a smaller table takes no longer than waking the pool.
 pub const PARALLEL_ROWS_MIN: u64 = 1 << 16;
 
-/// The size of the pool that [`limit_readers`] set.
-static THREADS: OnceLock<usize> = OnceLock::new();
-
-/// The pool, by default with one thread per core, started by the first parallel scan. A panic in a task fails its
-/// statement. The panic hook has already reported it, so the pool's handler does nothing.
+/// The pool, with one thread per core, started by the first parallel scan. A panic in a task fails its statement. The
+/// panic hook has already reported it, so the pool's handler does nothing.
 static READERS: LazyLock<Option<ThreadPool>> = LazyLock::new(|| {
     let threads = ThreadPoolBuilder::new().thread_name(|number| format!("readers-{number}"));
-    let threads = match THREADS.get() {
-        None => threads,
-        Some(0) => return None,
-        Some(count) => threads.num_threads(*count),
-    };
     // These threads evaluate expressions, so they need as much stack as a statement's thread.
     let threads = threads.stack_size(EXEC_STACK_BYTES);
     threads.panic_handler(|_| ()).build().ok()
@@ -45,12 +37,7 @@ impl Drop for DisabledGuard {
     }
 }
 
-/// Sets the number of the pool's threads, which may be 0. It has no effect after the first parallel scan.
-pub fn limit_readers(threads: usize) {
-    THREADS.get_or_init(|| threads);
-}
-
-/// Returns the pool, or `None` inside [`without_readers`] or if it has no threads.
+/// Returns the pool, or `None` inside [`without_readers`] or if its threads could not be started.
 pub fn readers() -> Option<&'static ThreadPool> {
     if IS_DISABLED.get() { None } else { READERS.as_ref() }
 }

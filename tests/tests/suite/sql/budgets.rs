@@ -32,6 +32,8 @@ impl Capped {
         let directory = tempfile::tempdir().expect("a directory");
         let mut program = Command::new("prlimit");
         program.arg(format!("--data={MEMORY_BYTES_MAX}")).arg(binary());
+        // The cap counts address space, of which the allocator by default reserves 1 GiB before it needs any.
+        program.env("MIMALLOC_ARENA_RESERVE", "64MiB");
         let server =
             Server::try_launch(program, "127.0.0.1", 0, &directory.path().join("data"), arguments)
                 .unwrap_or_else(|printed| panic!("the server did not start: {printed}"));

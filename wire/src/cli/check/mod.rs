@@ -136,11 +136,7 @@ impl Check {
         logging::start_for_errors(&config);
         directory::prepare(directory.path(), Some(&config))?;
         let result = runtime::block_on_statements(&runtime, || async {
-            let mut database = database_config(directory.path(), &config, &random);
-            if database.memory_limit_bytes == 0 {
-                // Under `ulimit`, a server's default is lower. A check needs fewer threads, and has a supervisor.
-                database.memory_limit_bytes = rotabase_database::unstable::available_memory_bytes();
-            }
+            let database = database_config(directory.path(), &config, &random);
             let database = Database::open_for_server(database).await?;
             let result = self.check_and_serve(arguments, &database, &config, random, stop).await;
             database.close().await;

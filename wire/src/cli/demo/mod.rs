@@ -114,7 +114,7 @@ pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
     }
     directory::prepare(data, Some(&config))?;
     DescriptorBudget::now().fit(&mut config);
-    runtime::for_server(config.memory_limit_bytes)?.block_on(async {
+    runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_hangup()?;
         let database = open_with_schedule(database_config(data, &config, &random), day).await?;
         let listeners = listen(&config).await?;

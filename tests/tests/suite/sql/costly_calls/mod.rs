@@ -3,7 +3,6 @@
 //!
 //! `CALLS_SEED` selects other arguments for the sweep.
 
-mod address_space;
 mod arguments;
 mod conversions;
 mod freed_memory;
@@ -45,17 +44,14 @@ struct Limited {
 
 impl Limited {
     async fn start() -> Self {
-        Self::start_with(&format!("--data={ADDRESS_BYTES_MAX}"), MEMORY_LIMIT_BYTES).await
-    }
-
-    /// Starts a server under an option of `prlimit`.
-    async fn start_with(cap: &str, memory_limit_bytes: u64) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let mut program = Command::new("prlimit");
-        program.args([cap, "--core=0"]).arg(binary());
+        program.args([&format!("--data={ADDRESS_BYTES_MAX}"), "--core=0"]).arg(binary());
+        // By default, the allocator reserves 1 GiB before it needs any.
+        program.env("MIMALLOC_ARENA_RESERVE", "64MiB");
 
         let (data, limit) =
-            (directory.path().join("data"), format!("memory_limit_bytes={memory_limit_bytes}"));
+            (directory.path().join("data"), format!("memory_limit_bytes={MEMORY_LIMIT_BYTES}"));
         let server = Server::try_launch(program, "127.0.0.1", 0, &data, &["--set", &limit])
             .unwrap_or_else(|printed| panic!("the server did not start: {printed}"));
         let (caller, observer) = (server.connect().await, server.connect().await);
