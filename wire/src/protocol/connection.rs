@@ -14,7 +14,7 @@ use rotabase_queries::types::context::Meter;
 use rotabase_raft::offload;
 
 use super::failure::{Failure, Outcome};
-use super::input::{Body, Frame};
+use super::input::{Body, Discarded, Frame};
 use super::large_rows::{after_write, is_large, reserve};
 use super::limits::INLINE_MESSAGE_BYTES_MAX;
 use super::link::{Link, Wake};
@@ -94,7 +94,12 @@ impl<S: SessionApi> Connection<S> {
                         self.link.flush().await?;
                     }
                 }
-                None => self.wait().await?,
+                None => match self.link.input.cover_incomplete(|| self.session.memory_share()) {
+                    Ok(()) => self.wait().await?,
+                    // Stray COPY data is ignored in any case.
+                    Err(Discarded { letter, .. }) if self.skipping || letter == b'd' => {}
+                    Err(Discarded { letter, error }) => self.fail_message(letter, &error).await,
+                },
             }
         }
     }
@@ -154,16 +159,21 @@ impl<S: SessionApi> Connection<S> {
                 if self.link.is_terminated() && error.state == SqlState::QUERY_CANCELED {
                     return Err(Failure::terminated());
                 }
-                self.report(&error);
-                if matches!(letter, b'Q' | b'F' | b'S') {
-                    self.end_transaction().await;
-                    self.ready();
-                } else {
-                    self.skipping = true;
-                }
+                self.fail_message(letter, &error).await;
                 Ok(Flow::Continue)
             }
             Err(failure) => Err(failure),
+        }
+    }
+
+    /// Reports the error of a message of type `letter`. In the extended protocol, the messages until Sync are then skipped.
+    async fn fail_message(&mut self, letter: u8, error: &SqlError) {
+        self.report(error);
+        if matches!(letter, b'Q' | b'F' | b'S') {
+            self.end_transaction().await;
+            self.ready();
+        } else {
+            self.skipping = true;
         }
     }
 

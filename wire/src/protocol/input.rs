@@ -6,6 +6,7 @@
 use std::ops::Range;
 
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
+use rotabase_queries::memory_pool::PoolShare;
 
 use super::limits::{BUFFER_BYTES_KEPT, MESSAGE_BYTES_MAX, READ_BYTES, SMALL_MESSAGE_BYTES_MAX};
 
@@ -29,6 +30,13 @@ pub(crate) enum CopyInput {
     Frame(Frame),
 }
 
+/// A message that was discarded, because the node has no memory for it.
+#[derive(Debug)]
+pub(crate) struct Discarded {
+    pub(crate) letter: u8,
+    pub(crate) error: SqlError,
+}
+
 /// A saved read position between two messages.
 #[derive(Debug)]
 pub(crate) struct Mark(usize);
@@ -39,8 +47,10 @@ pub(crate) struct Input {
     bytes: Vec<u8>,
     /// The offset of the first unconsumed byte.
     start: usize,
-    /// The remaining bytes of the current CopyData message.
+    /// The remaining bytes of the current CopyData message, or of a discarded message.
     copy_left: usize,
+    /// The node's memory for a buffer of more than [`BUFFER_BYTES_KEPT`].
+    memory: Option<PoolShare>,
     /// The maximum accepted message size.
     message_bytes_max: usize,
 }
@@ -52,6 +62,7 @@ impl Input {
             bytes: Vec::new(),
             start: 0,
             copy_left: 0,
+            memory: None,
             message_bytes_max: message_bytes_max.min(MESSAGE_BYTES_MAX),
         }
     }
@@ -112,6 +123,7 @@ impl Input {
             self.bytes.clear();
             if self.bytes.capacity() > BUFFER_BYTES_KEPT {
                 self.bytes = Vec::new();
+                self.memory = None;
             }
         } else if self.start > 0 {
             self.bytes.drain(..self.start);
@@ -120,6 +132,29 @@ impl Input {
         // Grow with the bytes actually received, not with the length that a client announces.
         self.bytes.reserve(READ_BYTES.max(self.bytes.len() / 2));
         &mut self.bytes
+    }
+
+    /// Draws the memory for a large, incomplete message from a `new_share` of the node's pool. If that fails, the message
+    /// is discarded, including the part that has yet to arrive.
+    pub(crate) fn cover_incomplete(
+        &mut self,
+        new_share: impl FnOnce() -> Option<PoolShare>,
+    ) -> Result<(), Discarded> {
+        let received = self.len();
+        if received <= BUFFER_BYTES_KEPT {
+            return Ok(());
+        }
+        let Ok(Some((letter, length))) = self.header() else { return Ok(()) };
+        let Some(mut share) = self.memory.take().or_else(new_share) else { return Ok(()) };
+
+        // The buffer is copied when it grows.
+        if let Err(error) = share.resize(2 * received) {
+            (self.bytes, self.start) = (Vec::new(), 0);
+            self.copy_left = 1 + length - received;
+            return Err(Discarded { letter, error });
+        }
+        self.memory = Some(share);
+        Ok(())
     }
 
     /// Returns the next message if it is complete. An error means that the client violated the framing.
@@ -138,6 +173,10 @@ impl Input {
         }
         let body = self.start + HEADER_BYTES..self.start + 1 + length;
         self.start = body.end;
+        if let Some(share) = &mut self.memory {
+            // The buffer has stopped growing, and shrinking a share cannot fail.
+            share.resize(share.bytes().min(self.bytes.len()))?;
+        }
         Ok(Some(Frame { letter, body }))
     }
 

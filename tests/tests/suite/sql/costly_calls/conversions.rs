@@ -5,11 +5,12 @@ use std::pin::pin;
 
 use bytes::{Bytes, BytesMut};
 use futures::SinkExt as _;
+use futures::future::join_all;
 use rotabase_tests::server::DEADLINE;
 use tokio_postgres::Client;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
 
-use super::{Limited, outcome};
+use super::{Limited, MEMORY_LIMIT_BYTES, outcome};
 
 /// Returns the message of the error with which a COPY of `input` fails.
 async fn copy_error(client: &Client, sql: &str, input: Vec<u8>) -> String {
@@ -55,6 +56,27 @@ async fn copy_stops_between_records() {
     // The input fits in one read. Its last line only fails if the timeout is ignored.
     let input = format!("{}x\n", "1e131000\n".repeat(25_000)).into_bytes();
     assert_eq!(copy_error(&limited.caller, "COPY t FROM STDIN", input).await, TIMED_OUT);
+}
+
+#[tokio::test]
+async fn large_messages_draw_on_the_pool() {
+    let limited = Limited::start().await;
+    let clients = join_all((0..10).map(|_| limited.server.connect())).await;
+    let text = "a".repeat(60_000_000);
+
+    let measure = async |client: &Client| {
+        let row = client.query_one("SELECT octet_length($1::text)", &[&text]).await;
+        let length = row.map(|row| row.get::<_, i32>(0)).map_err(|error| message(&error));
+        assert_eq!(outcome(client, "SELECT 1").await, "1");
+        length
+    };
+    for length in join_all(clients.iter().map(measure)).await {
+        assert!(length == Ok(60_000_000) || length == Err("out of memory".into()), "{length:?}");
+    }
+
+    assert_eq!(measure(&limited.caller).await, Ok(60_000_000));
+    let peak = limited.server.peak_memory();
+    assert!(peak.is_some_and(|it| it <= MEMORY_LIMIT_BYTES), "{peak:?}");
 }
 
 /// A parameter of any type in the text format.
