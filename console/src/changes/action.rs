@@ -1,6 +1,6 @@
 //! The changes that the forms of pages make: a list of statements, with queries that describe their outcome.
 
-use rotabase_database::session::Session;
+use rotabase_database::session::{Session, Severity, TypedNotice};
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::planning::scenario::replay::Replay;
 use serde::Deserialize;
@@ -12,7 +12,9 @@ use super::effects::{Detail, Effects};
 use super::save::{Applied, BEGIN_SNAPSHOT, Ending, Transaction, mark_by_hand, preview_or_save};
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
-use crate::sessions::{AuthenticatedRequest, Settings, Sql, affected_rows, ask, fetch, settings};
+use crate::sessions::{
+    AuthenticatedRequest, SessionResult, Settings, Sql, affected_rows, ask, fetch, settings,
+};
 
 /// The statements of a change.
 #[derive(Clone, Default)]
@@ -66,6 +68,8 @@ pub(crate) struct Preview {
     /// Empty unless the action is summarised.
     pub(crate) facts: Vec<Fact>,
     pub(crate) departed: Departed,
+    /// The warnings of the statements. Only [`Action::run`] collects them.
+    pub(crate) warnings: Vec<TypedNotice>,
     pub(crate) checksum: String,
     /// The confirmation of an outdated preview that this one replaces.
     pub(crate) rejected: Option<Confirmation>,
@@ -97,9 +101,14 @@ impl Action {
         }
         let result =
             preview_or_save(request, transaction, |session| Box::pin(self.observe(session)));
-        Ok(match result.await?.value {
+        let SessionResult { value, notices: mut warnings, .. } = result.await?;
+
+        warnings.retain(|it| it.notice.severity == Severity::Warning);
+        Ok(match value {
             (_, Ending::Saved(change)) => Outcome::Saved(change.unwrap_or_default()),
-            (preview, _) => Outcome::Previewed(Preview { rejected: confirmation, ..preview }),
+            (preview, _) => {
+                Outcome::Previewed(Preview { rejected: confirmation, warnings, ..preview })
+            }
         })
     }
 
@@ -180,6 +189,7 @@ impl Action {
             breaches: Box::default(),
             facts,
             departed,
+            warnings: Vec::new(),
             checksum,
             rejected: None,
         };

@@ -71,6 +71,7 @@ async fn respond(
                 } }
                 p { "Later changes to other legs or fields are kept. \
                      The undo is itself a change and can be undone." }
+                @for it in &preview.warnings { (layout::notice(it)) }
                 (preview.controls("Undo this change", false, "", &back))
             };
             preview.form(request, &content)

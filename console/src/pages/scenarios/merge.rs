@@ -81,6 +81,7 @@ async fn merge(
             (preview.form(request, &html! {
                 h2 { "Preview" }
                 p { "The merge is one change to the plan, which you can undo. It empties the scenario." }
+                @for it in &preview.warnings { (layout::notice(it)) }
                 (preview.controls("Merge", false, &format!("Scenario {name}"), &request.link("/changes")))
             }))
         }

@@ -1,5 +1,7 @@
 //! Tests that decisions and statements on the pages of a scenario neither lose changes nor reach the plan.
 
+use rotabase_tests::client::LAST_CHANGE;
+use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
 use serde_json::{Value, json};
@@ -79,6 +81,32 @@ fn only_a_deliberate_deletion_of_an_imported_leg_leaves_an_entry() {
     assert_eq!(entries(), "0|1");
     revert(undone);
     assert_eq!(entries(), "1|0");
+}
+
+#[test]
+fn the_previews_of_a_merge_and_an_undo_warn_of_a_second_airplane() {
+    let (server, client) = shuttle();
+    let add = |registration: &str| {
+        format!(
+            "INSERT INTO maintenance_periods (id, registration, starts_at, ends_at)
+             VALUES ('{}', '{registration}', '2027-01-01', '2027-01-02')",
+            uuid(1)
+        )
+    };
+    asked(&server, &format!("CALL create_scenario('s'); {}", add("D-AAAA")));
+    asked(&server, "DELETE FROM maintenance_periods");
+    let deletion = asked(&server, LAST_CHANGE);
+    asked_in(&server, "s", &add("D-AAAA"));
+    asked(&server, &add("D-BBBB"));
+
+    let version = asked(&server, "SELECT version FROM scenarios");
+    for (procedure, page) in [
+        ("undo", format!("/changes/{deletion}/undo")),
+        ("merge", format!("/scenario:s/scenario/merge?version={version}")),
+    ] {
+        let warning = format!("the {procedure} puts 1 maintenance period on a second airplane");
+        client.open(&page).shows(&[&warning, "Airplanes D-AAAA and D-BBBB have"]);
+    }
 }
 
 #[test]
