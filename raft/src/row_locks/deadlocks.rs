@@ -108,7 +108,7 @@ impl DeadlockDetector {
         is_remote: bool,
         collect: impl Fn() -> F,
     ) {
-        let mut oldest = Instant::now();
+        let mut oldest = tokio::time::Instant::now();
         let mut due = oldest + DEADLOCK_TIMEOUT;
         let mut shown = None;
         loop {
@@ -144,7 +144,7 @@ impl DeadlockDetector {
             return Arc::clone(graph);
         }
 
-        let began = Instant::now();
+        let began = tokio::time::Instant::now();
         let mut blockers = Blockers::new();
         for (waiter, blocker) in collect().await {
             blockers.entry(waiter).or_default().push(blocker);
@@ -229,7 +229,7 @@ mod tests {
     impl Leaders {
         /// Begins to wait after `start` milliseconds, for five seconds. Returns the time at which a victim fails.
         async fn wait(&self, number: u128, start: u64) -> Option<u128> {
-            let zero = Instant::now();
+            let zero = tokio::time::Instant::now();
             sleep(Duration::from_millis(start)).await;
 
             let collect = || async move {
