@@ -206,6 +206,7 @@ impl<'g> Field<'g> {
             Kind::Text | Kind::Name => true,
             Kind::Id => text.parse::<uuid::Uuid>().is_ok(),
             Kind::Number | Kind::Decimal => number().is_some(),
+            Kind::Carrier if column.id == ColumnId::Carrier => codes::carrier(text).is_some(),
             Kind::Carrier => codes::named_carrier(text).is_some(),
             Kind::Flight => codes::FLIGHTS.admits(text, calendar),
             Kind::Airport => codes::airport(text).is_some(),

@@ -249,6 +249,9 @@ impl File {
         let mut found = recognise(&self.sheets, layouts, &self.calendar, fleet)?;
         for sheet in &mut found {
             sheet.prefer_days_in_clock_of_times(options.time_mode)?;
+            if options.carrier.is_none() {
+                sheet.use_named_carriers();
+            }
         }
         Ok(found)
     }

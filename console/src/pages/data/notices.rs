@@ -68,21 +68,27 @@ pub(super) fn render(typed: &TypedNotice) -> Markup {
     }
 }
 
-/// Renders the legs that a partial schedule may replace, with a link to each flight's days on the page `flights`.
-pub(super) fn render_outdated(list: &FlightList, flights: &Address) -> Markup {
-    let links = list.flights().take(FLIGHTS_MAX).map(|(flight, span)| {
-        let (name, first, last) =
-            (AggregateId::Flight(*flight).to_string(), date(span.first), date(span.last));
-        let address = flights.clone().and([("flight", &name), ("from", &first), ("to", &last)]);
-        let legs = counted(span.legs, "leg");
-        (address, format!("{name}: {legs} on {}, {}", span.weekdays(), time::period(&first, &last)))
+/// Renders the legs that a partial schedule may replace, with a link to each on the `board`.
+pub(super) fn render_outdated(list: &FlightList, board: &Address) -> Markup {
+    let lines = list.flights().take(FLIGHTS_MAX).map(|(flight, span)| {
+        let more = usize::try_from(span.legs).unwrap_or(usize::MAX) - span.earliest.len();
+        let (name, legs) = (AggregateId::Flight(*flight).to_string(), counted(span.legs, "leg"));
+        let last = time::day(&date(span.last));
+        html! {
+            (name) ": " (legs) " on " (span.weekdays()) ": "
+            @for (at, (day, id)) in span.earliest.iter().enumerate() {
+                @if at > 0 { ", " }
+                a href=(board.with("leg", id)) target="_blank" { (time::weekday(&date(*day))) }
+            }
+            @if let Some(more) = and_more(more) { " " (more) " until " (last) }
+        }
     });
     let more = and_more(list.flights().len().saturating_sub(FLIGHTS_MAX));
 
     html! {
         div.notice {
             p { "Warning: " (outdated(list).sentence) }
-            p.detail { @for (address, text) in links { a href=(address) target="_blank" { (text) } br; } @if let Some(more) = more { (more) } }
+            p.detail { @for line in lines { (line) br; } @if let Some(more) = more { (more) } }
             p.hint { (outdated(list).advice) }
         }
     }

@@ -1,8 +1,8 @@
 //! Names the flights with stored legs that a replacing file omits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AggregateId, Carrier, FlightId, Leg};
+use rotabase_engine::schedule::{AggregateId, Carrier, FlightId, Leg, LegId};
 use rotabase_values::error::{SqlError, error};
 use rotabase_values::wording::{counted, date, first_lines};
 
@@ -11,8 +11,11 @@ use super::coverage::FlightDate;
 /// The maximum number of flights in a list.
 const FLIGHTS_LISTED_MAX: usize = 50;
 
+/// The maximum number of legs per flight whose ids a list keeps.
+const LEGS_NAMED_MAX: usize = 20;
+
 /// The number of some legs of one flight, and their first and last day of origin.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Span {
     /// The number of legs.
     pub legs: u64,
@@ -20,6 +23,8 @@ pub struct Span {
     pub first: i32,
     /// The last day.
     pub last: i32,
+    /// The day and the id of the earliest legs.
+    pub earliest: BTreeSet<(i32, LegId)>,
     /// The weekdays of the legs, with Monday as the lowest bit.
     weekdays: u8,
     /// Whether a leg departs on another UTC date, which a file may show instead.
@@ -43,15 +48,19 @@ impl FlightList {
     /// Counts a leg.
     pub fn add(&mut self, leg: &Leg) {
         let day = leg.designator.day_of_origin.0;
-        let empty = Span { legs: 0, first: day, last: day, weekdays: 0, has_other_date: false };
+        let earliest = BTreeSet::new();
+        let empty =
+            Span { legs: 0, first: day, last: day, earliest, weekdays: 0, has_other_date: false };
         let span = self.0.entry(leg.designator.flight).or_insert(empty);
-        *span = Span {
-            legs: span.legs + 1,
-            first: span.first.min(day),
-            last: span.last.max(day),
-            weekdays: span.weekdays | 1 << leg.designator.day_of_origin.weekday(),
-            has_other_date: span.has_other_date || FlightDate::of(leg).utc != day,
-        };
+
+        (span.legs, span.first, span.last) =
+            (span.legs + 1, span.first.min(day), span.last.max(day));
+        span.weekdays |= 1 << leg.designator.day_of_origin.weekday();
+        span.has_other_date |= FlightDate::of(leg).utc != day;
+        span.earliest.insert((day, leg.id));
+        if span.earliest.len() > LEGS_NAMED_MAX {
+            span.earliest.pop_last();
+        }
     }
 
     /// Returns the number of legs.
@@ -68,7 +77,7 @@ impl FlightList {
     #[must_use]
     pub fn of_carrier(&self, carrier: Carrier) -> Self {
         let own = self.0.iter().filter(|(flight, _)| flight.carrier == carrier);
-        Self(own.map(|(flight, span)| (*flight, *span)).collect())
+        Self(own.map(|(flight, span)| (*flight, span.clone())).collect())
     }
 
     /// Returns a line for each of the first flights.

@@ -227,7 +227,13 @@ impl<'s> Dates<'s> {
     }
 
     /// Replaces `dates` with those of a row. A single `None` means the date in the departure's cell.
-    pub(super) fn of(&self, row: usize, dates: &mut Vec<Option<i64>>) -> Result<()> {
+    /// `shown` converts a date of the period to the clock of the weekdays.
+    pub(super) fn of(
+        &self,
+        row: usize,
+        shown: impl Fn(i64) -> i64,
+        dates: &mut Vec<Option<i64>>,
+    ) -> Result<()> {
         dates.clear();
         let (first, last) = if self.first.field.is_some() {
             let (first, own_last) = *self.first.required(row)?;
@@ -264,7 +270,9 @@ impl<'s> Dates<'s> {
         }
         dates.extend(
             (first..=last)
-                .filter(|day| days >> weekday(*day) & 1 == 1 && (day - first) / 7 % weeks == 0)
+                .filter(|day| {
+                    days >> weekday(shown(*day)) & 1 == 1 && (day - first) / 7 % weeks == 0
+                })
                 .map(Some),
         );
         if dates.is_empty() && !self.is_given {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rotabase_values::error::error;
 
+use super::dates::date;
 use super::weekdays::{Weekdays, is_mark};
 use crate::field::{Field, Role};
 use crate::findings::quoted;
@@ -11,7 +12,7 @@ use crate::layout::{ColumnLayout, Layout};
 use crate::report::Choice;
 use crate::sheet::Sheet;
 use crate::tables::{ColumnId, TableId, WEEKDAY_COLUMNS};
-use crate::values::days::{EVERY_DAY, LANGUAGES, days_text};
+use crate::values::days::{DAYS, EVERY_DAY, LANGUAGES, days_text};
 use crate::values::whole_number;
 use crate::words::folded;
 
@@ -63,16 +64,26 @@ fn examples(sheet: &Sheet<'_>, weekdays: &Weekdays<'_>, fields: &[Option<&Field<
 
 /// Warns of the unused columns whose headings exclude some days or weeks of a period.
 pub(super) fn warn_of_restrictions(sheet: &Sheet<'_>) {
+    let calendar = &sheet.calendar;
+    let skips_weeks = |text: &str| matches!(whole_number(text).parse::<u8>(), Ok(2..=52));
+
     for field in sheet.fields.iter().filter(|it| is_unused(it)) {
         let (heading, name) = (folded(field.heading), field.name());
         let example = |row| sheet.example(field, row);
 
         if heading.contains("except") || heading.starts_with("exclu") {
-            let Some(example) = field.texts().next().map(|it| example(it.row)) else { continue };
+            // A heading such as "Exception" can also have codes or remarks.
+            let names_days = heading == "except" || field.meaning.has_any(&["day", "date"]);
+            let has_days = |text| DAYS.admits(text, calendar) || date(text, calendar).is_some();
+            let Some(value) = field.texts().find(|it| names_days || has_days(it.text())) else {
+                continue;
+            };
+            let example = example(value.row);
             sheet.doubt(|| format!("{name} is ignored, but may exclude days, such as {example}"));
         } else if heading.contains("interval")
+            && heading.contains("week")
             && !sheet.has(ColumnId::FrequencyRate)
-            && let Some(value) = field.texts().find(|it| whole_number(it.text()) != "1")
+            && let Some(value) = field.texts().find(|it| skips_weeks(it.text()))
         {
             let example = example(value.row);
             let warning =

@@ -86,7 +86,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
             cells.keep_offsets();
         }
         plain.push(row, &mut values)?;
-        dates.of(row, &mut days)?;
+        dates.of(row, |date| times.date_of_weekday(&cells, date), &mut days)?;
         let timings: Vec<_> =
             days.iter().map(|date| times.timing(row, &cells, *date)).collect::<Result<_>>()?;
         check_count(legs.len() + timings.len())?;

@@ -129,8 +129,10 @@ pub(super) struct TimeColumns<'s> {
     pub(super) zones: Zones,
     /// The clock of the row's date, if it need not be that of the departure.
     pub(super) date_base: Option<TimeBase>,
-    /// Whether only the heading of the days names that clock.
+    /// Whether only the heading of the days can name that clock.
     is_base_of_days: bool,
+    /// The clock of the weekdays, if their heading names another one than that of the period.
+    weekday_base: Option<TimeBase>,
     /// Whether the row's date is the day of origin.
     pub(super) is_origin: bool,
     has_ids: bool,
@@ -174,7 +176,7 @@ impl<'s> TimeColumns<'s> {
             dated.is_some_and(|it| folded(it.heading) == folded(ColumnId::DayOfOrigin.name()));
         let of_dates = dated.map(own_base).transpose()?.flatten();
         let of_dates = of_dates.or(is_origin.then_some(TimeBase::Local));
-        let of_days = weekdays::own_base(sheet, of_dates.as_ref())?;
+        let of_days = weekdays::own_base(sheet)?;
         warn_of_actual_times(sheet, &times);
         Ok(Self {
             sheet,
@@ -195,8 +197,11 @@ impl<'s> TimeColumns<'s> {
                 &OFFSETS,
             )?,
             zones,
-            is_base_of_days: of_days.is_some() && of_days != of_dates,
-            date_base: of_days.or(of_dates),
+            is_base_of_days: of_dates.is_none(),
+            weekday_base: of_days
+                .clone()
+                .filter(|it| of_dates.as_ref().is_some_and(|own| own != it)),
+            date_base: of_dates.or(of_days),
             is_origin,
             has_ids: sheet.has(ColumnId::Id),
         })
@@ -280,6 +285,26 @@ impl<'s> TimeColumns<'s> {
         Ok((moment, own.base.as_ref().or(self.bases[end].as_ref()).unwrap_or(&UTC)))
     }
 
+    /// Returns the departure on a date of its row, in its own clock.
+    fn written_departure(&self, cells: &RowTimes<'_>, date: i64) -> i64 {
+        let (from, (departure, base)) = (&cells.places[0], &cells.departure);
+        let leaves = departure.written(date);
+        let Some(date_base) = self.date_base.as_ref().filter(|_| cells.is_bare()) else {
+            return leaves;
+        };
+        leaves + (date - from.shown(date_base, from.utc(base, leaves)).div_euclid(DAY)) * DAY
+    }
+
+    /// Converts the departure's date in the clock of its period to that in the clock of the weekdays.
+    pub(super) fn date_of_weekday(&self, cells: &RowTimes<'_>, date: i64) -> i64 {
+        let Some(base) = self.weekday_base.as_ref().filter(|_| cells.is_bare()) else {
+            return date;
+        };
+        let from = &cells.places[0];
+        let departs = from.utc(cells.base(0), self.written_departure(cells, date));
+        from.shown(base, departs).div_euclid(DAY)
+    }
+
     /// Places a row on a date, which is `None` if the departure has its own.
     pub(super) fn timing(
         &self,
@@ -291,11 +316,7 @@ impl<'s> TimeColumns<'s> {
         let Some(first_day) = departure.date.or(date) else {
             return Err(self.times[0].invalid(row, "the time has no date"));
         };
-        let mut leaves = departure.written(first_day);
-        if let Some(date_base) = self.date_base.as_ref().filter(|_| cells.is_bare()) {
-            leaves +=
-                (first_day - from.shown(date_base, from.utc(base, leaves)).div_euclid(DAY)) * DAY;
-        }
+        let leaves = self.written_departure(cells, first_day);
         // An arrival's day offset counts from the row's date if the departure has one too, and else from the departure.
         let first_day = if departure.days.is_some() { first_day } else { leaves.div_euclid(DAY) };
         let departs = from.utc(base, leaves);

@@ -97,19 +97,13 @@ fn list_of_days<'s>(sheet: &'s Sheet<'_>) -> Option<&'s Field<'s>> {
     sheet.field(ColumnId::DaysOfOperation).filter(|_| !has_marks)
 }
 
-/// Returns the clock that the days of a timetable have by their heading or layout. It overrules that of the `dates`.
-pub(super) fn own_base(sheet: &Sheet<'_>, dates: Option<&TimeBase>) -> Result<Option<TimeBase>> {
+/// Returns the clock that the days of a timetable have by their heading or layout.
+pub(super) fn own_base(sheet: &Sheet<'_>) -> Result<Option<TimeBase>> {
     let field = list_of_days(sheet).filter(|_| sheet.table.id == TableId::Timetable);
     let Some(field) = field else { return Ok(None) };
     let Some(base) = time_modes::own_base(field)? else { return Ok(None) };
 
-    let (name, title) = (field.name(), base.title());
-    sheet.state_reading(format!("The days in {name} and their periods are in {title}."));
-    if dates.is_some_and(|it| *it != base) {
-        sheet.doubt(|| {
-            format!("the periods were read in {title}, as {name} is, despite their heading")
-        });
-    }
+    sheet.state_reading(format!("The days in {} are in {}.", field.name(), base.title()));
     Ok(Some(base))
 }
 
@@ -117,6 +111,15 @@ fn read_list<'s>(sheet: &'s Sheet<'s>, field: &'s Field<'s>) -> Result<Parsed<'s
     check_numbering(sheet, field);
     let [mut days] = sheet.parse_together([ColumnId::DaysOfOperation], &DAYS)?;
     let notation = field.choices.notation.as_deref();
+
+    // A cell such as `2/4` shows that a slash separates weekdays.
+    let is_count = |text: &str| {
+        text.split_once('/')
+            .is_some_and(|(count, week)| count.trim().len() == 1 && week.trim() == "7")
+    };
+    let may_count = notation.is_none()
+        && field.meaning.has("frequency")
+        && field.texts().all(|it| is_count(it.text()) || !it.text().contains('/'));
 
     for value in field.texts() {
         let (text, id) = (value.text(), field.id(value.row));
@@ -127,10 +130,7 @@ fn read_list<'s>(sheet: &'s Sheet<'s>, field: &'s Field<'s>) -> Result<Parsed<'s
         if is_doubtful(text) {
             days.doubt(value.row, || doubt_of(text, read));
         }
-        let count = text
-            .split_once('/')
-            .filter(|(count, week)| count.trim().len() == 1 && week.trim() == "7");
-        if count.is_some() && notation.is_none() && field.meaning.has("frequency") {
+        if may_count && is_count(text) {
             let (text, read) = (quoted(text), days_text(read));
             days.doubt(value.row, || {
                 format!("{text} was read as {read}, but can be a number of days per week")

@@ -65,13 +65,11 @@ pub(crate) fn carrier(text: &str) -> Option<Carrier> {
     text.parse().ok().filter(|_| !is_digits(text))
 }
 
-/// Parses an airline's code, or its IATA code beside its name, as in `RB : Rota Air` or `Rota Air (RB)`. A name such as
-/// `BA CityFlyer` can begin like the code of another airline, so a sign must set the code off.
+/// Parses an airline's code, or its IATA code before its name, as in `RB : Rota Air`. Other signs would not do, because
+/// they occur in names such as `TUI Airways (UK)`.
 pub(crate) fn named_carrier(text: &str) -> Option<Carrier> {
-    let is_code = |it: &&str| it.len() == 2 && !it.contains(char::is_lowercase);
-    let parts = text.split([':', '(', ')', '–']).flat_map(|it| it.split(" - "));
-    let mut found = parts.map(str::trim).filter(is_code).filter_map(carrier);
-    carrier(text).or_else(|| found.next().filter(|_| found.next().is_none()))
+    let code = text.split_once(':').map(|(code, _)| code.trim());
+    carrier(code.filter(|it| it.len() == 2 && !it.contains(char::is_lowercase)).unwrap_or(text))
 }
 
 /// Parses an IATA code, or an ICAO code in the bundled list. `Rome` is not an ICAO code.
@@ -187,10 +185,10 @@ mod tests {
 
     #[test]
     fn a_carrier_is_found_beside_its_name() {
-        for text in ["rb", "RB : Rota Air", "RB - Rota Air", "Rota Air (RB)"] {
+        for text in ["rb", "RB : Rota Air", "RB: Rota Air (UK)"] {
             assert_eq!(named_carrier(text), "RB".parse().ok(), "{text}");
         }
-        for text in ["Rota Air", "BA CityFlyer", "KLM - Royal Dutch", "RB (LH)", "10:30"] {
+        for text in ["BA CityFlyer", "BA - CityFlyer", "DHL Air (UK)", "Rota Air : UK", "10:30"] {
             assert_eq!(named_carrier(text), None, "{text}");
         }
     }

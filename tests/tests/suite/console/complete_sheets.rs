@@ -7,7 +7,7 @@ use super::files::{assert_rejected, export, upload};
 use super::import_page::choose;
 use super::round_trips::on_page;
 use super::sheets::workbook;
-use super::{CLOSE, asked, empty, enter, keep_picture, open_page};
+use super::{CLOSE, asked, empty, enter, enter_as, keep_picture, open_page};
 
 const HEADINGS: &str = "Flight,Date,From,To,STD (local),STA (local)";
 const COMPLETE: &str = "complete=2027-11-01/2027-11-07";
@@ -300,7 +300,7 @@ fn skipped_legs_and_questions_have_readable_dates() {
 
 #[test]
 fn a_preview_has_the_days_as_read_and_links_to_the_legs_that_a_partial_schedule_keeps() {
-    let (_server, client) = empty();
+    let (server, client) = empty();
     let timetable = |days: &str| {
         format!(
             "Flight,From,To,STD (UTC),STA (UTC),Period,Days\nRB1,FRA,MUC,08:00,09:00,2027-11-01/2027-11-07,{days}"
@@ -315,8 +315,11 @@ fn a_preview_has_the_days_as_read_and_links_to_the_legs_that_a_partial_schedule_
     {
         assert!(visible.contains(expected), "{expected}: {page}");
     }
-    let link = page.split('"').find(|it| it.starts_with("/flights?")).expect(&page);
-    client.open(&link.replace("&amp;", "&")).shows(&["RB1", "FRA"]);
+    let (_, warning) = visible.split_once("keeps 1 leg").unwrap();
+    let (warning, _) = warning.split_once("</div>").unwrap();
+    let links: Vec<&str> = warning.split('"').filter(|it| it.starts_with('/')).collect();
+    let monday = asked(&server, "SELECT id FROM legs WHERE day_of_origin = '2027-11-01'");
+    assert_eq!(links, [format!("/?leg={monday}")]);
 }
 
 #[test]
@@ -355,6 +358,21 @@ fn the_form_files_a_first_sheet_with_registrations_if_it_can_be_a_baseline() {
         browser.wait("location.pathname === '/'");
         assert_eq!(asked(&server, FILED), expected);
     }
+}
+
+#[test]
+fn the_form_files_a_first_sheet_for_a_role_that_cannot_read_filings() {
+    const ROLE: &str = "CREATE ROLE ben LOGIN;
+        GRANT SELECT, INSERT, UPDATE, DELETE ON legs, airplanes, rotations, airplane_rotations TO ben";
+    let (server, _client) = empty();
+    asked(&server, ROLE);
+
+    let (browser, directory) = (enter_as(&server, "ben", ""), tempfile::tempdir().unwrap());
+    browser.press("Data");
+    choose(&browser, &directory, "first.csv", ASSIGNED);
+    browser.click("#decision:not([hidden]) #accept");
+    browser.wait("location.pathname === '/'");
+    assert_eq!(asked(&server, FILED), "2|2|1");
 }
 
 #[test]

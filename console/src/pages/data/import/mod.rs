@@ -466,7 +466,7 @@ fn render_notices(
         .partition(is_harmless);
     html! {
         @for it in shown {
-            @if let Some(NoticeCause::KeptOutdatedLegs(list)) = NoticeCause::of(it) { (notices::render_outdated(list, &request.link("/flights"))) }
+            @if let Some(NoticeCause::KeptOutdatedLegs(list)) = NoticeCause::of(it) { (notices::render_outdated(list, &request.link("/"))) }
             @else { (notices::render(it)) }
         }
         @if let Some(import) = import_outcome(notices).filter(|it| it.released.count > 0) {

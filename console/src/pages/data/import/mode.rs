@@ -46,27 +46,30 @@ impl DefaultMode {
             return Ok(None);
         }
 
-        let any_of =
-            |table, condition: &str| format!("SELECT 1 FROM {table} WHERE {condition} LIMIT 1");
-        if finds_in_period(request, report, |it| any_of("filed_legs", it)).await? == Some(true) {
+        let finds = |table: &'static str| {
+            let query = move |it: &str| format!("SELECT 1 FROM {table} WHERE {it} LIMIT 1");
+            finds_in_period(request, report, table, query)
+        };
+        if finds("filed_legs").await? == Some(true) {
             return Ok(Some(Self::Ask));
         }
-        let has_legs = finds_in_period(request, report, |it| any_of("legs", it)).await?;
+        let has_legs = finds("legs").await?;
         let mode = if facts.has_assignments { Self::FirstVersion } else { Self::Complete };
         Ok((has_legs == Some(false)).then_some(mode))
     }
 }
 
 /// Returns whether a query finds a row, given the condition for the file's carriers and dates. Returns `None` if the
-/// file has no flights, or the role may not read the legs.
+/// file has no flights, or the role may not read the legs and `table`.
 async fn finds_in_period(
     request: &AuthenticatedRequest,
     report: &Report,
+    table: &str,
     query: impl FnOnce(&str) -> String,
 ) -> Result<Option<bool>> {
-    const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('legs', 'SELECT') AND has_table_privilege('filed_legs', 'SELECT')";
+    const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('legs', 'SELECT') AND has_table_privilege($1::text, 'SELECT')";
     let Some((first, last)) = &report.flight_dates else { return Ok(None) };
-    if !request.finds(MAY_READ, &[]).await? {
+    if !request.finds(MAY_READ, &[table]).await? {
         return Ok(None);
     }
 
@@ -126,7 +129,10 @@ pub(super) async fn advise(
         )
     };
     // The import may have committed, so a failed lookup only selects the more cautious advice.
-    let is_filed = matches!(finds_in_period(request, report, mostly_filed).await, Ok(Some(true)));
+    let is_filed = matches!(
+        finds_in_period(request, report, "filed_legs", mostly_filed).await,
+        Ok(Some(true))
+    );
 
     for typed in notices.iter_mut().filter(|it| needs_advice(it)) {
         let hint = match (keeps_legs(typed), is_filed) {

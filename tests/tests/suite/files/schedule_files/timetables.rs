@@ -64,10 +64,26 @@ fn the_heading_of_the_days_can_name_a_time_mode() {
     assert_reads(&server, &bare, "TIME_MODE local", DEPARTURES, "Sun 05 22:40");
     assert_reads(&server, &bare, "TIME_MODE utc", DEPARTURES, "Sun 12 00:40");
 
-    let mixed = week("Days (UTC)", "3").replace("Period from", "Period from (local)");
-    assert_warns(&server, &mixed, "", "the periods were read in UTC", "1");
     let unknown = week("Days (local)", "3").replace("(local),", "(UTC),").replace("ARN", "XXA");
     assert_warns(&server, &unknown, "", "no time zone is known for XXA", "1");
+}
+
+#[test]
+fn a_period_and_its_days_keep_their_own_time_modes() {
+    let server = Server::start();
+    for (period, days, cell, expected) in [
+        ("local", "UTC", "1234567", "Sun 05 22:40\nMon 06 22:40"),
+        ("local", "UTC", "7", "Sun 05 22:40"),
+        ("UTC", "local", "1234567", "Mon 06 22:40\nTue 07 22:40"),
+        ("UTC", "local", "3", "Tue 07 22:40"),
+    ] {
+        let headings = format!("Period from ({period}),Period to ({period}),Days ({days})");
+        let local = undated(&headings, &format!("2027-09-06,2027-09-07,{cell}"));
+        let utc = local.replace("STD (local)", "STD (UTC)").replace("00:40", "22:40");
+        for text in [local, utc] {
+            assert_reads(&server, &text, "", DEPARTURES, expected);
+        }
+    }
 }
 
 #[test]
@@ -136,6 +152,15 @@ fn cells_and_columns_that_may_restrict_the_days_cause_a_warning() {
     assert_reads(&server, &week("Days", "6/7"), "", WEEKDAYS, "67");
     assert_warns(&server, &week("Days,Except", "daily,Sun"), "", "may exclude days", "7");
     assert_reads(&server, &week("Days,Except,Week interval", "2,,1"), "", WEEKDAYS, "2");
+    assert_warns(&server, &week("Days,Exceptions", "daily,Sun"), "", "may exclude days", "7");
+    for (heading, cell) in
+        [("Week interval", "weekly"), ("Interval", "45"), ("Exception code", "A")]
+    {
+        let text = week(&format!("Days,{heading}"), &format!("2,{cell}"));
+        assert_reads(&server, &text, "", WEEKDAYS, "2");
+    }
+    let slashes = week("Frequency", "6/7\nRB21,CPH,ARN,09:00,10:15,2027-09-06,2027-09-12,2/4");
+    assert_reads(&server, &slashes, "", WEEKDAYS, "2467");
 
     let text = week("Days,Week interval", "2,3").replace("09-12", "10-03");
     let output = load(&server, &text, "", COUNT);
@@ -147,10 +172,30 @@ fn cells_and_columns_that_may_restrict_the_days_cause_a_warning() {
 fn a_carrier_can_have_its_name_beside_its_code() {
     let server = Server::start();
     for (headings, cells) in
-        [("Mkt Al", "X1 : Example Air"), ("Carrier,Airline", "X1,Example Air (X1)")]
+        [("Mkt Al", "X1 : Example Air"), ("Carrier,Airline", "X1,X1 : Example Air")]
     {
         let text = week(&format!("Days,{headings}"), &format!("1,{cells}")).replace("RB20", "20");
         assert_loads(&server, &text, "", "SELECT carrier FROM legs;", "X1");
+    }
+}
+
+#[test]
+fn the_name_of_an_airline_overrules_no_other_carrier() {
+    const CARRIERS: &str = "SELECT carrier, operating_carrier FROM legs;";
+    let server = Server::start();
+    for (heading, cell, flight, option, expected) in [
+        ("Airline", "Example Air (UK)", "20", "CARRIER 'X1'", "X1|"),
+        ("Airline", "Example Air (UK)", "X1 20", "", "X1|"),
+        ("Airline", "EX - Air", "X1 20", "", "X1|"),
+        ("Airline", "X1 : Example Air", "XAA20", "", "XAA|"),
+        ("Airline", "X1 : Example Air", "X2 20", "", "X2|"),
+        ("Airline", "X1 : Example Air", "20", "CARRIER 'XAA'", "XAA|"),
+        ("Operator", "Example Air (UK)", "X1 20", "", "X1|"),
+        ("Operator", "X2 : Example Air", "X1 20", "", "X1|X2"),
+    ] {
+        let text = week(&format!("Days,{heading}"), &format!("1,{cell}")).replace("RB20", flight);
+        let output = load(&server, &text, option, CARRIERS);
+        assert_eq!(output.out.trim_end(), expected, "{text}\n{}", output.err);
     }
 }
 
