@@ -58,11 +58,12 @@ impl Session {
         }
     }
 
-    /// Returns the entries in conflict that the open transaction replaces in its scenario.
+    /// Returns the entries in conflict that the open transaction replaces in its scenario. If they cannot be read, it
+    /// returns none, and COMMIT fails for the same reason.
     #[doc(hidden)]
     pub fn replaced_entries(&self) -> Vec<ScenarioEntry> {
         let transaction = self.context.transaction.open().into_iter();
-        transaction.flat_map(|open| open.replaced().entries).collect()
+        transaction.flat_map(|open| open.replaced().unwrap_or_default().entries).collect()
     }
 
     /// Returns the deletions of imported rows that the open transaction replaces in its scenario, given its `changed` rows.
@@ -74,12 +75,12 @@ impl Session {
         }
     }
 
-    /// Adds the warning that committing the open transaction would give, for a preview that rolls it back.
+    /// Adds the warning that committing the open transaction would give, for a preview that rolls it back. An error in
+    /// computing that warning takes its place.
     #[doc(hidden)]
     pub fn warn_as_commit_would(&mut self) {
-        if let Some(warning) =
-            self.context.transaction.open().and_then(OpenTransaction::replaced_conflicts)
-        {
+        let warning = self.context.transaction.open().map(OpenTransaction::replaced_conflicts);
+        if let Some(warning) = warning.and_then(|it| it.unwrap_or_else(Some)) {
             self.context.notices.add(Severity::Warning, warning);
         }
     }

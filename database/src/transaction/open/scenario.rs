@@ -159,10 +159,10 @@ impl OpenTransaction {
         Ok((count > 0).then(|| conflict_warning(message)))
     }
 
-    /// Returns the changes in conflict that the transaction replaces, because it has written their rows. If they cannot be
-    /// read, there are none, and the commit reports the error.
-    pub(crate) fn replaced(&self) -> Replaced {
-        self.scenario().and_then(|base| base.replaced(self.draft.events())).unwrap_or_default()
+    /// Returns the changes in conflict that the transaction replaces, because it has written their rows.
+    pub(crate) fn replaced(&self) -> Result<Replaced> {
+        let Some(Scope::Scenario(base)) = &self.scope else { return Ok(Replaced::default()) };
+        base.replaced(self.draft.events())
     }
 
     /// Returns the deletions of imported rows that the transaction replaces, given its `changed` rows.
@@ -180,12 +180,12 @@ impl OpenTransaction {
     }
 
     /// Returns a warning if the transaction [replaces entries](Self::replaced).
-    pub(crate) fn replaced_conflicts(&self) -> Option<SqlError> {
-        let count = self.replaced().rows;
-        (count > 0).then(|| {
+    pub(crate) fn replaced_conflicts(&self) -> Result<Option<SqlError>> {
+        let count = self.replaced()?.rows;
+        Ok((count > 0).then(|| {
             error!(WARNING, "the edit replaces the scenario's earlier changes to {}", rows(count))
                 .with_detail("Those changes were in conflict with the plan, and had no effect.")
-        })
+        }))
     }
 
     /// Makes `scenarios` and `scenario_changes` show the transaction's writes so far.
@@ -203,7 +203,7 @@ impl OpenTransaction {
         limits: &Limits,
     ) -> Result<(Option<CommitRequest>, Vec<SqlError>)> {
         let (base, events) = self.scenario_events(now, limits)?;
-        let warnings = [self.replaced_conflicts(), self.new_conflicts(&events, limits)?];
+        let warnings = [self.replaced_conflicts()?, self.new_conflicts(&events, limits)?];
         let warnings = warnings.into_iter().flatten().collect();
         Ok((self.scenario_request(base, events)?, warnings))
     }

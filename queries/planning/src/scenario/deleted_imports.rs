@@ -11,12 +11,11 @@ use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
 use super::compare;
-use super::moves::UNPLANNED_REVISION;
 use crate::undo::Limits;
 
 /// Returns whether COPY has derived a row's id. A leg from SSIM has its flight number in place of the three zero bytes,
 /// and its filing records its deletion.
-fn has_derived_id(key: RowKey) -> bool {
+pub(super) fn has_derived_id(key: RowKey) -> bool {
     match key {
         RowKey::Leg(id) => id.0.get_version_num() == 8 && id.0.as_bytes()[3..6] == [0; 3],
         RowKey::Period(_, id) => id.0.get_version_num() == 8,
@@ -54,11 +53,16 @@ pub fn deleted_imports(
     for entry in entries.iter_mut().filter(|it| it.before.is_none()) {
         entry.before = stored_row(first_events[&entry.key]);
     }
-    // Without this mark, moving such a period would look like a move of one that the plan has deleted.
-    for entry in entries.iter_mut().filter(|it| matches!(it.key, RowKey::Period(..))) {
-        entry.before = entry.before.take().map(|row| row.with_revision(UNPLANNED_REVISION));
-    }
     entries.retain(ScenarioEntry::is_change);
+
+    // If the plan has a period on another airplane, the deletion would contest that row.
+    let period = |it: &ScenarioEntry| match it.key {
+        RowKey::Period(_, id) => Some(id),
+        _ => None,
+    };
+    let planned = base.plan().airplanes_of_periods(&entries.iter().filter_map(period).collect())?;
+    let planned: BTreeSet<_> = planned.into_iter().map(|(_, id)| id).collect();
+    entries.retain(|it| period(it).is_none_or(|id| !planned.contains(&id)));
     Ok(entries)
 }
 

@@ -10,7 +10,7 @@ use rotabase_projection::{Commits, Count, ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::dependencies::apply_dependent;
-use super::moves::{self, FleetConflicts, MoveIndex, airplane_of};
+use super::moves::{self, FleetConflicts, Movable, MoveIndex, airplane_of};
 use super::rows::{states, subject_of};
 use super::{AppliedScenario, ENTRY_BYTES, Edits};
 use crate::undo::Limits;
@@ -166,6 +166,10 @@ impl ScenarioView {
     ) -> Option<BTreeSet<RowKey>> {
         let (own, mut keys) = (AggregateId::Scenario(self.scenario.id()), BTreeSet::new());
         for (id, event) in events {
+            // Losing and regaining a rotation leaves an airplane's row as it was, but can make it the target of a move.
+            if let Event::RotationAssigned { rotation, .. } = event {
+                keys.extend(self.index.keys(Movable::Rotation(*rotation)));
+            }
             keys.extend(match event {
                 _ if id != own => RowKey::of(id, event),
                 Event::ScenarioEntryStored(entry) => Some(entry.key),

@@ -372,3 +372,22 @@ fn reverted_diversion_gets_the_offset_at_the_current_time() {
     let arrival = "SELECT arrival_airport, arrival_utc_offset FROM legs";
     assert_eq!(asked_in(&server, "s", arrival), "VIE|120");
 }
+
+#[test]
+fn keeping_a_move_leaves_a_second_assignment() {
+    const FROM_A: &str = "WHERE registration = 'X-A'";
+    let (server, client) = shuttle();
+    asked(
+        &server,
+        "INSERT INTO airplanes (registration) VALUES ('X-A'), ('X-B'), ('X-C');
+        INSERT INTO rotations (name) VALUES ('R'); CALL create_scenario('s');
+        INSERT INTO airplane_rotations (registration, rotation) VALUES ('X-A', 'R'), ('X-B', 'R')",
+    );
+    asked_in(&server, "s", &format!("UPDATE airplane_rotations SET registration = 'X-C' {FROM_A}"));
+    asked(&server, &format!("DELETE FROM airplane_rotations {FROM_A}"));
+
+    decide(&client, "keep");
+    let airplanes =
+        "SELECT registration FROM airplane_rotations WHERE registration LIKE 'X-%' ORDER BY 1";
+    assert_eq!(asked_in(&server, "s", airplanes), "X-B\nX-C");
+}

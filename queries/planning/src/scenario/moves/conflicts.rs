@@ -12,7 +12,8 @@ use rotabase_projection::history::Subject;
 use rotabase_values::error::Result;
 
 use super::airplane_entry::{displaced, with_rotations};
-use super::{Movable, Move, Part, airplane_of, airplanes_with, is_unplanned, parts};
+use super::plan_history::PlanHistory;
+use super::{Movable, Move, Part, airplane_of, airplanes_with, parts};
 use crate::scenario::conflict::{EntryConflict, OwnChange, Reason, RivalChange};
 use crate::scenario::constraints::{has_rotation, references};
 use crate::scenario::{AppliedEntry, AppliedScenario};
@@ -27,7 +28,7 @@ pub(in crate::scenario) struct HeldMove {
     pub(in crate::scenario) listed_at: RowKey,
     /// `None` for a removal that only shares the conflict of its airplane's deletion.
     pub(in crate::scenario) reason: Option<Reason>,
-    /// The other airplanes that have the row in the plan, which has removed it from an airplane of the move.
+    /// The other airplanes to which the plan has moved the row from an airplane of the move.
     pub(super) rivals: Vec<Registration>,
 }
 
@@ -59,7 +60,7 @@ impl AppliedScenario {
         it.to.iter().copied().filter(|at| !self.is_planned(it.row, *at))
     }
 
-    /// Returns the moves, each with its [rivals](HeldMove::rivals).
+    /// Returns the moves. Each has the other airplanes that have its row, if the plan lacks it where the move expects it.
     fn moves(&self, plan: &Snapshot, limits: &Limits) -> Result<Vec<(Move, Vec<Registration>)>> {
         let moves = Move::all(self.entries.iter().map(|it| &it.entry));
         // If the plan has made the whole move, a further airplane is a second assignment.
@@ -77,9 +78,14 @@ impl AppliedScenario {
         Ok(moves.into_iter().map(with_rivals).collect())
     }
 
-    /// Returns the conflict, and the airplane that lists it, if the plan has moved or deleted the row of a move.
-    fn competition(&self, it: &Move, rivals: &[Registration]) -> Option<(Registration, Reason)> {
-        let vacated = self.vacated(it).next()?;
+    /// Returns the conflict, and the airplane that lists it, if the plan has taken the row of a move from the `losers`.
+    fn competition(
+        &self,
+        it: &Move,
+        losers: &[Registration],
+        rivals: &[Registration],
+    ) -> Option<(Registration, Reason)> {
+        let vacated = *losers.first()?;
         let (listed_at, own) = match self.destinations(it).next() {
             Some(to) => (to, OwnChange::MovesTo(to)),
             None if it.edited.contains(&vacated) => (vacated, OwnChange::Edits),
@@ -89,9 +95,7 @@ impl AppliedScenario {
         let rival = match (rivals.first(), own) {
             (Some(rival), _) => RivalChange::MovedTo(*rival),
             (None, OwnChange::MovesTo(_)) if self.destinations(it).count() == it.to.len() => {
-                let was_planned = |at: &Registration| !is_unplanned(&self.part(it.row, *at).entry);
-                let mut left = self.vacated(it).filter(|at| it.from.contains(at));
-                RivalChange::RemovedFrom(left.find(was_planned)?)
+                RivalChange::RemovedFrom(*losers.iter().find(|at| it.from.contains(at))?)
             }
             (None, _) => return None,
         };
@@ -146,14 +150,16 @@ impl AppliedScenario {
     }
 }
 
-/// Returns the conflicts of the rows that a later change has moved or deleted, for entries that revert a step.
+/// Returns the conflicts of the rows that a later change has moved or deleted, for entries that revert a step. A
+/// scenario has no history, so every other airplane with the row counts as the target of a move.
 pub(in crate::scenario) fn contested(
     scenario: &AppliedScenario,
     view: &Snapshot,
     limits: &Limits,
 ) -> Result<BTreeMap<RowKey, Reason>> {
     let conflict = |(it, rivals): (Move, Vec<_>)| {
-        scenario.competition(&it, &rivals).map(|(at, reason)| (it.row.key(at), reason))
+        let losers: Vec<_> = scenario.vacated(&it).collect();
+        scenario.competition(&it, &losers, &rivals).map(|(at, reason)| (it.row.key(at), reason))
     };
     Ok(scenario.moves(view, limits)?.into_iter().filter_map(conflict).collect())
 }
@@ -164,9 +170,14 @@ pub(in crate::scenario) fn hold_back(
     plan: &Snapshot,
     limits: &Limits,
 ) -> Result<()> {
-    for (parts, rivals) in scenario.moves(plan, limits)? {
+    let mut history = PlanHistory::new(plan);
+    for (parts, holders) in scenario.moves(plan, limits)? {
         limits.check()?;
-        let conflict = match (scenario.competition(&parts, &rivals), parts.row) {
+        // The history is not needed if neither side has the row on another airplane.
+        let can_compete = !parts.to.is_empty() || !holders.is_empty();
+        let losers = history.losers(parts.row, scenario.vacated(&parts).filter(|_| can_compete))?;
+        let rivals = history.successors(parts.row, &losers, holders)?;
+        let conflict = match (scenario.competition(&parts, &losers, &rivals), parts.row) {
             (Some(conflict), _) => Some(conflict),
             (None, Movable::Period(_)) => scenario.period_obstacle(&parts),
             (None, Movable::Rotation(id)) => scenario.rotation_obstacle(&parts, id, plan)?,

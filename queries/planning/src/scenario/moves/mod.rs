@@ -8,6 +8,7 @@ mod airplane_entry;
 mod conflicts;
 mod decisions;
 mod index;
+mod plan_history;
 mod recording;
 mod second_airplanes;
 
@@ -29,9 +30,6 @@ pub use second_airplanes::{SecondAirplane, second_airplanes};
 use super::constraints::references;
 use crate::undo::Limits;
 use crate::undo::fields::difference;
-
-/// The revision in the deletion of a period that the plan [has never had](super::deleted_imports).
-pub(super) const UNPLANNED_REVISION: i64 = 0;
 
 /// A rotation or a maintenance period, regardless of its airplane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,12 +94,6 @@ fn parts(entry: &ScenarioEntry) -> Vec<(Movable, Part)> {
         (RowKey::Period(_, id), Some(_), Some(_)) => vec![(Movable::Period(id), Part::Edit)],
         _ => Vec::new(),
     }
-}
-
-/// Returns whether an entry deletes a period that the plan has never had.
-fn is_unplanned(entry: &ScenarioEntry) -> bool {
-    matches!((entry.key, &entry.before, &entry.after), (RowKey::Period(..), Some(row), None)
-        if row.revision() == UNPLANNED_REVISION)
 }
 
 /// All changes of a scenario to one rotation or period. It is a plain assignment without `from`, and a deletion without

@@ -10,7 +10,8 @@ use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
 use super::airplane_entry::AirplaneEntry;
-use super::{Movable, Part, airplane_of, is_unplanned, parts};
+use super::plan_history::PlanHistory;
+use super::{Movable, Part, airplane_of, parts};
 use crate::scenario::conflict::Reason;
 use crate::scenario::edits::keeping_shared;
 use crate::scenario::{Edits, ScenarioView, compare};
@@ -121,10 +122,11 @@ pub(in crate::scenario) fn record(
 
     let restored: BTreeMap<_, _> = restored.into_iter().map(|it| (it.key, it)).collect();
     let mut edits = airplane_entries(&airplanes, &written, &restored);
+    let mut history = PlanHistory::new(plan);
     for (id, rows) in &periods {
+        limits.check()?;
         let row = Movable::Period(*id);
-        let is_held = base.fleet.held.contains_key(&row);
-        edits.extend(period_entries(rows, (row, is_held), &written, &restored));
+        edits.extend(period_entries(rows, row, &written, &restored, &mut history)?);
     }
 
     for it in airplanes.iter().chain(periods.values().flatten()) {
@@ -193,13 +195,22 @@ fn own_change(new: ScenarioEntry, earlier: &ScenarioEntry, differs: bool) -> Sce
 /// Returns the entries of one period, given its `rows` on all affected airplanes.
 fn period_entries(
     rows: &[Affected],
-    (row, is_held): (Movable, bool),
+    row: Movable,
     written: &Written,
     restored: &BTreeMap<RowKey, &ScenarioEntry>,
-) -> Edits {
+    history: &mut PlanHistory<'_>,
+) -> Result<Edits> {
     let is_replaced = written.moves.contains(&row);
-    let is_planned = is_held || rows.iter().any(|it| it.current.before.is_some());
-    let awaits_plan = |entry: &ScenarioEntry| is_unplanned(entry) && !is_planned;
+    let old: Vec<_> = rows.iter().filter_map(|it| restored.get(&it.current.key).copied()).collect();
+
+    // The deletion of a sheet's period is no part of a move until the plan has had the period on that airplane.
+    let mut unplanned = BTreeSet::new();
+    for Affected { current, earlier } in rows.iter().filter(|it| it.current.before.is_none()) {
+        for entry in earlier.iter().chain(restored.get(&current.key).copied()) {
+            unplanned.extend(history.is_unplanned_deletion(entry)?.then_some(entry.key));
+        }
+    }
+    let awaits_plan = |it: &ScenarioEntry| it.after.is_none() && unplanned.contains(&it.key);
 
     let mut edits = Edits::new();
     for Affected { current, earlier } in rows {
@@ -214,14 +225,12 @@ fn period_entries(
         edits.insert(current.key, entry);
     }
 
-    // A move returns only as a whole. A sheet's deletion is no part of one, unless the plan has the period.
-    let old: Vec<_> = rows.iter().filter_map(|it| restored.get(&it.current.key).copied()).collect();
-    let is_import = old.iter().all(|it| is_unplanned(it) && written.rows.contains(&it.key));
-    let is_restored = !is_import && edits.values().flatten().all(is_unplanned);
+    // A move returns only as a whole.
+    let is_restored = edits.values().flatten().all(awaits_plan);
     for entry in old.into_iter().filter(|it| is_restored || awaits_plan(it)) {
         edits.entry(entry.key).or_default().get_or_insert_with(|| entry.clone());
     }
-    edits
+    Ok(edits)
 }
 
 /// Returns the number of airplanes, assignments and periods in conflict that writing the rows `keys` of `view` replaces,

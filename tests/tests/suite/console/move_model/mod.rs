@@ -10,7 +10,7 @@ mod oracle;
 use std::collections::{BTreeMap, BTreeSet};
 
 use edits::{AIRPLANES, Edit, ROWS, random_edit, read, statements};
-use oracle::{Cause, Change, Conflict, Fleet, Prediction, Row, Scenario};
+use oracle::{Cause, Change, Conflict, Fleet, History, Prediction, Row, Scenario};
 use rotabase_test_size::sized;
 use rotabase_tests::client::{LAST_CHANGE, TestClient};
 use rotabase_tests::random::SplitMix;
@@ -44,8 +44,7 @@ struct Run {
     console: Client,
     session: TestClient,
     plan: Fleet,
-    /// The step at which the plan last gave each row to each airplane.
-    gained: BTreeMap<(Row, char), u32>,
+    history: History,
     changes: Vec<String>,
     branches: Vec<Branch>,
     clock: u32,
@@ -75,7 +74,7 @@ impl Run {
             console: Client::with_key(server, "rotabase"),
             plan: read(&session).await,
             session,
-            gained: BTreeMap::new(),
+            history: History::default(),
             changes: Vec::new(),
             branches,
             clock: 0,
@@ -130,9 +129,12 @@ impl Run {
     async fn follow_plan(&mut self) -> Fleet {
         self.clock += 1;
         let before = std::mem::replace(&mut self.plan, read(&self.session).await);
-        for (row, placement) in &self.plan.rows {
-            let new = placement.keys().filter(|at| !before.of(*row).contains_key(at));
-            self.gained.extend(new.map(|at| ((*row, *at), self.clock)));
+        let History { gained, lost } = &mut self.history;
+        for (steps, with, without) in [(gained, &self.plan, &before), (lost, &before, &self.plan)] {
+            for (row, placement) in &with.rows {
+                let airplanes = placement.keys().filter(|at| !without.of(*row).contains_key(at));
+                steps.extend(airplanes.map(|at| ((*row, *at), self.clock)));
+            }
         }
         if before != self.plan {
             self.changes.push(self.session.one(LAST_CHANGE).await);
@@ -178,9 +180,10 @@ impl Run {
         let Branch { session, model, .. } = &self.branches[side];
         let shown = read(session).await;
         let is_displaced = |row: Row, at: char, other: Row| {
-            self.gained[&(other, at)] > model.changes[&row].step && !shown.of(row).contains_key(&at)
+            self.history.gained[&(other, at)] > model.changes[&row].step
+                && !shown.of(row).contains_key(&at)
         };
-        let prediction = model.predict(&self.plan, &is_displaced);
+        let prediction = model.predict(&self.plan, &self.history, &is_displaced);
         assert_eq!(shown, prediction.shown, "{model:?} on {:?}", self.plan);
         prediction
     }

@@ -56,6 +56,13 @@ impl Fleet {
     }
 }
 
+/// The steps at which the plan last gave each row to each airplane, and last took it away.
+#[derive(Debug, Default)]
+pub(super) struct History {
+    pub(super) gained: BTreeMap<(Row, char), u32>,
+    pub(super) lost: BTreeMap<(Row, char), u32>,
+}
+
 /// A scenario's change to one row.
 #[derive(Clone, Debug)]
 pub(super) struct Change {
@@ -157,6 +164,7 @@ impl Scenario {
     pub(super) fn predict(
         &self,
         plan: &Fleet,
+        history: &History,
         is_displaced: &dyn Fn(Row, char, Row) -> bool,
     ) -> Prediction {
         let mut prediction = Prediction { shown: plan.clone(), ..Prediction::default() };
@@ -170,7 +178,7 @@ impl Scenario {
 
         for (&row, change) in &self.changes {
             let mut shown = plan.of(row);
-            let whole = self.move_conflict(row, plan, is_displaced);
+            let whole = self.move_conflict(row, plan, history, is_displaced);
             for at in change.airplanes() {
                 match change.merged(at, plan, row) {
                     _ if whole.as_ref().is_some_and(|it| it.held.contains(&at)) => {}
@@ -201,6 +209,7 @@ impl Scenario {
         &self,
         row: Row,
         plan: &Fleet,
+        history: &History,
         is_displaced: &dyn Fn(Row, char, Row) -> bool,
     ) -> Option<Conflict> {
         let (change, now) = (&self.changes[&row], plan.of(row));
@@ -213,7 +222,13 @@ impl Scenario {
         let is_move =
             find(&|at| change.removes(at)).is_some() && (target.is_some() || has_followed);
         let mut elsewhere: Vec<char> = now.keys().copied().collect();
-        elsewhere.retain(|at| !changed.contains(at) && left.is_some());
+        // An airplane that has had the row together with the vacated one has a second assignment.
+        let follows = |to: char, from: char| {
+            change.base.contains_key(&from)
+                && !now.contains_key(&from)
+                && history.lost[&(row, from)] <= history.gained[&(row, to)]
+        };
+        elsewhere.retain(|to| !changed.contains(to) && find(&|from| follows(*to, from)).is_some());
         elsewhere.retain(|_| target.is_some() || !has_followed);
 
         let fails = |at| change.merged(at, plan, row).1;
