@@ -73,11 +73,15 @@ impl Versions {
                 ["plan", "scenario"].map(|it| format!("as imported into the {it}"));
             return Self { plan, scenario, contested: Vec::new() };
         }
+        let is_period = entry.table == "maintenance_periods";
+        let reassigns = entry.table == "airplanes"
+            && assigned_rotations(&entry.before) != assigned_rotations(&entry.after);
         let [before, plan, after] =
             [&entry.before, plan, &entry.after].map(|row| comparable(entry.table, row));
         let is_edited = |field: &str| before[field] != after[field];
         let is_at_stake = |field: &str| match (plan.is_null(), after.is_null()) {
-            (true, _) => !before.is_null() && is_edited(field),
+            (true, true) if is_period => false,
+            (true, _) => (is_period || !before.is_null()) && is_edited(field),
             (false, true) => before[field] != plan[field],
             (false, false) => {
                 let is_linked = linked().any(|it| it == field) && linked().any(is_edited);
@@ -98,14 +102,22 @@ impl Versions {
                 values.collect::<Vec<_>>().join(", ")
             }
         };
-        let is_updated = !before.is_null() && !plan.is_null();
+        let [planned, own] = match (plan.is_null(), after.is_null()) {
+            // The period may be on another airplane, which the conflict's reason names.
+            (true, _) if is_period => {
+                ["not on this aircraft".to_owned(), describe(&after, &labels[1])]
+            }
+            (false, false) if reassigns && fields.iter().all(|it| it.0 == "rotations") => {
+                ["plan", "scenario"].map(|it| format!("as assigned in the {it}"))
+            }
+            _ => [describe(&plan, &labels[0]), describe(&after, &labels[1])],
+        };
+
+        // Only the conflict's reason explains a move.
+        let is_updated = !before.is_null() && !plan.is_null() && !reassigns;
         let contested =
             fields.iter().filter(|(field, _)| is_updated && before[field] != plan[field]);
-        Self {
-            plan: describe(&plan, &labels[0]),
-            scenario: describe(&after, &labels[1]),
-            contested: contested.map(|(_, name)| *name).collect(),
-        }
+        Self { plan: planned, scenario: own, contested: contested.map(|(_, name)| *name).collect() }
     }
 }
 

@@ -86,12 +86,16 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
         Box::pin(async move {
             session.run_text("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", &[], 0).await?;
             let entries: Vec<Entry> = fetch(session, ENTRIES, &name).await?;
-            let (rows, conflicts): (Vec<_>, Vec<_>) =
-                entries.into_iter().map(|it| (it.row, it.conflict)).unzip();
             let version = fetch(session, VERSION, &name).await?.pop();
             let version =
                 version.ok_or_else(|| SqlError::internal("the scenario has no version"))?;
-            let owners = [fetch(session, OWNERS, &[]).await?, owners];
+            let owners: [Vec<(String, Option<String>, Option<String>)>; 2] =
+                [fetch(session, OWNERS, &[]).await?, owners];
+            let names = owners.iter().flatten();
+            let names = names.filter_map(|(id, _, name)| Some((id.as_str(), name.as_deref()?)));
+            let names: BTreeMap<&str, &str> = names.collect();
+            let conflicts: Vec<_> = entries.iter().map(|it| it.reason(&names)).collect();
+            let rows: Vec<_> = entries.into_iter().map(|it| it.row).collect();
             let owners = owners.map(|rows| rows.into_iter().map(label).collect());
             let authors = overruled::authors(session, &rows, overruled::EditBase::Filing).await?;
             let in_conflict: Vec<_> =
@@ -108,6 +112,19 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
 struct Entry {
     row: Difference,
     conflict: Option<String>,
+}
+
+impl Entry {
+    /// Returns the reason for the conflict, with the `names` of an airplane's rotations in place of their ids.
+    fn reason(&self, names: &BTreeMap<&str, &str>) -> Option<String> {
+        let mut reason = self.conflict.clone()?;
+        for id in [&self.row.before, &self.row.after].into_iter().flat_map(assigned_rotations) {
+            if let Some(name) = names.get(id) {
+                reason = reason.replace(id, &format!("“{name}”"));
+            }
+        }
+        Some(reason)
+    }
 }
 
 impl FromRow for Entry {

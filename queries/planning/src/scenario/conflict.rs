@@ -18,6 +18,8 @@ pub struct EntryConflict {
     pub(super) reason: Reason,
     /// The number of further conflicts that an airplane's entry lists for its assignments.
     pub(super) further: usize,
+    /// The additions to other airplanes that are dropped or kept together with the listed rows.
+    pub(super) linked: Vec<(Movable, Registration)>,
 }
 
 /// The kind of a conflict. The *rival* is the side that has also changed the row.
@@ -71,7 +73,7 @@ pub(super) enum OwnChange {
 
 impl EntryConflict {
     pub(super) fn new(row: String, reason: Reason) -> Self {
-        Self { row, reason, further: 0 }
+        Self { row, reason, further: 0, linked: Vec::new() }
     }
 
     /// Returns the sentence for the conflict. `rival` is its subject, such as `The plan`.
@@ -122,10 +124,14 @@ impl fmt::Display for EntryConflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.describe("The plan"))?;
         match self.further {
-            0 => Ok(()),
-            1 => write!(f, " Another assignment of {} is in conflict too.", self.row),
-            count => write!(f, " {count} more assignments of {} are in conflict.", self.row),
+            0 => {}
+            1 => write!(f, " Another assignment of {} is in conflict too.", self.row)?,
+            count => write!(f, " {count} more assignments of {} are in conflict.", self.row)?,
         }
+        for (row, airplane) in &self.linked {
+            write!(f, " The conflict includes the addition of {row} to airplane {airplane}.")?;
+        }
+        Ok(())
     }
 }
 

@@ -375,19 +375,31 @@ fn reverted_diversion_gets_the_offset_at_the_current_time() {
 
 #[test]
 fn keeping_a_move_leaves_a_second_assignment() {
-    const FROM_A: &str = "WHERE registration = 'X-A'";
-    let (server, client) = shuttle();
-    asked(
-        &server,
-        "INSERT INTO airplanes (registration) VALUES ('X-A'), ('X-B'), ('X-C');
+    const SETUP: &str =
+        "INSERT INTO airplanes (registration) VALUES ('X-A'), ('X-B'), ('X-C'), ('X-D');
         INSERT INTO rotations (name) VALUES ('R'); CALL create_scenario('s');
-        INSERT INTO airplane_rotations (registration, rotation) VALUES ('X-A', 'R'), ('X-B', 'R')",
-    );
-    asked_in(&server, "s", &format!("UPDATE airplane_rotations SET registration = 'X-C' {FROM_A}"));
-    asked(&server, &format!("DELETE FROM airplane_rotations {FROM_A}"));
+        INSERT INTO airplane_rotations (registration, rotation) VALUES ('X-A', 'R'), ('X-D', 'R');
+        INSERT INTO maintenance_periods (registration, id, starts_at, ends_at)
+        SELECT unnest(ARRAY['X-A', 'X-D']), '00000000-0000-4000-8000-000000000001'::uuid,
+            timestamptz '2027-01-01 01:00Z', timestamptz '2027-01-01 02:00Z'";
+    let rotation = ["airplane_rotations", "as assigned in the plan", "rotation “R”"];
+    let period = ["maintenance_periods", "not on this aircraft", "02:00 UTC"];
+    for [table, planned, named] in [rotation, period] {
+        let move_to = |airplane: &str| {
+            format!("UPDATE {table} SET registration = '{airplane}' WHERE registration = 'X-A'")
+        };
+        for in_plan in [move_to("X-C"), format!("DELETE FROM {table} WHERE registration = 'X-A'")] {
+            let (server, client) = shuttle();
+            asked(&server, SETUP);
+            asked_in(&server, "s", &move_to("X-B"));
+            asked(&server, &in_plan);
+            client.open("/scenario:s/changes").shows(&[planned, named]);
 
-    decide(&client, "keep");
-    let airplanes =
-        "SELECT registration FROM airplane_rotations WHERE registration LIKE 'X-%' ORDER BY 1";
-    assert_eq!(asked_in(&server, "s", airplanes), "X-B\nX-C");
+            decide(&client, "keep");
+            let airplanes = format!(
+                "SELECT registration FROM {table} WHERE registration LIKE 'X-%' ORDER BY 1"
+            );
+            assert_eq!(asked_in(&server, "s", &airplanes), "X-B\nX-D", "{in_plan}");
+        }
+    }
 }

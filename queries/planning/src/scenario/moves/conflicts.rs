@@ -216,13 +216,16 @@ pub(in crate::scenario) fn apply_assignments(
         }
     }
 
-    let listed = fleet.held.values().filter_map(|it| Some((it.listed_at, it.reason.clone()?)));
-    for (key, reason) in listed.collect::<Vec<_>>() {
-        let it = scenario.entry_mut(key);
-        match &mut it.conflict {
-            Some(first) => first.further += 1,
-            None => it.conflict = Some(EntryConflict::new(it.name(), reason)),
+    let listed = fleet.held.values().filter_map(|it| Some((it.clone(), it.reason.clone()?)));
+    for (HeldMove { parts, listed_at, .. }, reason) in listed.collect::<Vec<_>>() {
+        let it = scenario.entry_mut(listed_at);
+        let name = it.name();
+        if let Some(first) = &mut it.conflict {
+            first.further += 1;
         }
+        let conflict = it.conflict.get_or_insert_with(|| EntryConflict::new(name, reason));
+        let others = parts.to.iter().filter(|at| parts.row.key(**at) != listed_at);
+        conflict.linked.extend(others.map(|at| (parts.row, *at)));
     }
     Ok(())
 }
