@@ -67,8 +67,11 @@ pub(super) struct Changes {
     pub(super) groups: BTreeMap<Heading, Group>,
 }
 
+/// The id of a rotation, the registration of one of its airplanes, and its name.
+type Owner = (String, Option<String>, Option<String>);
+
 /// Labels a rotation with its registration or, without an airplane, its name.
-fn label((id, registration, name): (String, Option<String>, Option<String>)) -> (String, String) {
+fn label((id, registration, name): Owner) -> (String, String) {
     let name = name.as_deref().and_then(given_name).unwrap_or("a rotation without an aircraft");
     (id, registration.unwrap_or_else(|| name.to_owned()))
 }
@@ -89,8 +92,7 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
             let version = fetch(session, VERSION, &name).await?.pop();
             let version =
                 version.ok_or_else(|| SqlError::internal("the scenario has no version"))?;
-            let owners: [Vec<(String, Option<String>, Option<String>)>; 2] =
-                [fetch(session, OWNERS, &[]).await?, owners];
+            let owners: [Vec<Owner>; 2] = [fetch(session, OWNERS, &[]).await?, owners];
             let names = owners.iter().flatten();
             let names = names.filter_map(|(id, _, name)| Some((id.as_str(), name.as_deref()?)));
             let names: BTreeMap<&str, &str> = names.collect();

@@ -258,7 +258,7 @@ impl Mark {
     }
 }
 
-/// Returns whether a text can stand in the column of a weekday.
+/// Returns whether a text is a valid cell in the column of a weekday.
 pub(super) fn is_mark(text: &str, day: usize) -> bool {
     Mark::parse(text, day).is_some()
 }

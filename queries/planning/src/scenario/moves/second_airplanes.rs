@@ -1,6 +1,6 @@
 //! Finds the rotations and maintenance periods that a merge or an undo puts on a second airplane.
 //!
-//! Neither can tell whether that is intended. Entries look the same for a deliberate second assignment as for an open
+//! That may be intended, so it is only a warning. Entries look the same for a deliberate second assignment as for an open
 //! rotation that both sides assign, and an undo does not know why a deleted row has returned elsewhere.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -88,7 +88,7 @@ impl Change {
         self.base.contains_key(&airplane) && !self.own.contains_key(&airplane)
     }
 
-    /// Merges the two sides on one airplane. The scenario's values win, and the flag tells whether any were contested.
+    /// Merges the two sides on one airplane. The scenario's values win, and the flag is set if any were contested.
     fn merged(&self, at: char, plan: &Fleet, row: Row) -> (Option<Values>, bool) {
         let [base, own, now] =
             [&self.base, &self.own, &plan.of(row)].map(|it| it.get(&at).copied());
