@@ -147,7 +147,7 @@ impl Input {
         let Ok(Some((letter, length))) = self.header() else { return Ok(()) };
         let Some(mut share) = self.memory.take().or_else(new_share) else { return Ok(()) };
 
-        // The buffer is copied when it grows.
+        // The buffer is copied when it grows, and so is the text of a statement.
         if let Err(error) = share.resize(2 * received) {
             (self.bytes, self.start) = (Vec::new(), 0);
             self.copy_left = 1 + length - received;
@@ -173,10 +173,6 @@ impl Input {
         }
         let body = self.start + HEADER_BYTES..self.start + 1 + length;
         self.start = body.end;
-        if let Some(share) = &mut self.memory {
-            // The buffer has stopped growing, and shrinking a share cannot fail.
-            share.resize(share.bytes().min(self.bytes.len()))?;
-        }
         Ok(Some(Frame { letter, body }))
     }
 
