@@ -65,7 +65,13 @@ fn examples(sheet: &Sheet<'_>, weekdays: &Weekdays<'_>, fields: &[Option<&Field<
 /// Warns of the unused columns whose headings exclude some days or weeks of a period.
 pub(super) fn warn_of_restrictions(sheet: &Sheet<'_>) {
     let calendar = &sheet.calendar;
-    let skips_weeks = |text: &str| matches!(whole_number(text).parse::<u8>(), Ok(2..=52));
+    let skips_weeks = |text: &str| match whole_number(text).parse::<u32>() {
+        Ok(weeks) => (2..=52).contains(&weeks),
+        Err(_) => {
+            text.contains(char::is_alphabetic)
+                && !["weekly", "every week"].contains(&text.to_lowercase().as_str())
+        }
+    };
 
     for field in sheet.fields.iter().filter(|it| is_unused(it)) {
         let (heading, name) = (folded(field.heading), field.name());

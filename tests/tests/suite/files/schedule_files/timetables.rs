@@ -162,6 +162,7 @@ fn cells_and_columns_that_may_restrict_the_days_cause_a_warning() {
     let slashes = week("Frequency", "6/7\nRB21,CPH,ARN,09:00,10:15,2027-09-06,2027-09-12,2/4");
     assert_reads(&server, &slashes, "", WEEKDAYS, "2467");
 
+    assert_warns(&server, &week("Days,Week interval", "2,fortnightly"), "", "may skip weeks", "1");
     let text = week("Days,Week interval", "2,3").replace("09-12", "10-03");
     let output = load(&server, &text, "", COUNT);
     assert!(output.err.contains("may skip weeks") && output.out == "4\n", "{output:?}");
