@@ -20,6 +20,8 @@ pub struct EntryConflict {
     pub(super) further: usize,
     /// The additions to other airplanes that are dropped or kept together with the listed rows.
     pub(super) linked: Vec<(Movable, Registration)>,
+    /// The plan's further additions of those rows, which keeping the scenario's move also undoes.
+    pub(super) rivals: Vec<(Movable, Registration)>,
 }
 
 /// The kind of a conflict. The *rival* is the side that has also changed the row.
@@ -73,7 +75,7 @@ pub(super) enum OwnChange {
 
 impl EntryConflict {
     pub(super) fn new(row: String, reason: Reason) -> Self {
-        Self { row, reason, further: 0, linked: Vec::new() }
+        Self { row, reason, further: 0, linked: Vec::new(), rivals: Vec::new() }
     }
 
     /// Returns the sentence for the conflict. `rival` is its subject, such as `The plan`.
@@ -130,6 +132,12 @@ impl fmt::Display for EntryConflict {
         }
         for (row, airplane) in &self.linked {
             write!(f, " The conflict includes the addition of {row} to airplane {airplane}.")?;
+        }
+        for (row, airplane) in &self.rivals {
+            write!(
+                f,
+                " The conflict includes the plan's addition of {row} to airplane {airplane}."
+            )?;
         }
         Ok(())
     }

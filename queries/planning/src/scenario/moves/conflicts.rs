@@ -217,7 +217,7 @@ pub(in crate::scenario) fn apply_assignments(
     }
 
     let listed = fleet.held.values().filter_map(|it| Some((it.clone(), it.reason.clone()?)));
-    for (HeldMove { parts, listed_at, .. }, reason) in listed.collect::<Vec<_>>() {
+    for (HeldMove { parts, listed_at, rivals, .. }, reason) in listed.collect::<Vec<_>>() {
         let it = scenario.entry_mut(listed_at);
         let name = it.name();
         if let Some(first) = &mut it.conflict {
@@ -226,6 +226,8 @@ pub(in crate::scenario) fn apply_assignments(
         let conflict = it.conflict.get_or_insert_with(|| EntryConflict::new(name, reason));
         let others = parts.to.iter().filter(|at| parts.row.key(**at) != listed_at);
         conflict.linked.extend(others.map(|at| (parts.row, *at)));
+        // The reason names the first rival.
+        conflict.rivals.extend(rivals.iter().skip(1).map(|at| (parts.row, *at)));
     }
     Ok(())
 }
