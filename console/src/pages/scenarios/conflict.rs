@@ -126,7 +126,9 @@ fn comparable(table: &str, row: &Value) -> Value {
     let value = |field: &str| match (table, field) {
         ("airplanes", "rotations") => assigned_rotations(row).len().into(),
         ("airplanes", "rotation_id") | ("ground_time_rules", "airport") => Value::Null,
-        (_, "departure_time" | "arrival_time" | "starts_at" | "ends_at") => {
+        (_, "departure_time" | "arrival_time" | "starts_at" | "ends_at")
+            if !row[field].is_null() =>
+        {
             text(row, field).trim_end_matches('Z').trim_end_matches("+00:00").into()
         }
         _ => row[field].clone(),
