@@ -96,12 +96,23 @@ impl<S: SessionApi> Connection<S> {
                 }
                 None => match self.link.input.cover_incomplete(|| self.session.memory_share()) {
                     Ok(()) => self.wait().await?,
-                    // Stray COPY data is ignored in any case.
-                    Err(Discarded { letter, .. }) if self.skipping || letter == b'd' => {}
-                    Err(Discarded { letter, error }) => self.fail_message(letter, &error).await,
+                    Err(discarded) => self.refuse(discarded).await?,
                 },
             }
         }
+    }
+
+    /// Reports a discarded message once the client has sent all of it. libpq can overlook an earlier response, and hang.
+    async fn refuse(&mut self, Discarded { letter, error }: Discarded) -> Outcome<()> {
+        while self.link.input.skip_discarded() {
+            self.wait().await?;
+        }
+
+        // Stray COPY data is ignored in any case.
+        if !self.skipping && letter != b'd' {
+            self.fail_message(letter, &error).await;
+        }
+        Ok(())
     }
 
     /// Flushes the output and waits for more input.

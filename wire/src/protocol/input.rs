@@ -157,13 +157,17 @@ impl Input {
         Ok(())
     }
 
+    /// Skips the received part of a discarded message, or of unread COPY data. Returns whether more of it will arrive.
+    pub(crate) fn skip_discarded(&mut self) -> bool {
+        let skipped = self.copy_left.min(self.len());
+        self.consume(skipped);
+        self.copy_left -= skipped;
+        self.copy_left > 0
+    }
+
     /// Returns the next message if it is complete. An error means that the client violated the framing.
     pub(crate) fn next_frame(&mut self) -> Result<Option<Frame>> {
-        if self.copy_left > 0 {
-            let skipped = self.copy_left.min(self.len());
-            self.consume(skipped);
-            self.copy_left -= skipped;
-        }
+        self.skip_discarded();
         let Some((letter, length)) = self.header()? else { return Ok(None) };
         if length > self.length_max(letter) {
             return Err(too_long(letter, length));

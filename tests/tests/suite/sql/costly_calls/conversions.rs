@@ -1,12 +1,15 @@
 //! Values that take much memory or time to read from a client, or to write as text.
 
 use std::error::Error;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::pin::pin;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures::SinkExt as _;
 use futures::future::join_all;
-use rotabase_tests::server::DEADLINE;
+use rotabase_tests::server::{DEADLINE, Server};
 use tokio_postgres::Client;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
 
@@ -77,6 +80,35 @@ async fn large_messages_draw_on_the_pool() {
     assert_eq!(measure(&limited.caller).await, Ok(60_000_000));
     let peak = limited.server.peak_memory();
     assert!(peak.is_some_and(|it| it <= MEMORY_LIMIT_BYTES), "{peak:?}");
+}
+
+/// libpq hangs if it has received the error before it has sent the whole message.
+#[test]
+fn a_discarded_message_fails_only_at_its_end() {
+    let server = Server::start_with(&["--set", "memory_limit_bytes=134217728"]);
+    let mut stream = TcpStream::connect(server.address()).unwrap();
+    stream.write_all(b"\0\0\0\x17\0\x03\0\0user\0rotabase\0\0").unwrap();
+    read_until_ready(&mut stream);
+
+    let length = 60_000_000_u32;
+    stream.write_all(&[b"Q".as_slice(), &length.to_be_bytes()].concat()).unwrap();
+    stream.write_all(&vec![b' '; usize::try_from(length).unwrap() - 5]).unwrap();
+    stream.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
+    assert!(stream.peek(&mut [0]).is_err(), "the response precedes the last byte");
+
+    stream.write_all(&[0]).unwrap();
+    assert!(read_until_ready(&mut stream).contains("C53200"));
+}
+
+/// Returns the server's messages up to the one that reports an idle session.
+fn read_until_ready(stream: &mut TcpStream) -> String {
+    stream.set_read_timeout(Some(DEADLINE)).expect("a timeout");
+    let (mut received, mut byte) = (Vec::new(), [0]);
+    while !received.ends_with(b"Z\0\0\0\x05I") {
+        stream.read_exact(&mut byte).expect("the server responds");
+        received.extend(byte);
+    }
+    String::from_utf8_lossy(&received).into_owned()
 }
 
 /// A parameter of any type in the text format.
