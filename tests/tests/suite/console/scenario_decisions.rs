@@ -393,7 +393,7 @@ fn keeping_a_move_leaves_a_second_assignment() {
             asked(&server, SETUP);
             asked_in(&server, "s", &move_to("X-B"));
             asked(&server, &in_plan);
-            client.open("/scenario:s/changes").shows(&[planned, named]).lacks("STD");
+            client.open("/scenario:s/changes").shows(&[planned, named]).lacks("STA");
 
             decide(&client, "keep");
             let airplanes = format!(
