@@ -1,6 +1,8 @@
-//! Compares the order of a flight's legs with the columns that could number them or count their days.
+//! Warns of through flights whose legs may have been joined in the wrong order.
 //!
-//! Some files give all legs of a flight the date of its first one. A leg after midnight is then read a day early.
+//! Some files give all legs of a flight the date of its first one. A leg after midnight is then read a day early, which a
+//! column of leg numbers or day offsets can reveal. If a delay lets the flights of two days meet at a stop, only a stated day
+//! of origin tells which one departs first.
 
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::error;
@@ -75,4 +77,36 @@ fn reversed_stops(legs: &[DatedLeg]) -> Vec<[&DatedLeg; 2]> {
         }
     }
     stops
+}
+
+/// Warns about the first leg that could continue the flights of two days. `legs` are sorted by flight, and not yet joined.
+pub(super) fn check_shared_stops(sheet: &Sheet<'_>, legs: &[DatedLeg], rows: &Rows) {
+    let mut flights = legs.chunk_by(|one, next| one.flight == next.flight);
+    let Some(stop) = flights.find_map(shared_stop) else { return };
+
+    let [leg, one, other] = stop.map(|it| rows.lines[crate::grid::index(it.row)]);
+    let airport = stop[0].airports[0];
+    let warning = error!(WARNING, "line {leg} could continue the flight of either of two days");
+    let detail = format!(
+        "The flights of lines {one} and {other} have the same number, and stop at {airport} \
+         together. Their later legs may get each other's day of origin."
+    );
+    let hint = "Give each leg's date as \"Day of origin\", and write a departure on a later day \
+        with a day offset, as in 02:30+1.";
+    sheet.warn(warning.with_detail(detail).with_hint(hint));
+}
+
+/// Returns a leg of `flight`, and two legs of different days that have arrived at its airport since the last departure.
+fn shared_stop(flight: &[DatedLeg]) -> Option<[&DatedLeg; 3]> {
+    flight.iter().enumerate().filter(|(_, leg)| !leg.is_origin_stated).find_map(|(at, leg)| {
+        let preceding = flight[..at].iter().rev().take(PRECEDING_LEGS_MAX);
+        let mut arrived =
+            preceding.take_while(|it| it.airports[0] != leg.airports[0]).filter(|it| {
+                it.airports[1] == leg.airports[0]
+                    && (0..=STOP_MAX).contains(&(leg.times[0] - it.times[1]))
+            });
+
+        let later = arrived.next()?;
+        Some([leg, arrived.find(|it| it.origin != later.origin)?, later])
+    })
 }

@@ -148,6 +148,7 @@ fn number_flights(
 
 /// Completes the rows with their legs, in the order of their flights.
 fn with_legs(sheet: &Sheet<'_>, rows: Rows, mut legs: Vec<DatedLeg>) -> Rows {
+    leg_order::check_shared_stops(sheet, &legs, &rows);
     arrange(&mut legs, &rows, numbering(sheet));
     leg_order::check(sheet, &legs, &rows);
     Rows { order: Order::Legs(legs), ..rows }

@@ -35,6 +35,8 @@ pub(super) struct Report {
     pub(super) midnight: String,
     /// The detail of the warning about the changes that ASMs suppress.
     pub(super) suppressed: String,
+    /// The detail of the warning about two flights at one stop.
+    pub(super) shared_stop: String,
 }
 
 pub(super) struct Database {
@@ -109,8 +111,9 @@ impl Database {
             "across the boundary",
             "across midnight",
             "take precedence over",
+            "either of two days",
         ];
-        let [moves, boundary, midnight, suppressed] = topics.map(|topic| {
+        let [moves, boundary, midnight, suppressed, shared_stop] = topics.map(|topic| {
             let warnings = notices.iter().filter(|it| it.severity() == "WARNING");
             warnings
                 .filter(|it| it.message().contains(topic))
@@ -124,6 +127,7 @@ impl Database {
             boundary,
             midnight,
             suppressed,
+            shared_stop,
         }
     }
 

@@ -196,7 +196,8 @@ impl Airline {
         let counted = self.load_and_check(&file, options).await;
         let after = self.database.legs().await;
         self.check_outside(&before, &after, mode, &periods);
-        self.check_added(&before, &after, mode, &periods);
+        // A UTC file does not specify the day of origin.
+        self.check_added(&before, &after, (mode, &periods), mode == Mode::Local);
         self.check_edits(&before, &after, counted).await;
 
         // The laws conflict if a retiming crosses the boundary. A warning must then name the flight.
@@ -259,7 +260,8 @@ impl Airline {
         let mut dates: Vec<Dates> = stated.map(|it| (mode.date(it), mode.date(it))).collect();
         dates.push(period);
         self.check_outside(&before, &after, mode, &dates);
-        self.check_added(&before, &after, mode, &[period]);
+        let is_in_doubt = part.has_shared_stop() && !report.shared_stop.is_empty();
+        self.check_added(&before, &after, (mode, &[period]), mode == Mode::Local && !is_in_doubt);
         self.check_edits(&before, &after, report.overruled).await;
 
         self.database.import_partial(sheet).await;
@@ -360,12 +362,18 @@ impl Airline {
         }
     }
 
-    /// Law 2 for the new legs. Each must belong to a flight that the timetable has in `periods`.
-    fn check_added(&mut self, before: &Before, after: &Legs, mode: Mode, periods: &[Dates]) {
+    /// Law 2 for the new legs. Each must belong to a flight that the timetable has in `periods`, and have its day of
+    /// origin if the file `specifies_days`.
+    fn check_added(
+        &mut self,
+        before: &Before,
+        after: &Legs,
+        (mode, periods): (Mode, &[Dates]),
+        specifies_days: bool,
+    ) {
         let is_inside = |date: i64| periods.iter().any(|(from, to)| (*from..=*to).contains(&date));
         for (_, leg) in after.iter().filter(|(id, _)| !before.legs.contains_key(*id)) {
-            // A UTC file does not specify the day of origin.
-            let is_same = |it: &Leg| it.moves_like(leg) && (mode == Mode::Utc || it.day == leg.day);
+            let is_same = |it: &Leg| it.moves_like(leg) && (!specifies_days || it.day == leg.day);
             let mut flights = self.timetable.0.iter().filter(|it| is_inside(mode.date(&it[0])));
             if !flights.any(|flight| flight.iter().any(is_same)) {
                 self.violate("law 2: other dates get no legs", leg);

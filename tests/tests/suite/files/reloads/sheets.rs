@@ -41,6 +41,19 @@ impl Timetable {
         }
     }
 
+    /// Returns whether two flights with one number are at a stop together. Their sheet then fits two timetables, which differ
+    /// in the days of origin of the later legs.
+    pub(super) fn has_shared_stop(&self) -> bool {
+        let stops: Vec<&[Leg]> = self.0.iter().flat_map(|it| it.windows(2)).collect();
+        let place = |stop: &[Leg]| (stop[0].number, stop[0].airports[1].clone());
+        let meets = |one: &[Leg], other: &[Leg]| {
+            one[0].day != other[0].day
+                && place(one) == place(other)
+                && (one[0].times[1]..=one[1].times[0]).contains(&other[0].times[1])
+        };
+        stops.iter().any(|one| stops.iter().any(|other| meets(one, other)))
+    }
+
     /// Returns a sheet of legs without days of origin and itinerary variations. It states the UTC offsets,
     /// because the generated airports change their clocks together.
     pub(super) fn sheet(
@@ -107,6 +120,12 @@ async fn the_laws_hold_for_a_few_seeds() {
 #[tokio::test]
 async fn a_new_utc_offset_gives_an_equal_departure_another_day() {
     check_seeds(292..293, Formats::Sheets).await;
+}
+
+/// The seed delays a through flight by a day, so that it meets the next day's flight at its stop.
+#[tokio::test]
+async fn a_partial_sheet_warns_of_two_flights_at_one_stop() {
+    check_seeds(219..220, Formats::WithPartial).await;
 }
 
 #[tokio::test]

@@ -194,3 +194,35 @@ fn legend_of_a_week_from_sunday_is_a_question() {
     let output = run(&Server::start(), script);
     assert!(!output.success && output.err.contains("sunday_1"), "{}", output.err);
 }
+
+#[test]
+fn flights_of_two_days_at_one_stop_cause_a_warning_unless_their_days_are_stated() {
+    let server = Server::start();
+    let read = |heading: &str, rows: [&str; 4]| {
+        let script = format!(
+            "BEGIN;\nCOPY schedule FROM STDIN (FORMAT csv, TIME_MODE utc);\n\
+             Flight,{heading},From,To,STD,STA\n{}\n\\.\n\
+             SELECT string_agg(to_char(day_of_origin, 'DD'), ' ' ORDER BY departure_time) FROM legs;\n\
+             ROLLBACK;",
+            rows.join("\n")
+        );
+        let output = run(&server, &script);
+        assert!(output.success, "{}", output.err);
+        (output.err.contains("either of two days"), output.out.trim_end().to_owned())
+    };
+
+    let (late, next) = ("RB2,2027-01-11,LHR,FRA,23:30,01:30", "RB2,2027-01-12,LHR,FRA,00:10,02:10");
+    let last = "RB2,2027-01-12,FRA,MUC,03:10,04:10";
+    assert!(read("Date", [late, next, "RB2,2027-01-12,FRA,MUC,02:30,03:30", last]).0);
+
+    let stated = [late, next, "RB2,2027-01-11,FRA,MUC,02:30+1,03:30+1", last];
+    assert_eq!(read("Day of origin", stated), (false, "11 12 11 12".to_owned()));
+
+    let in_turn = [
+        "RB2,2027-01-11,LHR,FRA,22:00,23:30",
+        "RB2,2027-01-12,FRA,MUC,00:20,01:20",
+        "RB2,2027-01-12,LHR,FRA,00:30,02:10",
+        "RB2,2027-01-12,FRA,MUC,03:10,04:10",
+    ];
+    assert_eq!(read("Date", in_turn), (false, "11 11 12 12".to_owned()));
+}
