@@ -77,6 +77,11 @@ pub trait Domain: Debug + Send + Sync + Sized + 'static {
         false
     }
 
+    /// Returns the key that an event adds, if that key must be unique across all aggregates.
+    fn added_key(_event: &Self::Event) -> Option<u128> {
+        None
+    }
+
     /// Returns whether the aggregate's parts are *child rows*. The lock of [`OWN_PART`] covers them.
     fn has_child_rows(_id: &Self::Id) -> bool {
         false

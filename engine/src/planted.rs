@@ -148,11 +148,23 @@ pub enum Bug {
     LostLockTrusted,
     /// A transaction that has locked a row reads it without waiting for the writes in flight to its aggregate.
     WritesInFlightSkipped,
+    /// A leader does not remember the keys of a write that has taken key locks.
+    FallbackKeysForgotten,
+    /// A leader remembers the keys of an entry only when it proposes the entry.
+    OpenEntryKeysIgnored,
+    /// A new leader trusts a lookup of keys that misses entries of its predecessors.
+    EarlierLeadersKeysIgnored,
+    /// A leader trusts a lookup of keys that misses the outcome of a two-phase commit.
+    PreparedKeysIgnored,
+    /// A leader trusts a lookup that misses an entry whose keys it has evicted.
+    EvictedKeysIgnored,
+    /// A leader stores a key in one step although another write has fenced it.
+    KeyFenceIgnored,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 69] = [
+    pub const ALL: [Self; 75] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -222,6 +234,12 @@ impl Bug {
         Self::ReadValuesIgnored,
         Self::LostLockTrusted,
         Self::WritesInFlightSkipped,
+        Self::FallbackKeysForgotten,
+        Self::OpenEntryKeysIgnored,
+        Self::EarlierLeadersKeysIgnored,
+        Self::PreparedKeysIgnored,
+        Self::EvictedKeysIgnored,
+        Self::KeyFenceIgnored,
     ];
 }
 

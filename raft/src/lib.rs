@@ -96,5 +96,6 @@ pub use storage::committed_end::{committed_end, names_other_nodes};
 pub use storage::directory::DirectoryStore;
 pub use transactions::key_locks::KeyLocks;
 pub use transactions::local_keys::KeyTurn;
+pub use transactions::unused_keys::UnusedKeys;
 pub use transactions::write::{PIECE_REQUESTS_MAX, Write};
 pub use transport::{router, simulated};

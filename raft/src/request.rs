@@ -103,6 +103,6 @@ pub struct Outcome {
     pub timestamp: Timestamp,
     /// The transaction id of the statement's events.
     pub transaction: Uuid,
-    /// Whether a [`crate::Write`] stored an idempotency key. A write without events stores none.
+    /// Whether the write has checked and stored an idempotency key. A write without events stores none.
     pub stored_key: bool,
 }

@@ -5,11 +5,11 @@
 
 use std::ops::Range;
 
-use rotabase_engine::position::ShardId;
+use rotabase_engine::position::{Positions, ShardId};
 use rotabase_engine::schedule::{AggregateId, RotationId, Schedule};
 use uuid::Uuid;
 
-use crate::{KeyLocks, Node, Request};
+use crate::{KeyLocks, Node, Request, UnusedKeys};
 
 /// A shard's sentinel is the first of these ids that hashes to the shard, and its read guard is the second.
 const SENTINEL_IDS: Range<u128> =
@@ -53,8 +53,19 @@ impl Sentinel {
 impl KeyLocks<Schedule> {
     /// Returns the locks for leg ids and for the hashes of idempotency keys.
     pub fn for_keys(keys: impl IntoIterator<Item = u128>) -> Self {
-        Self::new(keys, |number| encode(KEY_LOCK_IDS.start + u128::from(number)))
+        Self::new(keys, key_lock_id)
     }
+}
+
+impl UnusedKeys<Schedule> {
+    /// Describes the leg ids and the hashes of idempotency keys that a snapshot at `positions` lacks.
+    pub fn at(keys: Vec<u128>, positions: &Positions) -> Self {
+        Self::new(keys, positions, key_lock_id)
+    }
+}
+
+fn key_lock_id(number: u32) -> AggregateId {
+    encode(KEY_LOCK_IDS.start + u128::from(number))
 }
 
 /// Returns whether `id` may encode a lock. A client can look it up like any other rotation.

@@ -3,8 +3,13 @@
 //! A fully decided write locks all its keys at once ([`rotabase_raft::KeyLocks`]), looks them up, and commits while it
 //! holds the locks. A write without such keys skips these steps.
 //!
-//! On a single node, a small write with new leg ids takes the locks first and then commits in one step, in the same log
-//! entry as concurrent statements. It falls back to the general order if an id may be taken or an aggregate is reserved.
+//! A small write instead commits in one step, in the same log entry as concurrent statements. It falls back to the general
+//! order if a key may be used.
+//!
+//! - With one shard, it looks its keys up without waiting, and the leader checks the rest of the log
+//!   ([`rotabase_raft::UnusedKeys`]).
+//! - On a single node with several shards, it takes the locks of its leg ids first. It also falls back if an aggregate is
+//!   reserved, or if it has an idempotency key.
 
 use std::time::Duration;
 
@@ -15,7 +20,8 @@ use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
 use rotabase_queries::projection::{IdempotencyKey, LegIdChanges, NewLegIds};
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{
-    KeyLocks, Node, Outcome, ReadValues, Request, Timeouts, WaitLimits, Write, WriteError,
+    KeyLocks, Node, Outcome, ReadValues, Request, Timeouts, UnusedKeys, WaitLimits, Write,
+    WriteError,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -24,7 +30,7 @@ use crate::state::node::{COMMAND_DEADLINE, Database, leg_ids};
 use crate::transaction::idempotency::lookup::check_unused;
 
 /// Writes that add more legs than this sort and look up their ids on a blocking thread.
-pub(crate) const INLINE_IDS_MAX: usize = 256;
+pub(super) const INLINE_IDS_MAX: usize = 256;
 
 /// How long a write keeps its key locks while its outcome is unknown. In effect, it keeps them until the node closes.
 const OUTCOME_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -61,7 +67,7 @@ pub(super) async fn check_with_absent(
 
     let hash = key.as_ref().map(IdempotencyKey::lock_hash);
     let locks = KeyLocks::for_keys(hash.into_iter().chain(ids.keys()));
-    let is_local = !is_large && key.is_none() && write.node().is_sole_voter();
+    let is_local = !is_large && key.is_none() && write.node().locks_keys_locally();
     let positions = if is_local {
         write.lock_keys_locally(locks).await?
     } else {
@@ -86,9 +92,14 @@ pub(super) async fn check_with_absent(
     }
 }
 
+/// Returns whether the leader checks the keys of this node's small writes. A write node cannot look them up first.
+pub(crate) fn leader_checks_keys(database: &Database) -> bool {
+    database.node().leader_checks_keys() && !database.is_write_node()
+}
+
 /// Returns `true` if a single node has no committed leg with one of the ids, without waiting for the projections.
 /// `false` proves nothing.
-pub(crate) async fn are_free(database: &Database, ids: &NewLegIds) -> Result<bool> {
+async fn are_free(database: &Database, ids: &NewLegIds) -> Result<bool> {
     are_free_at(database, ids, &database.node().published_barrier().await?)
 }
 
@@ -159,17 +170,23 @@ async fn execute_checked(
     let timeouts = limits.timeouts;
     let until = Instant::now() + timeouts.started;
 
-    if node.is_sole_voter()
-        && metadata.idempotency_key.is_none()
-        && changes.additions() <= INLINE_IDS_MAX
-        && let Ok(ids) = changes.clone().into_new_ids()
-    {
-        let statement = (requests.as_slice(), &values, &metadata);
-        match execute_in_one_step(database, statement, &ids, (until, limits)).await {
-            Ok(Some(outcome)) => return Ok(outcome),
-            Ok(None) | Err(WriteError::Conflict) => {}
-            Err(error) => return Err(error),
+    let is_small = changes.additions() <= INLINE_IDS_MAX;
+    let statement = (requests.as_slice(), &values, &metadata);
+    match is_small.then(|| changes.clone().into_new_ids()) {
+        Some(Ok(ids)) if leader_checks_keys(database) => {
+            let outcome = execute_if_unused(database, statement, &ids, limits, nowait).await?;
+            if let Some(outcome) = outcome {
+                return Ok(outcome);
+            }
         }
+        Some(Ok(ids)) if node.locks_keys_locally() && metadata.idempotency_key.is_none() => {
+            match execute_in_one_step(database, statement, &ids, (until, limits)).await {
+                Ok(Some(outcome)) => return Ok(outcome),
+                Ok(None) | Err(WriteError::Conflict) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        _ => {}
     }
 
     let mut moves = RetryBudget::default();
@@ -206,6 +223,43 @@ async fn execute_checked(
             return Err(error);
         }
     }
+}
+
+/// Looks the keys up in the current snapshot, and has the leader store the statement unless a later entry may have one.
+/// Returns `None` if nothing was stored. A key in the snapshot proves nothing, because its leg may have been deleted since.
+async fn execute_if_unused(
+    database: &Database,
+    (requests, values, metadata): (&[Request<Schedule>], &ReadValues<Schedule>, &Metadata),
+    ids: &NewLegIds,
+    limits: &WaitLimits,
+    nowait: bool,
+) -> Result<Option<Outcome>> {
+    let key = IdempotencyKey::of(metadata);
+    let Some(keys) = look_up(database, ids, key.as_ref()).map_err(WriteError::Store)? else {
+        return Ok(None);
+    };
+
+    let statement = (requests.to_vec(), values.clone());
+    database
+        .node()
+        .execute_if_unused(statement, metadata.clone(), keys, limits.clone(), nowait)
+        .await
+}
+
+/// Returns the keys with the position of the current snapshot, unless that has one of them.
+fn look_up(
+    database: &Database,
+    ids: &NewLegIds,
+    key: Option<&IdempotencyKey>,
+) -> std::result::Result<Option<UnusedKeys<Schedule>>, StoreError> {
+    let snapshot = database.projections().snapshot();
+    let uses = key.map(|key| snapshot.key_uses(key, 1)).transpose()?;
+    if uses.is_some_and(|it| !it.is_empty()) || ids.first_taken(&snapshot)?.is_some() {
+        return Ok(None);
+    }
+
+    let keys = ids.keys().chain(key.map(IdempotencyKey::lock_hash)).collect();
+    Ok(Some(UnusedKeys::at(keys, snapshot.positions())))
 }
 
 /// Locks the ids on a single node and stores the statement, which must start before `until`. Returns `None` if an id may

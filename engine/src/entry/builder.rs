@@ -8,7 +8,7 @@ use rustc_hash::FxHasher;
 
 use super::{
     CHECKSUM_BYTES, CommitStep, ENTRY_BYTES_MAX, EVENT_BYTES_MAX, FORMAT_VERSION, HEADER_BYTES,
-    METADATA_BYTES_MAX, Metadata, OFFSET_BYTES, record_checksum,
+    METADATA_BYTES_MAX, Metadata, OFFSET_BYTES, idempotency_key_hash, record_checksum,
 };
 use crate::domain::{AGGREGATE_ID_BYTES_MAX, Domain, EventKind};
 use crate::env::Timestamp;
@@ -49,6 +49,8 @@ pub struct EntryBuilder {
     offsets: Vec<u32>,
     // For each aggregate, the offset in `records` of the record that stores its id.
     aggregates: HashTable<u32>,
+    // The unique keys of the events and the metadata, in the order of their addition.
+    keys: Vec<u128>,
     // A reusable buffer for encoding one event or one metadata item.
     payload: Vec<u8>,
 }
@@ -58,6 +60,7 @@ pub struct EntryBuilder {
 pub struct Savepoint {
     events: usize,
     metadata: usize,
+    keys: usize,
 }
 
 impl EntryBuilder {
@@ -99,8 +102,15 @@ impl EntryBuilder {
         let mut encoded = std::mem::take(&mut self.payload);
         encoded.clear();
         encode_metadata(metadata, &mut encoded);
+        let items = self.metadata_starts.len();
         let number = self.encoded_metadata(&encoded);
         self.payload = encoded;
+
+        if let Some(key) = &metadata.idempotency_key
+            && self.metadata_starts.len() > items
+        {
+            self.keys.push(idempotency_key_hash(&metadata.user, key));
+        }
         number
     }
 
@@ -138,10 +148,15 @@ impl EntryBuilder {
         let kind = D::encode_event(event, &mut payload);
         let pushed = self.push(aggregate, version, kind, &payload, metadata);
         self.payload = payload;
-        pushed
+        pushed.inspect(|()| self.keys.extend(D::added_key(event)))
     }
 
-    /// Adds an already encoded event.
+    /// Returns the [keys that the events add](Domain::added_key), and the hashes of the idempotency keys.
+    pub fn keys(&self) -> &[u128] {
+        &self.keys
+    }
+
+    /// Adds an already encoded event, which [`Self::keys`] does not cover.
     pub fn push(
         &mut self,
         aggregate: &[u8],
@@ -210,7 +225,11 @@ impl EntryBuilder {
 
     /// Returns a savepoint at the current end of the entry.
     pub fn mark(&self) -> Savepoint {
-        Savepoint { events: self.offsets.len(), metadata: self.metadata_starts.len() }
+        Savepoint {
+            events: self.offsets.len(),
+            metadata: self.metadata_starts.len(),
+            keys: self.keys.len(),
+        }
     }
 
     /// Removes the events and metadata that were added after `mark`.
@@ -232,6 +251,7 @@ impl EntryBuilder {
             self.metadata.truncate(*first);
             self.metadata_starts.truncate(mark.metadata);
         }
+        self.keys.truncate(mark.keys);
     }
 
     /// Returns the encoded entry. Its events take effect as soon as it is committed.

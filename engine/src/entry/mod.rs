@@ -102,6 +102,15 @@ pub struct Metadata {
     pub idempotency_key: Option<String>,
 }
 
+/// Returns the 128-bit FNV-1a hash that stands for a user's idempotency key. All nodes of a cluster must compute the same
+/// value.
+pub fn idempotency_key_hash(user: &str, key: &str) -> u128 {
+    const BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
+    const PRIME: u128 = (1 << 88) + 0x13b;
+    let bytes = user.bytes().chain([0]).chain(key.bytes());
+    bytes.fold(BASIS, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(PRIME))
+}
+
 /// A decoded entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {

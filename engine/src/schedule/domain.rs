@@ -209,6 +209,13 @@ impl Domain for Schedule {
         }
     }
 
+    fn added_key(event: &Event) -> Option<u128> {
+        match event {
+            Event::LegAdded(leg) | Event::OpenLegScheduled(leg) => Some(leg.id.0.as_u128()),
+            _ => None,
+        }
+    }
+
     /// Only legs are compared by value.
     fn encode_part(state: &AggregateState, part: u128) -> Option<Vec<u8>> {
         let id = LegId(uuid::Uuid::from_u128(part));

@@ -31,6 +31,7 @@ use super::claims::DraftClaims;
 use super::proposal::Pipeline;
 use super::reply::Job;
 use super::speculation::Speculation;
+use super::stored_keys::StoredKeys;
 use super::timestamps::Times;
 use super::two_phase::Attempts;
 use super::{BATCH_COMMANDS_MAX, LeaderTask};
@@ -107,6 +108,7 @@ impl<D: Domain> LeaderTask<D> {
             parts: BTreeMap::new(),
             attempts: Attempts::default(),
             claims: DraftClaims::new(),
+            stored_keys: None,
             entry: EntryBuilder::new(),
             responses: Vec::new(),
             last_batch: 0,
@@ -260,6 +262,9 @@ impl<D: Domain> LeaderTask<D> {
         if !planted::has(Bug::SpeculationKept) {
             self.speculation.reset(sequence);
         }
+        self.stored_keys =
+            (self.shard.log.shards() == 1).then(|| StoredKeys::starting_at(sequence));
+        self.note_applied_index();
         self.pipeline = new_pipeline(&self.shard);
         let newest = self.shard.log.applied(self.shard.id).map(|applied| applied.timestamp);
         self.times = Times::new(newest.unwrap_or_default());
@@ -320,6 +325,7 @@ impl<D: Domain> LeaderTask<D> {
     async fn drain(&mut self) {
         // Unproposed parts depend on the speculative state, which is no longer valid.
         self.parts.clear();
+        self.stored_keys = None;
         self.attempts.end_leadership();
         self.shard.reservations.refuse_waiting();
         self.shard.row_locks.refuse_waiting();

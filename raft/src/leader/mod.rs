@@ -6,12 +6,14 @@
 //! without events needs a [`proof`] of leadership instead.
 //!
 //! `leadership.rs` handles gaining and losing leadership, and `blocked.rs` holds blocked statements. `parts.rs` and
-//! `two_phase.rs` implement the shard's role in two-phase commit. [`claims`] admits one undecided write per aggregate.
+//! `two_phase.rs` implement the shard's role in two-phase commit. [`claims`] admits one undecided write per aggregate,
+//! and [`key_check`] keeps keys unique in a database with one shard.
 
 mod barriers;
 pub(crate) mod batching;
 mod blocked;
 mod claims;
+mod key_check;
 mod leadership;
 pub(crate) mod part_progress;
 mod parts;
@@ -19,6 +21,7 @@ pub(crate) mod proof;
 pub(crate) mod proposal;
 pub(crate) mod reply;
 pub(crate) mod speculation;
+mod stored_keys;
 #[cfg(test)]
 mod tests;
 mod timestamps;
@@ -49,6 +52,7 @@ use self::proposal::{
 };
 use self::reply::{Job, ShardStatement, StatementReply};
 use self::speculation::{DecideError, Draft, Speculation};
+use self::stored_keys::StoredKeys;
 use self::timestamps::{Floors, Times, time_of};
 use self::two_phase::Attempts;
 use self::votes::Votes;
@@ -113,6 +117,8 @@ pub(crate) struct LeaderTask<D: Domain> {
     attempts: Attempts<D>,
     /// The aggregates of `parts` and `attempts`.
     claims: DraftClaims<D>,
+    /// The keys of the latest entries. Only the leader of a database's only shard has them.
+    stored_keys: Option<StoredKeys>,
     /// The entry being built. `responses` holds the responses that wait for it.
     entry: EntryBuilder,
     responses: Vec<Response<D>>,
@@ -167,6 +173,7 @@ impl<D: Domain> LeaderTask<D> {
             }
 
             self.settle_speculation();
+            self.note_applied_index();
             // A barrier that waited for reservations has now released them, which can unblock other jobs.
             if !had_barriers && !self.wait_for_work(leader).await {
                 return;
@@ -270,6 +277,7 @@ impl<D: Domain> LeaderTask<D> {
         timestamp: Timestamp,
     ) -> Result<(), StoreError> {
         self.settle_speculation();
+        self.note_applied_index();
         let batch = self.take_batch();
         self.last_batch = batch.len();
 
@@ -383,6 +391,10 @@ impl<D: Domain> LeaderTask<D> {
             return statement.reply.send(StatementReply::Done(Err(full)));
         }
 
+        if statement.keys.as_ref().is_some_and(|keys| !self.are_unused(keys)) {
+            return statement.reply.send(StatementReply::NeedsKeyLocks);
+        }
+
         let events_before = self.entry.len();
         let mut result = self.try_decide(&statement);
         if matches!(result, Err(DecideError::Full)) && !self.entry.is_empty() {
@@ -394,7 +406,7 @@ impl<D: Domain> LeaderTask<D> {
             "a rejected statement leaves no event in the entry"
         );
 
-        let ShardStatement { requests, metadata, transaction, reply, .. } = statement;
+        let ShardStatement { requests, metadata, transaction, keys, reply, .. } = statement;
         let result = match result {
             Ok(decided) => {
                 let emitted = decided.emitted.iter().any(|events| *events > 0);
@@ -402,6 +414,9 @@ impl<D: Domain> LeaderTask<D> {
                 assert_eq!(decided.versions.len(), requests.len(), "each request has a version");
                 assert_eq!(emitted, last_ordinal.is_some(), "the emitted events are in the entry");
                 Ok(Accepted { decided, transaction, last_ordinal })
+            }
+            Err(DecideError::Full) if keys.is_some() => {
+                return reply.send(StatementReply::NeedsKeyLocks);
             }
             Err(DecideError::Full) => {
                 return reply.send(StatementReply::TooLong(requests, metadata));
@@ -426,8 +441,15 @@ impl<D: Domain> LeaderTask<D> {
         })
     }
 
-    /// Decides a statement and adds either all or none of its events to the current entry.
+    /// Decides a statement and adds either all or none of its events to the current entry. Remembers their keys.
     fn try_decide(&mut self, statement: &ShardStatement<D>) -> Result<Decided, DecideError<D>> {
+        let keys_before = self.entry.keys().len();
+        let decided = self.add_to_entry(statement)?;
+        self.remember_open_entry(keys_before);
+        Ok(decided)
+    }
+
+    fn add_to_entry(&mut self, statement: &ShardStatement<D>) -> Result<Decided, DecideError<D>> {
         let ShardStatement { requests, read_values, metadata, .. } = statement;
         self.claims.check_free(requests)?;
 
@@ -483,6 +505,9 @@ impl<D: Domain> LeaderTask<D> {
             return self.confirm(leader, timestamp, responses);
         }
         let entry = std::mem::take(&mut self.entry);
+        if planted::has(Bug::OpenEntryKeysIgnored) {
+            self.remember_keys_of(&entry);
+        }
         let events = entry.len();
         self.propose_step(leader, timestamp, entry, (&CommitStep::Events, events), responses).await;
     }
@@ -500,6 +525,7 @@ impl<D: Domain> LeaderTask<D> {
         assert!(self.entry.is_empty(), "events are proposed in the order of their decisions");
         assert_fits_step(&entry, step, events);
 
+        self.note_keys_of_step(step, events);
         let sequence = self.speculation.proposed();
         self.times.note_entry(timestamp);
         let content = ProposalContent { sequence, events, timestamp, responses };

@@ -238,6 +238,9 @@ impl<D: Domain> LeaderTask<D> {
                 let sequence = self.speculation.sequence();
                 self.note_times(timestamp, sequence, draft.ids().into_iter());
                 self.speculation.accept(draft, sequence);
+                if !planted::has(Bug::FallbackKeysForgotten) {
+                    self.remember_keys_of(&entry);
+                }
                 let step = (&CommitStep::Events, entry.len());
                 self.propose_step(leader, timestamp, entry, step, vec![response]).await;
             }

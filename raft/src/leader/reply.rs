@@ -26,6 +26,7 @@ use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request};
 use crate::transactions::orders::{PartFailure, PartJob};
 use crate::transactions::reservation::{PendingReservation, WriteId};
+use crate::transactions::unused_keys::UnusedKeys;
 
 /// The maximum number of jobs in a leader task's queue.
 pub(crate) const QUEUE_JOBS_MAX: Threshold = Threshold::new(8192, 2);
@@ -53,6 +54,7 @@ pub(crate) struct ShardStatement<D: Domain> {
     pub(crate) read_values: ReadValues<D>,
     pub(crate) metadata: Metadata,
     pub(crate) transaction: Uuid,
+    pub(crate) keys: Option<Box<UnusedKeys<D>>>,
     /// The id shared by pipelined statements, which are decided in submission order.
     pub(crate) pipeline_id: Option<WriteId>,
     /// Whether to fail instead of waiting when other statements hold its aggregates.
@@ -85,6 +87,8 @@ pub(crate) enum StatementReply<D: Domain> {
     Done(Result<Outcome, WriteError<D>>),
     /// The events do not fit in one log entry, so the statement must be resubmitted in pieces.
     TooLong(Vec<Request<D>>, Metadata),
+    /// One of the statement's keys may be used, or its events do not fit in one entry. Nothing was stored.
+    NeedsKeyLocks,
 }
 
 impl<D: Domain> Job<D> {
@@ -266,7 +270,21 @@ pub(crate) enum Withdrawal<T> {
     Responded(T),
 }
 
+/// Withdraws a statement when it is dropped, unless the leader has started on it.
+#[derive(Debug)]
+pub(crate) struct WithdrawOnDrop<T>(Reply<T>);
+
+impl<T> Drop for WithdrawOnDrop<T> {
+    fn drop(&mut self) {
+        self.0.withdraw();
+    }
+}
+
 impl<T> Reply<T> {
+    pub(crate) fn withdraw_on_drop(&self) -> WithdrawOnDrop<T> {
+        WithdrawOnDrop(Self(Arc::clone(&self.0)))
+    }
+
     /// Returns whether the leader has yet to start on the statement.
     pub(crate) fn is_queued(&self) -> bool {
         self.0.lock().stage == StatementStage::Queued

@@ -48,6 +48,8 @@ pub enum Feature {
     DirectoryComparison,
     /// Locks of child rows, one lock queue for all shards, and barriers that wait only for the locked aggregates.
     LockQueue,
+    /// Statements whose [unique keys](crate::UnusedKeys) the leader checks.
+    UnusedKeys,
 }
 
 impl Feature {
@@ -69,6 +71,7 @@ impl Feature {
             Self::Withdrawals | Self::OrderedCommits => 10,
             Self::ReadValues => 11,
             Self::DirectoryComparison | Self::LockQueue => 12,
+            Self::UnusedKeys => 13,
         }
     }
 }

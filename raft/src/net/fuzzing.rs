@@ -110,6 +110,7 @@ pub fn seeds(requests: Vec<Request<Schedule>>) -> Vec<Vec<u8>> {
             metadata: Metadata::default(),
             requests: vec![request],
             read_values: ReadValues::default(),
+            keys: None,
             nowait: false,
             leadership: None,
         };

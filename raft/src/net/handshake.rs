@@ -18,7 +18,7 @@ use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::NodeId;
 
 /// The newest supported version of the peer protocol. [`super::feature`] lists the features of each version.
-pub const PROTOCOL_VERSION: u16 = 12;
+pub const PROTOCOL_VERSION: u16 = 13;
 
 /// The oldest supported version. It is that of the first release, which allows rolling upgrades from all.
 pub const PROTOCOL_VERSION_OLDEST: u16 = 4;

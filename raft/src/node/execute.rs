@@ -22,6 +22,7 @@ use crate::remote::{LEADER_WAIT_TIMEOUT, RetryBudget};
 use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request, Timeouts};
 use crate::transactions::reservation::WriteId;
+use crate::transactions::unused_keys::UnusedKeys;
 use crate::transactions::write::Write;
 
 /// The maximum number of requests in a statement that takes the single-shard fast path.
@@ -34,11 +35,13 @@ pub(crate) struct StatementInput<D: Domain> {
     pub(crate) read_values: ReadValues<D>,
     pub(crate) metadata: Metadata,
     pub(crate) transaction: Uuid,
+    /// The keys that the leader must check. Such a statement is stored in one step, or not at all.
+    pub(crate) keys: Option<Box<UnusedKeys<D>>>,
 }
 
 impl<D: Domain> StatementInput<D> {
     pub(crate) fn new(requests: Vec<Request<D>>, metadata: Metadata, transaction: Uuid) -> Self {
-        Self { requests, read_values: ReadValues::default(), metadata, transaction }
+        Self { requests, read_values: ReadValues::default(), metadata, transaction, keys: None }
     }
 }
 
@@ -49,6 +52,7 @@ impl<D: Domain> Clone for StatementInput<D> {
             read_values: self.read_values.clone(),
             metadata: self.metadata.clone(),
             transaction: self.transaction,
+            keys: self.keys.clone(),
         }
     }
 }
@@ -136,19 +140,40 @@ impl<D: Domain> Node<D> {
         limits: WaitLimits,
         nowait: bool,
     ) -> Result<Outcome, WriteError<D>> {
+        let statement = self.statement(requests, read_values, metadata);
+        let outcome = self.execute_statement(statement, limits, nowait).await?;
+        Ok(outcome.expect("only a statement with keys is handed back"))
+    }
+
+    /// Prepares a statement without keys for its submission.
+    pub(crate) fn statement(
+        &self,
+        requests: Vec<Request<D>>,
+        read_values: ReadValues<D>,
+        mut metadata: Metadata,
+    ) -> StatementInput<D> {
+        let transaction = self.transaction_of(&mut metadata);
         let read_values = read_values.if_supported_by(self);
-        let executed = self.execute_in_time(requests, read_values, metadata, limits, nowait).await;
+        StatementInput { requests, read_values, metadata, transaction, keys: None }
+    }
+
+    /// Executes a statement. Returns `None` if it has keys that need locks, and has therefore stored nothing.
+    pub(crate) async fn execute_statement(
+        &self,
+        statement: StatementInput<D>,
+        limits: WaitLimits,
+        nowait: bool,
+    ) -> Result<Option<Outcome>, WriteError<D>> {
+        let executed = self.execute_in_time(statement, limits, nowait).await;
         executed.map_err(|error| self.inner.explain(error))
     }
 
     async fn execute_in_time(
         &self,
-        requests: Vec<Request<D>>,
-        read_values: ReadValues<D>,
-        mut metadata: Metadata,
+        statement: StatementInput<D>,
         limits: WaitLimits,
         nowait: bool,
-    ) -> Result<Outcome, WriteError<D>> {
+    ) -> Result<Option<Outcome>, WriteError<D>> {
         if self.inner.follower.is_some() {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
         }
@@ -156,13 +181,10 @@ impl<D: Domain> Node<D> {
             return Err(WriteError::Deadline);
         }
 
-        let transaction = self.transaction_of(&mut metadata);
         let until = &Deadlines::from_now(limits);
-        let statement = StatementInput { requests, read_values, metadata, transaction };
-
         if self.inner.config.networked {
-            let executed = Box::pin(self.execute_at_leader(statement, until, nowait)).await;
-            return executed.inspect(|outcome| self.inner.observe_outcome(outcome));
+            let outcome = Box::pin(self.execute_at_leader(statement, until, nowait)).await?;
+            return Ok(outcome.inspect(|outcome| self.inner.observe_outcome(outcome)));
         }
 
         let Some(shard) = self.only_shard(&statement.requests) else {
@@ -170,12 +192,14 @@ impl<D: Domain> Node<D> {
             return Box::pin(self.execute_in_pieces(statement, until, nowait, moves)).await;
         };
 
-        let read_values = statement.read_values.clone();
+        let (read_values, transaction) = (statement.read_values.clone(), statement.transaction);
         let options = QueueOptions { nowait, ..QueueOptions::default() };
         match self.execute_in(shard, statement, until.left(), options).await? {
-            StatementReply::Done(result) => result,
+            StatementReply::Done(result) => result.map(Some),
+            StatementReply::NeedsKeyLocks => Ok(None),
             StatementReply::TooLong(requests, metadata) => {
-                let statement = StatementInput { requests, read_values, metadata, transaction };
+                let statement =
+                    StatementInput { requests, read_values, metadata, transaction, keys: None };
                 let moves = &mut RetryBudget::default();
                 Box::pin(self.execute_in_pieces(statement, until, nowait, moves)).await
             }
@@ -195,14 +219,19 @@ impl<D: Domain> Node<D> {
             .then_some(shard)
     }
 
-    /// Executes a statement through a [`Write`]. Reports progress to `moves` once all requests are decided.
+    /// Executes a statement through a [`Write`]. Reports progress to `moves` once all requests are decided. Returns `None`
+    /// for a statement with keys, because no leader would check them.
     pub(crate) async fn execute_in_pieces(
         &self,
-        StatementInput { requests, read_values, metadata, transaction }: StatementInput<D>,
+        StatementInput { requests, read_values, metadata, transaction, keys }: StatementInput<D>,
         until: &Deadlines,
         nowait: bool,
         moves: &mut RetryBudget,
-    ) -> Result<Outcome, WriteError<D>> {
+    ) -> Result<Option<Outcome>, WriteError<D>> {
+        if keys.is_some() {
+            return Ok(None);
+        }
+
         let id = self.next_write();
         let mut write = Write::new(self.clone(), id, metadata, transaction)
             .nowait(nowait)
@@ -214,7 +243,7 @@ impl<D: Domain> Node<D> {
         moves.record_progress();
 
         let outcome = write.commit(until.left().timeouts.ended).await?;
-        Ok(Outcome { versions: decided.versions, emitted: decided.emitted, ..outcome })
+        Ok(Some(Outcome { versions: decided.versions, emitted: decided.emitted, ..outcome }))
     }
 
     /// Submits a statement to a local shard and waits for the response.
@@ -225,7 +254,11 @@ impl<D: Domain> Node<D> {
         limits: WaitLimits,
         options: QueueOptions,
     ) -> Result<StatementReply<D>, WriteError<D>> {
+        let has_keys = statement.keys.is_some();
         let reply = self.put(shard, statement, options);
+
+        // A retry must learn whether its first attempt is stored, and its probe would overtake one that is still queued.
+        let _abandoned = has_keys.then(|| reply.withdraw_on_drop());
         self.await_response(shard, reply, limits).await
     }
 
@@ -234,7 +267,7 @@ impl<D: Domain> Node<D> {
     pub(crate) fn put(
         &self,
         shard: ShardId,
-        StatementInput { requests, read_values, metadata, transaction }: StatementInput<D>,
+        StatementInput { requests, read_values, metadata, transaction, keys }: StatementInput<D>,
         QueueOptions { pipeline_id, has_followers, nowait, barrier, leadership }: QueueOptions,
     ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
@@ -243,6 +276,7 @@ impl<D: Domain> Node<D> {
             read_values,
             metadata,
             transaction,
+            keys,
             pipeline_id,
             nowait,
             barrier,

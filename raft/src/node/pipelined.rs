@@ -111,6 +111,7 @@ impl<D: Domain> Node<D> {
                 Ok(StatementReply::Done(response)) => response,
                 // A request that is too large for an empty entry cannot be stored at all.
                 Ok(StatementReply::TooLong(..)) => Err(WriteError::TooLarge),
+                Ok(StatementReply::NeedsKeyLocks) => unreachable!("the statement has no keys"),
                 Err(error) => Err(error),
             });
         }

@@ -12,13 +12,13 @@ use crate::request::Outcome;
 
 impl<D: Domain> Node<D> {
     /// Executes a statement. Retries it after a leader change that stored nothing, until the [`RetryBudget`] is spent,
-    /// `until.started` has passed or the statement is cancelled.
+    /// `until.started` has passed or the statement is cancelled. Returns `None` if its keys need locks.
     pub(crate) async fn execute_at_leader(
         &self,
         statement: StatementInput<D>,
         until: &Deadlines,
         nowait: bool,
-    ) -> Result<Outcome, WriteError<D>> {
+    ) -> Result<Option<Outcome>, WriteError<D>> {
         let mut moves = RetryBudget::default();
         loop {
             let result = self.execute_once(&statement, until, nowait, &mut moves).await;
@@ -40,7 +40,7 @@ impl<D: Domain> Node<D> {
         until: &Deadlines,
         nowait: bool,
         moves: &mut RetryBudget,
-    ) -> Result<Outcome, WriteError<D>> {
+    ) -> Result<Option<Outcome>, WriteError<D>> {
         let started = tokio::time::Instant::now();
         if let Some(shard) = self.only_shard(&statement.requests)
             && let Some(outcome) =
@@ -48,12 +48,12 @@ impl<D: Domain> Node<D> {
         {
             let events = outcome.emitted.iter().copied().map(u64::from).sum();
             self.inner.affinity.note_write(started, events);
-            return Ok(outcome);
+            return Ok(Some(outcome));
         }
         self.execute_in_pieces(statement.clone(), until, nowait, moves).await
     }
 
-    /// Sends a statement to its shard's leader. Returns `None` if its events do not fit in one entry.
+    /// Sends a statement to its shard's leader. Returns `None` if its events do not fit in one entry, or its keys need locks.
     async fn execute_in_one_entry(
         &self,
         shard: ShardId,

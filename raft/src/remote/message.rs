@@ -22,6 +22,7 @@ use crate::row_locks::{LockRequest, RowLock};
 use crate::shard::write_search::{Binding, SearchResult, WriteSearch};
 use crate::transactions::orders::{CommitDecision, IfUndecided, PartFailure};
 use crate::transactions::reservation::{Wanted, WriteId};
+use crate::transactions::unused_keys::UnusedKeys;
 
 type Read<T> = Result<T, DecodeError>;
 
@@ -36,6 +37,7 @@ pub(crate) enum LeaderRequest<D: Domain> {
         metadata: Metadata,
         requests: Vec<Request<D>>,
         read_values: ReadValues<D>,
+        keys: Option<Box<UnusedKeys<D>>>,
         /// Whether to fail instead of waiting for reserved aggregates.
         nowait: bool,
         /// If set, the only leadership that may store the statement.
@@ -154,15 +156,18 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 metadata,
                 requests,
                 read_values,
+                keys,
                 nowait,
                 leadership,
             } => {
-                let has_values = !read_values.is_empty();
-                out.push(match (has_values, *nowait) {
-                    (false, false) => 1,
-                    (false, true) => 8,
-                    (true, false) => 24,
-                    (true, true) => 25,
+                let has_values = !read_values.is_empty() || keys.is_some();
+                out.push(match (keys.is_some(), has_values, *nowait) {
+                    (false, false, false) => 1,
+                    (false, false, true) => 8,
+                    (false, true, false) => 24,
+                    (false, true, true) => 25,
+                    (true, _, false) => 26,
+                    (true, _, true) => 27,
                 });
                 shard.put(out);
                 deadline.put(out);
@@ -171,6 +176,9 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 requests.put(out);
                 if has_values {
                     read_values.put(out);
+                }
+                if let Some(keys) = keys {
+                    keys.put(out);
                 }
                 put_leadership(*leadership, out);
             }
@@ -257,14 +265,15 @@ impl<D: Domain> Codec for LeaderRequest<D> {
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
         Ok(match from.byte()? {
-            kind @ (1 | 8 | 24 | 25) => Self::Execute {
+            kind @ (1 | 8 | 24..=27) => Self::Execute {
                 shard: Codec::get(from)?,
                 deadline: Codec::get(from)?,
                 transaction: Codec::get(from)?,
                 metadata: Codec::get(from)?,
                 requests: Codec::get(from)?,
-                read_values: get_values_if(matches!(kind, 24 | 25), from)?,
-                nowait: matches!(kind, 8 | 25),
+                read_values: get_values_if(kind >= 24, from)?,
+                keys: (kind >= 26).then(|| Codec::get(from).map(Box::new)).transpose()?,
+                nowait: matches!(kind, 8 | 25 | 27),
                 leadership: get_leadership(from)?,
             },
             kind @ (2 | 16) => Self::Reserve {
@@ -328,6 +337,18 @@ fn put_leadership(leadership: Option<LeaderId>, out: &mut Vec<u8>) {
 
 fn get_leadership(from: &mut Reader<'_>) -> Read<Option<LeaderId>> {
     (from.remaining() > 0).then(|| Codec::get(from)).transpose()
+}
+
+impl<D: Domain> Codec for UnusedKeys<D> {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.keys.put(out);
+        put_ids::<D>(&self.fences, out);
+        self.index.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        Ok(Self { keys: Codec::get(from)?, fences: get_ids::<D>(from)?, index: Codec::get(from)? })
+    }
 }
 
 impl<D: Domain> Codec for WriteSearch<D> {

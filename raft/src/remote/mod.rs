@@ -147,11 +147,11 @@ impl RemoteLeader {
         self.node_id
     }
 
-    /// Executes a single-shard statement on the leader. Returns `None` if it is too large for one entry and must be
-    /// sent in pieces.
+    /// Executes a single-shard statement on the leader. Returns `None` if it must be sent in pieces, because it is too
+    /// large for one entry or its keys need locks.
     pub(crate) async fn execute<D: Domain>(
         &self,
-        StatementInput { requests, read_values, metadata, transaction }: &StatementInput<D>,
+        StatementInput { requests, read_values, metadata, transaction, keys }: &StatementInput<D>,
         limits: WaitLimits,
         QueueOptions { nowait, leadership, .. }: QueueOptions,
     ) -> Result<Option<Outcome>, WriteError<D>> {
@@ -162,6 +162,7 @@ impl RemoteLeader {
             metadata: metadata.clone(),
             requests: requests.clone(),
             read_values: read_values.clone(),
+            keys: keys.clone(),
             nowait,
             leadership,
         };
@@ -390,6 +391,6 @@ pub(crate) fn outcome_of<D: Domain>(
 ) -> Result<Option<Outcome>, WriteError<D>> {
     match response? {
         StatementReply::Done(result) => result.map(Some),
-        StatementReply::TooLong(..) => Ok(None),
+        StatementReply::TooLong(..) | StatementReply::NeedsKeyLocks => Ok(None),
     }
 }

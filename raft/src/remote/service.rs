@@ -217,11 +217,13 @@ impl<D: Domain> NodeSession<D> {
                 metadata,
                 requests,
                 read_values,
+                keys,
                 nowait,
                 leadership,
             } => {
                 let options = QueueOptions { nowait, leadership, ..QueueOptions::default() };
-                let statement = StatementInput { requests, read_values, metadata, transaction };
+                let statement =
+                    StatementInput { requests, read_values, metadata, transaction, keys };
                 self.execute(node.clone(), shard, statement, deadline, options)
             }
             LeaderRequest::Withdraw { transaction } => self.withdraw(transaction),
@@ -292,6 +294,10 @@ impl<D: Domain> NodeSession<D> {
         deadline: Duration,
         options: QueueOptions,
     ) -> BoxFuture<'static, Bytes> {
+        if let Some(keys) = &statement.keys {
+            node.note_key_locks(&keys.fences);
+        }
+
         // The connection's next request may be the withdrawal, and can precede the first poll of the future.
         let transaction = statement.transaction;
         let cancellation = Cancellation::default();

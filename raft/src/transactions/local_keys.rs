@@ -1,8 +1,10 @@
-//! Key locks on a single node, which leads every shard for as long as it is open.
+//! Key locks on a single node with several shards, which leads all of them for as long as it is open.
 //!
 //! The [queue](super::key_locks) cannot be lost there, so it is a complete lock, and fences and probes are unnecessary.
 //! Each holder keeps its turn until its outcome is final. The commit positions at the start of a turn therefore cover
 //! all earlier holders.
+//!
+//! With one shard, some writes [take no turn](super::unused_keys). Only fences and probes would be ordered with those.
 
 use std::sync::atomic::Ordering;
 
@@ -28,9 +30,15 @@ impl<D: Domain> Node<D> {
         shards.peek().is_some() && shards.all(|shard| shard.group.raft().is_none())
     }
 
-    /// Locks keys on a [sole voter](Self::is_sole_voter). The holder must not wait for aggregates or rows, and must
-    /// keep the turn until the outcome of its write is final.
+    /// Returns whether a turn in the queue is a complete lock of its keys.
+    pub fn locks_keys_locally(&self) -> bool {
+        self.shards() > 1 && self.is_sole_voter()
+    }
+
+    /// Locks keys on a node that [does so locally](Self::locks_keys_locally). The holder must not wait for aggregates or
+    /// rows, and must keep the turn until the outcome of its write is final.
     pub async fn key_turn(&self, locks: KeyLocks<D>) -> Result<KeyTurn<D>, WriteError<D>> {
+        assert!(self.locks_keys_locally(), "every rival waits in the queue");
         let mut queue = self.begin(Metadata::default());
         queue.reserve_only(QUEUE_SHARD, &locks.queue).await?;
         self.note_key_locks(&locks.fences);
@@ -65,8 +73,8 @@ impl<D: Domain> Node<D> {
 }
 
 impl<D: Domain> Write<D> {
-    /// Like [`Write::lock_keys`], for a [sole voter](Node::is_sole_voter). It does not wait for the log entries that are
-    /// in flight.
+    /// Like [`Write::lock_keys`], for a node that [locks keys locally](Node::locks_keys_locally). It does not wait for the
+    /// log entries that are in flight.
     pub async fn lock_keys_locally(
         &mut self,
         locks: KeyLocks<D>,

@@ -8,4 +8,5 @@ pub(crate) mod recent_keys;
 mod references;
 pub(crate) mod reservation;
 pub(crate) mod resolve;
+pub(crate) mod unused_keys;
 pub mod write;

@@ -1,7 +1,7 @@
 //! Records when a node last saw each [key lock](super::key_locks).
 //!
-//! A write's probes reach its own node and all nodes that lead a shard. These can therefore rule out, without a message,
-//! that another write has locked a key since some time. The record is only a hint: it misses the locks that are taken
+//! A write's probes, or its [unused keys](super::unused_keys), reach its own node and all nodes that lead a shard. These
+//! can therefore rule out, without a message, that another write has locked a key since some time. The record is only a hint: it misses the locks that are taken
 //! while the node leads no shard, and it relies on the wall clock.
 //!
 //! Generated leg ids take no locks, but a client can insert one in another session before COMMIT. If the coordinator

@@ -71,9 +71,6 @@ pub(crate) async fn insert(
 
     let (values, mut exec) = collect(context, planned, exec, statement).await?;
     let rows = insert_rows(target, insert, values, &exec)?;
-    if requirement == Requirement::LegIds {
-        Box::pin(wait_unless_ids_are_free(context, &rows, statement)).await?;
-    }
 
     if let Some(conflict) = upserts {
         let upserting = upsert(context, target, insert, conflict, rows, statement, &exec);
@@ -91,7 +88,7 @@ pub(crate) async fn insert(
     } else {
         let mut changes = new_rows(context, target, insert, &rows, &exec);
         if changes.as_ref().is_err_and(|error| error.state == SqlState::UNIQUE_VIOLATION)
-            && Box::pin(advance_after_refusal(context, statement)).await?
+            && Box::pin(requirement.catch_up(context, statement)).await?
         {
             changes = new_rows(context, target, insert, &rows, &exec);
         }
@@ -106,6 +103,15 @@ pub(crate) async fn insert(
     if locks_keys && is_locking(context) {
         // The submission has dropped the rows with existing keys, which need no lock.
         note_new_keys(context, || changes.new_keys());
+    }
+
+    let is_violation = |error: &SqlError| {
+        matches!(error.state, SqlState::EXCLUSION_VIOLATION | SqlState::FOREIGN_KEY_VIOLATION)
+    };
+    if requirement == Requirement::LegIds && decided.as_ref().is_err_and(is_violation) {
+        // As in PostgreSQL, a duplicate id takes precedence. The snapshot may have lacked its leg.
+        Box::pin(wait_until_readable(context, statement)).await?;
+        drop_known_ids(context, &mut changes, false)?;
     }
 
     let mut decided = decided?;
@@ -148,7 +154,7 @@ async fn wait_for_key(
 enum Requirement {
     /// None. The statement does not wait for the projections.
     Nothing,
-    /// The legs with the statement's ids, which a single node can check after computing the rows.
+    /// Nothing, unless the statement fails. The write path checks its leg ids without waiting for the projections.
     LegIds,
     /// The time zones of airports, for new legs with literal values in a transaction.
     Airports,
@@ -190,9 +196,14 @@ impl Requirement {
                 if is_plain { Self::Airports } else { Self::Session }
             }
             None if names_legs(target, insert) => {
+                let database = &context.database;
                 let checks_late =
-                    context.database.node().is_sole_voter() && returns_only(is_quick_expression);
-                if checks_late { Self::LegIds } else { Self::Session }
+                    database.node().is_sole_voter() || unique_keys::leader_checks_keys(database);
+                if checks_late && returns_only(is_quick_expression) {
+                    Self::LegIds
+                } else {
+                    Self::Session
+                }
             }
             None if target == Target::MaintenancePeriods => Self::Session,
             None => Self::Nothing,
@@ -224,28 +235,18 @@ impl Requirement {
         }
         Ok(None)
     }
-}
 
-/// Waits until the projections show every acknowledged leg that has the id of one of the rows. A single node can usually
-/// rule out such legs without waiting.
-async fn wait_unless_ids_are_free(
-    context: &mut StatementContext,
-    rows: &[Vec<Option<Datum>>],
-    statement: &running::StatementGuard,
-) -> Result<()> {
-    let database = &context.database;
-    if rows.len() <= unique_keys::INLINE_IDS_MAX {
-        let ids = rows.iter().filter_map(|row| match row[legs::ID] {
-            Some(Datum::Uuid(id)) => Some(LegId(id)),
-            _ => None,
-        });
-        let ids = ids.collect();
-        let are_free = unique_keys::are_free(database, &ids);
-        if matches!(statement.wait(are_free).await?, Ok(true)) {
-            return Ok(());
+    /// Waits for newer data after the statement has found one of its keys. Returns whether the key may be free there.
+    async fn catch_up(
+        self,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
+    ) -> Result<bool> {
+        if self == Self::LegIds {
+            return wait_until_readable(context, statement).await.map(|()| true);
         }
+        advance_after_refusal(context, statement).await
     }
-    wait_until_readable(context, statement).await
 }
 
 /// Builds the commands for new rows, and handles keys that are already known to exist.

@@ -93,16 +93,16 @@ impl CommitAttempt<'_> {
     fn fits_one_step(&self, requests: &[Request<Schedule>]) -> bool {
         let context = self.context;
         let node = context.database.node();
-        // The single step locks only the ids that its commands introduce.
-        let locks_keys_locally = node.is_sole_voter()
-            && context.settings.idempotency_key().is_none()
-            && !new_leg_ids::leaves_ids_absent(self.request);
+        // The single step checks only the ids that its commands introduce.
+        let checks_keys = unique_keys::leader_checks_keys(&context.database)
+            || (node.locks_keys_locally() && context.settings.idempotency_key().is_none());
+        let covers_keys = checks_keys && !new_leg_ids::leaves_ids_absent(self.request);
         let shard = node.shard_of(&requests[0].id);
 
         requests.len() <= STEP_REQUESTS_MAX
             && requests.iter().all(|request| node.shard_of(&request.id) == shard)
             && context.transaction.stored_as().is_none()
-            && (locks_keys_locally || !self.request.has_unique_keys(context))
+            && (covers_keys || !self.request.has_unique_keys(context))
     }
 
     /// Stores the transaction unless it conflicts with the current state, even if versions differ.

@@ -5,7 +5,7 @@
 //!
 //! | Module | Purpose |
 //! | --- | --- |
-//! | [`crate::transaction::unique_keys`] | Locks and looks up the key before a commit. Uniqueness depends only on this step. |
+//! | [`crate::transaction::unique_keys`] | Checks the key before a commit. Uniqueness depends only on this step. |
 //! | [`lookup`] | Finds the change that used a key, on a full node or on behalf of a write node |
 //! | [`statements`] | Reports a used key for a retry that fails or changes nothing, and clears the setting |
 //!

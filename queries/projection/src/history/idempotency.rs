@@ -5,7 +5,7 @@
 
 use std::ops::ControlFlow;
 
-use rotabase_engine::entry::Metadata;
+use rotabase_engine::entry::{Metadata, idempotency_key_hash};
 use rotabase_engine::env::Timestamp;
 use uuid::Uuid;
 
@@ -38,12 +38,9 @@ impl IdempotencyKey {
         Some(Self { role: metadata.user.clone(), key })
     }
 
-    /// Returns the 128-bit FNV-1a hash that selects the key lock. All nodes of a cluster must compute the same value.
+    /// Returns the hash that selects the key lock, and by which a leader remembers the key.
     pub fn lock_hash(&self) -> u128 {
-        const BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;
-        const PRIME: u128 = (1 << 88) + 0x13b;
-        let bytes = self.role.bytes().chain([0]).chain(self.key.bytes());
-        bytes.fold(BASIS, |hash, byte| (hash ^ u128::from(byte)).wrapping_mul(PRIME))
+        idempotency_key_hash(&self.role, &self.key)
     }
 }
 

@@ -95,8 +95,12 @@ async fn one_statement_cannot_repeat_an_id() {
 
 #[tokio::test]
 async fn a_deleted_id_can_be_inserted_again() {
-    let server = Server::start_sharded();
-    let talk = TestClient::to(&server).await;
+    insert_again(&Server::start()).await;
+    insert_again(&Server::start_sharded()).await;
+}
+
+async fn insert_again(server: &Server) {
+    let talk = TestClient::to(server).await;
     create_rotations(&talk).await;
     talk.run_all(&[&insert(1, 0), "BEGIN", "DELETE FROM legs", &insert(1, 1), "COMMIT"]).await;
     talk.run(&format!("WITH gone AS (DELETE FROM legs) {}", insert(1, 2))).await;
@@ -111,7 +115,7 @@ async fn ids_are_taken_before_the_projections_show_them() {
         let talk = TestClient::to(&server).await;
         create_rotations(&talk).await;
 
-        let rounds = sized(2, 10);
+        let rounds = sized(4, 10);
         for round in 0..rounds {
             // Without readers, the projections start to lag.
             let numbers = round * 40..round * 40 + 39;
@@ -125,7 +129,9 @@ async fn ids_are_taken_before_the_projections_show_them() {
                 let generating = insert(next, 0).replace(&format!("'{}'", leg_id(next)), "DEFAULT");
                 talk.one(&format!("{generating} RETURNING id")).await
             };
-            talk.refused(&insert(next, 1).replace(&leg_id(next), &id), "23505").await;
+            // The second row also overlaps a leg, and the third has no rotation.
+            let (other, rotation) = [(next, 1), (numbers.start, 0), (next, ROTATIONS)][round % 3];
+            talk.refused(&insert(other, rotation).replace(&leg_id(other), &id), "23505").await;
         }
         assert_legs(&talk, rounds * 39 + rounds / 2).await;
     }
@@ -133,8 +139,12 @@ async fn ids_are_taken_before_the_projections_show_them() {
 
 #[tokio::test]
 async fn the_second_transaction_to_commit_gets_a_unique_violation() {
-    let server = Server::start_sharded();
-    let (first, second) = (TestClient::to(&server).await, TestClient::to(&server).await);
+    commit_one_id_twice(&Server::start()).await;
+    commit_one_id_twice(&Server::start_sharded()).await;
+}
+
+async fn commit_one_id_twice(server: &Server) {
+    let (first, second) = (TestClient::to(server).await, TestClient::to(server).await);
     create_rotations(&first).await;
     let mut number = 0;
     for level in ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"] {
@@ -190,14 +200,23 @@ async fn concurrent_inserts_store_an_id_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_inserts_store_an_id_once_while_leaders_move() {
-    let cluster = Arc::new(Cluster::start_with_shards(3, 4));
+    race_while_leaders_move(4).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn concurrent_inserts_store_an_id_once_while_the_only_leader_moves() {
+    race_while_leaders_move(1).await;
+}
+
+async fn race_while_leaders_move(shards: u16) {
+    let cluster = Arc::new(Cluster::start_with_shards(3, shards));
     let talks = join_all([1, 2, 3].map(|node| TestClient::to(cluster.node(node)))).await;
     create_rotations(&talks[0]).await;
     let stop = Arc::new(AtomicBool::new(false));
     let (moving, stopped) = (Arc::clone(&cluster), Arc::clone(&stop));
     let mover = std::thread::spawn(move || {
         for step in (0..).take_while(|_| !stopped.load(Ordering::Relaxed)).take(sized(8, 24)) {
-            let (shard, node) = ((step % 4).to_string(), (1 + step % 3).to_string());
+            let (shard, node) = ((step % shards).to_string(), (1 + step % 3).to_string());
             moving.command(1, &["transfer-leader", &shard, &node]);
         }
     });
