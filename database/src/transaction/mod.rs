@@ -19,6 +19,7 @@ pub(crate) mod open;
 pub(crate) mod open_write;
 pub(crate) mod pending_catalog;
 pub(crate) mod rehearsals;
+mod resubmit;
 pub(crate) mod row_locks;
 pub(crate) mod side_effects;
 mod snapshot;
@@ -35,6 +36,7 @@ pub(crate) use deferred::{check_deferred, preview_versions};
 pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,
 };
+pub(crate) use resubmit::resubmit;
 pub(crate) use snapshot::{exists, newest_snapshot};
 pub(crate) use submit::{
     Commands, Pipeline, confirm_duplicate, cover_refusal, is_confirmed, submit,

@@ -161,7 +161,7 @@ pub(crate) fn note_locked(
 }
 
 /// Returns `lock_timeout`, or `None` if it is 0.
-fn lock_timeout(context: &StatementContext) -> Option<Duration> {
+pub(super) fn lock_timeout(context: &StatementContext) -> Option<Duration> {
     let text = context.settings.get("lock_timeout").ok()?;
     let read = read_integer(text, Some(SettingUnit::Milliseconds)).ok()?;
     u64::try_from(read).ok().filter(|it| *it > 0).map(Duration::from_millis)
@@ -198,7 +198,7 @@ async fn read_after_locking(
 }
 
 /// Returns error 55P03 for an expired `lock_timeout`.
-fn lock_timed_out() -> SqlError {
+pub(super) fn lock_timed_out() -> SqlError {
     error!(LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
 }
 

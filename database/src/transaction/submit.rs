@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
-use rotabase_raft::{Decided, Feature, Outcome, Request, WriteError, offload};
+use rotabase_raft::{Decided, Feature, Outcome, Request, WaitLimits, WriteError, offload};
 
 use super::locked_writes::note_written;
 use super::open_write::{self, Attempt, AttemptResult};
@@ -100,19 +100,28 @@ pub(super) async fn dispatch(
         return Box::pin(open_write::decide(context, commands, statement)).await;
     }
 
-    let Commands { requests, computed, leg_ids, .. } = commands;
-    if context.database.is_write_node() && requests.iter().any(is_assignment) {
-        let assignments = Assignments { requests, leg_ids };
+    if context.database.is_write_node() && commands.requests.iter().any(is_assignment) {
+        let assignments = Assignments { requests: commands.requests, leg_ids: commands.leg_ids };
         return Box::pin(open_write::in_one_write(context, statement, assignments)).await;
     }
 
-    let count = requests.len();
-    let limits = statement.wait_limits();
-    let metadata = context.metadata();
+    let (metadata, nowait) = (context.metadata(), commands.computed);
+    store(context, commands, metadata, statement.wait_limits(), nowait).await
+}
+
+/// Stores the admitted commands of a statement outside a transaction.
+pub(super) async fn store(
+    context: &mut StatementContext,
+    Commands { requests, leg_ids, .. }: Commands<'_>,
+    metadata: Metadata,
+    limits: WaitLimits,
+    nowait: bool,
+) -> Result<Decided, SubmitError> {
     check_metadata(&metadata)?;
+    let count = requests.len();
 
     let requests = (requests, leg_ids);
-    let outcome = unique_keys::execute(&context.database, requests, metadata, limits, computed);
+    let outcome = unique_keys::execute(&context.database, requests, metadata, limits, nowait);
     let outcome = outcome.await?;
 
     note_stored(context, &outcome);

@@ -28,7 +28,14 @@ pub(super) async fn submit(
     statement: &running::StatementGuard,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
-    match try_submit(context, changes, statement).await {
+    let mut submitted = try_submit(context, changes, statement).await;
+    if target == Target::Legs && matches!(submitted, Err(SubmitError::Write(WriteError::Conflict)))
+    {
+        let commands = commands_of(context, changes);
+        submitted = Box::pin(transaction::resubmit(context, commands, statement)).await;
+    }
+
+    match submitted {
         Ok(decided) => Ok(decided),
         Err(error) => {
             Err(not_written(context, error, changes, target, statement, parameters).await)
@@ -76,6 +83,10 @@ pub(super) async fn try_submit(
     changes: &StatementCommands,
     statement: &running::StatementGuard,
 ) -> Result<Decided, SubmitError> {
+    transaction::submit(context, commands_of(context, changes), statement).await
+}
+
+fn commands_of<'c>(context: &StatementContext, changes: &'c StatementCommands) -> Commands<'c> {
     let StatementCommands { computed, leg_ids, ref source, .. } = *changes;
     let requests = changes.requests();
 
@@ -85,8 +96,7 @@ pub(super) async fn try_submit(
     let has_child_row = commands.any(|command| command.child_key().is_some());
     let computed = computed || (has_child_row && !context.database.is_write_node());
 
-    let commands = Commands { requests, computed, leg_ids, source: source.as_ref() };
-    transaction::submit(context, commands, statement).await
+    Commands { requests, computed, leg_ids, source: source.as_ref() }
 }
 
 /// Converts a failed submission into a SQL error that names the target table.

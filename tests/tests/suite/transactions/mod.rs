@@ -2,6 +2,7 @@
 
 mod airplane_rotations;
 mod atomic_visibility;
+mod busy_rotation;
 mod cancelled_writes;
 mod concurrent_definitions;
 mod concurrent_loads;
