@@ -16,6 +16,7 @@ use uuid::Uuid;
 
 use crate::history::{Answer, History, RecordedStatement};
 use crate::host::{Host, HostClock, Process, Role, wait_for};
+use crate::key_races::{Winners, race};
 use crate::keyed_insert::insert_keyed;
 use crate::pace::Pace;
 use crate::planning::{Undoable, aggregates};
@@ -53,6 +54,7 @@ pub(crate) struct World {
     pub(crate) undoable: Undoable,
     /// The reads and writes of the list transactions.
     pub(crate) transactions: Transactions,
+    pub(crate) key_winners: Winners,
     pub(crate) stop: AtomicBool,
     /// The number of clients that are still running.
     pub(crate) clients: AtomicUsize,
@@ -391,6 +393,7 @@ impl Client<'_> {
                 return self.execute(&process, statement).await;
             }
             RequestKind::KeyedInsert => Some(insert_keyed(world, random, &process).await),
+            RequestKind::KeyRace => return self.written.merge(&race(world, random).await),
             RequestKind::ListTransaction => Some(world.transact(random, &process).await),
             RequestKind::Undo => world.undo(random, &process).await,
         };

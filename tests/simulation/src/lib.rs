@@ -31,6 +31,7 @@ mod faults;
 mod following;
 mod history;
 mod host;
+mod key_races;
 mod keyed_insert;
 mod late_requests;
 mod majority;
@@ -78,6 +79,7 @@ use faults::{FaultInjector, restart_failed};
 use following::{ReceivedEvents, feed_replica, subscriber};
 use history::Answer;
 use host::{Host, Role, Site};
+use key_races::Winners;
 use majority::MajorityCheck;
 use network_conditions::Conditions;
 use operator::Operator;
@@ -127,6 +129,16 @@ const SQL_BUGS: [(Bug, SqlWorkload); 26] = [
 /// The planted bugs that only a cluster with write nodes can have.
 const WRITE_NODE_BUGS: [Bug; 2] = [Bug::ReplicaIdReused, Bug::OutcomeAssumed];
 
+/// The planted bugs that need races for keys, each with the thresholds that reach it.
+const KEY_BUGS: [(Bug, Thresholds); 6] = [
+    (Bug::FallbackKeysForgotten, Thresholds::Full),
+    (Bug::OpenEntryKeysIgnored, Thresholds::Full),
+    (Bug::EarlierLeadersKeysIgnored, Thresholds::Full),
+    (Bug::PreparedKeysIgnored, Thresholds::Shrunk),
+    (Bug::EvictedKeysIgnored, Thresholds::Shrunk),
+    (Bug::KeyFenceIgnored, Thresholds::Full),
+];
+
 /// The default number of faults per run.
 pub const STEPS_DEFAULT: u32 = 20;
 
@@ -150,6 +162,7 @@ const CONVERGENCE: Duration = Duration::from_secs(60);
 
 /// The parameters of a simulation run.
 #[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent flags of the command line")]
 pub struct Options {
     /// The seed of all randomness.
     pub seed: u64,
@@ -163,6 +176,8 @@ pub struct Options {
     pub sql_workload: Option<SqlWorkload>,
     /// Whether the cluster has write nodes.
     pub write_nodes: bool,
+    /// Whether the database has one shard, and the clients of the command mode compete for keys.
+    pub key_races: bool,
     /// The sizes of batches, queues and caches.
     pub thresholds: Thresholds,
     /// Whether to record a timeline in [`Report::notes`].
@@ -188,8 +203,11 @@ impl Options {
     #[must_use]
     pub fn with_bug(self, bug: Bug) -> Self {
         let workload = SQL_BUGS.iter().find(|it| it.0 == bug).map(|it| it.1);
+        let with_keys = KEY_BUGS.iter().find(|it| it.0 == bug).map(|it| it.1);
         Self {
             planted: Some(bug),
+            key_races: self.key_races || with_keys.is_some(),
+            thresholds: with_keys.unwrap_or(self.thresholds),
             sql: self.sql || workload.is_some(),
             sql_workload: self.sql_workload.or(workload),
             write_nodes: self.write_nodes || WRITE_NODE_BUGS.contains(&bug),
@@ -203,6 +221,9 @@ impl Options {
         let mut shape = Shape::draw(&random);
         if self.sql {
             shape.fit_to_sql(&random);
+        }
+        if self.key_races {
+            shape.add_key_races();
         }
         if self.planted == Some(Bug::ReservationsIgnored) {
             shape.remove_reserved_reads();
@@ -220,6 +241,7 @@ impl Default for Options {
             sql: false,
             sql_workload: None,
             write_nodes: false,
+            key_races: false,
             thresholds: Thresholds::Full,
             notes: false,
         }
@@ -243,6 +265,8 @@ pub struct Report {
     pub batched: [u64; 2],
     /// The number of writes that the reservations admitted beside an undecided one. It is also one of the violations.
     pub claim_conflicts: u64,
+    /// The numbers of races for a key that a write has won in one step, and with key locks.
+    pub key_winners: [usize; 2],
     /// The number of injected faults of each kind.
     pub faults: BTreeMap<Fault, u32>,
     /// The number of replicas that write nodes deleted.
@@ -271,6 +295,10 @@ impl fmt::Display for Report {
         )?;
         if self.deleted_replicas > 0 {
             write!(f, ", {} replicas deleted", self.deleted_replicas)?;
+        }
+        let [in_one_step, with_locks] = self.key_winners;
+        if in_one_step + with_locks > 0 {
+            write!(f, ", {in_one_step} keys stored in one step and {with_locks} with locks")?;
         }
         if !self.shrunk.is_empty() {
             write!(f, ", {} thresholds shrunk", self.shrunk.len())?;
@@ -336,6 +364,7 @@ fn run_here(options: Options) -> Report {
         statements: [0; 3],
         batched: [0; 2],
         claim_conflicts: 0,
+        key_winners: [0; 2],
         faults: BTreeMap::new(),
         deleted_replicas: 0,
         dropped: 0,
@@ -399,6 +428,7 @@ impl Simulation {
             history: Arc::default(),
             undoable: Undoable::default(),
             transactions: Transactions::default(),
+            key_winners: Winners::default(),
             stop: AtomicBool::new(false),
             clients: AtomicUsize::new(0),
         });
@@ -449,6 +479,7 @@ impl Simulation {
             statements: rounds.as_ref().map_or_else(|| history.counts(), Rounds::counts),
             batched,
             claim_conflicts,
+            key_winners: self.world.key_winners.counts(),
             faults,
             deleted_replicas: self.world.deleted_replicas.load(Ordering::Relaxed),
             dropped,

@@ -24,6 +24,7 @@
 //!   atomic.
 //! - Each empty result, refusal and version mismatch matches a state between its call and its response. The
 //!   transactions of the serializability check and the inserts with leg ids are exempt.
+//! - At most one of the writes that compete for a key is in the log.
 //! - Versions have no gaps, timestamps never decrease within an aggregate, and every log passes `verify`.
 //! - Each node's projections equal a full replay byte for byte, and its violations equal recomputed ones.
 //! - A database restored from the backup, and one recovered from a node's disk, contain the expected whole transactions
@@ -52,7 +53,7 @@ use crate::clients::World;
 use crate::following::ReceivedEvents;
 use crate::history::{check_versions, happened};
 use crate::host::{Host, Process, Role};
-use crate::write_nodes;
+use crate::{key_races, write_nodes};
 
 /// Returns the reason why the hosts have not converged, if any. The `exempt` host is corrupt or lags on purpose.
 pub(crate) fn apart(world: &World, exempt: Option<NodeId>) -> Option<String> {
@@ -179,6 +180,9 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], corrupt: Optio
     let Some(entries) = compare_hosts(world, corrupt) else { return };
     let (history, events) = (&world.history, happened(&entries));
     history.check(&events);
+    for duplicate in key_races::duplicates(&entries) {
+        history.wrong(duplicate);
+    }
     // This check replays the aggregates, which needs a sound log.
     if !history.has_wrong() {
         history.check_unlogged(&entries);

@@ -17,6 +17,8 @@ pub(crate) enum RequestKind {
     Statement(StatementKind),
     /// An insert of legs with the client's own ids into several rotations.
     KeyedInsert,
+    /// Several writes of one key. Only [`Shape::add_key_races`] enables this kind.
+    KeyRace,
     /// A transaction that reads several lists and appends to some.
     ListTransaction,
     /// The undo of a recent change.
@@ -118,6 +120,12 @@ impl Shape {
         self.sync_milliseconds = self.sync_milliseconds.min(8);
         self.delivery_milliseconds = self.delivery_milliseconds.min(3);
         self.has_faults = true;
+    }
+
+    /// Uses one shard, and lets half of the writes compete for keys.
+    pub(crate) fn add_key_races(&mut self) {
+        self.shards = 1;
+        self.kinds.resize(2 * self.kinds.len(), RequestKind::KeyRace);
     }
 
     /// Removes the kind whose results rely on reservations of aggregates that are only read.

@@ -23,6 +23,9 @@ const WRITE_NODE_SEEDS: [u64; 2] = [9, 6];
 /// The number of seeds that run with shrunk thresholds: plain, with SQL sessions, and with write nodes.
 const SHRUNK_SEEDS: [u64; 3] = [28, 14, 4];
 
+/// The number of seeds whose writes compete for keys: with full thresholds, and with shrunk ones.
+const KEY_RACE_SEEDS: [u64; 2] = [28, 28];
+
 /// The number of seeds that run without reservations.
 const UNRESERVED_SEEDS: u64 = 28;
 
@@ -82,6 +85,7 @@ fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
         Options { write_nodes: true, ..seed(1) },
         seed(1),
         single_node,
+        Options { key_races: true, ..seed(1) },
         Options { thresholds: Thresholds::Shrunk, ..seed(9) },
     ];
     for (options, report) in runs.iter().zip(for_all(&runs, |options| run(*options))) {
@@ -233,6 +237,29 @@ fn write_nodes_lose_no_data_when_shards_move_or_full_nodes_are_lost() {
 #[ignore = "slow"]
 fn sql_transactions_have_a_serial_order_with_write_nodes() {
     run_all(WRITE_NODE_SEEDS[1], Options { write_nodes: true, sql: true, ..Options::default() });
+}
+
+/// Replay a failure with `cargo simulate --seed N --key-races yes`, and possibly `--shrink yes`.
+#[test]
+#[ignore = "slow"]
+fn one_shard_stores_each_key_once_with_and_without_locks() {
+    for (count, thresholds) in
+        KEY_RACE_SEEDS.into_iter().zip([Thresholds::Full, Thresholds::Shrunk])
+    {
+        let options = Options { key_races: true, thresholds, ..Options::default() };
+        let reports = run_all(count, options);
+        if !is_full_size() {
+            continue;
+        }
+
+        for is_single_node in [true, false] {
+            let uses_both = |(seed, report): &(u64, Report)| {
+                Options { seed: *seed, ..options }.is_single_node() == is_single_node
+                    && report.key_winners.iter().all(|it| *it >= 5)
+            };
+            assert!(reports.iter().any(uses_both), "{thresholds:?}, single node: {is_single_node}");
+        }
+    }
 }
 
 /// Replay a failure with `cargo simulate --seed N --shrink yes`, and `--sql yes` or `--write-nodes yes`.

@@ -5,13 +5,14 @@
 //! - `--notes yes` prints a timeline of the run.
 //! - `--sql yes` runs SQL sessions instead of commands. `--sql WORKLOAD` also fixes their workload.
 //! - `--write-nodes yes` simulates a cluster with write nodes.
+//! - `--key-races yes` uses one shard, and lets writes compete for leg ids and idempotency keys.
 //! - `--shrink yes` lets the seed shrink the thresholds of bytes and counts.
 
 use std::process::ExitCode;
 
 use rotabase_simulation::{Bug, Options, Report, SqlWorkload, Thresholds, run};
 
-const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--sql yes|WORKLOAD] [--write-nodes yes] [--shrink yes]";
+const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--sql yes|WORKLOAD] [--write-nodes yes] [--key-races yes] [--shrink yes]";
 
 struct Arguments {
     seeds: std::ops::Range<u64>,
@@ -44,6 +45,7 @@ fn arguments() -> Option<Arguments> {
                 arguments.options.sql_workload = if value == "yes" { None } else { Some(named?) };
             }
             "--write-nodes" => arguments.options.write_nodes = value == "yes",
+            "--key-races" => arguments.options.key_races = value == "yes",
             "--shrink" if value == "yes" => arguments.options.thresholds = Thresholds::Shrunk,
             "--steps" => arguments.options.steps = value.parse().ok()?,
             "--planted" if value == "all" => arguments.planted = Bug::ALL.to_vec(),
