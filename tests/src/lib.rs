@@ -15,6 +15,7 @@ pub mod files;
 pub mod http;
 pub mod interruption;
 pub mod isolation;
+pub mod key_retries;
 pub mod load;
 pub mod model;
 pub mod net;

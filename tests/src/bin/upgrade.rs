@@ -5,7 +5,8 @@
 //! nodes join, and the full nodes are drained. The released binary is built once from its commit, as a development
 //! build, which takes a fraction of the time and keeps its assertions. `--released` names one that is already built.
 //!
-//! By default the released binary creates a cluster of three nodes. `--cluster` instead starts a copy of a stopped
+//! By default the released binary creates a cluster of three nodes, once with its default shards and once with one, which
+//! checks keys in another way. `--cluster` instead starts a copy of a stopped
 //! cluster, whose data directories are `DIRECTORY/node1` and so on, at the given peer addresses.
 
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use std::time::{Duration, Instant};
 
 use rotabase_tests::binary::target_directory;
 use rotabase_tests::cluster::{eventually, free_port};
+use rotabase_tests::key_retries::KeyRetries;
 use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
@@ -118,12 +120,12 @@ fn status(program: &Path, asked: &Node) -> (Vec<Vec<String>>, Vec<Vec<String>>) 
     (nodes, lines.map(words).collect())
 }
 
-/// Waits until `asked` reports `count` connected nodes, that each voter leads a shard, and that no vote is moving.
+/// Waits until `asked` reports `count` connected nodes, that each voter leads a shard if there are enough, and that no vote is moving.
 fn settle(program: &Path, asked: &Node, count: usize) {
     eventually("all nodes are connected, and the voters lead", || {
         let (nodes, shards) = status(program, asked);
         let is_settled = |node: &Vec<String>| match node[2].as_str() {
-            "connected" => node[3] != "0",
+            "connected" => node[3] != "0" || shards.len() < count,
             state => state == "draining" && node[4] == "0",
         };
         let is_placed =
@@ -141,10 +143,19 @@ fn any_of(nodes: &[Node], first: usize) -> String {
     format!("host={hosts} port={} user=rotabase dbname=rotabase", ports.join(","))
 }
 
+/// The cluster that is upgraded.
+#[derive(Clone, Copy)]
+enum Origin<'a> {
+    New,
+    NewWithOneShard,
+    /// A copy of the stopped cluster in a directory, with its peer addresses.
+    Stopped(&'a str, &'a str),
+}
+
 /// Starts the released binary on a new cluster, or on a copy of a stopped one.
-fn start_released(from: &Path, directory: &Path, stopped: Option<(&str, &str)>) -> Vec<Node> {
+fn start_released(from: &Path, directory: &Path, origin: Origin<'_>) -> Vec<Node> {
     let mut nodes: Vec<Node> = Vec::new();
-    if let Some((source, peers)) = stopped {
+    if let Origin::Stopped(source, peers) = origin {
         for (at, peer) in peers.split(',').enumerate() {
             let mut node = Node { peer: peer.to_owned(), ..Node::new(directory, at + 1) };
             let source = Path::new(source).join(format!("node{}", at + 1));
@@ -155,6 +166,9 @@ fn start_released(from: &Path, directory: &Path, stopped: Option<(&str, &str)>) 
     } else {
         for number in 1..=3 {
             let mut node = Node::new(directory, number);
+            if number == 1 && matches!(origin, Origin::NewWithOneShard) {
+                must(Command::new(from).args(["init", "--shards", "1", "--data"]).arg(&node.data));
+            }
             let join = nodes.first().map(|first| vec!["--join", first.peer.as_str()]);
             node.start(from, &join.unwrap_or_default());
             nodes.push(node);
@@ -220,9 +234,9 @@ async fn convert(
 }
 
 #[expect(clippy::print_stdout, reason = "it is a program")]
-async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
+async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>) {
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let mut nodes = start_released(from, directory.path(), stopped);
+    let mut nodes = start_released(from, directory.path(), origin);
     let legs = nodes[0].server().psql(LEGS).expect_success();
     let log = Arc::new(WriteLog::default());
     let clients = (0..CLIENTS).map(|client| log.client_of(any_of(&nodes, client)));
@@ -232,6 +246,9 @@ async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
     log.longest_gap();
     let usual = finish_step(&log, "clients started", Instant::now()).await;
     let has_scenarios = nodes[0].server().psql("SELECT count(*) FROM scenarios;").err.is_empty();
+    let mut retries = KeyRetries::default();
+    retries.run_round(nodes.iter().map(Node::server)).await;
+
     let mut longest = Duration::ZERO;
     for at in 0..nodes.len() {
         if !has_write_nodes(from) {
@@ -250,8 +267,12 @@ async fn upgrade(from: &Path, to: &Path, stopped: Option<(&str, &str)>) {
         nodes[at].start(to, &[]);
         settle(if at % 2 == 0 { to } else { from }, &nodes[(at + 1) % nodes.len()], nodes.len());
         longest = longest.max(finish_step(&log, &format!("node {} upgraded", at + 1), began).await);
+        retries.run_round(nodes.iter().map(Node::server)).await;
     }
-    let (_write_nodes, gap) = convert(to, directory.path(), &nodes, (&log, &mut clients)).await;
+
+    let (write_nodes, gap) = convert(to, directory.path(), &nodes, (&log, &mut clients)).await;
+    retries.run_round(nodes.iter().chain(&write_nodes).map(Node::server)).await;
+    retries.check_and_remove(nodes[0].server()).await;
     log.stop(clients).await;
     nodes[0]
         .server()
@@ -279,15 +300,18 @@ fn main() -> ExitCode {
         ["--released", program, rest @ ..] => (Some(PathBuf::from(program)), rest),
         rest => (None, rest),
     };
-    let stopped = match *rest {
-        [] => None,
-        ["--cluster", directory, peers] => Some((directory, peers)),
+    let origins = match *rest {
+        [] => vec![Origin::New, Origin::NewWithOneShard],
+        ["--cluster", directory, peers] => vec![Origin::Stopped(directory, peers)],
         _ => {
             eprintln!("usage: upgrade [--released PROGRAM] [--cluster DIRECTORY PEER,PEER,…]");
             return ExitCode::from(2);
         }
     };
     let runtime = tokio::runtime::Runtime::new().expect("threads");
-    runtime.block_on(upgrade(&program.unwrap_or_else(released), &binary(), stopped));
+    let from = program.unwrap_or_else(released);
+    for origin in origins {
+        runtime.block_on(upgrade(&from, &binary(), origin));
+    }
     ExitCode::SUCCESS
 }
