@@ -10,6 +10,8 @@ create table events (position, recorded_at, rotation_id, leg_id, leg) as
   select 0::bigint, now(), rotation_id, id, legs from legs;
 create index on events (rotation_id, position) where rotation_id is not null;
 
+create table idempotency_keys (key text primary key);
+
 -- This copy of the airplane's minimum saves a lookup in every check of a turn.
 alter table rotations add airplane_ground_time interval;
 

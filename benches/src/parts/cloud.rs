@@ -15,12 +15,15 @@ const CLIENTS: usize = 16;
 const ROUNDS_MAX: usize = 2;
 
 /// INSERTs are last, so that the other requests find equally many legs in all systems.
-const REQUESTS: [Request; 5] = [
+const REQUESTS: [Request; 8] = [
     Request::SelectAndUpdate,
     Request::List,
     Request::UnvalidatedList,
     Request::LockingList,
+    Request::Update,
+    Request::KeyedUpdate,
     Request::Insert,
+    Request::InsertWithId,
 ];
 
 /// The deployments that share one PostgreSQL, with the number of their clients' zones.

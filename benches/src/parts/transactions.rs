@@ -2,7 +2,7 @@
 
 use crate::options::Options;
 use crate::rates::Request::{
-    self, InsertWithId, LockingSelectAndUpdate, SelectAndUpdate, UpdateTwoRotations,
+    self, InsertWithIdInTransaction, LockingSelectAndUpdate, SelectAndUpdate, UpdateTwoRotations,
 };
 use crate::rates::{self, Contest, Lineup, ONE_NODE, THREE_NODES};
 use crate::report::figures::{quantity, spread};
@@ -17,7 +17,7 @@ const WORKLOADS: [&[(Request, usize)]; 2] = [
         (SelectAndUpdate, 16),
         (LockingSelectAndUpdate, 16),
         (UpdateTwoRotations, 16),
-        (InsertWithId, 16),
+        (InsertWithIdInTransaction, 16),
     ],
 ];
 

@@ -1,6 +1,6 @@
 //! The requests of applications, and a client that repeats one. Each client changes only its own rotations.
 
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use rotabase_tests::random::SplitMix;
 use tokio_postgres::error::SqlState;
@@ -8,6 +8,7 @@ use tokio_postgres::types::ToSql;
 use tokio_postgres::{Error, Statement};
 use uuid::Uuid;
 
+use super::contestant::System;
 use super::shuttles::{self, DAYS, LIST, Shuttle};
 use crate::connection;
 
@@ -18,9 +19,14 @@ const ROTATIONS_NEAR_LIST: usize = 20;
 pub(crate) enum Request {
     /// Reads a leg by its id.
     Lookup,
-    /// Appends a leg to a rotation, in autocommit. The following requests run between BEGIN and COMMIT.
+    /// Appends a leg to a rotation.
     Insert,
     InsertWithId,
+    Update,
+    /// The same with an idempotency key, which PostgreSQL inserts into a table.
+    KeyedUpdate,
+    /// This and the following requests run between BEGIN and COMMIT.
+    InsertWithIdInTransaction,
     SelectAndUpdate,
     UpdateTwoRotations,
     /// Lists 20 legs and updates another.
@@ -37,7 +43,9 @@ impl Request {
         match self {
             Self::Lookup => "Lookup of a leg",
             Self::Insert => "INSERT of a leg",
-            Self::InsertWithId => "INSERT with a chosen id",
+            Self::InsertWithId | Self::InsertWithIdInTransaction => "INSERT with a chosen id",
+            Self::Update => "UPDATE of a leg",
+            Self::KeyedUpdate => "UPDATE with an idempotency key",
             Self::SelectAndUpdate => "SELECT and UPDATE",
             Self::UpdateTwoRotations => "UPDATEs in two rotations",
             Self::List => "SELECT of 20 legs and UPDATE of one",
@@ -56,12 +64,22 @@ impl Request {
         ]
     }
 
+    fn is_transaction(self) -> bool {
+        !matches!(
+            self,
+            Self::Lookup | Self::Insert | Self::InsertWithId | Self::Update | Self::KeyedUpdate
+        )
+    }
+
     pub(super) fn changed_legs(self) -> u64 {
         match self {
             Self::Lookup => 0,
             Self::UpdateTwoRotations => 2,
             Self::Insert
             | Self::InsertWithId
+            | Self::Update
+            | Self::KeyedUpdate
+            | Self::InsertWithIdInTransaction
             | Self::SelectAndUpdate
             | Self::List
             | Self::UnvalidatedList
@@ -83,6 +101,7 @@ pub(super) struct Client {
     lookup: Statement,
     list: Statement,
     update: Statement,
+    keyed_update: Statement,
     insert: Statement,
     insert_with_id: Statement,
     shuttles: Vec<Shuttle>,
@@ -93,7 +112,11 @@ pub(super) struct Client {
 }
 
 impl Client {
-    pub(super) async fn connect(conninfo: &str, shuttles: Vec<Shuttle>) -> Result<Self, Error> {
+    pub(super) async fn connect(
+        system: System,
+        conninfo: &str,
+        shuttles: Vec<Shuttle>,
+    ) -> Result<Self, Error> {
         let insert = |column: &str, value: &str| {
             format!(
                 "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport,
@@ -102,11 +125,22 @@ impl Client {
             )
         };
 
+        let update = "UPDATE legs SET arrival_time = $2 WHERE id = $1";
+        let keyed_update = match system {
+            System::Rotabase => {
+                format!("{update} AND set_config('rotabase.idempotency_key', $3, true) <> ''")
+            }
+            System::Postgres => {
+                format!("WITH used AS (INSERT INTO idempotency_keys VALUES ($3)) {update}")
+            }
+        };
+
         let session = connection::connect(conninfo).await;
         Ok(Self {
             lookup: session.prepare("SELECT * FROM legs WHERE id = $1").await?,
             list: session.prepare(LIST).await?,
-            update: session.prepare("UPDATE legs SET arrival_time = $2 WHERE id = $1").await?,
+            update: session.prepare(update).await?,
+            keyed_update: session.prepare(&keyed_update).await?,
             insert: session.prepare(&insert("", "")).await?,
             insert_with_id: session.prepare(&insert(", id", ", $8")).await?,
             session,
@@ -144,7 +178,7 @@ impl Client {
         let rotation = self.random.index(self.shuttles.len());
         let day = self.random.index(DAYS - 1);
 
-        let is_transaction = !matches!(request, Request::Lookup | Request::Insert);
+        let is_transaction = request.is_transaction();
         if is_transaction {
             self.session.batch_execute("BEGIN").await?;
         }
@@ -152,10 +186,11 @@ impl Client {
         match request {
             Request::Lookup => self.look_up(rotation, day).await?,
             Request::Insert => self.insert(None).await?,
-            Request::InsertWithId => {
-                let id = uuid::Builder::from_random_bytes(self.random.uuid().into_bytes());
-                self.insert(Some(id.into_uuid())).await?;
+            Request::InsertWithId | Request::InsertWithIdInTransaction => {
+                self.insert(Some(self.random_id())).await?;
             }
+            Request::Update => self.edit(rotation, day).await?,
+            Request::KeyedUpdate => self.edit_with_key(rotation, day).await?,
             Request::SelectAndUpdate | Request::LockingSelectAndUpdate => {
                 self.look_up(rotation, day).await?;
                 self.edit(rotation, day).await?;
@@ -174,7 +209,10 @@ impl Client {
             self.session.batch_execute("COMMIT").await?;
         }
         // Only a committed leg counts, because a skipped day would break the rotation's continuity.
-        if matches!(request, Request::Insert | Request::InsertWithId) {
+        if matches!(
+            request,
+            Request::Insert | Request::InsertWithId | Request::InsertWithIdInTransaction
+        ) {
             self.inserted += 1;
         }
         Ok(())
@@ -187,12 +225,27 @@ impl Client {
         Ok(())
     }
 
-    /// Gives a leg another arrival, long before the rotation's next leg.
-    async fn edit(&mut self, rotation: usize, day: usize) -> Result<(), Error> {
+    fn random_id(&self) -> Uuid {
+        uuid::Builder::from_random_bytes(self.random.uuid().into_bytes()).into_uuid()
+    }
+
+    /// Returns a leg with another arrival, long before the rotation's next leg.
+    fn next_arrival(&mut self, rotation: usize, day: usize) -> (Uuid, SystemTime) {
         self.edits[rotation][day] += 1;
         let arrival = shuttles::time(day, 60 + self.edits[rotation][day] % 120);
+        (self.shuttles[rotation].legs[day], arrival)
+    }
 
-        self.session.execute(&self.update, &[&self.shuttles[rotation].legs[day], &arrival]).await?;
+    async fn edit(&mut self, rotation: usize, day: usize) -> Result<(), Error> {
+        let (leg, arrival) = self.next_arrival(rotation, day);
+        self.session.execute(&self.update, &[&leg, &arrival]).await?;
+        Ok(())
+    }
+
+    async fn edit_with_key(&mut self, rotation: usize, day: usize) -> Result<(), Error> {
+        let (leg, arrival) = self.next_arrival(rotation, day);
+        let key = self.random_id().to_string();
+        self.session.execute(&self.keyed_update, &[&leg, &arrival, &key]).await?;
         Ok(())
     }
 

@@ -67,7 +67,7 @@ impl Contestant {
             let conninfo = &self.entry_points[number % self.entry_points.len()];
             let shuttles =
                 self.unclaimed.next().expect("the schedule has rotations for the client");
-            let client = self.runtime.block_on(Client::connect(conninfo, shuttles));
+            let client = self.runtime.block_on(Client::connect(self.system, conninfo, shuttles));
             self.clients.push(client.expect("the statements are valid"));
         }
 
