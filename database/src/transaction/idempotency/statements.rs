@@ -18,6 +18,7 @@ use crate::state::node::COMMAND_DEADLINE;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Severity;
 use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::transaction::context::{RunningWrite, StatementContext};
 use crate::transaction::unique_keys;
@@ -92,10 +93,9 @@ pub(crate) async fn record_key(
     }
     let id = AggregateId::IdempotencyKey(Uuid::from_u128(key.lock_hash()));
     let requests = (vec![Request::new(id, Command::RecordKey)], LegIdSource::Generated);
-    let timeouts = running::write_timeouts(statement.timeout());
     let metadata = context.metadata();
     crate::transaction::text_limits::check_metadata(&metadata)?;
-    match unique_keys::execute(database, requests, metadata, timeouts, false).await {
+    match unique_keys::execute(database, requests, metadata, statement.wait_limits(), false).await {
         Ok(outcome) => {
             context.visibility.note_written(&outcome.positions);
             context.key.is_spent = true;
@@ -166,7 +166,7 @@ async fn lookup_failed(
     if is_used(&error) {
         note_duplicate(context, statement).await;
     }
-    sqlstate::write_error(error)
+    SubmitError::Write(error).into_sql_error(statement)
 }
 
 /// Fails if this node has applied a change with the session's key.

@@ -1,9 +1,11 @@
 //! Tests members whose disks hang, alone or all together.
 
 use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use rotabase_tests::binary::binary;
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::command::{self, text};
 use rotabase_tests::server::Server;
@@ -34,15 +36,21 @@ const RETURNED: &str = "the delayed sync has returned";
 const CODES: &str = "SELECT code FROM airports ORDER BY code";
 const SHOW_READ_ONLY: &str = "SHOW transaction_read_only";
 
+/// Compiles [`HANGING_DISK`] into a directory.
+fn compile_library(directory: &Path) -> PathBuf {
+    let library = directory.join("hang.so");
+    let mut compiler = Command::new("cc");
+    compiler.args(["-shared", "-fPIC", "-xc", "-", "-o"]).arg(&library);
+    tool::run(&mut compiler, HANGING_DISK).expect_success();
+    library
+}
+
 /// Starts three members with one shard, which node 1 leads.
 fn start() -> Cluster {
     let mut cluster = Cluster::start(0);
     command::init(&cluster.data(1), 1);
 
-    let library = cluster.directory().join("hang.so");
-    let mut compiler = Command::new("cc");
-    compiler.args(["-shared", "-fPIC", "-xc", "-", "-o"]).arg(&library);
-    tool::run(&mut compiler, HANGING_DISK).expect_success();
+    let library = compile_library(cluster.directory());
     cluster.set_variable("LD_PRELOAD", text(&library));
 
     for node in 1..=3 {
@@ -202,4 +210,36 @@ fn short_hang_around_a_long_pause_of_the_process_stops_nothing() {
     waiting.wait().unwrap();
     insert(leader, "HAM");
     assert_not_logged(&cluster, &[1, 2, 3], WAITING);
+}
+
+#[test]
+fn statement_timeout_ends_the_wait_of_a_key_behind_a_hung_sync() {
+    let directory = tempfile::tempdir().unwrap();
+    let hang = directory.path().join("hang");
+    let mut program = Command::new(binary());
+    program.env("LD_PRELOAD", compile_library(directory.path())).env("HANG", &hang);
+    let data = directory.path().join("data");
+    let server = Server::try_launch(program, "127.0.0.1", 0, &data, &[]).unwrap();
+    insert(&server, "FRA");
+
+    // With two entries in flight, the leader starts on no further statement.
+    fs::write(&hang, "").unwrap();
+    let inserts = ["MUC", "HAM"].map(|code| {
+        let before = server.metric("rotabase_log_entries_total");
+        let psql = start_insert(&server, code);
+        eventually("the entry is in flight", || {
+            let entries = server.metric("rotabase_log_entries_total");
+            (entries > before).then_some(()).ok_or(entries.to_string())
+        });
+        psql
+    });
+
+    let script = "SET rotabase.idempotency_key = 'k';\nSET statement_timeout = 500;\n\
+        DELETE FROM airports WHERE code = 'VIE';";
+    let error = server.psql(script).err;
+    fs::remove_file(hang).unwrap();
+    for mut psql in inserts {
+        psql.wait().unwrap();
+    }
+    assert!(error.contains("canceling statement due to statement timeout"), "{error}");
 }
