@@ -5,8 +5,12 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BinaryHeap};
 
 use rotabase_airports::distance;
-use rotabase_engine::schedule::{AircraftType, AirportCode, Leg};
-use rotabase_values::datetime::MINUTE;
+use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, RotationId};
+use rotabase_projection::LegRow;
+use rotabase_projection::memory::Reservation;
+use rotabase_values::datetime::{HOUR, MINUTE};
+use rotabase_values::error::Result;
+use rustc_hash::FxHashSet;
 
 use crate::open_legs::is_flown;
 use crate::season::{POSITIONING, is_automatic};
@@ -16,6 +20,9 @@ const FIXED_TIME: i64 = 30 * MINUTE;
 
 /// The duration of which an estimate is a multiple.
 const ESTIMATE_UNIT: i64 = 5 * MINUTE;
+
+/// The fastest pace of an estimate, which is about the cruise speed of a jet. Very short routes suggest any pace.
+const FASTEST: Pace = Pace { time: HOUR, kilometres: 950 };
 
 /// An aircraft type, a departure airport and an arrival airport.
 type Route = (Option<AircraftType>, AirportCode, AirportCode);
@@ -29,7 +36,22 @@ pub(crate) struct Samples {
 
 impl Samples {
     /// The memory for one leg, with the spare capacity of its lists.
-    pub(crate) const LEG_BYTES: usize = 4 * size_of::<i64>();
+    const LEG_BYTES: usize = 4 * size_of::<i64>();
+
+    /// Adds a stored leg, unless it is a code share outside the `flown` rotations, which are those with an airplane.
+    pub(crate) fn add_row(
+        &mut self,
+        row: &LegRow,
+        flown: &FxHashSet<RotationId>,
+        memory: &mut Reservation,
+    ) -> Result<()> {
+        let has_airplane = || row.rotation().is_some_and(|it| flown.contains(&it));
+        if row.leg.operating_carrier.is_none() || has_airplane() {
+            memory.grow(Self::LEG_BYTES)?;
+            self.add(&row.leg);
+        }
+        Ok(())
+    }
 
     /// Adds a leg, unless it is surface transport or an automatic flight. The caller omits code shares without an airplane.
     pub(crate) fn add(&mut self, leg: &Leg) {
@@ -111,12 +133,17 @@ impl BlockTimes {
 
         let mut without_distance = None;
         let time = |to: &AirportCode| {
-            let known = self.scheduled((aircraft_type, from, *to));
-            known.or_else(|| pace.block_time(distance(from, *to)?)).unwrap_or_else(|| {
+            if let Some(known) = self.scheduled((aircraft_type, from, *to)) {
+                return known;
+            }
+
+            let at_pace = |pace: &Pace| pace.block_time(distance(from, *to)?);
+            let estimate = at_pace(pace).unwrap_or_else(|| {
                 let (connections, longest) = without_distance
                     .get_or_insert_with(|| (self.connections(from), self.longest()));
                 connections.get(to).copied().unwrap_or(*longest)
-            })
+            });
+            estimate.max(at_pace(&FASTEST).unwrap_or(0))
         };
         destinations.iter().map(time).collect()
     }
@@ -147,19 +174,20 @@ impl BlockTimes {
 /// The total distance of some routes, and their total block time without [`FIXED_TIME`].
 #[derive(Debug, Default)]
 struct Pace {
-    time: i128,
-    kilometres: i128,
+    time: i64,
+    kilometres: i64,
 }
 
 impl Pace {
     fn add(&mut self, block_time: i64, kilometres: i32) {
-        self.time += i128::from((block_time - FIXED_TIME).max(0));
-        self.kilometres += i128::from(kilometres);
+        self.time = self.time.saturating_add((block_time - FIXED_TIME).max(0));
+        self.kilometres += i64::from(kilometres);
     }
 
     fn block_time(&self, kilometres: i32) -> Option<i64> {
-        let divisor = self.kilometres * i128::from(ESTIMATE_UNIT);
-        let units = (self.time * i128::from(kilometres) + divisor - 1).checked_div(divisor)?;
+        let divisor = i128::from(self.kilometres) * i128::from(ESTIMATE_UNIT);
+        let product = i128::from(self.time) * i128::from(kilometres);
+        let units = (product + divisor - 1).checked_div(divisor)?;
         i64::try_from(i128::from(FIXED_TIME) + units * i128::from(ESTIMATE_UNIT)).ok()
     }
 }

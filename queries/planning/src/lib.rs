@@ -17,6 +17,7 @@ pub mod check;
 mod clocks;
 mod closures;
 mod delay;
+pub mod ferry_time;
 mod filed_links;
 #[doc(hidden)]
 pub mod filing_history;

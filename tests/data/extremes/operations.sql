@@ -10,6 +10,7 @@ SELECT * FROM overruled_edits(:change)
 SELECT * FROM affected_edits(:change)
 SELECT * FROM schedule_violations FOR SYSTEM_TIME AS OF :start
 SELECT * FROM scenario_changes('extremes')
+SELECT t.* FROM legs, ferry_time(arrival_airport, departure_airport, aircraft_type) t WHERE id = :leg
 SELECT f.* FROM schedule_violations v, suggest_fixes(v.kind, v.leg_id, interval '3 hours') f
 CALL delay_leg(:leg, '5 hours')
 CALL delay_leg(:leg, '5 hours', false)

@@ -90,10 +90,7 @@ impl SeasonLegs {
             let row = LegRow::decode(key, value)?;
             if options.ferry_cost.is_some() {
                 ferries.add(&row.leg, &near, &mut memory)?;
-                if row.leg.operating_carrier.is_none() || has_airplane(row.rotation()) {
-                    memory.grow(Samples::LEG_BYTES)?;
-                    samples.add(&row.leg);
-                }
+                samples.add_row(&row, &flown, &mut memory)?;
             }
 
             let is_leased = row.leg.operating_carrier.is_some()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_executor::plan::{Call, Expr, OutputColumn, Plan, PlanNode, ScanAccess, SetCall};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::function_relation;
-use rotabase_planning::fixes_relation;
+use rotabase_planning::{ferry_time, fixes_relation};
 use rotabase_values::error::{Result, SqlError, SqlState, syntax};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
 use rotabase_values::functions::{Callee, ResolvedFunction};
@@ -76,6 +76,7 @@ impl Binder<'_> {
             if let [TableCall::Set(SetCall { function, arguments, .. })] = &*items
                 && let Some(relation) = function_relation(function)
                     .or_else(|| fixes_relation(function))
+                    .or_else(|| ferry_time::relation(function))
                     .or_else(|| scenario_changes::relation(function))
             {
                 let relation = self.as_of(&relation, None, name)?;
@@ -265,10 +266,15 @@ impl Binder<'_> {
             if !arguments.is_empty() {
                 let (mut prefix, lower, upper) = (arguments.to_vec(), None, None);
                 // A null in an index key selects no rows, but a null `not_before` of `suggest_fixes` means no limit.
+                // Likewise, `ferry_time` accepts an airplane without a type.
                 if let [_, _, _, not_before] = &mut *prefix {
                     let always = Expr::Literal(Datum::TimestampTz(i64::MIN), PgType::TimestampTz);
                     *not_before =
                         Expr::Coalesce(vec![not_before.clone(), always], PgType::TimestampTz);
+                }
+                if relation.schema().name == ferry_time::NAME {
+                    let no_type = Expr::Literal(Datum::text(""), PgType::Text);
+                    prefix[2] = Expr::Coalesce(vec![prefix[2].clone(), no_type], PgType::Text);
                 }
                 *access = ScanAccess::Index {
                     index: 0,

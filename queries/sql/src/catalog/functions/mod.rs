@@ -39,6 +39,7 @@ static TABLES: &[&FunctionTable] = &[
     &log::TABLE,
     &rotabase_executor::tables::FUNCTIONS,
     &rotabase_planning::FUNCTIONS,
+    &rotabase_planning::ferry_time::FUNCTIONS,
     &lookup::TABLE,
     &properties::TABLE,
     &scenario_changes::TABLE,

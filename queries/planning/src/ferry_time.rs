@@ -1,0 +1,86 @@
+//! The table function `ferry_time`, which returns the block time that `plan_season` gives a new ferry flight.
+
+use std::sync::{Arc, LazyLock};
+
+use rotabase_engine::schedule::{AircraftType, AirportCode, RotationId};
+use rotabase_executor::exec::ExecContext;
+use rotabase_executor::relation::Relation;
+use rotabase_executor::tables::{FunctionRelation, only_in_from};
+use rotabase_projection::key::table;
+use rotabase_projection::verdict::Limits;
+use rotabase_projection::{AssignedRotation, LegRow, Snapshot};
+use rotabase_values::PgType::{self, Text};
+use rotabase_values::datetime::MINUTE;
+use rotabase_values::error::{Result, SqlError, error};
+use rotabase_values::functions::define::{RowIterator, rows};
+use rotabase_values::functions::{FunctionTable, SetFunction};
+use rotabase_values::{Datum, Interval};
+use rustc_hash::FxHashSet;
+
+use crate::block_times::{BlockTimes, Samples};
+use crate::ground::{all_rows, try_scan};
+
+/// The name of the function, and of its column.
+pub const NAME: &str = "ferry_time";
+
+const ARGUMENTS: &[PgType] = &[Text, Text, Text];
+
+const COLUMNS: &[(&str, PgType)] = &[(NAME, PgType::Interval)];
+
+/// The function's entry in the function registry.
+pub static FUNCTIONS: FunctionTable =
+    FunctionTable { schema: "public", scalars: &[], aggregates: &[], sets: SETS, windows: &[] };
+
+static SETS: &[SetFunction] = &[rows(16915, NAME, ARGUMENTS, COLUMNS, |_, _| only_in_from()).lax()];
+
+/// Returns the relation that implements `function`, if that is `ferry_time`. An empty aircraft type stands for null.
+pub fn relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
+    static RELATION: LazyLock<Arc<dyn Relation>> =
+        LazyLock::new(|| FunctionRelation::of(NAME, ARGUMENTS, COLUMNS, read));
+    (function.name == NAME).then(|| Arc::clone(&RELATION))
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "the signature of all table functions")]
+fn read(context: &ExecContext, arguments: &[Datum], limits: Limits) -> Result<RowIterator> {
+    let [Datum::Text(from), Datum::Text(to), Datum::Text(aircraft_type)] = arguments else {
+        return Err(SqlError::internal("ferry_time has arguments of other types"));
+    };
+    let (from, to) = (parse_airport(from)?, parse_airport(to)?);
+    let aircraft_type = parse_aircraft_type(aircraft_type)?;
+
+    let times = read_block_times(&context.snapshot, &limits)?;
+    let time = times.ferry_times(aircraft_type, from, &[to])[0];
+    let interval = if from != to && time > 0 {
+        let microseconds = time.saturating_add(MINUTE - 1) / MINUTE * MINUTE;
+        Datum::Interval(Interval { microseconds, days: 0, months: 0 })
+    } else {
+        Datum::Null
+    };
+    Ok(Box::new(std::iter::once(Ok(vec![interval]))))
+}
+
+fn parse_airport(code: &str) -> Result<AirportCode> {
+    code.to_ascii_uppercase().parse().map_err(|_| {
+        error!(INVALID_PARAMETER_VALUE, "invalid airport code \"{code}\"")
+            .with_hint("Pass the IATA code of an airport, such as FRA.")
+    })
+}
+
+fn parse_aircraft_type(code: &str) -> Result<Option<AircraftType>> {
+    let parsed = (!code.is_empty()).then(|| code.to_ascii_uppercase().parse());
+    parsed.transpose().map_err(|_| {
+        error!(INVALID_PARAMETER_VALUE, "invalid aircraft type \"{code}\"")
+            .with_hint("Pass the IATA code of an aircraft type, such as 320, or null.")
+    })
+}
+
+fn read_block_times(snapshot: &Snapshot, limits: &Limits) -> Result<BlockTimes> {
+    let assignments = all_rows(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)?;
+    let flown: FxHashSet<RotationId> = assignments.iter().map(|it| it.rotation).collect();
+
+    let (mut samples, mut memory) = (Samples::default(), limits.reservation());
+    try_scan(snapshot, table::LEGS, limits.cancel(), &mut |key, value| {
+        samples.add_row(&LegRow::decode(key, value)?, &flown, &mut memory)
+    })?;
+    Ok(BlockTimes::of(samples))
+}
