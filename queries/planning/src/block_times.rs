@@ -82,17 +82,18 @@ pub(crate) struct BlockTimes {
 }
 
 impl BlockTimes {
-    pub(crate) fn of(samples: Samples) -> Self {
+    pub(crate) fn of(mut samples: Samples) -> Self {
         let mut times = Self::default();
-        for (route, mut all) in samples.positioning {
-            times.positioning.insert(route, median(&mut all));
+        for (route, all) in &mut samples.positioning {
+            times.positioning.insert(*route, median(all));
         }
 
         for (route @ (aircraft_type, from, to), mut all) in samples.all {
             let Some(least) = all.iter().copied().min() else { continue };
             let median = median(&mut all);
             times.medians.insert(route, median);
-            *times.departures.entry((aircraft_type, from)).or_default() += all.len();
+            let positioning = samples.positioning.get(&route).map_or(0, Vec::len);
+            *times.departures.entry((aircraft_type, from)).or_default() += all.len() - positioning;
             if let Some(kilometres) = distance(from, to) {
                 times.paces.entry(aircraft_type).or_default().add(median, kilometres);
                 times.overall_pace.add(median, kilometres);
@@ -105,7 +106,7 @@ impl BlockTimes {
         times
     }
 
-    /// Returns the number of a type's legs from an airport.
+    /// Returns the number of a type's legs from an airport, without its positioning legs.
     pub(crate) fn departures(
         &self,
         aircraft_type: Option<AircraftType>,

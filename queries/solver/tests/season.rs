@@ -278,6 +278,7 @@ fn with_ferries(fleet: Fleet) -> Task {
         stored: Vec::new(),
         departures: (0..airports).collect(),
         lead_max: 5,
+        check_margin: 1,
         curfews: Curfews::default(),
         nights: Curfews::default(),
     };

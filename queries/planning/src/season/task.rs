@@ -22,6 +22,9 @@ const PART_DURATION: i64 = 7 * DAY;
 /// The local hours between which a ferry flight avoids departing and arriving, if it has the time.
 const NIGHT: [i64; 2] = [22 * HOUR, 6 * HOUR];
 
+/// The delay that a ferry flight to a check should be able to absorb. Until it leaves, a spare can serve in a repair.
+const CHECK_MARGIN: i64 = 3 * HOUR;
+
 /// The memory for the solver's copies of a flight, and for those of a block time.
 const FLIGHT_BYTES: usize = 600;
 const BLOCK_TIME_BYTES: usize = 16;
@@ -127,6 +130,7 @@ impl FleetTask {
             minimums: airports.clone().map(|it| fleets.minimums.at(it, aircraft_type)).collect(),
             departures: airports.clone().map(|it| times.departures(aircraft_type, it)).collect(),
             lead_max: DAY,
+            check_margin: CHECK_MARGIN,
             curfews: season.closures.curfews(aircraft_type, &self.airports),
             nights: solver::Curfews(airports.map(night).collect()),
             stored,

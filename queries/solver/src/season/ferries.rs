@@ -24,10 +24,12 @@ pub struct FerryRules {
     pub minimums: Vec<i64>,
     /// The stored ferry flights, which take the place of new ones wherever they serve.
     pub stored: Vec<Leg>,
-    /// The number of the fleet's scheduled departures from each airport.
+    /// The number of the fleet's scheduled departures from each airport, without positioning flights.
     pub departures: Vec<usize>,
     /// The longest time by which a flight to an airport with fewer departures leaves earlier than it must.
     pub lead_max: i64,
+    /// The time by which such a flight should arrive before a check. It takes the last one by day that does.
+    pub check_margin: i64,
     /// The hours in which no new flight departs or arrives.
     pub curfews: Curfews,
     /// The further hours that it avoids if it has the time.
@@ -35,6 +37,11 @@ pub struct FerryRules {
 }
 
 impl FerryRules {
+    /// Returns whether an airport has no scheduled departures.
+    pub(super) fn is_hangar(&self, airport: Airport) -> bool {
+        self.departures[usize::from(airport)] == 0
+    }
+
     /// Returns the first ferry flight at or after a time that avoids the curfews, if the window has one.
     pub(super) fn leg(&self, from: Airport, to: Airport, ready: i64) -> Option<Leg> {
         let departure = self.rounded_up(ready.max(self.window.start))?;
@@ -85,29 +92,26 @@ impl FerryRules {
             leg.filter(|leg| leg.arrival <= due && stay.airplane.ready(leg) <= ready_by)
         };
 
-        let mut start = earliest.departure;
-        if self.departures[usize::from(to)] < self.departures[usize::from(from)] {
-            let (mut latest, mut too_late) = (start, due);
-            while latest.saturating_add(1) < too_late {
-                let middle = i64::midpoint(latest, too_late);
-                if in_time(middle).is_some() {
-                    latest = middle;
-                } else {
-                    too_late = middle;
-                }
+        let by_day = |time: i64| {
+            let mut leg = in_time(time)?;
+            while let open = self.nights.first_open(leg, self.unit)?
+                && open != leg
+            {
+                leg = in_time(open.departure)?;
             }
+            Some(leg)
+        };
+
+        let (mut start, mut before_check) = (earliest.departure, None);
+        if self.departures[usize::from(to)] < self.departures[usize::from(from)] {
+            if check.is_some() {
+                let is_early = |leg: &Leg| leg.arrival <= due.saturating_sub(self.check_margin);
+                before_check = last_leg(start..due, |time| by_day(time).filter(is_early));
+            }
+            let latest = last_leg(start..due, in_time).map_or(start, |leg| leg.departure);
             start = start.max(latest.saturating_sub(self.lead_max));
         }
-
-        let first = in_time(start);
-        let mut by_day = first;
-        while let Some(leg) = by_day
-            && let open = self.nights.first_open(leg, self.unit)
-            && open != by_day
-        {
-            by_day = open.and_then(|it| in_time(it.departure));
-        }
-        by_day.into_iter().chain(first).collect()
+        [before_check, by_day(start), in_time(start)].into_iter().flatten().collect()
     }
 
     fn rounded_up(&self, time: i64) -> Option<i64> {
@@ -116,4 +120,17 @@ impl FerryRules {
             rest => time.checked_add(self.unit - rest),
         }
     }
+}
+
+/// Returns the last flight that departs within some `times`. `first_from` returns the first one at or after a time.
+pub(super) fn last_leg(times: Range<i64>, first_from: impl Fn(i64) -> Option<Leg>) -> Option<Leg> {
+    let (mut last, mut too_late) = (first_from(times.start)?, times.end);
+    while last.departure.saturating_add(1) < too_late {
+        let middle = i64::midpoint(last.departure, too_late);
+        match first_from(middle) {
+            Some(leg) => last = leg,
+            None => too_late = middle,
+        }
+    }
+    Some(last)
 }

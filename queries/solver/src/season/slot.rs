@@ -126,6 +126,14 @@ impl Slot {
         whole.between(whole.bounds())
     }
 
+    /// Returns the slot with other periods.
+    pub(super) fn with_periods(&self, mut periods: Vec<Period>) -> Self {
+        periods.sort_by_key(|it| (it.starts, it.ends, it.airport));
+        let Self { airplane, latest_ends, .. } =
+            Self::new(self.owner, Airplane { periods, ..self.airplane.clone() });
+        Self { airplane, latest_ends, ..self.clone() }
+    }
+
     /// Makes the airports of the periods after a time a mere preference.
     pub(super) fn ignore_checks_after(&mut self, time: i64) {
         for later in self.airplane.periods.iter_mut().filter(|it| it.starts > time) {

@@ -1,10 +1,12 @@
 //! Plans flights as a new season, together with the ferry flights that the flow chooses for them.
 
 use super::draft::{Draft, Mixed};
+use super::hangars::move_checks;
 use super::{Routing, Task};
 use crate::problem::{Flight, OPEN_LEG_COST};
 use crate::season::cover::Cover;
 use crate::season::flights::Flights;
+use crate::season::slot::Slot;
 use crate::season::{Fleet, exchange, give_up_unreachable, route};
 
 /// Plans all flights again, except those that have an owner and for which `stays` returns true.
@@ -32,8 +34,7 @@ pub(super) fn around(
     let current = Draft::of(&rest);
     let mut draft = current.clone();
     if !draft.flights.is_empty() && !draft.lines.is_empty() {
-        plan(&mut draft, &rest.fleet, steps_max, stopped)?;
-        draft.reroute(stopped)?;
+        draft = best_plan(&current, &rest.fleet, steps_max, stopped)?;
     }
     if draft.cost() >= current.cost() {
         draft = current.clone();
@@ -48,13 +49,30 @@ pub(super) fn around(
     Some(Routing { owners, ..routing })
 }
 
-fn plan(
-    draft: &mut Draft<'_>,
+/// Returns the plan that treats the checks at hangars as checks at the base, unless the flow's own plan is cheaper.
+fn best_plan<'d>(
+    current: &Draft<'d>,
     fleet: &Fleet,
     steps_max: usize,
     stopped: &dyn Fn() -> bool,
-) -> Option<()> {
-    let mut slots = draft.reachable_slots(stopped)?;
+) -> Option<Draft<'d>> {
+    let slots = current.reachable_slots(stopped)?;
+    let moved = current.rules.and_then(|rules| move_checks(&slots, rules));
+    let first = plan(current.clone(), slots, fleet, steps_max, stopped)?;
+    let Some(moved) = moved else { return Some(first) };
+
+    let second = plan(current.clone(), moved, fleet, steps_max, stopped)?;
+    Some(if first.cost() < second.cost() { first } else { second })
+}
+
+/// Gives the lines of a draft the routes that a new season gives their `slots`.
+fn plan<'d>(
+    mut draft: Draft<'d>,
+    mut slots: Vec<Slot>,
+    fleet: &Fleet,
+    steps_max: usize,
+    stopped: &dyn Fn() -> bool,
+) -> Option<Draft<'d>> {
     let mut ferries = Vec::new();
     if draft.rules.is_some() {
         let flights = Flights::of_slots(draft.flights, &slots, draft.rules);
@@ -77,5 +95,6 @@ fn plan(
             *line = former;
         }
     }
-    Some(())
+    draft.reroute(stopped)?;
+    Some(draft)
 }

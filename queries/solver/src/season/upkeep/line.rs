@@ -38,7 +38,10 @@ impl Line {
         let slot = &self.slot;
         let mut cost: Cost =
             slot.route.iter().map(|it| Cost::of_flight(&flights[*it], slot.owner)).sum();
-        cost.price += rules.map_or(0, |it| it.cost) * count(self.ferries.len());
+        if let Some(rules) = rules {
+            let ferries = self.ferries.len() + usize::from(self.ends_at_hangar(flights, rules));
+            cost.price += rules.cost * count(ferries);
+        }
 
         for (at, turn) in self.turns(flights).into_iter().enumerate() {
             cost.violations += turn_violations(slot, turn);
@@ -50,6 +53,15 @@ impl Line {
             }
         }
         cost
+    }
+
+    /// Returns whether the airplane's last leg is a ferry flight to a hangar. It then owes the flight back, or parking it
+    /// there would look like a saving.
+    fn ends_at_hangar(&self, flights: &[Flight], rules: &FerryRules) -> bool {
+        let end = self.slot.route.len();
+        let stay = self.slot.around(end..end, flights);
+        let is_last = |leg: &Leg| stay.next.is_none() && stay.starts() <= leg.departure;
+        self.ferries.last().is_some_and(|leg| is_last(leg) && rules.is_hangar(leg.to))
     }
 
     fn missed_checks(&self, turn: Turn<'_>) -> impl Iterator<Item = &Period> {

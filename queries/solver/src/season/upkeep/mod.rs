@@ -4,7 +4,8 @@
 //! steps propose cheaper drafts:
 //!
 //! - `reroute` gives one airplane its cheapest route over its own and the open flights, with ferry flights anywhere.
-//! - `fill` lets the flow choose ferry flights, and plans them together with the open flights as a new season.
+//! - `fill` lets the flow choose ferry flights, and plans them together with the open flights as a new season. It makes
+//!   a second draft if there are checks at `hangars`.
 //! - `parts` runs the search of repairs on each week that costs more than the flow requires.
 //!
 //! The last two only know some ferry flights, so `reroute` finishes their proposals.
@@ -16,6 +17,7 @@
 mod cost;
 mod draft;
 mod fill;
+mod hangars;
 mod line;
 mod parts;
 mod reroute;
