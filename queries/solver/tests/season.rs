@@ -283,7 +283,7 @@ fn with_ferries(fleet: Fleet) -> Task {
         nights: Curfews::default(),
     };
     let ferries = vec![Vec::new(); fleet.airplanes.len()];
-    Task { fleet, ferries, rules: Some(rules), part_duration: SEASON / 2 }
+    Task { fleet, ferries, rules: Some(rules), part_duration: SEASON / 2, turn_max: 10 }
 }
 
 fn apply(task: &mut Task, routing: Routing) {

@@ -17,6 +17,7 @@ mod rotations;
 mod route;
 mod selection;
 mod task;
+mod turns;
 mod upkeep;
 
 use rotabase_engine::schedule::{AggregateId, LegId, RotationId};
@@ -65,7 +66,7 @@ pub fn plan_season(
 ) -> Result<(Rerouting, SeasonReport)> {
     let minimums = GroundMinimums::read(snapshot)?;
     let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
-    let selection = Selection::of(snapshot, legs, &minimums, limits)?;
+    let selection = Selection::of(snapshot, legs, &airplanes, &minimums, limits)?;
     let plan = if legs.options.has_any() {
         upkeep::solve_all(snapshot, &selection, &airplanes, &minimums, limits, new_leg_id)?
     } else {

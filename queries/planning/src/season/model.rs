@@ -145,7 +145,7 @@ impl<'m> Model<'m> {
     }
 
     fn leg(&mut self, id: usize, leg: &Leg) -> solver::Leg {
-        let onward = self.selection.links.next.get(id).copied().flatten();
+        let onward = self.selection.onward.get(id).copied().flatten();
         let worth =
             if self.selection.legs.options.has_any() { worth(leg) } else { solver::OPEN_LEG_COST };
         solver::Leg { onward, worth, ..self.airports.leg(id, leg, self.minimums) }

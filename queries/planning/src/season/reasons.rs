@@ -60,7 +60,7 @@ pub fn unassigned_reasons(
         limits,
     )?;
     let minimums = GroundMinimums::read(snapshot)?;
-    let selection = Selection::of(snapshot, &season, &minimums, limits)?;
+    let selection = Selection::of(snapshot, &season, &airplanes, &minimums, limits)?;
     let time = (UtcTime(selection.time.start), UtcTime(selection.time.end));
     let routes = Route::read_all(snapshot, &season, &airplanes, time, limits)?;
     let fleets = Fleets { selection: &selection, minimums: &minimums, routes: &routes, limits };

@@ -15,6 +15,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::SeasonOptions;
 use super::automatic::is_automatic;
 use super::ferries::FerrySchedule;
+use super::turns::add_standard_turns;
 use crate::block_times::{BlockTimes, Samples};
 use crate::chain::{ScheduledLinks, scheduled_links};
 use crate::clocks::Clocks;
@@ -222,6 +223,8 @@ pub(super) struct Selection<'s> {
     pub(super) legs: &'s SeasonLegs,
     /// The links between all legs.
     pub(super) links: ScheduledLinks,
+    /// The leg that the airplane of each leg should fly next: its link, or with an option also its standard turn.
+    pub(super) onward: Vec<Option<usize>>,
     /// The legs of each flight, ordered by first departure. The assigned legs of a flight divide the others.
     pub(super) flights: Vec<Vec<usize>>,
     /// The time from the first selected departure to the last selected arrival. With an option, it spans all scheduled
@@ -233,6 +236,7 @@ impl<'s> Selection<'s> {
     pub(super) fn of(
         snapshot: &Snapshot,
         season: &'s SeasonLegs,
+        airplanes: &[AirplaneRow],
         minimums: &GroundMinimums,
         limits: &Limits,
     ) -> Result<Self> {
@@ -241,6 +245,10 @@ impl<'s> Selection<'s> {
         let filed = &|leg: &Leg| filings.of(leg);
         let (legs, minimum) = (season.all(), &|leg: &Leg| minimums.after(leg));
         let links = scheduled_links(&ChainInput { legs, selected: legs.len(), minimum, filed });
+        let mut onward = links.next.clone();
+        if season.options.has_any() {
+            add_standard_turns(legs, &mut onward, airplanes, minimums);
+        }
 
         let (mut flights, mut is_in_flight) = (Vec::new(), vec![false; legs.len()]);
         for first in 0..legs.len() {
@@ -270,7 +278,7 @@ impl<'s> Selection<'s> {
         let blocks = || spanned.iter().map(|leg| &legs[*leg].block).chain(leased);
         let start = blocks().map(|block| block.departure().0).min().unwrap_or(season.window.from.0);
         let end = blocks().map(|block| block.arrival().0).max().unwrap_or(start);
-        Ok(Self { legs: season, links, flights, time: start..end })
+        Ok(Self { legs: season, links, onward, flights, time: start..end })
     }
 
     /// Groups flights by the aircraft type of their first leg.

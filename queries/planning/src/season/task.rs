@@ -13,6 +13,7 @@ use super::holdings::{Holder, Holdings};
 use super::model::Model;
 use super::route::Route;
 use super::selection::Selection;
+use super::turns::TURN_MAX;
 use crate::ground::GroundMinimums;
 use crate::undo::Limits;
 
@@ -90,7 +91,8 @@ impl FleetTask {
             ferries.push(own.map(|ferry| model.ferry(ferry, aircraft_type)).collect());
         }
         model.add_bans(&mut fleet, routes.iter().map(|at| &fleets.routes[*at]));
-        let task = Task { fleet, ferries, rules: None, part_duration: PART_DURATION };
+        let task =
+            Task { fleet, ferries, rules: None, part_duration: PART_DURATION, turn_max: TURN_MAX };
 
         // The unused ferry flights come last. A later call lacks them, and must give the airports the same numbers.
         let (all, holders) = (selection.legs.all(), holdings.routes());

@@ -11,8 +11,8 @@
 //! The last two only know some ferry flights, so `reroute` finishes their proposals.
 //!
 //! An idle airplane's checks count as missed although no violation shows that, or grounding it would look like a
-//! repair. The search spends up to four moves to keep an onward flight, which partners have already received. It spends
-//! none to restore one.
+//! repair. The search spends up to four moves to keep an onward flight or a turn, which partners and crews have already
+//! received. It spends none to restore one.
 
 mod cost;
 mod draft;
@@ -39,6 +39,8 @@ pub struct Task {
     pub rules: Option<FerryRules>,
     /// The longest time within which the flights of one search depart.
     pub part_duration: i64,
+    /// The longest ground time of a turn that the search tries to keep.
+    pub turn_max: i64,
 }
 
 /// A plan for a [`Task`].

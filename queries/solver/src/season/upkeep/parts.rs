@@ -57,7 +57,7 @@ pub(super) fn repair(
 
             let current =
                 Draft { flights: &part.flights, rules: draft.rules, lines: part.lines.clone() };
-            let repaired = solve(&current, stopped)?;
+            let repaired = solve(&current, task.turn_max, stopped)?;
             if repaired.cost() < current.cost() {
                 part.store(repaired.lines, draft);
             } else {
@@ -128,7 +128,7 @@ impl Part {
 }
 
 /// Returns the cheapest plan that the search finds for a part. It skips the search if the flow shows no gain.
-fn solve<'d>(current: &Draft<'d>, stopped: &dyn Fn() -> bool) -> Option<Draft<'d>> {
+fn solve<'d>(current: &Draft<'d>, turn_max: i64, stopped: &dyn Fn() -> bool) -> Option<Draft<'d>> {
     let mut best = current.clone();
     best.reroute(stopped)?;
     let slots = best.reachable_slots(stopped)?;
@@ -145,7 +145,7 @@ fn solve<'d>(current: &Draft<'d>, stopped: &dyn Fn() -> bool) -> Option<Draft<'d
         return Some(best);
     }
 
-    let mut proposal = propose(&best, &slots, cover.ferries, stopped)?;
+    let mut proposal = propose(&best, &slots, cover.ferries, turn_max, stopped)?;
     proposal.reroute(stopped)?;
     Some(if proposal.cost() < best.cost() { proposal } else { best })
 }
@@ -155,11 +155,13 @@ fn propose<'d>(
     known: &Draft<'d>,
     slots: &[Slot],
     offered: Vec<Leg>,
+    turn_max: i64,
     stopped: &dyn Fn() -> bool,
 ) -> Option<Draft<'d>> {
     let ferry_cost = known.rules.map(|rules| rules.cost.min(FERRY_COST_MAX));
     let ferries = known.lines.iter().flat_map(|line| &line.ferries).copied().chain(offered);
-    let mixed = Mixed::new(&searched_flights(known), ferries.collect(), -ferry_cost.unwrap_or(0));
+    let mixed =
+        Mixed::new(&searched_flights(known, turn_max), ferries.collect(), -ferry_cost.unwrap_or(0));
     let airplanes = slots.iter().map(|slot| slot.airplane.clone()).collect();
     let problem = Problem { start: i64::MIN, airplanes, flights: mixed.flights.clone() };
 
@@ -186,22 +188,43 @@ fn propose<'d>(
     Some(proposal)
 }
 
-/// Returns the flights with lines as their owners, and without the links between flights of different airplanes. The
-/// search would otherwise move legs just to restore these.
-fn searched_flights(draft: &Draft<'_>) -> Vec<Flight> {
+/// Returns the flights with lines as their owners, and with the plan's own turns as links. These replace the links that
+/// contradict them, and those between different airplanes. The search would otherwise move legs just to restore these.
+fn searched_flights(draft: &Draft<'_>, turn_max: i64) -> Vec<Flight> {
     let owners: BTreeMap<usize, usize> =
         draft.flights.iter().filter_map(|it| Some((it.first().id, it.owner?))).collect();
+    let turns = planned_turns(draft.flights, turn_max);
+    let taken: BTreeSet<usize> = turns.values().copied().collect();
 
     let mut flights = draft.flights.to_vec();
     for flight in &mut flights {
-        let Some(owner) = flight.owner else { continue };
-        let departure = flight.first().departure;
-        let holds =
-            |Line { slot, .. }: &Line| slot.owner == owner && departure < slot.bounds().ends();
+        let (owner, departure) = (flight.owner, flight.first().departure);
+        let holds = |Line { slot, .. }: &Line| {
+            Some(slot.owner) == owner && departure < slot.bounds().ends()
+        };
         flight.owner = draft.lines.iter().position(holds);
+
+        let is_free = |next: &usize| {
+            !taken.contains(next) && owner.zip(owners.get(next)).is_none_or(|(a, b)| a == *b)
+        };
         for leg in &mut flight.legs {
-            leg.onward.take_if(|next| owners.get(next).is_some_and(|other| *other != owner));
+            leg.onward = turns.get(&leg.id).copied().or(leg.onward.filter(is_free));
         }
     }
     flights
+}
+
+/// Returns the id of the leg that follows each flight on its owner within `turn_max`, by the id of the flight's last leg.
+fn planned_turns(flights: &[Flight], turn_max: i64) -> BTreeMap<usize, usize> {
+    let (mut turns, mut last_legs) = (BTreeMap::new(), BTreeMap::new());
+    for flight in flights.iter().filter(|it| it.owner.is_some()) {
+        let next = flight.first();
+        if let Some(leg) = last_legs.insert(flight.owner, flight.last())
+            && leg.to == next.from
+            && (leg.minimum..=turn_max).contains(&next.departure.saturating_sub(leg.arrival))
+        {
+            turns.insert(leg.id, next.id);
+        }
+    }
+    turns
 }
