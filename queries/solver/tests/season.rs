@@ -363,3 +363,40 @@ fn replanning_any_routes_leaves_only_unreachable_checks_and_then_changes_nothing
         }
     }
 }
+
+#[test]
+fn balancing_adds_no_move_and_no_violation() {
+    let airplane = committed_airplane().prop_map(|it| Airplane { assigned: Vec::new(), ..it });
+    let mut changed = 0;
+    for mut task in fleets(airplane).take(300).map(with_ferries) {
+        let routing = task.extend(&|| false).unwrap();
+        apply(&mut task, routing);
+
+        // The stored plan has some flights on any airplane, and the first flight is pinned.
+        let airplanes = task.fleet.airplanes.len();
+        let stored_owner = |leg: usize| (leg % 3 == 1).then_some(leg % airplanes);
+        task.fleet.flights[0].is_pinned = true;
+        let moves = |task: &Task| -> usize {
+            let is_moved = |flight: &&Flight| {
+                let stored = flight.legs.iter().find_map(|leg| stored_owner(leg.id));
+                stored.zip(flight.owner).is_some_and(|(stored, owner)| stored != owner)
+            };
+            task.fleet.flights.iter().filter(is_moved).map(|it| it.legs.len()).sum()
+        };
+        let open = |task: &Task| task.fleet.flights.iter().filter(|it| it.owner.is_none()).count();
+
+        let mut balanced = task.clone();
+        let routing = task.balance(&stored_owner, &|| false).unwrap();
+        changed += usize::from(routing.is_better);
+        apply(&mut balanced, routing);
+
+        assert!(moves(&balanced) <= moves(&task), "{task:?}");
+        assert_eq!(open(&balanced), open(&task), "{task:?}");
+        assert_eq!(balanced.fleet.flights[0].owner, task.fleet.flights[0].owner, "{task:?}");
+        for airplane in 0..airplanes {
+            let before = planned_violations(&task, airplane);
+            assert!(planned_violations(&balanced, airplane).is_subset(&before), "{task:?}");
+        }
+    }
+    assert!(changed > 10, "only {changed} plans were balanced");
+}

@@ -8,7 +8,7 @@ use rotabase_values::datetime::{DAY, HOUR, MINUTE};
 use rotabase_values::error::Result;
 
 use super::ferries::Ferry;
-use super::fleet::steps_max;
+use super::fleet::{cancellable, steps_max};
 use super::holdings::{Holder, Holdings};
 use super::model::Model;
 use super::route::Route;
@@ -138,6 +138,12 @@ impl FleetTask {
             stored,
         });
         Ok(())
+    }
+
+    /// Returns the task's exchanges. `stored` has the route of each leg before the call.
+    pub(super) fn balance(&self, stored: &[Option<usize>], limits: &Limits) -> Result<Routing> {
+        let owner = |leg: usize| self.routes.binary_search(&(*stored.get(leg)?)?).ok();
+        cancellable(limits, |stopped| self.task.balance(&owner, stopped))
     }
 
     pub(super) fn apply(&self, routing: &Routing, holdings: &mut Holdings) {

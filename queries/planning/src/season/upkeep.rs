@@ -1,7 +1,7 @@
 //! Plans the fleets of a call with `replan` or `ferry_cost`.
 //!
 //! Each round builds the solver's task from the current [`Holdings`], exactly as a later call would build it from the
-//! stored plan. The rounds end when no task improves, so such a call changes nothing.
+//! stored plan. The rounds end when no task improves, and balancing moves no stored leg, so such a call changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,8 +25,8 @@ use crate::undo::Limits;
 /// The maximum number of rounds for one fleet. Each lowers the cost, and about five are usual.
 const ROUNDS_MAX: usize = 200;
 
-/// The maximum number of attempts to reassign flights, each without those that failed before, and of plans with
-/// further kept legs.
+/// The maximum number of attempts to reassign flights, each without those that failed before. It also limits the plans
+/// with further kept legs, and the times that the fleets are balanced.
 const ATTEMPTS_MAX: usize = 8;
 
 type Types = BTreeSet<Option<AircraftType>>;
@@ -60,10 +60,9 @@ pub(super) fn solve_all(
             }
         }
     } else {
-        for aircraft_type in upkeep.types {
-            let fleet = FleetTask::of(fleets, &holdings, aircraft_type)?;
-            fleet.apply(&cancellable(limits, |stopped| fleet.task.extend(stopped))?, &mut holdings);
-        }
+        upkeep.extend(&mut holdings, &upkeep.types)?;
+        let exchanged = upkeep.balance(&mut holdings, &stored)?;
+        upkeep.extend(&mut holdings, &exchanged)?;
     }
 
     let mut plan = Plan { routes, ..Plan::default() };
@@ -88,9 +87,56 @@ struct Upkeep<'u> {
 }
 
 impl Upkeep<'_> {
-    /// Improves all fleets, joins divided flights, and returns flights to their own types.
-    fn replan_all(&mut self, mut holdings: Holdings, stored: &Holdings) -> Result<Holdings> {
-        self.replan(&mut holdings, self.types.clone())?;
+    /// Adds open flights and ferry flights to some fleets.
+    fn extend(&self, holdings: &mut Holdings, types: &Types) -> Result<()> {
+        for aircraft_type in types {
+            let fleet = FleetTask::of(self.fleets, holdings, *aircraft_type)?;
+            let routing = cancellable(self.fleets.limits, |stopped| fleet.task.extend(stopped))?;
+            fleet.apply(&routing, holdings);
+        }
+        Ok(())
+    }
+
+    /// Exchanges flights within each fleet, and returns the fleets that have changed.
+    fn balance(&self, holdings: &mut Holdings, stored: &Holdings) -> Result<Types> {
+        let (stored, mut changed) = (stored.routes(), Types::new());
+        for aircraft_type in &self.types {
+            let fleet = FleetTask::of(self.fleets, holdings, *aircraft_type)?;
+            let routing = fleet.balance(&stored, self.fleets.limits)?;
+            if routing.is_better {
+                fleet.apply(&routing, holdings);
+                changed.insert(*aircraft_type);
+            }
+        }
+        Ok(changed)
+    }
+
+    /// Lowers the cost of all fleets, and balances them. An exchange can allow a cheaper plan, so the rounds come last.
+    fn replan_all(&mut self, holdings: Holdings, stored: &Holdings) -> Result<Holdings> {
+        let mut holdings = self.settle(holdings, self.types.clone(), stored)?;
+        for _ in 0..ATTEMPTS_MAX {
+            let exchanged = self.balance(&mut holdings, stored)?;
+            if exchanged.is_empty() {
+                break;
+            }
+
+            let balanced = holdings.legs.clone();
+            holdings = self.settle(holdings, exchanged, stored)?;
+            if holdings.legs == balanced {
+                break;
+            }
+        }
+        Ok(holdings)
+    }
+
+    /// Improves some fleets, joins divided flights, and returns flights to their own types.
+    fn settle(
+        &mut self,
+        mut holdings: Holdings,
+        types: Types,
+        stored: &Holdings,
+    ) -> Result<Holdings> {
+        self.replan(&mut holdings, types)?;
         let divided = holdings.divided_flights(self.fleets.selection, stored);
         holdings = self.reassign(&holdings, divided)?.unwrap_or(holdings);
         while let Some(returned) = self.return_to_own_types(&holdings)? {

@@ -1,10 +1,10 @@
 //! Lets two airplanes exchange the flights between two *meetings*, at which both wait at the same airport.
 //!
-//! An exchange must raise the [`reward`] of their turns, or else keep it and bring their block hours closer together.
+//! An exchange never lowers the [`reward`] of their turns, and moves no pinned flight. It must leave fewer legs away from
+//! their owners, or else raise that reward, or else bring the airplanes' block hours closer together.
 
 use std::ops::Range;
 
-use super::flights::Flights;
 use super::slot::{Slot, Turn};
 use super::{Airplane, Fleet, proceed};
 use crate::network::real;
@@ -68,7 +68,7 @@ fn block_time(flight: &Flight) -> f64 {
 /// Exchanges flights until no pair of airplanes gains by it.
 pub(super) fn improve(
     fleet: &Fleet,
-    flights: &Flights<'_>,
+    flights: &[Flight],
     slots: &mut [Slot],
     stopped: &dyn Fn() -> bool,
 ) -> Option<()> {
@@ -80,7 +80,8 @@ pub(super) fn improve(
     }
     let has_rewards = flights.iter().any(|flight| flight.last().onward.is_some())
         || slots.iter().any(|slot| slot.bounds().leg.is_some_and(|leg| leg.onward.is_some()))
-        || slots.iter().any(|slot| slot.destination.is_some());
+        || slots.iter().any(|slot| slot.destination.is_some())
+        || flights.iter().any(|flight| flight.owner.is_some());
     let mut airplanes: Vec<&mut [Slot]> =
         slots.chunk_by_mut(|slot, next| slot.owner == next.owner).collect();
 
@@ -113,8 +114,8 @@ type Meeting = [usize; 2];
 /// The flights between two meetings, and the effect of exchanging them.
 struct Exchange {
     parts: [Range<usize>; 2],
-    /// The change of the reward.
-    gain: i32,
+    /// The number of saved moves, and the change of the reward.
+    gain: (i64, i32),
     /// The block time that the first airplane gains.
     transfer: f64,
 }
@@ -124,26 +125,30 @@ struct Side<'s> {
     slot: &'s Slot,
     /// The block time of the route before each position.
     block_times: Vec<f64>,
+    /// The moves that the other airplane would save by flying the route before each position.
+    saved_moves: Vec<i64>,
     /// For each position, the end of the longest part from there that the other airplane can fly.
     transferable: Vec<usize>,
 }
 
 impl<'s> Side<'s> {
     fn new(slot: &'s Slot, other: &Slot, flights: &[Flight]) -> Self {
-        let mut block_times = vec![0.0];
-        for (at, flight) in slot.route.iter().enumerate() {
-            block_times.push(block_times[at] + block_time(&flights[*flight]));
+        let (mut block_times, mut saved_moves) = (vec![0.0], vec![0]);
+        for (at, flight) in slot.route.iter().map(|it| &flights[*it]).enumerate() {
+            block_times.push(block_times[at] + block_time(flight));
+            let saved = flight.move_cost(slot.owner) - flight.move_cost(other.owner);
+            saved_moves.push(saved_moves[at] + saved);
         }
 
         let mut transferable: Vec<usize> = (0..=slot.route.len()).collect();
         for (at, flight) in slot.route.iter().enumerate().rev() {
-            if other.can_fly(&flights[*flight]) {
+            if !flights[*flight].is_pinned && other.can_fly(&flights[*flight]) {
                 let next = at + 1;
                 let continues = other.allows(slot.around(next..next, flights));
                 transferable[at] = if continues { transferable[next] } else { next };
             }
         }
-        Self { slot, block_times, transferable }
+        Self { slot, block_times, saved_moves, transferable }
     }
 }
 
@@ -184,6 +189,10 @@ impl Pair<'_> {
     /// Returns exchanges in the order of time, and adds them to the loads. They share no turn, so each stays valid.
     fn choose(&mut self, one: &Slot, other: &Slot) -> Vec<Exchange> {
         let (meetings, may_gain) = meetings([one, other], self.flights);
+        let holds = |slot: &Slot, of: &Slot| {
+            slot.route.iter().any(|flight| self.flights[*flight].owner == Some(of.owner))
+        };
+        let may_gain = may_gain || holds(one, other) || holds(other, one);
         if meetings.len() < 2 || (!may_gain && self.imbalance(0.0) <= TOLERANCE) {
             return Vec::new();
         }
@@ -230,9 +239,11 @@ impl Pair<'_> {
         let earned = |side: usize, giver| {
             turns(side, giver).map(|it| reward(sides[side].slot, it)).sum::<i32>()
         };
-        let gain = earned(0, 1) + earned(1, 0) - earned(0, 0) - earned(1, 1);
+        let saved = |it: usize| sides[it].saved_moves[end[it]] - sides[it].saved_moves[start[it]];
+        let reward = earned(0, 1) + earned(1, 0) - earned(0, 0) - earned(1, 1);
+        let gain = (saved(0) + saved(1), reward);
         let balances = self.imbalance(transfer) < self.imbalance(0.0);
-        let is_better = gain > 0 || (gain == 0 && balances);
+        let is_better = reward >= 0 && (gain > (0, 0) || (gain == (0, 0) && balances));
         let is_valid = |side: usize| turns(side, 1 - side).all(|it| sides[side].slot.allows(it));
         (is_better && is_valid(0) && is_valid(1)).then_some(Exchange { parts, gain, transfer })
     }

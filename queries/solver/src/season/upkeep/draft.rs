@@ -132,11 +132,14 @@ impl<'d> Draft<'d> {
     }
 
     /// Returns the routing of this draft if it is better than the `current` one, and otherwise that one's.
-    pub(super) fn finish(mut self, current: &Self, task: &Task) -> Routing {
+    pub(super) fn finish(self, current: &Self, task: &Task) -> Routing {
         let is_better = self.cost() < current.cost();
-        if !is_better {
-            self.lines.clone_from(&current.lines);
-        } else if let Some(rules) = self.rules {
+        if is_better { self } else { current.clone() }.into_routing(task, is_better)
+    }
+
+    /// Returns the routing of this draft. If it `is_better` than the task's, its new ferry flights get their final times.
+    pub(super) fn into_routing(mut self, task: &Task, is_better: bool) -> Routing {
+        if is_better && let Some(rules) = self.rules {
             let used = self.lines.iter().flat_map(|line| &line.ferries);
             let used: BTreeSet<usize> = used.map(|leg| leg.id).collect();
             let mut unused = rules.stored.clone();

@@ -7,7 +7,7 @@ use crate::problem::{Flight, OPEN_LEG_COST};
 use crate::season::cover::Cover;
 use crate::season::flights::Flights;
 use crate::season::slot::Slot;
-use crate::season::{Fleet, exchange, give_up_unreachable, route};
+use crate::season::{give_up_unreachable, route};
 
 /// Plans all flights again, except those that have an owner and for which `stays` returns true.
 pub(super) fn around(
@@ -34,7 +34,7 @@ pub(super) fn around(
     let current = Draft::of(&rest);
     let mut draft = current.clone();
     if !draft.flights.is_empty() && !draft.lines.is_empty() {
-        draft = best_plan(&current, &rest.fleet, steps_max, stopped)?;
+        draft = best_plan(&current, steps_max, stopped)?;
     }
     if draft.cost() >= current.cost() {
         draft = current.clone();
@@ -52,16 +52,15 @@ pub(super) fn around(
 /// Returns the plan that treats the checks at hangars as checks at the base, unless the flow's own plan is cheaper.
 fn best_plan<'d>(
     current: &Draft<'d>,
-    fleet: &Fleet,
     steps_max: usize,
     stopped: &dyn Fn() -> bool,
 ) -> Option<Draft<'d>> {
     let slots = current.reachable_slots(stopped)?;
     let moved = current.rules.and_then(|rules| move_checks(&slots, rules));
-    let first = plan(current.clone(), slots, fleet, steps_max, stopped)?;
+    let first = plan(current.clone(), slots, steps_max, stopped)?;
     let Some(moved) = moved else { return Some(first) };
 
-    let second = plan(current.clone(), moved, fleet, steps_max, stopped)?;
+    let second = plan(current.clone(), moved, steps_max, stopped)?;
     Some(if first.cost() < second.cost() { first } else { second })
 }
 
@@ -69,7 +68,6 @@ fn best_plan<'d>(
 fn plan<'d>(
     mut draft: Draft<'d>,
     mut slots: Vec<Slot>,
-    fleet: &Fleet,
     steps_max: usize,
     stopped: &dyn Fn() -> bool,
 ) -> Option<Draft<'d>> {
@@ -85,8 +83,7 @@ fn plan<'d>(
     }
     let flights = Flights::of_slots(&mixed.flights, &slots, None);
     give_up_unreachable(&mut slots, &flights, stopped)?;
-    let mut slots = route(slots, &flights, steps_max, stopped)?;
-    exchange::improve(fleet, &flights, &mut slots, stopped)?;
+    let slots = route(slots, &flights, steps_max, stopped)?;
 
     for (line, slot) in draft.lines.iter_mut().zip(slots) {
         let former = line.clone();

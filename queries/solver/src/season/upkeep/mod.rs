@@ -8,12 +8,14 @@
 //!   a second draft if there are checks at `hangars`.
 //! - `parts` runs the search of repairs on each week that costs more than the flow requires.
 //!
-//! The last two only know some ferry flights, so `reroute` finishes their proposals.
+//! The last two only know some ferry flights, so `reroute` finishes their proposals. When no step gains any more,
+//! `balance` improves the goals below the cost.
 //!
 //! An idle airplane's checks count as missed although no violation shows that, or grounding it would look like a
 //! repair. The search spends up to four moves to keep an onward flight or a turn, which partners and crews have already
 //! received. It spends none to restore one.
 
+mod balance;
 mod cost;
 mod draft;
 mod fill;
@@ -60,6 +62,16 @@ impl Task {
         fill::around(self, has_owner, self.fleet.steps_max, stopped)
     }
 
+    /// Exchanges flights to undo moves, restore links and balance the hours, in that order. Moves are counted from the
+    /// `stored_owner` of each leg id, so a stored plan stays as it is. Returns `None` once `stopped` returns true.
+    pub fn balance(
+        &self,
+        stored_owner: &dyn Fn(usize) -> Option<usize>,
+        stopped: &dyn Fn() -> bool,
+    ) -> Option<Routing> {
+        balance::exchange(self, stored_owner, stopped)
+    }
+
     /// Returns the number of violations around the flights of the current plan.
     pub fn violations(&self) -> i64 {
         let cost = Draft::of(self).cost();
@@ -82,7 +94,7 @@ impl Replanner {
     /// Returns the result of the first step that improves the plan, or `None` once `stopped` returns true. The result
     /// depends only on the task, so a plan that no round improves also stays unchanged in a later call.
     pub fn improve(&mut self, task: &Task, stopped: &dyn Fn() -> bool) -> Option<Routing> {
-        // The search neither balances hours nor sees beyond its part, so new weeks get the flow first.
+        // The search does not see beyond its part, so new weeks get the flow first.
         let has_new_part = parts::has_mostly_open_part(task);
         if has_new_part {
             let extended = task.extend(stopped)?;
