@@ -62,6 +62,7 @@ pub(super) fn plan_season(
         let mut warnings = warnings(snapshot, &restrictions, &taken)?;
         warnings.extend(ferry_warnings(&report));
         warnings.extend(ban_warnings(&report));
+        warnings.extend(overlap_warnings(&report));
 
         let mut outcome = outcome(legs.all(), options, &report);
         for (check, period) in outcome.parking_checks.items.iter_mut().zip(&report.parked.checks) {
@@ -96,6 +97,25 @@ fn ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
         "further airplanes cannot leave airports from which they are banned",
         "Assign it a departure to an airport that it may use, \
          or remove the ban from planning_closures.",
+    )
+}
+
+fn overlap_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
+    let place = |check: &Period| {
+        let airport = check.airport.map(|code| code.to_string()).unwrap_or_default();
+        format!("in {airport} at {}", check.starts())
+    };
+    let messages = report.remaining.displaced_checks.iter().map(|(missed, longer)| {
+        let (airplane, missed, longer) = (missed.registration, place(missed), place(longer));
+        format!(
+            "airplane {airplane} misses its check {missed}, which overlaps a longer one {longer}"
+        )
+    });
+    warn_first(
+        ENTRIES_MAX,
+        messages.collect(),
+        "further missed checks overlap longer ones",
+        "Delete the shorter maintenance period, or give both the same airport.",
     )
 }
 

@@ -35,6 +35,8 @@ pub struct Remaining {
     pub ban_breaches: usize,
     /// The checks during which the airplane is at another airport, in the order of time.
     pub missed_checks: Vec<Period>,
+    /// The missed checks that overlap a longer check which their airplane meets, each with that one.
+    pub displaced_checks: Vec<(Period, Period)>,
     /// The legs before the window that overlap a period within it, in departure order. The plan assumes that they fly.
     pub grounded_legs: Vec<(Registration, Leg)>,
 }
@@ -63,6 +65,7 @@ impl Planned<'_> {
             self.add_airplane(airplane, &mut checked, &mut remaining)?;
         }
         remaining.missed_checks.sort_shared_by_key(|it| (it.starts(), it.registration, it.airport));
+        remaining.displaced_checks.sort_shared_by_key(|(it, _)| (it.starts(), it.registration));
         remaining.grounded_legs.sort_shared_by_key(|(it, leg)| (leg.block.departure(), *it));
 
         remaining.violations = remaining.of_routes;
@@ -182,6 +185,9 @@ impl Planned<'_> {
                 remaining.of_routes += 1;
                 if violation.problem != MaintenanceProblem::Overlap {
                     remaining.missed_checks.push(*period);
+                    let is_met = |check: &Period| legs.check(check).is_empty();
+                    let longer = periods.iter().find(|it| displaces(it, period) && is_met(it));
+                    remaining.displaced_checks.extend(longer.map(|it| (*period, *it)));
                 } else if violation.departure < from {
                     grounded.insert(violation.leg);
                 }
@@ -224,4 +230,12 @@ impl Planned<'_> {
                 .leg(violation.leg())?
                 .is_some_and(|row| self.window.contains(&row.leg)))
     }
+}
+
+/// Returns whether a check overlaps a shorter one at another airport.
+fn displaces(check: &Period, other: &Period) -> bool {
+    let length = |period: &Period| period.ends().0.abs_diff(period.starts().0);
+    check.airport.is_some_and(|it| Some(it) != other.airport)
+        && check.starts().max(other.starts()) < check.ends().min(other.ends())
+        && length(other) < length(check)
 }

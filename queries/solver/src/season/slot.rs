@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::Fleet;
 use super::flights::Flights;
-use crate::problem::{Airplane, Airport, Flight, Leg, Period};
+use crate::problem::{Airplane, Airport, Flight, Leg, Period, count};
 
 #[derive(Clone)]
 pub(super) struct Slot {
@@ -207,6 +207,12 @@ impl Slot {
         started.filter(move |it| from < it.ends)
     }
 
+    /// Returns the number of missed checks that missing this one counts for. It outweighs the checks that it displaces.
+    pub(super) fn weight(&self, check: &Period) -> i64 {
+        let overlapping = self.periods_during(check.starts, check.ends);
+        1 + count(overlapping.filter(|it| displaces(check, it)).count())
+    }
+
     /// Returns whether the airplane has the time for a turn.
     pub(super) fn is_ready(&self, turn: Turn<'_>) -> bool {
         turn.leg.is_none_or(|leg| self.airplane.ready(leg) <= turn.ends())
@@ -264,12 +270,18 @@ impl Slot {
 
     /// Accepts that no route avoids a violation. A check that the airplane misses even without new flights may stay
     /// missed, so the last such check up to the violation loses its airport. If there is none, the slot closes.
+    /// An airplane that may miss any check gives up the missed one, but first the checks that it displaces.
     pub(super) fn give_up(&mut self, violation: Violation, flights: &[Flight]) {
         let Turn { leg, next } = self.bounds();
         let position = leg.map(|leg| leg.to).or(next.map(|leg| leg.from));
         let start = self.starting_check(flights);
-        let may_miss = |check: &Period| match violation {
-            Violation::Check(missed) if self.may_miss_checks => *check == missed,
+        let displaced = |missed: &Period| {
+            let mut earlier = self.periods_during(missed.starts, missed.starts.saturating_add(1));
+            earlier.find(|it| displaces(missed, it)).copied()
+        };
+        let first = violation.check().map(|missed| displaced(&missed).unwrap_or(missed));
+        let may_miss = |check: &Period| match first {
+            Some(first) if self.may_miss_checks => *check == first,
             _ => is_elsewhere(check, position) && Some(*check) != start,
         };
 
@@ -308,6 +320,14 @@ impl Slot {
 /// Returns whether a period requires another airport than an airplane's known position.
 fn is_elsewhere(period: &Period, position: Option<Airport>) -> bool {
     period.airport.zip(position).is_some_and(|(due, position)| due != position)
+}
+
+/// Returns whether a check overlaps a shorter one at another airport.
+fn displaces(check: &Period, other: &Period) -> bool {
+    let length = |period: &Period| period.ends.abs_diff(period.starts);
+    is_elsewhere(other, check.airport)
+        && check.starts.max(other.starts) < check.ends.min(other.ends)
+        && length(other) < length(check)
 }
 
 /// Returns the turns between the legs of a flight.

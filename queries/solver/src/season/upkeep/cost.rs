@@ -10,6 +10,7 @@ use crate::problem::Flight;
 pub(super) struct Cost {
     /// The violations other than missed checks, and the legs that breach a ban.
     pub(super) violations: i64,
+    /// The missed checks, each with its weight.
     pub(super) missed_checks: i64,
     /// The pinned flights that leave their airplane.
     pub(super) unpinned: i64,

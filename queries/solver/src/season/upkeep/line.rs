@@ -45,7 +45,7 @@ impl Line {
 
         for (at, turn) in self.turns(flights).into_iter().enumerate() {
             cost.violations += turn_violations(slot, turn);
-            cost.missed_checks += count(self.missed_checks(turn).count());
+            cost.missed_checks += self.missed_checks(turn).map(|it| slot.weight(it)).sum::<i64>();
             if let Some(leg) = turn.leg
                 && at > 0
             {
@@ -75,9 +75,10 @@ impl Line {
 
     /// Returns the position of an airplane without legs. Its other checks are missed, although no violation shows that.
     fn most_frequent_check_airport(&self) -> Option<Airport> {
-        let mut checks: BTreeMap<Airport, usize> = BTreeMap::new();
-        for airport in self.slot.airplane.periods.iter().filter_map(|it| it.airport) {
-            *checks.entry(airport).or_default() += 1;
+        let mut checks: BTreeMap<Airport, i64> = BTreeMap::new();
+        for period in &self.slot.airplane.periods {
+            let Some(airport) = period.airport else { continue };
+            *checks.entry(airport).or_default() += self.slot.weight(period);
         }
         checks.into_iter().max_by_key(|(_, checks)| *checks).map(|(airport, _)| airport)
     }

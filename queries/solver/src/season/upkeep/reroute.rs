@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::cost::Cost;
 use super::line::{Line, turn_violations};
-use crate::problem::{Airport, Flight, Leg, Period, count};
+use crate::problem::{Airport, Flight, Leg, Period};
 use crate::season::FerryRules;
 use crate::season::slot::Turn;
 
@@ -133,7 +133,7 @@ impl<'l> Labels<'l> {
         let previous = self.all[way.from];
         let ready = way.ferry.map_or(previous.ready, |leg| self.line.slot.airplane.ready(&leg));
         self.push(&Label {
-            cost: way.cost + Cost { missed_checks: -1, ..Cost::ZERO },
+            cost: way.cost + Cost { missed_checks: -self.line.slot.weight(period), ..Cost::ZERO },
             airport: Some(airport),
             leg: way.ferry.or(previous.leg),
             ready: ready.max(period.ends),
@@ -154,7 +154,7 @@ impl<'l> Labels<'l> {
             self.last_own = self.all.len();
         }
         let at_stops = slot.periods_during(first.departure, last.arrival);
-        let met = count(at_stops.filter(|it| it.airport.is_some()).count());
+        let met: i64 = at_stops.filter(|it| it.airport.is_some()).map(|it| slot.weight(it)).sum();
         self.push(&Label {
             cost: way.cost + Cost { missed_checks: -met, ..Cost::of_flight(flight, slot.owner) },
             airport: Some(last.to),
@@ -187,7 +187,8 @@ impl<'l> Labels<'l> {
         let violations = turn_violations(slot, Turn { leg: Some(leg), next: Some(next) });
 
         let checks = slot.periods_during(label.ready, next.departure);
-        let met = count(checks.filter(|it| it.airport == Some(leg.to)).count());
+        let met: i64 =
+            checks.filter(|it| it.airport == Some(leg.to)).map(|it| slot.weight(it)).sum();
         let cost = label.cost + Cost { violations, missed_checks: -met, ..Cost::ZERO };
         (violations > 0).then_some(Way { cost, from, ferry: None })
     }
