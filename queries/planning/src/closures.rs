@@ -9,7 +9,7 @@ use rotabase_projection::rows::{Direction, Range, ReadRows as _};
 use rotabase_projection::{AirplaneRow, RotationLeg, Snapshot};
 use rotabase_solver::{Airport, Curfew, Curfews};
 use rotabase_values::Datum;
-use rotabase_values::datetime::DAY;
+use rotabase_values::datetime::{DAY, MINUTE};
 use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::wording::grouped;
 
@@ -18,6 +18,9 @@ use crate::ground::all_rows;
 
 /// The maximum number of rows of the view.
 const CLOSURES_MAX: usize = 10_000;
+
+/// The longest time between two curfews that count as one. Planners write the end of a day as 23:59.
+const CURFEW_GAP_MAX: i64 = MINUTE;
 
 /// The planners' limits on a call, beyond the rules of the schedule.
 #[derive(Clone, Debug, Default)]
@@ -211,14 +214,14 @@ impl Closures {
         if self.curfews.is_empty() {
             return Curfews::default();
         }
-        let at = |code: &AirportCode| self.curfews_at(*code, aircraft_type).cloned().collect();
+        let at = |code: &AirportCode| self.curfews_at(*code, aircraft_type);
         Curfews(airports.iter().map(at).collect())
     }
 
     /// Returns whether a leg departs or arrives during a curfew for an aircraft type.
     pub(crate) fn breaks_curfew(&self, aircraft_type: Option<AircraftType>, leg: &Leg) -> bool {
         let is_closed = |airport, time: i64| {
-            self.curfews_at(airport, aircraft_type).any(|it| it.opening(time) > time)
+            self.curfews_at(airport, aircraft_type).iter().any(|it| it.opening(time) > time)
         };
         is_closed(leg.designator.departure_airport, leg.block.departure().0)
             || is_closed(leg.arrival_airport, leg.block.arrival().0)
@@ -228,13 +231,9 @@ impl Closures {
         self.bans.get(&airport).is_some_and(|bans| bans.iter().any(|it| it.matches(airplane)))
     }
 
-    fn curfews_at(
-        &self,
-        airport: AirportCode,
-        aircraft_type: Option<AircraftType>,
-    ) -> impl Iterator<Item = &Curfew> {
+    fn curfews_at(&self, airport: AirportCode, aircraft_type: Option<AircraftType>) -> Vec<Curfew> {
         let all = self.curfews.get(&airport).into_iter().flatten();
-        all.filter(move |(closure, _)| closure.matches_type(aircraft_type))
-            .map(|(_, curfew)| curfew)
+        let of_type = all.filter(|(closure, _)| closure.matches_type(aircraft_type));
+        Curfew::merged(of_type.map(|(_, curfew)| curfew.clone()).collect(), CURFEW_GAP_MAX)
     }
 }

@@ -24,6 +24,32 @@ pub struct Curfew {
 }
 
 impl Curfew {
+    /// Joins the curfews of one airport that overlap, or that are at most `gap_max` apart. Otherwise a movement would be
+    /// allowed where one ends and the next begins.
+    pub fn merged(mut curfews: Vec<Self>, gap_max: i64) -> Vec<Self> {
+        curfews.sort_by_key(|it| it.closes);
+        let absorbs = |curfew: &mut Self, closes: i64, length: i64| {
+            let is_near = closes <= curfew.closes + curfew.length + gap_max;
+            if is_near {
+                curfew.length = curfew.length.max(closes + length - curfew.closes);
+            }
+            is_near
+        };
+        curfews.dedup_by(|next, curfew| absorbs(curfew, next.closes, next.length));
+
+        // The last one can reach the first ones of the next day.
+        let Some(mut last) = curfews.pop() else { return curfews };
+        curfews.retain(|next| !absorbs(&mut last, next.closes + next.day, next.length));
+        if last.length + gap_max < last.day {
+            curfews.push(last);
+            return curfews;
+        }
+
+        // A curfew has an end, so it takes two to close an airport for good.
+        let length = last.day * 3 / 4;
+        [0, last.day / 2].map(|closes| Self { closes, length, ..last.clone() }).into()
+    }
+
     /// Returns the first time at or after `time` at which a movement is allowed.
     pub fn opening(&self, mut time: i64) -> i64 {
         loop {
@@ -130,6 +156,20 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn merging_closes_only_the_short_gaps_between_curfews(curfews in curfews(), gap_max in 0..2_i64) {
+            // These curfews have one clock, which never changes.
+            let curfews: Vec<_> = curfews.into_iter().map(|it| Curfew { offsets: [(i64::MIN, 0)].into(), ..it }).collect();
+            let merged = Curfew::merged(curfews.clone(), gap_max);
+
+            for time in 0..DAY {
+                let since_opening = curfews.iter().map(|it| (time - it.closes - it.length).rem_euclid(DAY)).min();
+                let until_closing = curfews.iter().map(|it| (it.closes - time).rem_euclid(DAY)).min();
+                let is_in_gap = since_opening.zip(until_closing).is_some_and(|(since, until)| since + until <= gap_max);
+                prop_assert_eq!(is_open(&merged, time), is_open(&curfews, time) && !is_in_gap);
+            }
+        }
+
         #[test]
         fn leg_waits_for_the_first_hour_at_which_both_airports_are_open(
             origin in curfews(), destination in curfews(), departure in 0..100_i64, block_time in 1..30_i64,
