@@ -10,6 +10,7 @@ use rotabase_queries::planning::season::{
 use rotabase_queries::planning::{BrokenLink, LinkObstacle, Restrictions};
 use rotabase_queries::projection::{Period, Snapshot};
 use rotabase_queries::types::Datum;
+use rotabase_queries::types::wording::counted;
 use rotabase_sheets::tables::POSITION_DESCRIPTION;
 
 use super::chain::links;
@@ -25,6 +26,10 @@ use crate::transaction::StatementContext;
 use crate::transaction::computed::ComputedChange;
 
 const ENTRIES_MAX: usize = SeasonOutcome::ENTRIES_MAX;
+
+/// The number of separate warnings for banned fleets, and that for overlapping checks. With all other warnings, the
+/// queue of notices must still have space for the call's result.
+const CAUSES_MAX: usize = 5;
 
 /// The number of opened legs, checks and airplanes that an outcome lists for a preview.
 const PREVIEW_ENTRIES_MAX: usize = 1000;
@@ -62,6 +67,7 @@ pub(super) fn plan_season(
         let mut warnings = warnings(snapshot, &restrictions, &taken)?;
         warnings.extend(ferry_warnings(&report));
         warnings.extend(ban_warnings(&report));
+        warnings.extend(fleet_ban_warnings(&report));
         warnings.extend(overlap_warnings(&report));
 
         let mut outcome = outcome(legs.all(), options, &report);
@@ -100,6 +106,23 @@ fn ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
     )
 }
 
+fn fleet_ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
+    let messages = report.banned_fleets.iter().map(|((aircraft_type, airport), legs)| {
+        let legs = counted(*legs, "leg", "legs");
+        format!(
+            "all airplanes of type {aircraft_type} are banned from {airport}, \
+             which leaves {legs} unassigned"
+        )
+    });
+    warn_first(
+        CAUSES_MAX,
+        messages.collect(),
+        "further airports ban all airplanes of a type",
+        "A row of planning_closures with null times is a ban, and one with a null registration \
+         bans every airplane of its type. Correct the row, or change the type of the legs.",
+    )
+}
+
 fn overlap_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
     let place = |check: &Period| {
         let airport = check.airport.map(|code| code.to_string()).unwrap_or_default();
@@ -112,7 +135,7 @@ fn overlap_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
         )
     });
     warn_first(
-        ENTRIES_MAX,
+        CAUSES_MAX,
         messages.collect(),
         "further missed checks overlap longer ones",
         "Delete the shorter maintenance period, or give both the same airport.",

@@ -64,6 +64,8 @@ pub struct SeasonReport {
     /// The planners' positioning legs that lose their airplane, or that stay open beside an automatic flight on their
     /// route, each with that flight.
     pub unflown_ferries: Vec<(Leg, Option<Leg>)>,
+    /// The number of left legs of each aircraft type at each airport from which all airplanes of that type are banned.
+    pub banned_fleets: BTreeMap<(AircraftType, AirportCode), usize>,
     /// The violations that remain.
     pub remaining: Remaining,
     /// The causes of airplanes that do not fly.
@@ -126,6 +128,7 @@ impl SeasonReport {
 
         report.add_changes(selection, plan);
         report.add_unflown_ferries(legs, plan);
+        report.add_banned_fleets(selection, airplanes);
         for route in &plan.routes {
             report.had_assigned_legs |= !route.line.inside.is_empty();
             report.airplanes.push(hours(route, selection));
@@ -208,6 +211,22 @@ impl SeasonReport {
                 self.unflown_ferries.push((*own, replacement));
             }
         }
+    }
+
+    fn add_banned_fleets(&mut self, selection: &Selection<'_>, airplanes: &[AirplaneRow]) {
+        let season = selection.legs;
+        for leg in self.left.values().flatten().map(|at| &season.all()[*at]) {
+            let Some(aircraft_type) = leg.aircraft_type else { continue };
+            for airport in BTreeSet::from([leg.designator.departure_airport, leg.arrival_airport]) {
+                *self.banned_fleets.entry((aircraft_type, airport)).or_default() += 1;
+            }
+        }
+
+        self.banned_fleets.retain(|(aircraft_type, airport), _| {
+            let mut fleet = airplanes.iter().filter(|it| it.aircraft_type == Some(*aircraft_type));
+            !self.unknown_types.contains(aircraft_type)
+                && fleet.all(|it| season.closures.is_banned(it, *airport))
+        });
     }
 
     /// Adds the periods after the `end` of the season that an airplane misses, and did not miss before.
