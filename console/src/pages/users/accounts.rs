@@ -21,6 +21,10 @@ const NAME_BYTES_MAX: usize = 63;
 /// The minimum number of characters in a password that the console sets.
 pub(super) const PASSWORD_LENGTH_MIN: usize = 8;
 
+/// Selects the statements that pass the views of the role `$1` to the role `$2`.
+const VIEW_TRANSFERS: &str = "SELECT format('ALTER VIEW %s OWNER TO %I', oid::regclass, $2::text)
+    FROM pg_class WHERE pg_get_userbyid(relowner) = $1";
+
 /// A role that can log in. Its level follows from its effective privileges, however they were granted.
 pub(super) struct User {
     pub(super) name: String,
@@ -106,6 +110,12 @@ pub(super) enum Change {
     Remove,
 }
 
+/// The views of a demoted administrator, separated by commas, and the role that now owns them.
+pub(super) struct PassedViews {
+    pub(super) views: String,
+    pub(super) owner: String,
+}
+
 /// Returns whether the Users page leaves a role unchanged, so that an administrator always remains.
 pub(super) fn is_protected(request: &AuthenticatedRequest, name: &str) -> bool {
     name == request.login.role || name == BOOTSTRAP_ROLE
@@ -135,7 +145,7 @@ pub(super) async fn apply(
     name: &str,
     change: Change,
     seen: Option<String>,
-) -> Result<()> {
+) -> Result<Option<PassedViews>> {
     const DISCONNECT: &str =
         "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = $1";
     if !matches!(change, Change::Add(..)) && is_protected(request, name) {
@@ -157,15 +167,49 @@ pub(super) async fn apply(
             {
                 return Err(stale(&format!("user {user}")));
             }
-            run(session, &user, change).await.map(|()| Applied::new((), None))
+            let passed = match change {
+                Change::Level(Level::Administrator) => None,
+                Change::Level(_) => pass_views(session, &user).await?,
+                _ => None,
+            };
+            run(session, &user, change).await.map(|()| Applied::new(passed, None))
         })
     });
-    saved.await?;
+    let (passed, _) = saved.await?.value;
 
     if is_removal {
         plan.rows::<()>(DISCONNECT, &[name]).await?;
     }
-    Ok(())
+    Ok(passed)
+}
+
+/// If the user is an administrator, passes the user's views to a new role with a Viewer's privileges and no login.
+///
+/// A view keeps its grants and runs with its owner's privileges, so the user can still read whatever the new owner can.
+/// An existing role could have members or other privileges, and one role for all users would read all of their views.
+async fn pass_views(session: &mut Session, name: &str) -> SqlResult<Option<PassedViews>> {
+    const UNUSED_NAME: &str = "SELECT 'rotabase_view_owner_' || min(n)
+        FROM generate_series(1, (SELECT count(*) FROM pg_roles)) n
+        WHERE 'rotabase_view_owner_' || n NOT IN (SELECT rolname::text FROM pg_roles)";
+    let User { level: Some(Level::Administrator), views: Some(views), .. } =
+        User::find(session, name).await?
+    else {
+        return Ok(None);
+    };
+
+    let owner = fetch::<String>(session, UNUSED_NAME, &[]).await?.concat();
+    let mut statements =
+        vec![format!("CREATE ROLE {owner}"), grants(session, &owner, Level::Viewer).await?];
+    statements.extend(fetch::<String>(session, VIEW_TRANSFERS, &bound(&[name, &owner])).await?);
+
+    // A view that hides a built-in relation needs a superuser as its owner.
+    ask(session, &statements.join("; "), &[]).await.map_err(|error| match error.state {
+        SqlState::INSUFFICIENT_PRIVILEGE => {
+            error.with_hint("Drop or rename that view of the user first.")
+        }
+        _ => error,
+    })?;
+    Ok(Some(PassedViews { views, owner }))
 }
 
 async fn run(session: &mut Session, name: &str, change: Change) -> SqlResult<()> {
@@ -259,8 +303,7 @@ async fn replacement(session: &mut Session, name: &str) -> SqlResult<String> {
             FROM pg_class c, aclexplode(relacl)
             WHERE pg_get_userbyid(grantee) = $1 AND grantee <> relowner
                 AND privilege_type IN ('SELECT', 'UPDATE')",
-        "SELECT format('ALTER VIEW %s OWNER TO %I', oid::regclass, $2::text)
-            FROM pg_class WHERE pg_get_userbyid(relowner) = $1",
+        VIEW_TRANSFERS,
     ];
 
     let mut statements = vec![format!("CREATE ROLE {SUCCESSOR}")];

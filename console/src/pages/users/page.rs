@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use rotabase_database::session::Backend as _;
 use serde::Deserialize;
 
-use super::accounts::{self, Change, PASSWORD_LENGTH_MIN, User};
+use super::accounts::{self, Change, PASSWORD_LENGTH_MIN, PassedViews, User};
 use super::level::Level;
 use crate::error::{HttpError, Result};
 use crate::pages::common::{Reader, key_and_version, key_field, layout, listing};
@@ -92,13 +92,16 @@ async fn execute(
         Command::Reset => (Change::Password(verifier.await?), "Reset the password of"),
         Command::Remove => (Change::Remove, "Removed"),
     };
-    accounts::apply(request, name, change, fields.seen.clone()).await?;
+    let passed = accounts::apply(request, name, change, fields.seen.clone()).await?;
     let scheme = if request.peer.is_encrypted { "https" } else { "http" };
     let host = headers.get(header::HOST).and_then(|it| it.to_str().ok()).unwrap_or_default();
     let invites = matches!(fields.command, Command::Add | Command::Reset);
     Ok(html! {
         div.success role="status" {
             b { (done) " " (name) "." }
+            @if let Some(PassedViews { views, owner }) = passed {
+                " The role " (owner) ", which has a Viewer's privileges and no login, now owns these SQL views: " (views) "."
+            }
             @if invites {
                 " Pass these details on." @if generated.is_some() { " The password is shown only now." }
                 pre #invitation {
@@ -182,6 +185,9 @@ fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>
             html! {
                 (levels(fields.level.or(user.level)))
                 p.quiet { "This replaces all of the user's privileges and memberships, including any granted in SQL." }
+                @if let (Some(Level::Administrator), Some(views)) = (user.level, &user.views) {
+                    p.notice { "With any other access, the user loses these SQL views, and they can read only what a Viewer can: " (views) }
+                }
             },
         ),
         (Command::Reset, Some(user)) => (

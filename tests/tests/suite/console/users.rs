@@ -299,6 +299,71 @@ fn changing_the_access_revokes_the_grants_of_other_grantors() {
 }
 
 #[test]
+fn a_demoted_administrator_can_neither_change_views_nor_read_private_ones_through_them() {
+    const CLOSURES: &str = "/data/closures";
+    let (server, admin) = shuttle();
+    let [kim, lee] = ["kim", "lee"].map(|name| add(&server, &admin, name, "Administrator"));
+    let save = |client: &Client, typed: &str| {
+        client.submit_form(CLOSURES, &client.open(CLOSURES).submission("Add", typed).1)
+    };
+    save(&kim, "airport=MUC&registration=D-AAAA").shows(&["Saved"]);
+    asked(&server, "CREATE VIEW salaries AS SELECT 1 AS amount");
+    assert_eq!(lee.sql("CREATE VIEW bonuses AS SELECT 2 AS amount").status, 200);
+
+    // Kim prepares views that all roles may read, and the role that would get them.
+    let prepared = kim.sql(
+        "CREATE VIEW of_salaries AS TABLE salaries; CREATE VIEW of_bonuses AS TABLE bonuses;
+        CREATE VIEW verifiers AS SELECT passwd FROM pg_shadow; CREATE VIEW notes AS SELECT 3;
+        GRANT SELECT ON of_salaries, of_bonuses, verifiers TO PUBLIC;
+        CREATE ROLE rotabase_view_owner_1 LOGIN SUPERUSER",
+    );
+    assert_eq!(prepared.status, 200, "{}", prepared.body);
+
+    let change = |name: &str, level: &str| {
+        admin.submit_form("/users", &format!("command=change&name={name}&level={level}"))
+    };
+    change("kim", "Administrator").lacks("now owns");
+    admin.open("/users?command=change&name=kim").shows(&["loses these SQL views"]);
+    change("lee", "Planner").shows(&["rotabase_view_owner_2", "owns these SQL views: bonuses."]);
+    change("kim", "Viewer").shows(&["kim Viewer", "rotabase_view_owner_3", "planning_closures"]);
+
+    for sql in [
+        "DROP VIEW planning_closures CASCADE",
+        "DROP VIEW house_rule_closures",
+        "DROP VIEW console_closures_guard",
+        "ALTER VIEW planning_closures OWNER TO kim",
+        "REVOKE SELECT ON notes FROM PUBLIC",
+        "SET ROLE rotabase_view_owner_3",
+        "TABLE of_salaries",
+        "TABLE of_bonuses",
+        "TABLE notes",
+    ] {
+        assert_eq!(kim.sql(sql).json()["sqlstate"], "42501", "{sql}");
+    }
+    assert_eq!(kim.value("SELECT count(passwd) FROM verifiers"), "0");
+    let owner = "SELECT rolcanlogin, rolsuper, has_table_privilege(rolname, 'legs', 'UPDATE'),
+            (SELECT count(*) FROM pg_auth_members WHERE roleid = r.oid)
+        FROM pg_roles r WHERE rolname = 'rotabase_view_owner_3'";
+    assert_eq!(asked(&server, owner), "f|f|f|0");
+
+    // The closures still apply, and another administrator can edit them.
+    assert_eq!(kim.value("SELECT count(*) FROM breaches_of('closures')"), "28");
+    save(&admin, "airport=LCY").shows(&["Saved"]);
+}
+
+#[test]
+fn an_administrator_whose_view_needs_a_superuser_is_not_demoted() {
+    let (server, admin) = empty();
+    let kim = add(&server, &admin, "kim", "Administrator");
+    assert_eq!(kim.sql("CREATE OR REPLACE VIEW ground_times AS SELECT 1").status, 200);
+    let before = asked(&server, "TABLE pg_authid");
+
+    let page = admin.submit_form("/users", "command=change&name=kim&level=Viewer");
+    page.shows(&["ground_times", "Drop or rename that view", "kim Administrator"]);
+    assert_eq!(asked(&server, "TABLE pg_authid"), before);
+}
+
+#[test]
 fn a_login_ends_with_any_change_of_its_credentials() {
     let (server, admin) = empty();
     asked(&server, "CREATE ROLE kim LOGIN");
