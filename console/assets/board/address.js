@@ -1,7 +1,7 @@
 // Stores the view in the URL so that it can be shared. A URL without a query restores the last view.
 
 import { LAST, SCENARIO } from './early.js';
-import { prefersLocal, setMode } from './mode.js';
+import { hasMode, prefersLocal, setMode } from './mode.js';
 import { look } from './theme.js';
 import { HOUR, isoTime } from './time.js';
 
@@ -63,7 +63,7 @@ export function takeSettings(board, query) {
     board.colours = query.get('colours') ?? 'service';
     board.remote.asOf = SCENARIO ? null : query.get('as_of');
     const [times, zone] = [query.get('times'), query.get('zone')];
-    setMode(board, times ? times === 'local' : zone ? zone !== 'UTC' : prefersLocal(), zone);
+    if (times || zone || hasMode()) setMode(board, times ? times === 'local' : zone ? zone !== 'UTC' : prefersLocal(), zone);
     const hour = Number(query.get('hour'));
     if (hour > 0) board.scale.perPixel = HOUR / hour;
     const from = Date.parse(`${query.get('from')}Z`);

@@ -1,5 +1,6 @@
 // Computes the block hours per day in the row headers. As in the view `block_hours`, a leg counts on the UTC day of its
-// departure. Only whole days count, because the busy part of a day would inflate the average.
+// departure. The daily totals of a month use the days of the axis instead. Only whole days count, because the busy part
+// of a day would inflate the average.
 
 import { DAY, dayOf } from './time.js';
 

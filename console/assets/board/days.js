@@ -1,5 +1,6 @@
-// Daily totals per rotation, for views that are zoomed out too far to show individual legs.
+// Totals per rotation and day of the axis, for views that are zoomed out too far to show individual legs.
 
+import { look } from './theme.js';
 import { DAY, isoTime } from './time.js';
 
 /** @typedef {{ first: number, minutes: Uint16Array, legs: Uint8Array }} Sums */
@@ -13,6 +14,8 @@ export class Days {
     /** @type {Set<string>} */
     #asked = new Set();
     #isRunning = false;
+    /** The time zone of the cached days. */
+    #zone = 'UTC';
     /**
      * The latest arguments of `want`, which are loaded after the request in flight.
      * @type {[string[], number, number]}
@@ -35,12 +38,16 @@ export class Days {
      */
     async want(rotations, from, to) {
         this.#wanted = [rotations, from, to];
+        if (this.#isRunning) return;
+        if (this.#zone !== look.zone.name) this.clear();
+        this.#zone = look.zone.name;
+
         const missing = rotations.filter(it => !this.#asked.has(it)).slice(0, ROTATIONS_MAX);
-        if (!missing.length || this.#isRunning) return;
+        if (!missing.length) return;
         this.#isRunning = true;
         for (const id of missing) this.#asked.add(id);
         try {
-            const question = { rotations: missing, from: isoTime(from), to: isoTime(to + DAY) };
+            const question = { rotations: missing, from: isoTime(from), to: isoTime(to + DAY), zone: this.#zone };
             this.#put(await this.remote.bytes('days', question));
             this.arrived(missing);
         } catch (error) {

@@ -364,8 +364,8 @@ export function drawDays(context, { left, width, perPixel }, content, y, height,
     for (let day = first; day <= last; day++) {
         const cell = content.day?.(day);
         if (!cell) continue;
-        const x = Math.round(day * DAY / perPixel) - left;
-        const wide = Math.max(1, Math.round((day + 1) * DAY / perPixel) - left - x - 1);
+        const x = Math.round(look.zone.start(day) / perPixel) - left;
+        const wide = Math.max(1, Math.round(look.zone.start(day + 1) / perPixel) - left - x - 1);
         const high = Math.round(room * Math.min(1, cell.minutes / DAY_FULL));
         if (high) {
             context.fillStyle = theme.cell;

@@ -7,7 +7,7 @@ import { KINDS } from './marks.js';
 import { make } from './page.js';
 import { periodTimes, periodTitle, periodsIn } from './periods.js';
 import { look } from './theme.js';
-import { DAY, dayName, daysName, duration, MINUTE } from './time.js';
+import { dayName, daysName, duration, MINUTE } from './time.js';
 import { problemsOf, timeOf, titleOf } from './words.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -72,7 +72,7 @@ function showDay(board, card, line, day) {
     if (top === null) return;
     const minutes = board.reading.days.minutes(line.rotations, day);
     const name = line.registration ?? line.rotations[0]?.name ?? 'No aircraft';
-    put(board, card, board.x(day * DAY), top, [`${name} · ${dayName(day, true)}`, minutes ? `Block time ${duration(minutes)} (UTC day)` : 'No legs',
+    put(board, card, board.x(look.zone.start(day)), top, [`${name} · ${dayName(day, true)}`, minutes ? `Block time ${duration(minutes)}` : 'No legs',
         ...titlesOf(board.findings.kindsOn(line, look.zone.start(day), look.zone.start(day + 1)))]);
 }
 

@@ -11,6 +11,7 @@ import { attachHover } from './hover.js';
 import { Input } from './input.js';
 import { attachKeys } from './keys.js';
 import { attachLegend } from './legend.js';
+import { proposeMode } from './mode.js';
 import { Overlay } from './overlay.js';
 import { Season } from './season.js';
 import { look } from './theme.js';
@@ -102,10 +103,11 @@ async function start(board, isPlaced) {
         return board.readLines();
     });
     const { hasMore, rotations } = board.schedule;
-    if (hasMore) board.say(`Only the first ${rotations.size.toLocaleString('en')} rotations by name are shown. Use psql to see all.`);
+    if (hasMore) board.say(`Only the first ${rotations.size.toLocaleString('en')} rotations by name are shown.${board.me.superuser ? ' Use psql to see all.' : ''}`);
     // Without rotations, only the unassigned legs determine the schedule's period.
     const hasSeason = board.schedule.season !== null;
     if (!hasSeason) await reading.findings();
+    await proposeMode(board);
     const [first, last] = board.season;
     const now = Date.now() * 1000;
     if (!isPlaced && (now < first || now > last)) {

@@ -46,6 +46,9 @@ const LINE_MAX = 120;
 const CHART_DAYS_MAX = 2;
 const TIMETABLE_DAYS_MAX = 7;
 
+/** The most days on a page of a station's timetable, whose lines are longer. */
+const STATION_DAYS_MAX = 3;
+
 /** The number of lines whose legs a timetable loads at once. */
 const BATCH = 100;
 
@@ -298,7 +301,8 @@ async function print(board, options) {
     /** @type {Printout[]} */
     const pages = [];
     board.say('Preparing the pages…');
-    const periods = periodsOf(board, options.days, options.layout === 'chart' ? options.daysAPage : TIMETABLE_DAYS_MAX);
+    const daysAPage = { chart: options.daysAPage, station: STATION_DAYS_MAX }[options.layout] ?? TIMETABLE_DAYS_MAX;
+    const periods = periodsOf(board, options.days, daysAPage);
     // A filter selects rows by their legs around the view, and the printed days can extend beyond it.
     if (board.filter.length) await board.reading.lines(false, periods.at(-1)?.to);
     for (const period of periods) {

@@ -58,6 +58,9 @@ function readChange([id, effect, was, is, rotation = null, departure, arrival]) 
 const isMoved = ({ before, after }) => before !== null && after !== null
     && (before.rotation !== after.rotation || before.departure !== after.departure || before.arrival !== after.arrival);
 
+/** @param {Change} change */
+const isFerry = ({ before, after }) => (after ?? before)?.service === 'P';
+
 export class Past {
     /** @type {string|null} */
     comparedWith = null;
@@ -246,7 +249,7 @@ export class Past {
         const all = [...this.#changes.values()];
         const { come, gone, airplanes } = this.#effect;
         /** @param {number} number @param {string} name */
-        const said = (number, name) => (number ? [`${number.toLocaleString('en')} ${number === 1 ? name.replace('legs', 'leg') : name}`] : []);
+        const said = (number, name) => (number ? [`${number.toLocaleString('en')} ${number === 1 ? name.replace(/(leg|flight)s/, '$1') : name}`] : []);
         /** @param {string} name @param {(change: Change) => boolean} is */
         const count = (name, is) => said(all.filter(is).length, name);
         const minutes = all.reduce((sum, { before, after }) => sum + (after ? after.arrival - after.departure : 0)
@@ -254,7 +257,8 @@ export class Past {
         const hours = `${minutes < 0 ? '−' : '+'}${duration(Math.abs(minutes))} block time`;
         const parts = [
             ...count('legs changed', it => it.effect === 'changed'),
-            ...count('legs added', it => it.effect === 'added'), ...count('legs cancelled', it => it.effect === 'removed'),
+            ...count('legs added', it => it.effect === 'added' && !isFerry(it)), ...count('legs cancelled', it => it.effect === 'removed' && !isFerry(it)),
+            ...count('ferry flights added', it => it.effect === 'added' && isFerry(it)), ...count('ferry flights removed', it => it.effect === 'removed' && isFerry(it)),
             ...count('retimed', ({ before, after }) => Boolean(before && after && before.departure !== after.departure)),
             ...count('rerouted', ({ before, after }) => Boolean(before && after && (before.from !== after.from || before.to !== after.to))),
             ...count('reassigned', ({ before, after }) => Boolean(before && after?.rotation && before.rotation !== after.rotation)),

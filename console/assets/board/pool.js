@@ -95,12 +95,12 @@ export function drawCounts(context, { left, width, perPixel }, counts, x, middle
     context.fillStyle = look.theme.quiet;
     context.textAlign = 'center';
     context.textBaseline = 'middle';
-    const first = Math.floor(left * perPixel / DAY);
-    for (let day = days === 1 ? first : first - weekday(first); day * DAY < (left + width) * perPixel; day += days) {
+    const first = Math.floor(left * perPixel / DAY) - 1;
+    for (let day = days === 1 ? first : first - weekday(first); look.zone.start(day) < (left + width) * perPixel; day += days) {
         let count = 0;
         for (let at = day; at < day + days; at++) count += counts.get(at) ?? 0;
-        const [start, end] = [day, day + days].map(it => it * DAY / perPixel - left);
-        if (!count || start === undefined || end === undefined) continue;
+        const [start, end] = [day, day + days].map(it => look.zone.start(it) / perPixel - left);
+        if (!count || start === undefined || end === undefined || end < 0) continue;
         const place = (Math.max(0, start) + Math.min(width, end)) / 2;
         if (place > 12 && place < width - 12) context.fillText(count.toLocaleString('en'), x + place, middle);
     }

@@ -8,6 +8,7 @@ import { Reader } from './fetch.js';
 import { readSchedule } from './lines.js';
 import { isSurface } from './marks.js';
 import { AROUND, LEG_LONGEST, OPEN, weekOf, weekStart } from './store.js';
+import { look } from './theme.js';
 import { DAY, isoTime } from './time.js';
 import { Unassigned, sumIn } from './unassigned.js';
 
@@ -27,10 +28,10 @@ const OPEN_MAX = 120_000;
 const LOADS_MAX = 4;
 
 /**
- * Returns the query that counts the pool's legs by day and service type.
+ * Returns the query that counts the pool's legs by day in the time zone `$1`, and by service type.
  * @param {string|null} condition
  */
-const poolDays = condition => `SELECT departure_time::date, service_type, count(*), aircraft_type FROM legs
+const poolDays = condition => `SELECT (departure_time AT TIME ZONE $1)::date, service_type, count(*), aircraft_type FROM legs
     WHERE rotation_id IS NULL AND operating_carrier IS NULL${condition ? ` AND ${condition}` : ''} GROUP BY 1, 2, 4`;
 
 /**
@@ -275,12 +276,13 @@ export class Reading {
     /** Loads the daily counts of legs without a rotation. */
     async #readPool() {
         const { remote, schedule: { poolCondition } } = this.board;
-        const all = await remote.rows(poolDays(null));
-        const matching = poolCondition ? await remote.rows(poolDays(poolCondition)) : all;
+        const { zone } = look;
+        const all = await remote.rows(poolDays(null), [zone.name]);
+        const matching = poolCondition ? await remote.rows(poolDays(poolCondition), [zone.name]) : all;
         /** @param {(string|null)[]} row */
         const isSurfaceRow = row => isSurface({ service: row[1] ?? '', type: row[3] ?? '' });
         const days = [...byDay(all).keys()];
-        this.poolSeason = days.length ? [Math.min(...days) * DAY, (Math.max(...days) + 1) * DAY - 1] : null;
+        this.poolSeason = days.length ? [zone.start(Math.min(...days)), zone.start(Math.max(...days) + 1) - 1] : null;
         this.hasSurface = all.some(isSurfaceRow);
         this.#poolDays = byDay(matching);
         this.openDays = byDay(matching.filter(row => !isSurfaceRow(row)));

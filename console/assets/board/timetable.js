@@ -1,5 +1,5 @@
 // The printed timetable: a column for each day, and a line of text for each leg. The bars of a week are too narrow for
-// stations and times, so paper lists the legs, either by aircraft or as the departures and arrivals of one station.
+// stations and times, so paper lists the legs, either by aircraft or as the turns at one station.
 
 import { coloursOf, flightOf, font, widthOf } from './bar.js';
 import { shortened } from './heads.js';
@@ -7,18 +7,17 @@ import { offsetsOf } from './labels.js';
 import { drawMark, hasWarning, isSurface, worst } from './marks.js';
 import { LIGHT, look } from './theme.js';
 import { clock, dayName, dayOf, weekday, zoneAt } from './time.js';
-import { TURNS_KEY, readTurns } from './turns.js';
+import { readTurns } from './turns.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {import('./lines.js').Line} Line */
 /** @typedef {{ line: Line|null, legs: Leg[] }} Source The legs of a line, or those without a rotation. */
 /**
- * A line of text. The fields of all entries are aligned in columns. An arrival's `turn` is a second line.
- * @typedef {{ day: number, time: number, fields: string[], colours: import('./theme.js').Colours, mark: string|null,
- *    turn?: import('./turns.js').Turn|null }} Entry
+ * A line of text. The fields of all entries are aligned in columns.
+ * @typedef {{ day: number, time: number, fields: string[], colours: import('./theme.js').Colours, mark: string|null }} Entry
  */
-/** @typedef {{ title: string, note: string, cells: Entry[][], hasTurns?: boolean }} Row A cell for each day. */
+/** @typedef {{ title: string, note: string, cells: Entry[][] }} Row A cell for each day. */
 /** @typedef {{ name: string, isStrong?: boolean, scale?: number }} Column */
 /** @typedef {{ days: number[], columns: Column[], rows: Row[] }} Timetable */
 /** @typedef {{ top: number, width: number, height: number }} Area */
@@ -35,9 +34,6 @@ const GAP = 0.4;
 
 /** The space around the entries of a row, in lines. */
 const PADDING = 0.5;
-
-/** The height of an arrival with its turn, including the space that separates it from the next, in lines. */
-const TURN_LINES = 2.25;
 
 const onPaper = () => ({ ...look, theme: LIGHT, em: 1 });
 
@@ -128,7 +124,8 @@ export function byAircraft(board, sources, days) {
 }
 
 /**
- * Lists the departures and arrivals of a station, each on the day on which it occurs there.
+ * Lists the turns of a station on the days of their arrivals. A departure has its own line unless its aircraft has
+ * arrived on the same day.
  * @param {Board} board @param {Source[]} sources @param {number[]} days @param {string} station
  * @returns {Promise<Timetable>}
  */
@@ -136,47 +133,39 @@ export async function byStation(board, sources, days, station) {
     const arriving = sources.flatMap(it => it.legs).filter(leg => leg.to === station && leg.rotation !== null);
     const turns = await readTurns(board, arriving);
 
-    /** @param {0|1} end 0 for departures, 1 for arrivals */
-    const entries = end =>
-        sources.flatMap(({ line, legs }) =>
+    const entries = sources.flatMap(({ line, legs }) => {
+        /** @param {0|1} end 0 for departures, 1 for arrivals */
+        const movements = end =>
             legs
                 .filter(leg => (end ? leg.to : leg.from) === station)
                 .map(leg => {
                     const [time, offset] = [end ? leg.arrival : leg.departure, offsetsOf(leg, look)[end]];
-                    const fields = [
-                        clock(time, offset),
-                        flightOf(leg),
-                        end ? leg.from : leg.to,
-                        line?.registration ?? leg.type,
-                    ];
                     const turn = end ? turns(leg, line?.registration ?? null) : null;
-                    return { day: dayOf(time, offset), time, fields, turn, ...styleOf(board, line, leg) };
-                }),
-        );
-    const columns = [
-        { name: 'Time', isStrong: true },
-        { name: 'Flight' },
-        { name: 'Stn', isStrong: true },
-        { name: 'Aircraft', scale: 0.9 },
-    ];
-    return {
-        days,
-        columns,
-        rows: [
-            rowOf('Departures', `from ${station}`, days, entries(0)),
-            { ...rowOf('Arrivals', `at ${station}`, days, entries(1)), hasTurns: arriving.length > 0 },
-        ],
-    };
+                    const fields = end
+                        ? [flightOf(leg), leg.from, clock(time, offset), ...(turn?.fields ?? [])]
+                        : ['', '', '', '', clock(time, offset), flightOf(leg), leg.to];
+                    fields.unshift(line?.registration ?? leg.type);
+                    const id = turn?.next ?? leg.id;
+                    return { id, day: dayOf(time, offset), time, fields, ...styleOf(board, line, leg) };
+                });
+        const arrivals = movements(1);
+        const departures = movements(0).filter(departure => {
+            const arrival = arrivals.find(it => it.id === departure.id && it.day === departure.day);
+            if (arrival) arrival.mark ??= departure.mark;
+            return !arrival;
+        });
+        return [...arrivals, ...departures];
+    });
+    const names = ['Aircraft', 'Arrival', 'From', 'STA', 'Ground', 'STD', 'Departure', 'To'];
+    const columns = names.map(name => ({ name, isStrong: name === 'STA' || name === 'STD' }));
+    return { days, columns, rows: [rowOf(station, 'NS: night stop', days, entries)] };
 }
-
-/** @param {Row} row */
-const linesPerEntry = row => (row.hasTurns ? TURN_LINES : 1);
 
 /**
  * Returns the height of a row in lines. Its title and note take two.
  * @param {Row} row
  */
-const linesOf = row => Math.max(2, ...row.cells.map(it => it.length * linesPerEntry(row))) + PADDING;
+const linesOf = row => Math.max(2, ...row.cells.map(it => it.length)) + PADDING;
 
 /**
  * Distributes rows over pages of `capacity` lines. Only a row that is longer than a page is divided.
@@ -185,7 +174,7 @@ const linesOf = row => Math.max(2, ...row.cells.map(it => it.length * linesPerEn
 export function paginate(rows, capacity) {
     const parts = rows.flatMap(row => {
         const entries = Math.max(1, ...row.cells.map(it => it.length));
-        const count = Math.ceil(entries / Math.floor((capacity - PADDING) / linesPerEntry(row)));
+        const count = Math.ceil(entries / Math.floor(capacity - PADDING));
         const step = Math.ceil(entries / count);
         return Array.from({ length: count }, (_, at) => ({
             ...row,
@@ -219,7 +208,7 @@ export function paginate(rows, capacity) {
  * @param {Timetable} timetable @param {number} dayWidth
  */
 function typeset({ columns, rows }, dayWidth) {
-    const entries = rows.flatMap(row => row.cells.flat()).flatMap(it => (it.turn ? [it, it.turn] : [it]));
+    const entries = rows.flatMap(row => row.cells.flat());
     /** @type {(column: Column, size: number) => string} */
     const fontOf = ({ isStrong, scale = 1 }, size) => font(onPaper(), isStrong, size * scale);
     let end = INDENT;
@@ -250,20 +239,6 @@ function write(context, text, ofFont, x, y, colour = LIGHT.text) {
 }
 
 /**
- * Draws the line below an arrival. A night stop is shaded.
- * @param {CanvasRenderingContext2D} context @param {import('./turns.js').Turn} turn
- * @param {ReturnType<typeof typeset>} type @param {number} x @param {number} y
- */
-function drawTurn(context, { fields, isNightStop }, { size, dayWidth, columns }, x, y) {
-    context.fillStyle = LIGHT.row;
-    if (isNightStop) context.fillRect(x + 3, y - (size * PITCH) / 2, dayWidth - 5, size * PITCH);
-
-    const plain = font(onPaper(), false, size * 0.9);
-    write(context, '›', plain, x + size * 0.4, y);
-    for (const [at, column] of columns.entries()) write(context, fields[at] ?? '', plain, x + column.x, y);
-}
-
-/**
  * Draws rows, stretched to fill an area.
  * @param {CanvasRenderingContext2D} context @param {number[]} days @param {Row[]} rows
  * @param {ReturnType<typeof typeset>} type @param {Area} area
@@ -271,7 +246,6 @@ function drawTurn(context, { fields, isNightStop }, { size, dayWidth, columns },
 function drawRows(context, days, rows, type, { top, width, height }) {
     const { size, dayWidth, columns } = type;
     const paper = onPaper();
-    if (rows.some(it => it.hasTurns)) write(context, TURNS_KEY, font(paper, false, 13), 0, top - 9);
     for (const [at, day] of days.entries()) {
         const x = TITLES + at * dayWidth;
         context.fillStyle = LIGHT.weekend;
@@ -299,13 +273,12 @@ function drawRows(context, days, rows, type, { top, width, height }) {
             LIGHT.quiet,
         );
         for (const [at, cell] of row.cells.entries()) {
-            for (const [index, { fields, colours, mark, turn }] of cell.entries()) {
-                const [x, middle] = [TITLES + at * dayWidth, first + index * pitch * linesPerEntry(row)];
+            for (const [index, { fields, colours, mark }] of cell.entries()) {
+                const [x, middle] = [TITLES + at * dayWidth, first + index * pitch];
                 if (mark) drawMark(context, mark, x + size / 2 + 1, middle, size * 0.6, paper);
                 else drawSwatch(context, colours, x + size * 0.35, middle - size * 0.4, size * 0.4, size * 0.8);
                 for (const [field, column] of columns.entries())
                     write(context, fields[field] ?? '', column.font, x + column.x, middle);
-                if (turn) drawTurn(context, turn, type, x, middle + size * PITCH);
             }
         }
         y += linesOf(row) * line;

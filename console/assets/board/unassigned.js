@@ -3,7 +3,8 @@
 import { showUnassigned } from '../pages/parts.js';
 import { isSurface } from './marks.js';
 import { OPEN } from './store.js';
-import { DAY, isoTime } from './time.js';
+import { look } from './theme.js';
+import { isoTime } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
@@ -17,7 +18,7 @@ const VIEW = 'rotabase.unassigned_legs';
  */
 export function sumIn(days, from, to) {
     let count = 0;
-    for (const [day, legs] of days) if (day * DAY < to && (day + 1) * DAY > from) count += legs;
+    for (const [day, legs] of days) if (look.zone.start(day) < to && look.zone.start(day + 1) > from) count += legs;
     return count;
 }
 
@@ -25,7 +26,7 @@ export class Unassigned {
     /** The number of legs in the whole schedule. */
     total = 0;
     /**
-     * The number of legs that match the filter, by UTC day of departure.
+     * The number of legs that match the filter, by day of departure in the time zone of the axis.
      * @type {Map<number, number>}
      */
     days = new Map();
@@ -52,7 +53,8 @@ export class Unassigned {
         /** @param {string} condition */
         const daily = condition =>
             remote.rows(
-                `SELECT departure_time::date, count(*), count(rotation_id) FROM ${VIEW} WHERE ${condition} GROUP BY 1`,
+                `SELECT (departure_time AT TIME ZONE $1)::date, count(*), count(rotation_id) FROM ${VIEW} WHERE ${condition} GROUP BY 1`,
+                [look.zone.name],
             );
         const all = await daily('true');
         const matching = schedule.poolCondition ? await daily(this.#condition) : all;

@@ -184,7 +184,7 @@ export function makeActions(changes, hold, access) {
         season: action(
             ['Plan season', 'B', 'Assign legs to the fleet and resolve violations', 'assign'],
             false,
-            (dialogs, legs, { period }) => dialogs.openSeason(board, changes, legs, period),
+            (dialogs, _, { period }) => dialogs.openSeason(board, changes, period),
         ),
         maintenance: action(
             ['New maintenance period', 'K', 'Add a maintenance period', 'maintain'],

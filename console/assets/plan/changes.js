@@ -3,8 +3,10 @@
 
 import { SCENARIO } from '../board/early.js';
 import { ApiError, OVERLAP } from '../board/fetch.js';
+import { breaches } from '../board/marks.js';
 import { MINUTE, isoTime } from '../board/time.js';
 import { resend } from '../pages/resend.js';
+import { closureWarning } from './breaches.js';
 import { hasWarnings, outcomeOf } from './effects.js';
 import { withDialogs } from './lazy.js';
 import { report } from './messages.js';
@@ -96,10 +98,11 @@ export class Changes {
         if (!change.statements.length && !change.reverts) return false;
         this.draft.put(change.moves, 'pending');
         this.board.say(`${change.title} · saving…`);
+        const marked = new Map(breaches);
         try {
             this.inFlight++;
             const answer = await this.#send(change, key).finally(() => this.inFlight--);
-            if (answer) await this.#stored(change, answer);
+            if (answer) await this.#stored(change, answer, marked);
             return answer !== null;
         } catch (error) {
             if (!isRefusal(error)) throw error;
@@ -215,8 +218,9 @@ export class Changes {
     /**
      * @param {Change} change
      * @param {Answer} answer
+     * @param {typeof breaches} marked the breaches of house rules before the change
      */
-    async #stored(change, answer) {
+    async #stored(change, answer, marked) {
         const { title, moves, expected } = change;
         const { effects } = answer;
         if (answer.change) this.journal.record(answer.change, change);
@@ -230,11 +234,19 @@ export class Changes {
         if (surprise) parts.push(`not shown in the preview: ${violationText(surprise)}`);
         const warnings = answer.notices.filter(it => it.severity === 'WARNING').map(it => it.message);
         const isWarning = warnings.length > 0 || ownFacts?.some(it => it.is_loss) || (effects !== null && (hasWarnings(effects.counts) || effects.legs.some(it => it.before && it.loss === 'unassigned')));
-        report(this.board, isWarning ? 'warning' : 'success', [...parts, ...warnings].join(' · '), [
+        const text = [...parts, ...warnings].join(' · ');
+        const offers = [
             ...answer.change ? [{ name: result === 'undone' ? 'Redo' : 'Undo', run: () => this.onRevert?.(answer.change ?? '') }] : [],
             ...(change.actions ?? []).map(({ name, run }) => ({ name, run: () => run(answer) })),
             ...change.statements.length && this.board.me?.superuser ? [{ name: 'SQL', run: () => withDialogs(this.board, dialogs => dialogs.showStatements(this.board, change)) }] : [],
-        ]);
+        ];
+        report(this.board, isWarning ? 'warning' : 'success', text, offers, change);
+
+        // Only a form's preview has run the house rules.
+        const unchecked = change.previewed ? [] : [...moves.map(it => it.leg), ...effects?.legs ?? []].map(it => it.id);
+        void closureWarning(this.board, unchecked, marked).then(warning => {
+            if (warning && this.board.subject === change) report(this.board, 'warning', `${text} · ${warning}`, offers);
+        });
         change.onCommitted?.(answer);
         await this.#reload(answer);
         change.onSaved?.(answer);

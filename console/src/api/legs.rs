@@ -84,6 +84,8 @@ pub(crate) struct LegsRequest {
     filter: Vec<FilterTerm>,
     from: String,
     to: String,
+    /// The time zone of the days of `/api/days`. The default is UTC.
+    zone: Option<String>,
     #[serde(flatten)]
     plan: Plan,
 }
@@ -171,7 +173,8 @@ pub(crate) async fn handle_days(
     request: AuthenticatedRequest,
     Json(body): Json<LegsRequest>,
 ) -> Result<Response> {
-    let settings = body.plan.clone().settings();
+    let mut settings = body.plan.clone().settings();
+    settings.extend(body.zone.clone().map(|zone| ("timezone".to_owned(), zone)));
     Ok(request.work(settings, move |session| days(session, body)).await?.into_bytes())
 }
 

@@ -92,6 +92,14 @@ impl ChangeRow {
         found.ok_or_else(|| HttpError::not_found("change not found"))
     }
 
+    /// Splits the note into the title that a form has stored, and the user's reason.
+    pub(crate) fn title_and_reason(&self) -> (Option<&str>, Option<&str>) {
+        let Some(note) = self.note.as_deref() else { return (None, None) };
+        let (title, reason) = note.split_once(": ").map_or((note, None), |it| (it.0, Some(it.1)));
+        let is_title = title.starts_with(IMPORT_NOTE) || title == SEASON_NOTE;
+        if is_title { (Some(title), reason) } else { (None, Some(note)) }
+    }
+
     /// Describes the change in one line.
     pub(crate) async fn description(&self, request: &AuthenticatedRequest) -> String {
         describe(request, std::slice::from_ref(self)).await.into_iter().map(|it| it.0).collect()
@@ -147,7 +155,7 @@ pub(crate) async fn describe(
     let mut digests =
         sample(request, sizes.collect(), digest).await.unwrap_or_default().into_iter();
     let mut described = Vec::new();
-    for ChangeRow { id, extent, at, note, .. } in changes {
+    for change @ ChangeRow { id, extent, at, .. } in changes {
         let (phrases, assignments) = digests.next().unwrap_or_default();
         let aircraft = assignments.reassignments(request, *id, at).await.unwrap_or_default();
         let phrases: Vec<String> = aircraft.phrases().chain(phrases).collect();
@@ -156,10 +164,7 @@ pub(crate) async fn describe(
             (false, true) => phrases.join("; "),
             (false, false) => format!("{extent}, including: {}", phrases.join("; ")),
         };
-        let title = note
-            .as_deref()
-            .and_then(|it| it.split(": ").next())
-            .filter(|it| it.starts_with(IMPORT_NOTE) || *it == SEASON_NOTE);
+        let (title, _) = change.title_and_reason();
         described.push((
             title.map(|it| format!("{it}: {text}")).unwrap_or(text),
             extent.legs.max(aircraft.legs()),

@@ -17,16 +17,16 @@ import { Stations, offsetAt, shownDay } from './timing.js';
 /** @typedef {import('../rules.js').Leg} Leg */
 /** @typedef {import('../outcomes.js').FerryFlight} FerryFlight */
 
-/** The step to which times are rounded, and the block time of a route without any estimate. */
+/** The step to which times are rounded. */
 const STEP = 5 * MINUTE;
-const DEFAULT_BLOCK = 60 * MINUTE;
 
 /** The service type of a positioning flight. */
 const POSITIONING = 'P';
 
-/** Selects the shortest block time, in seconds, of each route that leaves one of two airports. */
-const ROUTES = `SELECT departure_airport, arrival_airport, extract(epoch FROM min(arrival_time - departure_time))::float8
-    FROM legs WHERE departure_airport IN ($1, $2) AND service_type NOT IN ('U', 'V') GROUP BY 1, 2`;
+/** Selects the block time of a route and type in seconds, and whether no leg of that type flies the route. */
+const BLOCK_TIME = `SELECT extract(epoch FROM ferry_time)::float8, NOT EXISTS (SELECT 1 FROM legs
+        WHERE departure_airport IN ($1, $2) AND arrival_airport IN ($1, $2) AND aircraft_type IS NOT DISTINCT FROM $3)
+    FROM ferry_time($1::text, $2::text, $3::text)`;
 
 /** Selects the lowest flight number from 9001 that a carrier does not use on a day. */
 const FREE_NUMBER = `SELECT min(number) FROM generate_series(9001, 9999) number WHERE number NOT IN (
@@ -83,26 +83,6 @@ async function avoidClosures(board, { from, to, type, registration, departure, b
 }
 
 /**
- * Returns the block time of a route or its reverse. Otherwise, estimates it as the longer of two legs to a common
- * destination.
- * @param {Board} board
- * @param {string} from
- * @param {string} to
- */
-async function blockTime(board, from, to) {
-    const rows = await board.remote.rows(ROUTES, [from, to]);
-    const blocks = new Map(
-        rows.map(([origin, destination, seconds]) => [`${origin} ${destination}`, Number(seconds) * 1e6]),
-    );
-    const known = blocks.get(`${from} ${to}`) ?? blocks.get(`${to} ${from}`);
-    const estimates = rows.map(([, via]) =>
-        Math.max(blocks.get(`${from} ${via}`) ?? Infinity, blocks.get(`${to} ${via}`) ?? Infinity),
-    );
-    const estimate = Math.min(...estimates);
-    return { block: known ?? (estimate < Infinity ? estimate : DEFAULT_BLOCK), isEstimate: known === undefined };
-}
-
-/**
  * Returns the lowest free number for a ferry flight.
  * @param {Board} board @param {string} carrier @param {number} day
  */
@@ -124,7 +104,9 @@ async function plan(board, line, before, next) {
     /** @param {string} code */
     const minimumAt = code =>
         minimumGroundTime(board, line, { to: code, type: code === from ? before.type : (line?.type ?? before.type) });
-    const { block, isEstimate } = await blockTime(board, from, to);
+    const [row = []] = await board.remote.rows(BLOCK_TIME, [from, to, (line?.type ?? before.type) || null]);
+    // The block time is 0 if the database has no estimate.
+    const [block, isEstimate] = [Number(row[0] ?? 0) * 1e6, row[1] === 't'];
     const [earliest, latest] = [before.arrival + minimumAt(from), next.departure - block - minimumAt(to)];
     const slack = latest - earliest;
     const { departure, notice: closureNotice } = await avoidClosures(board, {
@@ -162,7 +144,7 @@ async function plan(board, line, before, next) {
 }
 
 /** @param {string} block */
-const estimateNotice = block => `The schedule has no flight on this route. The block time of ${block} is an estimate.`;
+const estimateNotice = block => `No flight of this type has this route. The block time of ${block} is an estimate.`;
 
 /**
  * Returns the time in which an aircraft is free for a ferry flight, or null if it has none with a start.
@@ -225,6 +207,12 @@ export async function insertFerry(board, changes, id, asks) {
         const line = board.lineOf(before);
         const { leg, isEstimate, fits, closureNotice } = await plan(board, line, before, next);
         const block = duration((leg.arrival - leg.departure) / MINUTE);
+        const form = { title: 'Insert ferry flight', line, rotation: before.rotation, next };
+        const { arrival, ...untimed } = leg;
+        if (arrival === leg.departure) {
+            const notice = 'The block time of this route is unknown. Enter the STA.';
+            return void openCreate(board, changes, { ...form, leg: untimed, notice });
+        }
         if (asks || !fits || closureNotice) {
             const gap = duration((next.departure - before.arrival) / MINUTE);
             const notice = !fits
@@ -232,14 +220,7 @@ export async function insertFerry(board, changes, id, asks) {
                 : isEstimate
                   ? estimateNotice(block)
                   : '';
-            openCreate(board, changes, {
-                title: 'Insert ferry flight',
-                leg,
-                line,
-                rotation: before.rotation,
-                notice: `${closureNotice} ${notice}`.trim(),
-                next,
-            });
+            openCreate(board, changes, { ...form, leg, notice: `${closureNotice} ${notice}`.trim() });
             return;
         }
         const [std, sta] = look.isLocal

@@ -175,6 +175,34 @@ function fromHere(board, leg, line) {
     return { title, statements, moves: [], isByHand: true };
 }
 
+/** @typedef {{ leg: Leg, later: string[] }} Side The first swapped leg of an aircraft, and its later rotations. */
+
+/**
+ * Returns the condition for the legs of a side.
+ * @param {Side} side
+ */
+const legsFrom = ({ leg, later }) =>
+    `rotation_id IN (${[leg.rotation ?? '', ...later].map(quoted).join(', ')}) AND departure_time >= ${instant(leg.departure)}`;
+
+/**
+ * Returns the first day on which both aircraft end at the same station, in time for each other's next leg, or null.
+ * @param {Board} board @param {Side[]} sides
+ */
+async function firstCommonEnd(board, sides) {
+    const legs = await Promise.all(sides.map(it => readLegs(board, legsFrom(it))));
+    const start = Math.max(...sides.map(it => shownDay(it.leg)));
+    const days = [...new Set(legs.flat().map(it => shownDay(it)))].filter(it => it >= start).sort((a, b) => a - b);
+    const common = days.find(day => {
+        const [one, two] = legs.map(own => {
+            const flights = new Set(own.filter(leg => shownDay(leg) <= day).map(flightKey));
+            const at = own.map(leg => flights.has(flightKey(leg))).lastIndexOf(true);
+            return { station: own[at]?.to, arrival: own[at]?.arrival, next: own[at + 1]?.departure ?? Infinity };
+        });
+        return one.station === two.station && one.arrival <= two.next && two.arrival <= one.next;
+    });
+    return common ?? null;
+}
+
 /**
  * @param {Board} board
  * @param {Changes} changes
@@ -209,15 +237,21 @@ export function openSwap(board, changes, legs) {
     const from = [one, two].map(it => `${nameOf(it.line)} starting with ${nameOfLeg(it.leg)}`);
     const title = `${nameOf(one.line)} and ${nameOf(two.line)} swapped from ${dayName(shownDay(one.leg))}`;
     const until = dateInput('until', '');
+    let isProposing = true;
+    until.addEventListener('input', () => (isProposing = false));
     const fields = [
         ...from.map(it => make('p', { class: 'subject' }, it)),
         field(
             'Last day (optional)',
             until,
-            `The aircraft return to their own legs after the flights that start on this ${look.isLocal ? 'local' : 'UTC'} date.`,
+            `The aircraft return to their own legs after the flights that start on this ${look.isLocal ? 'local' : 'UTC'} date. Clear it to swap all later legs.`,
         ),
     ];
     return new Form(board, changes, 'Swap aircraft', fields, async () => {
+        const common = isProposing ? await firstCommonEnd(board, [one, two]) : null;
+        if (isProposing && common !== null) until.value = isoDay(common);
+        isProposing = false;
+
         if (!until.value && !until.validity.badInput)
             return { title, statements: swap(one, two), moves: [], isByHand: true };
         const last = readDay(until.value);
@@ -228,11 +262,7 @@ export function openSwap(board, changes, legs) {
             [one, two],
             [two, one],
         ])) {
-            const rotations = [side.leg.rotation ?? '', ...side.later].map(quoted).join(', ');
-            const read = await readLegs(
-                board,
-                `rotation_id IN (${rotations}) AND departure_time >= ${instant(side.leg.departure)} AND day_of_origin <= ${quoted(isoDay(last + 1))}`,
-            );
+            const read = await readLegs(board, `${legsFrom(side)} AND day_of_origin <= ${quoted(isoDay(last + 1))}`);
             if (read.length >= READ_MAX) return 'The swap has too many legs. Choose an earlier last day.';
             const rotationAt = (/** @type {number} */ time) =>
                 (other.later.length ? rotationFor(other.line, Math.max(time, other.leg.departure))?.id : null) ??

@@ -91,12 +91,22 @@ function unreachableText({ registration, to, due, is_check }) {
  * @param {Effects} effects
  * @param {Answer} answer
  * @param {(flight: FerryFlight) => void} addFerry called when the planner chooses a needed ferry flight
+ * @param {boolean} hasMoreTypes whether the form can include a further aircraft type
  */
-export function repairPreview(board, effects, { notices }, addFerry) {
+export function repairPreview(board, effects, { notices }, addFerry, hasMoreTypes) {
     const flown = effects.legs.filter(it => !it.loss);
     return outcomesOf(notices, 'repair').flatMap(outcome => {
         const { moved, opened, delayed, delay_minutes, ferry_flights, unreachable, remaining } = outcome;
         return [
+            ...(opened.count && hasMoreTypes
+                ? [
+                      make(
+                          'p',
+                          { class: 'hint' },
+                          'Aircraft of another type may fly the unassigned legs. Select it above.',
+                      ),
+                  ]
+                : []),
             ...(opened.count && outcome.can_raise_max_delay
                 ? [make('p', { class: 'hint' }, 'A longer delay may leave fewer legs unassigned.')]
                 : []),

@@ -1,12 +1,13 @@
 // The form that takes an aircraft out of service with `repair_routing`, and the calls of `fit_open_legs` for other forms.
 
+import { make } from '../../board/page.js';
 import { periodTimes } from '../../board/periods.js';
 import { DAY, MINUTE, duration } from '../../board/time.js';
 import { periodChange } from '../periods.js';
 import { FERRY_COST, LONGER_TIMEOUT, instant, quoted } from '../statements.js';
 import { counted } from '../words.js';
 import { openFerry } from './ferry.js';
-import { field, fieldRow, selectInput } from './fields.js';
+import { field, fieldRow, selectInput, tick } from './fields.js';
 import { Form } from './form.js';
 import { newPeriod, periodFields } from './period.js';
 import { repairPreview } from './repair-preview.js';
@@ -66,6 +67,37 @@ export function fitting(moves) {
 }
 
 /**
+ * Creates a checkbox for each aircraft type. `read` hides that of an aircraft's own type, and returns the argument of
+ * the repair and whether a further type can be selected.
+ * @param {Board} board
+ */
+function typeChoices({ airplanes }) {
+    const types = [...new Set([...airplanes.values()].flatMap(it => it.type ?? []))].sort();
+    const ticks = types.map(value => tick(`Also use aircraft of type ${value}`, false, { name: 'type', value }));
+
+    /** @param {string} registration */
+    const read = registration => {
+        const own = airplanes.get(registration)?.type;
+        for (const { input, label } of ticks) label.hidden = !own || input.value === own;
+        const others = ticks.filter(it => !it.label.hidden);
+        const chosen = others.filter(it => it.input.checked).map(it => it.input.value);
+        const argument = own && chosen.length ? `, aircraft_types => ARRAY[${[own, ...chosen].map(quoted)}]` : '';
+        return { argument, hasMore: chosen.length < others.length };
+    };
+    return { element: make('div', {}, ...ticks.map(it => it.label)), read };
+}
+
+/**
+ * Shows the aircraft without legs in view until the next form closes.
+ * @param {Board} board
+ */
+function showSpares(board) {
+    if (board.rows.isOpen) return;
+    board.unfold();
+    board.addEventListener('form-closed', () => board.unfold(), { once: true });
+}
+
+/**
  * Opens the form that adds a maintenance period and repairs its consequences, as one change.
  * @param {Board} board
  * @param {Changes} changes
@@ -95,6 +127,8 @@ export function openOutOfService(board, changes, leg, context) {
         field('Longest delay', delay, 'Delays obey closures, but ignore slots and crews.'),
         field('Repair until', days, 'By then, all aircraft are back on their own legs.'),
     );
+    const types = typeChoices(board);
+    let hasMoreTypes = false;
     /** @type {FerryFlight|null} */
     let ferry = null;
     /** @param {FerryFlight} chosen */
@@ -106,7 +140,7 @@ export function openOutOfService(board, changes, leg, context) {
         board,
         changes,
         'Take out of service',
-        [...elements, limits],
+        [...elements, limits, types.element],
         () => {
             ferry = null;
             const entered = read();
@@ -117,7 +151,9 @@ export function openOutOfService(board, changes, leg, context) {
             const from = airport && !isPast ? start - DAY : start;
             const to = end + Number(days.value) * DAY;
             const window = `${windowStart(from, isPast)}, ${instant(to)}`;
-            const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}`;
+            const { argument, hasMore } = types.read(registration);
+            hasMoreTypes = hasMore;
+            const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}${argument}`;
             const call = {
                 sql: `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope})`,
                 plans: plannedPart(from, to, isPast),
@@ -132,7 +168,11 @@ export function openOutOfService(board, changes, leg, context) {
                 onSaved,
             };
         },
-        { isComputed: true, details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd) },
+        {
+            isComputed: true,
+            details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd, hasMoreTypes),
+        },
     );
+    showSpares(board);
     form.open();
 }

@@ -2,7 +2,7 @@
 
 import { make } from '../../board/page.js';
 import { formZone } from '../../board/theme.js';
-import { HOUR, MINUTE, dayOf } from '../../board/time.js';
+import { HOUR, MINUTE } from '../../board/time.js';
 import { localInstant } from '../moments.js';
 import { instant } from '../statements.js';
 import { counted } from '../words.js';
@@ -29,22 +29,17 @@ export async function readEarliestStart(board) {
 }
 
 /**
- * Returns the linked days or those of the selected legs, without the part before `earliest`. If none remain, the period
- * is the rest of the schedule.
+ * Returns the linked days without the part before `earliest`. If none remain, the period is the rest of the schedule.
  * @param {number} earliest
- * @param {import('../rules.js').Leg[]} legs the selected legs, by departure
  * @param {{ firstDay: number, lastDay: number }|null} [linked]
  * @returns {Span}
  */
-export function proposedPeriod(earliest, legs, linked) {
+export function proposedPeriod(earliest, linked) {
     const zone = formZone();
-    const days = linked
-        ? [linked.firstDay, linked.lastDay]
-        : legs.map(({ departure }) => dayOf(departure, zone.offset(departure)));
-    const to = days.length ? localInstant(days[days.length - 1] + 1, 0, zone) : earliest;
+    const to = linked ? localInstant(linked.lastDay + 1, 0, zone) : earliest;
 
-    if (to <= earliest) return { from: earliest, to: Infinity };
-    return { from: Math.max(earliest, localInstant(days[0], 0, zone)), to };
+    if (!linked || to <= earliest) return { from: earliest, to: Infinity };
+    return { from: Math.max(earliest, localInstant(linked.firstDay, 0, zone)), to };
 }
 
 export class SeasonPeriod {

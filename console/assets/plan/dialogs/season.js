@@ -1,11 +1,13 @@
 // The form that plans a season, and keeps it flyable, with `plan_season`.
 
 import { BASE } from '../../board/early.js';
+import { airportMinimum } from '../../board/lines.js';
 import { button, make } from '../../board/page.js';
+import { duration } from '../../board/time.js';
 import { report } from '../messages.js';
 import { seasonFacts } from '../season-facts.js';
 import { FERRY_COST, LONGER_TIMEOUT, instant, quoted } from '../statements.js';
-import { field, fieldRow, textInput, tick } from './fields.js';
+import { field, fieldRow, selectInput, textInput, tick } from './fields.js';
 import { Form } from './form.js';
 import { SeasonPeriod, proposedPeriod, readEarliestStart } from './season-period.js';
 import { seasonPreview } from './season-preview.js';
@@ -21,6 +23,13 @@ const PLACEHOLDER_FLEET = `INSERT INTO airplanes (registration, aircraft_type)
 SELECT 'TBD-' || row_number() OVER (ORDER BY aircraft_type), aircraft_type
 FROM fleet_requirements, generate_series(1, coalesce(airplanes_needed, busy_at_peak))
 WHERE aircraft_type IS NOT NULL`;
+
+/** Selects the stations at which each aircraft type arrives. */
+const STATIONS = `SELECT DISTINCT coalesce(aircraft_type, ''), arrival_airport FROM legs
+    WHERE operating_carrier IS NULL AND service_type NOT IN ('U', 'V') ORDER BY 1`;
+
+/** The minimum ground times that the form offers, in minutes. */
+const MINIMUMS = [15, 20, 25, 30, 35, 40, 45, 60, 90, 120];
 
 /**
  * Creates the choices for `replan` and `ferry_cost`. `read` returns the selected arguments.
@@ -63,23 +72,64 @@ function placeholderOffer(board) {
 }
 
 /**
+ * Creates the offer of a minimum ground time for the fleets that have none, whether from an aircraft, a station or a
+ * rule. `read` takes the planned types, or none for all, and returns the statements that set the chosen minimum.
+ * @param {Board} board @param {(string|null)[][]} stations the rows of `STATIONS`
+ */
+function minimumOffer({ schedule, airplanes }, stations) {
+    const fleet = [...airplanes.values()];
+    const lacking = new Set(stations.map(([type]) => type ?? ''));
+    for (const [type, to] of stations)
+        if (airportMinimum(schedule, { type: type ?? '', to: to ?? '' })) lacking.delete(type ?? '');
+    for (const { type, minutes } of fleet) if (minutes) lacking.delete(type ?? '');
+
+    const choices = MINIMUMS.map(it => /** @type {const} */ ([String(it), duration(it)]));
+    const select = selectInput('minimum', [['', 'None'], ...choices], '');
+    const text = make('p');
+    const element = make(
+        'div',
+        { class: 'notice', hidden: '' },
+        text,
+        field('Set a minimum for these aircraft', select),
+    );
+
+    /** @param {string[]} planned */
+    const read = planned => {
+        const hasAircraft = (/** @type {string} */ type) => !fleet.length || fleet.some(it => (it.type ?? '') === type);
+        const types = [...lacking].filter(it => hasAircraft(it) && (!planned.length || planned.includes(it)));
+        const names = types.map(it => (it ? `type ${it}` : 'aircraft without a type')).join(', ');
+        text.textContent = `There is no minimum ground time for ${names}, so a turn can be as short as 0:00.`;
+        element.hidden = !types.length;
+
+        const sql = `UPDATE airplanes SET minimum_ground_time = '${select.value} minutes'
+WHERE coalesce(aircraft_type, '') IN (${types.map(quoted).join(', ')}) AND minimum_ground_time = '0'`;
+        return types.length && select.value ? [{ sql }] : [];
+    };
+    return { element, read };
+}
+
+/**
  * @param {Board} board
  * @param {Changes} changes
- * @param {import('../rules.js').Leg[]} legs the selected legs, by departure
  * @param {import('./series.js').Period|null} [linked]
  */
-export async function openSeason(board, changes, legs, linked) {
-    const earliest = await readEarliestStart(board).catch(error => {
+export async function openSeason(board, changes, linked) {
+    const facts = await Promise.all([readEarliestStart(board), board.remote.rows(STATIONS)]).catch(error => {
         report(board, 'error', `The schedule's period could not be loaded: ${error.message}`);
         return null;
     });
-    if (earliest === null || document.querySelector('dialog.planning[open]')) return;
+    if (facts === null || document.querySelector('dialog.planning[open]')) return;
 
-    openForm(board, changes, new SeasonPeriod(board, earliest, proposedPeriod(earliest, legs, linked)));
+    const [earliest, stations] = facts;
+    const period = new SeasonPeriod(board, earliest, proposedPeriod(earliest, linked));
+    openForm(board, changes, period, minimumOffer(board, stations));
 }
 
-/** @param {Board} board @param {Changes} changes @param {SeasonPeriod} period */
-function openForm(board, changes, period) {
+/**
+ * @param {Board} board @param {Changes} changes @param {SeasonPeriod} period
+ * @param {ReturnType<typeof minimumOffer>} minimum
+ */
+function openForm(board, changes, period, minimum) {
     const types = textInput('types', '', { class: 'code', placeholder: 'All', autofocus: '' });
     const options = optionFields(board);
     const placeholders = placeholderOffer(board);
@@ -110,6 +160,7 @@ function openForm(board, changes, period) {
         const statements = [
             LONGER_TIMEOUT,
             ...(placeholders.input.checked ? [{ sql: PLACEHOLDER_FLEET }] : []),
+            ...minimum.read(codes),
             ...(whole.input.checked ? [{ sql: 'CALL assign_open_rotations()' }] : []),
             { sql: `CALL plan_season(${callArguments.join(', ')})`, plans: { from: span.from, to: span.to } },
         ];
@@ -129,6 +180,7 @@ function openForm(board, changes, period) {
         ...period.notices,
         options.element,
         placeholders.element,
+        minimum.element,
         whole.label,
     ];
     new Form(board, changes, 'Plan season', fields, read, {

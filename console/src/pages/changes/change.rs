@@ -59,7 +59,7 @@ pub(super) async fn facts(
         p.facts {
             b { (change.by) } ", " (time::done(&change.at))
             @if !change.application.is_empty() { " via " (change.application) }
-            @if let Some(note) = &change.note { ": " q { (note) } }
+            @if let (_, Some(reason)) = change.title_and_reason() { ": " q { (reason) } }
             " " (undo_links(change))
         }
     }

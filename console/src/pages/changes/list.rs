@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::change::{undo_links, violations_link};
 use crate::changes::{CHANGES, ChangeRow, history, search};
 use crate::error::Result;
-use crate::format::{Address, grouped, or_blank, time};
+use crate::format::{Address, grouped, time};
 use crate::pages::common::{Reader, Times, layout, listing};
 use crate::pages::scenarios::review;
 use crate::sessions::{AuthenticatedRequest, array};
@@ -172,7 +172,7 @@ fn row(
             td { a href=(filter.address().with("by", &change.by)) { (change.by) } div.quiet { (change.application) } }
             td { a.whole href=(Address::of_change(&change.id, "")) { (description) } " " (undo_links(change)) }
             td.number { @if *legs > 0 { (grouped(*legs)) } }
-            td { (or_blank(&change.note)) }
+            td { (change.title_and_reason().1.unwrap_or_default()) }
             td.quiet { (violations_link(change, "Show")) }
         }
     }

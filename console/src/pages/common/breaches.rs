@@ -9,15 +9,11 @@ use crate::changes::{BreachChanges, BreachList, BreachSeries};
 use crate::format::{grouped, or_blank, time};
 use crate::sessions::AuthenticatedRequest;
 
-/// Renders the new and the ended breaches, or nothing if the database has no rules.
+/// Renders the new and the ended breaches, and the rules that were not checked.
 pub(crate) fn changes(changes: &BreachChanges) -> Markup {
-    let is_unchanged = changes.added.count + changes.ended.count == 0;
     html! {
         (list("new", "warned", &changes.added))
         (list("ended", "good", &changes.ended))
-        @if is_unchanged && !changes.checked.is_empty() {
-            p { "No new or ended breaches of these house rules: " (changes.checked.join(", ")) "." }
-        }
         @for rule in &changes.unchecked { (unchecked(rule)) }
     }
 }

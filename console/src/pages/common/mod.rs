@@ -23,5 +23,5 @@ pub(crate) use layout::named;
 pub(crate) use listing::{ROWS, SortColumn};
 pub(crate) use preview::{Submitted, type_mismatches};
 pub(crate) use reader::{Reader, accepts_html, wants_page};
-pub(crate) use times::Times;
+pub(crate) use times::{Times, axis_zone};
 pub(crate) use unassigned::{COUNT_UNASSIGNED, IS_SCHEDULE_OVER, PLAN_SEASON, plan_season_button};

@@ -4,8 +4,8 @@ use std::convert::Infallible;
 
 use axum::Form;
 use axum::extract::FromRequestParts;
-use axum::http::header;
 use axum::http::request::Parts;
+use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse as _, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -14,6 +14,9 @@ use crate::format::Address;
 use crate::sessions::{cookie, local_redirect};
 
 const COOKIE: &str = "rotabase_times";
+
+/// The cookie in which the board stores the time zone of its axis in local mode.
+const ZONE_COOKIE: &str = "rotabase_zone";
 
 /// The lifetime of the cookie in seconds.
 const LIFETIME: u32 = 365 * 24 * 60 * 60;
@@ -56,6 +59,11 @@ impl<S: Sync> FromRequestParts<S> for Times {
         let is_local = cookie(&parts.headers, COOKIE) == Some(Self::Local.value());
         Ok(if is_local { Self::Local } else { Self::Utc })
     }
+}
+
+/// Returns the time zone of the board's axis, if the user sees local times.
+pub(crate) fn axis_zone(headers: &HeaderMap) -> Option<&str> {
+    cookie(headers, ZONE_COOKIE).filter(|_| cookie(headers, COOKIE) == Some(Times::Local.value()))
 }
 
 /// The fields of [`Times::switch`].

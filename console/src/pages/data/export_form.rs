@@ -45,6 +45,7 @@ pub(super) fn render(request: &AuthenticatedRequest, headers: &HeaderMap) -> Mar
             }
             (publishing(&remembered_options(request, headers)))
             ul.downloads { (row("Full schedule", "schedule", ("ssim", "SSIM"))) }
+            p.quiet { "The full workbook lacks the closures. After importing it elsewhere, enter them again." }
             details #tables {
                 summary { "Timetable and single tables" }
                 ul.downloads { @for table in exported_tables() { (row(table.title, table.name, ("csv", "CSV"))) } }

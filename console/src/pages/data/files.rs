@@ -42,7 +42,7 @@ async fn body(request: &AuthenticatedRequest, host: &str, headers: &HeaderMap) -
     let port = or_blank(&port);
     let connection = format!("host={host} port={port} user={} dbname=rotabase", request.login.role);
     Ok(html! {
-        main.page.files {
+        main.page.files.administered[request.is_administrator()] {
             div.title { h1 { (TITLE) } }
             div.bar { (tabs(request, "")) }
             div.halves {
@@ -52,7 +52,7 @@ async fn body(request: &AuthenticatedRequest, host: &str, headers: &HeaderMap) -
                         p.quiet { "This node is a read replica. Import files on a node that accepts writes." }
                     } @else if may_load {
                         (import_form(request, !is_empty, may_start && request.scenario.is_none()))
-                        details hidden[request.scenario.is_some() || !request.is_administrator()] {
+                        details.psql hidden[request.scenario.is_some()] {
                             summary { "For very large files use psql" }
                             pre.plan { "psql \"" (connection) "\" -c \"\\copy schedule FROM 'schedule.ssim'\"" }
                         }
@@ -110,7 +110,7 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         span { "Date or period, if missing" }
                         input name="date" size="26" placeholder="e.g. 2027-01-11/2027-01-17" autocomplete="off" spellcheck="false";
                     }
-                    label data-for="ssim messages table complete partial baseline ask" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
+                    label data-answer { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
                     label data-for="messages" { span { "Sent on (for dates without a year)" } input type="date" name="sent_on"; }
                 }
                 (mode_question())

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use axum::extract::{Path, Query};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use maud::{Markup, html};
 use rotabase_queries::error::SqlState;
@@ -14,8 +14,12 @@ use super::next_step::next_step;
 use super::tables::{Column, Kind, TABLES, Table};
 use crate::error::{HttpError, Result, SqlResult};
 use crate::format::{Address, counted, encoded, or_blank, time};
-use crate::pages::common::{ROWS, Reader, SortColumn, key_field, layout, listing, named, saved};
-use crate::sessions::{AuthenticatedRequest, FromRow, Rights, Row, TextRow};
+use crate::pages::common::{
+    ROWS, Reader, SortColumn, axis_zone, key_field, layout, listing, named, saved,
+};
+use crate::sessions::{
+    AuthenticatedRequest, FromRow, Rights, Row, TextRow, bound, fetch, settings,
+};
 
 /// The maximum number of unregistered airports that are named. The button registers all of them.
 const UNREGISTERED_MAX: usize = 40;
@@ -82,6 +86,8 @@ struct View<'v> {
     request: &'v AuthenticatedRequest,
     table: &'static Table,
     asked: &'v PageParams,
+    /// The time zone of the rows and the forms, unless it is UTC.
+    zone: Option<&'v str>,
     rights: Rights,
     /// Whether the rows are rotations that the role may assign.
     may_assign: bool,
@@ -99,11 +105,12 @@ pub(super) async fn page(
     Reader(request): Reader,
     Path(name): Path<String>,
     Query(asked): Query<PageParams>,
+    headers: HeaderMap,
 ) -> Response {
     let Some(table) = Table::find(&name) else {
         return layout::answer(&request, "/data", "Data", html! {}, Err(no_table(&name))).await;
     };
-    let body = body(&request, table, &asked, None).await;
+    let body = body(&request, table, &asked, axis_zone(&headers), None).await;
     layout::answer(&request, "/data", table.title, html! {}, body).await
 }
 
@@ -138,17 +145,45 @@ pub(super) fn tabs(request: &AuthenticatedRequest, current: &str) -> Markup {
     }
 }
 
+/// Reads rows of [`Table::select`] with their times in `zone`, or else in UTC.
+async fn read(
+    request: &AuthenticatedRequest,
+    zone: Option<&str>,
+    sql: String,
+    parameters: &[&str],
+) -> Result<Vec<StoredRow>> {
+    let (mut settings, parameters) = (settings(), bound(parameters));
+    settings.extend(zone.map(|zone| ("timezone".to_owned(), zone.to_owned())));
+    let rows = request.work(settings, move |session| {
+        Box::pin(async move { fetch(session, &sql, &parameters).await })
+    });
+    Ok(rows.await?.value)
+}
+
+/// Returns `zone` if the table has times and the database knows the zone, which a browser has named.
+async fn usable_zone<'z>(
+    request: &AuthenticatedRequest,
+    table: &Table,
+    zone: Option<&'z str>,
+) -> Result<Option<&'z str>> {
+    const KNOWN: &str = "SELECT 1 FROM pg_timezone_names WHERE name = $1";
+    let Some(zone) = zone.filter(|_| table.has_times()) else { return Ok(None) };
+    Ok(request.finds(KNOWN, &[zone]).await?.then_some(zone))
+}
+
 async fn body(
     request: &AuthenticatedRequest,
     table: &'static Table,
     asked: &PageParams,
+    zone: Option<&str>,
     refused: Option<(&HttpError, &Fields)>,
 ) -> Result<Markup> {
+    let zone = usable_zone(request, table, zone).await?;
     let columns: Vec<SortColumn> =
-        table.columns.iter().map(|it| (it.name, it.title, it.name)).collect();
+        table.columns.iter().map(|it| (it.name, it.title_in(zone), it.name)).collect();
     let order = listing::order(&columns, &asked.sort, table.order);
     let sql = format!("{} ORDER BY {order} {}", table.select, listing::limit(asked.page));
-    let rows: Vec<StoredRow> = request.rows(&sql, &[asked.find.trim(), ""]).await?;
+    let rows = read(request, zone, sql, &[asked.find.trim(), ""]).await?;
 
     // Another user's change can delete the row of a rejected edit, or move it off this page.
     let (mut moved, mut deleted) = (None, None);
@@ -158,7 +193,7 @@ async fn body(
         && !asked.edit.is_empty()
         && !is_listed(&asked.edit)
     {
-        moved = request.first::<StoredRow>(table.select, &["", asked.edit.as_str()]).await?;
+        moved = read(request, zone, table.select.to_owned(), &["", &asked.edit]).await?.pop();
         deleted = moved.is_none().then(|| with_key_columns(table, &asked.edit, fields));
     }
 
@@ -175,6 +210,7 @@ async fn body(
         request,
         table,
         asked,
+        zone,
         rights,
         may_assign,
         new_type,
@@ -201,7 +237,7 @@ async fn body(
     };
     Ok(html! {
         main.page {
-            (layout::title(table.title, "", &html! {}))
+            (layout::title(table.title, &zone.map(|it| format!("Times are in {it}")).unwrap_or_default(), &html! {}))
             div.bar {
                 (tabs(request, table.name))
                 form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="Find" aria-label="Find"; }
@@ -335,6 +371,11 @@ impl View<'_> {
         }
     }
 
+    /// Renders the key of a form and the time zone of its times.
+    fn hidden_fields(&self) -> Markup {
+        html! { (key_field(self.request)) @if let Some(zone) = self.zone { input type="hidden" name="zone" value=(zone); } }
+    }
+
     /// Renders the form row for an insert.
     fn new_row(&self) -> Markup {
         html! {
@@ -349,7 +390,7 @@ impl View<'_> {
                     @if self.table.name == "airplane_rotations" {
                         form #new action=(self.request.link(ASSIGNMENT_PREVIEW)) { button.main type="submit" name="do" value="insert" { "Add…" } }
                     } @else {
-                        form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } (key_field(self.request)) }
+                        form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } (self.hidden_fields()) }
                     }
                 }
             }
@@ -361,7 +402,7 @@ impl View<'_> {
         let title =
             (column.kind == Kind::Minutes).then_some("Hours and minutes (0:45), or minutes (45)");
         html! {
-            input name=(column.name) value=(value) form=(form) placeholder=(column.example) aria-label=(column.title) title=[title]
+            input name=(column.name) value=(value) form=(form) placeholder=(column.example) aria-label=(column.title_in(self.zone)) title=[title]
                 list=[list] required[matches!(column.kind, Kind::Key | Kind::Time)] spellcheck="false" autocomplete="off" autofocus[form == "edit"];
         }
     }
@@ -402,6 +443,7 @@ impl View<'_> {
                     td.number[column.kind == Kind::Number].tight[column.kind == Kind::Instant] {
                         @if is_edited && matches!(column.kind, Kind::Text | Kind::Minutes | Kind::Time) {
                             (self.edited_field(column, &value))
+                            @if column.kind == Kind::Time && self.zone.is_some() { input type="hidden" name={ "stored_" (column.name) } value=[cell] form="edit"; }
                         }
                         @else if at == 0 && rights.update { a.whole href=(edit) { b { (named(&value)) } } }
                         @else if column.kind == Kind::Derived && cell.is_none() { span.badge.warned { "unassigned" } }
@@ -411,7 +453,7 @@ impl View<'_> {
                 td.links {
                     @if is_edited {
                         form #edit method="post" {
-                            (hidden) (key_field(request))
+                            (hidden) (self.hidden_fields())
                             button.main type="submit" name="do" value="update" { "Save" } " "
                             a.button href=(asked.address(request, table)) { "Close" }
                         }
@@ -444,7 +486,10 @@ fn board_at(request: &AuthenticatedRequest, registration: &str, at: &str) -> Add
 fn shown(column: &Column, value: &str, is_edited: bool) -> String {
     match column.kind {
         Kind::Minutes => time::interval(value),
-        Kind::Time if is_edited => value.strip_suffix(":00+00").unwrap_or(value).to_owned(),
+        Kind::Time if is_edited => {
+            let local = value.rsplit_once(['+', '-']).and_then(|it| it.0.strip_suffix(":00"));
+            local.unwrap_or(value).to_owned()
+        }
         Kind::Instant | Kind::Time if !value.is_empty() => {
             format!("{} {}", time::day(value), time::clock(value))
         }
@@ -460,6 +505,7 @@ pub(super) async fn rejected(
     fields: &Fields,
     refusal: &HttpError,
 ) -> Response {
-    let body = body(request, table, asked, Some((refusal, fields))).await;
+    let zone = fields.get("zone").map(String::as_str);
+    let body = body(request, table, asked, zone, Some((refusal, fields))).await;
     layout::rejection(request, "/data", table.title, refusal, body).await
 }

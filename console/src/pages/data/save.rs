@@ -44,7 +44,10 @@ async fn statement(
     fields: &Fields,
 ) -> Result<(&'static str, Vec<Option<String>>)> {
     let text = |name: &str| fields.get(name).map_or("", String::as_str);
-    let value = |column: &Column| given(column.kind, text(column.name));
+    let value = |column: &Column| {
+        let value = given(column.kind, text(column.name))?;
+        Ok(value.map(|it| if column.kind == Kind::Time { zoned(it, column, fields) } else { it }))
+    };
     let seen = bound(&[text("key"), text("revision")]);
     Ok(match text("do") {
         "insert" => (table.insert, table.fields().map(value).collect::<SqlResult<_>>()?),
@@ -61,6 +64,22 @@ async fn statement(
         }
         other => return Err(HttpError::malformed(format!("unknown row action \"{other}\""))),
     })
+}
+
+/// Adds the form's time zone to a time that has none of its own. A request without the field `zone` means UTC.
+fn zoned(time: String, column: &Column, fields: &Fields) -> String {
+    let Some(zone) = fields.get("zone").filter(|it| !it.is_empty()) else { return time };
+
+    // An unedited time keeps its offset, because an hour repeats when the clocks go back.
+    let field = |prefix: &str| fields.get(&format!("{prefix}_{}", column.name));
+    if let Some(stored) = field("stored").filter(|_| field("initial") == Some(&time)) {
+        return stored.clone();
+    }
+
+    let clock = time.get(11..).unwrap_or_default().to_lowercase();
+    let clock = clock.trim_end_matches("am").trim_end_matches("pm");
+    let has_zone = clock.contains(|it: char| it.is_alphabetic() || it == '+' || it == '-');
+    if has_zone || time.ends_with("infinity") { time } else { format!("{time} {zone}") }
 }
 
 /// Returns whether every field of an edit has the value that its form first showed, in any notation.

@@ -24,7 +24,7 @@ pub(super) enum Kind {
     Text,
     /// An interval. A number without a unit means minutes.
     Minutes,
-    /// A timestamp that the user enters in UTC.
+    /// A timestamp that the user enters in the time zone of the page.
     Time,
     /// A read-only timestamp. Like `Number`, it is maintained by the database.
     Instant,
@@ -69,6 +69,13 @@ const fn column(
     Column { name, title, kind, example }
 }
 
+impl Column {
+    /// Returns the heading on a page whose times are in `zone`, or else in UTC.
+    pub(super) fn title_in(&self, zone: Option<&str>) -> &'static str {
+        self.title.strip_suffix(" (UTC)").filter(|_| zone.is_some()).unwrap_or(self.title)
+    }
+}
+
 impl Table {
     pub(super) fn find(name: &str) -> Option<&'static Self> {
         TABLES.iter().find(|table| table.name == name)
@@ -77,6 +84,10 @@ impl Table {
     /// Returns the columns that the user enters on insert.
     pub(super) fn fields(&self) -> impl Iterator<Item = &'static Column> {
         self.columns.iter().filter(|column| column.kind.is_entered())
+    }
+
+    pub(super) fn has_times(&self) -> bool {
+        self.columns.iter().any(|column| matches!(column.kind, Kind::Time | Kind::Instant))
     }
 
     /// Returns the columns that the user can update.
@@ -243,7 +254,7 @@ fn checked_time(text: &str) -> SqlResult<&str> {
         return Ok(text);
     }
     Err(error!(INVALID_DATETIME_FORMAT, "\"{text}\" is not a valid date and time")
-        .with_hint("Enter a time in UTC, such as 2027-04-05 22:00."))
+        .with_hint("Enter a time such as 2027-04-05 22:00."))
 }
 
 #[cfg(test)]

@@ -67,7 +67,7 @@ async fn body(request: &AuthenticatedRequest, message: Markup) -> Result<Markup>
                 form.box.account method="post" action=(request.link(PATH)) {
                     input hidden autocomplete="username" value=(role);
                     @if has_password { label { "Current password" input name="current" type="password" required autofocus autocomplete="current-password"; } }
-                    @else { p { "You have no password yet. Once you set one, psql and the link printed at startup also ask for it." } }
+                    @else { p { "You have no password yet. Once you set one, every login asks for it, even through the link printed at startup." } }
                     @for (name, label) in [("new", "New password"), ("repeated", "Repeat the new password")] {
                         label { (label) input name=(name) type="password" required minlength=(PASSWORD_LENGTH_MIN) autocomplete="new-password"; }
                     }

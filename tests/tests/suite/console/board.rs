@@ -281,14 +281,15 @@ fn printed_week_lists_stations_and_times() {
     let week = print("", &["D-RBCA 320 701 FRA 04:00 05:00 MUC", "703 HAM 18:00 01:00 FRA +1"]);
     assert_eq!(week.matches(" 11:00 ").count(), 60, "a divided row loses no leg");
     browser.press("Local time");
-    print(
+    let station = print(
         "fra",
         &[
-            "from FRA 05:00 RB701 MUC D-RBCA",
-            "at FRA 16:10 RB702 MUC D-RBCA › 19:00 RB703 FRA ex HAM",
-            "02:00 RB703 HAM D-RBCA › 09:00 RB704 MUC 7:00 NS",
+            "D-RBCA 05:00 RB701 MUC",
+            "D-RBCA RB702 MUC 16:10 ex HAM 19:00 RB703 FRA",
+            "D-RBCA RB703 HAM 02:00 7:00 NS 09:00 RB704 MUC",
         ],
     );
+    assert_eq!(station.matches("RB704").count(), 1, "a turn has one line");
 }
 
 #[test]

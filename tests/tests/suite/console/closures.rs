@@ -4,7 +4,7 @@ use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::files::in_repository;
 
 use super::forms::{Page, shuttle};
-use super::{Client, asked};
+use super::{Client, asked, enter, open_page};
 
 const PATH: &str = "/data/closures";
 
@@ -61,6 +61,30 @@ fn an_administrator_edits_closures_and_all_users_see_them_with_their_breaches() 
     let path = "/scenario:x/data/closures";
     admin.submit_form(path, &admin.open(path).submission("Add", "airport=LCY").1).shows(&["Saved"]);
     assert_eq!(asked(&server, ROWS), "LCY||||");
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_browser_asks_before_it_bans_the_whole_fleet() {
+    let (server, _) = shuttle();
+    let browser = enter(&server);
+    open_page(&server, &browser, PATH);
+    browser.fill("[name=airport]", "muc");
+    browser.press("Add");
+    browser.wait_for_text("bans the whole fleet from MUC. It affects 28 legs.");
+    assert_eq!(asked(&server, "SELECT to_regclass('planning_closures')"), "");
+    browser.press("Ban all aircraft");
+    browser.wait_for_text("Ban of all aircraft");
+
+    browser.fill("[name=airport]", "FRA");
+    browser.fill("[name=aircraft_type]", "359");
+    browser.press("Add");
+    browser.wait_for_text("Ban of type 359");
+}
+
+#[test]
+fn the_export_form_states_that_the_workbook_lacks_the_closures() {
+    shuttle().1.open("/data").shows(&["The full workbook lacks the closures."]);
 }
 
 #[test]

@@ -33,6 +33,7 @@ fn open_ended(departure: u32) -> String {
 
 fn set_horizon(browser: &Browser) {
     browser.wait_for_text("under \"Horizon\"");
+    browser.wait("document.querySelector('[name=horizon]').checkVisibility()");
     browser.run(
         "const field = document.querySelector('[name=horizon]');
         field.value = '2026-11-29';

@@ -5,8 +5,10 @@ mod board;
 mod by_hand;
 mod closures;
 mod cluster;
+mod clutter;
 mod complete_sheets;
 mod concurrent_users;
+mod defaults;
 mod editing;
 mod empty_to_export;
 mod figures;
@@ -124,10 +126,17 @@ fn key(server: &Server) -> String {
     address.split_once("key=").expect("a key").1.to_owned()
 }
 
-/// Starts a browser and logs in through the URL that the server printed.
-fn enter(server: &Server) -> Browser {
+/// Starts a browser on the login page. Its user has chosen UTC, in which the tests state their times.
+fn at_login(server: &Server) -> Browser {
     let browser = Browser::start();
     browser.open(&server.console().0);
+    browser.run("document.cookie = 'rotabase_times=utc; Path=/'");
+    browser
+}
+
+/// Starts a browser and logs in through the URL that the server printed.
+fn enter(server: &Server) -> Browser {
+    let browser = at_login(server);
     browser.press("Continue as rotabase");
     browser.wait("document.querySelector('nav')");
     browser
@@ -135,8 +144,7 @@ fn enter(server: &Server) -> Browser {
 
 /// Starts a browser and logs in as `user`. The password may be empty if the server trusts the role locally.
 fn enter_as(server: &Server, user: &str, password: &str) -> Browser {
-    let browser = Browser::start();
-    browser.open(&server.console().0);
+    let browser = at_login(server);
     log_in(&browser, user, password);
     browser.wait("document.querySelector('nav')");
     browser

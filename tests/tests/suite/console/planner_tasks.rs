@@ -158,6 +158,7 @@ pub(super) fn swap_airplanes(server: &Server, browser: &Browser) {
     browser.click_at(second);
     browser.release(key::CONTROL);
     browser.keys("x");
+    super::editing::enter_values(browser, &[("until", "")]);
     super::previews::preview(browser, "legs change aircraft");
     browser.chord(&[], key::ENTER);
     said(browser, "· saved");

@@ -164,6 +164,7 @@ fn swap_previews_the_legs_of_later_rotations() {
     look(&server, &browser, &format!("from=2026-11-03T00:00&filter=type:320&leg={one}&leg={two}"));
     browser.wait(&format!("{BOARD}.picked.size === 2"));
     browser.press("Swap aircraft");
+    super::editing::enter_values(&browser, &[("until", "")]);
     let [legs, ..] = save_as_previewed(&server, &browser, "legs change aircraft");
     let written = asked(&server, "SELECT legs FROM changes ORDER BY changed_at DESC LIMIT 1");
     assert!(

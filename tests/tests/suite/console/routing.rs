@@ -216,7 +216,7 @@ fn planning_a_period_above_the_limit_of_a_repair_is_one_change() {
 
 #[test]
 #[ignore = "slow"]
-fn selected_legs_are_planned_on_local_days() {
+fn plan_season_ignores_the_selection_and_reads_linked_days_in_local_time() {
     let (server, browser) = board_with(
         "UPDATE airports SET time_zone = 'Europe/Berlin';
          UPDATE legs SET rotation_id = NULL WHERE flight_number IN (3, 4);",
@@ -224,8 +224,11 @@ fn selected_legs_are_planned_on_local_days() {
     browser.press("Local time");
     select(&server, &browser, 3);
     browser.press("Plan season");
-    let end = browser.wait("document.querySelector('dialog[open] [name=end]')?.value");
-    assert_eq!(end, "2026-11-03 00:00");
+    let end = "document.querySelector('dialog[open] [name=end]')";
+    browser.wait(&format!("{end}?.value === ''"));
+
+    look(&server, &browser, &format!("{VIEW}&do=season&period=2026-11-02/2026-11-02"));
+    assert_eq!(browser.wait(&format!("{end}?.value")), "2026-11-03 00:00");
 }
 
 #[test]

@@ -350,6 +350,8 @@ fn an_edit_extends_a_series_and_a_swap_ends_on_its_last_day() {
         &format!("{VIEW}&leg={}&leg={}", first_leg(&server, 100), first_leg(&server, 200)),
     );
     browser.press("Swap aircraft");
+    preview(&browser, "4 legs change aircraft (D-AAAA ↔ D-BBBB)");
+    enter_values(&browser, &[("until", "")]);
     preview(&browser, "56 legs change aircraft (D-AAAA ↔ D-BBBB)");
     enter_values(&browser, &[("until", "2026-11-04")]);
     assert_eq!(save_as_previewed(&server, &browser, "12 legs change aircraft"), [12, 0, 0]);

@@ -68,7 +68,8 @@ type Airplane = (String, Option<String>);
 
 pub(crate) async fn show(Reader(request): Reader, Query(asked): Query<PageParams>) -> Response {
     let body = body(&request, &asked, None).await;
-    layout::answer(&request, "/data", TITLE, html! {}, body).await
+    layout::answer(&request, "/data", TITLE, layout::script(&request, "pages/closures.js"), body)
+        .await
 }
 
 pub(crate) async fn submit(Reader(request): Reader, Form(fields): Form<Fields>) -> Response {
@@ -161,7 +162,10 @@ impl Table<'_> {
         types.dedup();
         html! {
             @if !self.closures.is_editable {
-                p.notice { "The view planning_closures was written in SQL, so this page only shows it. To edit closures here, run DROP VIEW planning_closures CASCADE, which also drops its house rules." }
+                p.notice {
+                    "The view planning_closures was written in SQL, so this page only shows it."
+                    @if self.request.is_administrator() { " To edit closures here, run DROP VIEW planning_closures CASCADE, which also drops its house rules." }
+                }
             }
             (listing::frame(TITLE, &table))
             @if rows.is_empty() { p.empty { "No closures yet." } }

@@ -35,7 +35,7 @@ pub(super) fn render(report: &Report, is_unreadable: bool) -> Markup {
                     @if let Some(name) = &sheet.name { (table_choice(sheet, name)) }
                     @if let Ok(table) = sheet.table { (column_choices(report, sheet, table)) }
                 }
-                details {
+                details.psql {
                     summary { "Layout for psql" }
                     p.quiet { "With this option, " code { "\\copy schedule" } " reads the same columns in the same way." }
                     pre.plan.layout { (Answer::Layout(Box::new(report.layout.clone()))) }

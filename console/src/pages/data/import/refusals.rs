@@ -27,6 +27,7 @@ pub(super) fn render(refusal: &HttpError, format: Option<Format>) -> Markup {
     };
     html! {
         (layout::sql_error(&with_location(error)))
+        @if refusal.error.remedy() == Some(Remedy::SetHorizon) { p { button type="button" data-parameter="horizon" { "Enter the horizon" } } }
         @if let Some(detail) = folded { details { summary { "Details of all rejected rows" } pre.plan { (detail) } } }
     }
 }
