@@ -48,15 +48,14 @@ fn a_breakdown_shows_the_spare_and_suggests_its_type() {
 #[ignore = "slow"]
 fn a_swap_ends_on_the_first_day_on_which_both_aircraft_end_at_one_station() {
     // D-BBBB flies four hours after D-AAAA, but spends the first night at MUC.
-    let (server, browser) = board_after(
-        "INSERT INTO rotations (name) VALUES ('Late');
+    let late = "INSERT INTO rotations (name) VALUES ('Late');
         INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Late');
         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport,
                 arrival_airport, departure_time, arrival_time)
             SELECT (SELECT id FROM rotations WHERE name = 'Late'), carrier, flight_number + 100, day_of_origin,
                 departure_airport, arrival_airport, departure_time + '4 hours', arrival_time + '4 hours'
-            FROM legs WHERE departure_time NOT BETWEEN '2026-11-02 07:00Z' AND '2026-11-03 07:00Z'",
-    );
+            FROM legs WHERE departure_time NOT BETWEEN '2026-11-02 07:00Z' AND '2026-11-03 07:00Z'";
+    let (server, browser) = board_after(late);
     let open = || {
         let [one, two] = [100, 200].map(|it| first_leg(&server, it));
         look(&server, &browser, &format!("{VIEW}&leg={one}&leg={two}"));
