@@ -383,6 +383,10 @@ const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::NewKeysUnlocked, 1),
     (Bug::LockingQueriesLag, 2),
     (Bug::WritesInFlightSkipped, 4),
+    (Bug::EarlierLeadersKeysIgnored, 1),
+    (Bug::PreparedKeysIgnored, 5),
+    (Bug::EvictedKeysIgnored, 16),
+    (Bug::KeyFenceIgnored, 2),
 ];
 
 /// Returns whether some seed detects a planted bug. That seed must pass without the bug.
