@@ -134,7 +134,7 @@ mod tests {
         let mut keys = leadership();
         keys.remember(&[0, 1], 5);
         keys.note_applied(LogIndex(21), 6);
-        keys.remember(&Vec::from_iter((1..).take(KEYS_MAX.get())), 6);
+        keys.remember(&(1..).take(KEYS_MAX.get()).collect::<Vec<_>>(), 6);
 
         assert_eq!([keys.order.len(), keys.last_entries.len()], [KEYS_MAX.get(); 2]);
         assert!(!keys.are_unused_after(&[0], LogIndex(20)));

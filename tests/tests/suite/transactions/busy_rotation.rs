@@ -77,7 +77,7 @@ impl<'s> Rotation<'s> {
             let (writer, last) = (TestClient::to(node).await, script.pop().unwrap());
             writer.run("SET rotabase.consistency = strong; SET application_name = writer").await;
             writer.run("SELECT count(*) FROM legs").await;
-            writer.run_all(&Vec::from_iter(script.iter().map(String::as_str))).await;
+            writer.run_all(&script.iter().map(String::as_str).collect::<Vec<_>>()).await;
             writers.push((writer, last));
         }
 
@@ -180,7 +180,7 @@ async fn an_update_of_a_changed_or_locked_leg_is_recomputed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_update_does_not_overlap_the_former_times_of_its_own_leg() {
     let shift = |by: &str, legs: &[usize]| {
-        let ids = Vec::from_iter(legs.iter().map(|it| format!("'{}'", uuid(1000 + it))));
+        let ids: Vec<_> = legs.iter().map(|it| format!("'{}'", uuid(1000 + it))).collect();
         format!(
             "UPDATE legs SET departure_time = departure_time + '{by}', arrival_time = arrival_time + '{by}'
              WHERE id IN ({})",
