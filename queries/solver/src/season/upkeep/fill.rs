@@ -56,7 +56,7 @@ fn best_plan<'d>(
     stopped: &dyn Fn() -> bool,
 ) -> Option<Draft<'d>> {
     let slots = current.reachable_slots(stopped)?;
-    let moved = current.rules.and_then(|rules| move_checks(&slots, rules));
+    let moved = current.rules.and_then(|rules| move_checks(&slots, current.flights, rules));
     let first = plan(current.clone(), slots, steps_max, stopped)?;
     let Some(moved) = moved else { return Some(first) };
 
