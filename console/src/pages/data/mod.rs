@@ -9,6 +9,7 @@ mod export_cookies;
 mod export_form;
 mod files;
 mod import;
+mod local_times;
 mod marks;
 mod missing_airports;
 mod next_step;

@@ -8,9 +8,9 @@ use maud::html;
 
 use super::rows::{Fields, PageParams, UNREGISTERED_DIGEST, no_table, rejected};
 use super::tables::{Column, Kind, Table, given};
-use super::{missing_airports, time_zones};
+use super::{local_times, missing_airports, time_zones};
 use crate::changes::{Action, Confirmation, Outcome, Precondition};
-use crate::error::{HttpError, Result, SqlResult};
+use crate::error::{HttpError, Result};
 use crate::format::Address;
 use crate::pages::common::{KEY_FIELD, Reader, layout};
 use crate::sessions::{AuthenticatedRequest, bound, settings};
@@ -44,15 +44,11 @@ async fn statement(
     fields: &Fields,
 ) -> Result<(&'static str, Vec<Option<String>>)> {
     let text = |name: &str| fields.get(name).map_or("", String::as_str);
-    let value = |column: &Column| {
-        let value = given(column.kind, text(column.name))?;
-        Ok(value.map(|it| if column.kind == Kind::Time { zoned(it, column, fields) } else { it }))
-    };
     let seen = bound(&[text("key"), text("revision")]);
     Ok(match text("do") {
-        "insert" => (table.insert, table.fields().map(value).collect::<SqlResult<_>>()?),
+        "insert" => (table.insert, values(request, table.fields().collect(), fields).await?),
         "update" => {
-            let changed = table.changing().map(value).collect::<SqlResult<Vec<_>>>()?;
+            let changed = values(request, table.changing().collect(), fields).await?;
             (table.update, [seen, changed].concat())
         }
         "delete" => (table.delete, seen),
@@ -66,20 +62,16 @@ async fn statement(
     })
 }
 
-/// Adds the form's time zone to a time that has none of its own. A request without the field `zone` means UTC.
-fn zoned(time: String, column: &Column, fields: &Fields) -> String {
-    let Some(zone) = fields.get("zone").filter(|it| !it.is_empty()) else { return time };
-
-    // An unedited time keeps its offset, because an hour repeats when the clocks go back.
-    let field = |prefix: &str| fields.get(&format!("{prefix}_{}", column.name));
-    if let Some(stored) = field("stored").filter(|_| field("initial") == Some(&time)) {
-        return stored.clone();
+async fn values(
+    request: &AuthenticatedRequest,
+    columns: Vec<&Column>,
+    fields: &Fields,
+) -> Result<Vec<Option<String>>> {
+    let mut values = Vec::with_capacity(columns.len());
+    for column in columns {
+        values.push(local_times::entered(request, column, fields).await?);
     }
-
-    let clock = time.get(11..).unwrap_or_default().to_lowercase();
-    let clock = clock.trim_end_matches("am").trim_end_matches("pm");
-    let has_zone = clock.contains(|it: char| it.is_alphabetic() || it == '+' || it == '-');
-    if has_zone || time.ends_with("infinity") { time } else { format!("{time} {zone}") }
+    Ok(values)
 }
 
 /// Returns whether every field of an edit has the value that its form first showed, in any notation.
