@@ -19,11 +19,11 @@ import { breachesOf, changesOf, factsOf, warningsOf } from './preview.js';
 /**
  * `save` is the label of the button. A change cannot be confirmed before its preview is shown if it is destructive, or
  * if the server chooses its legs and aircraft (`isComputed`).
- * `details` replaces the tables of changed legs, and with `hasOwnWarnings` also the new violations and breaches.
+ * `hints` follow the summary at once. `details` replaces the tables of changed legs, and with `hasOwnWarnings` also the new violations and breaches.
  * `refusals` replaces the messages of errors, by SQLSTATE. `remedies`
  * returns controls that help after an error. A long change also needs its preview first. It shows its progress while it is
  * saved, and can be cancelled until it commits.
- * @typedef {{ save?: string, isDestructive?: boolean, isLong?: boolean,
+ * @typedef {{ save?: string, isDestructive?: boolean, isLong?: boolean, hints?: (answer: Answer) => Node[],
  *    details?: (effects: Effects, answer: Answer, reversed: import('./kept.js').ReversedLeg[]) => Node[],
  *    hasOwnWarnings?: boolean, isComputed?: boolean, refusals?: Record<string, string>, remedies?: (error: ApiError) => Node[] }} Options
  */
@@ -223,7 +223,8 @@ export class Form {
             if (limit) details.push(make('p', { class: 'quiet' }, limit));
             const findings = this.options.hasOwnWarnings ? [] : [...warningsOf(effects), ...breachesOf(answer)];
             const facts = [...reversed.facts, ...(change.facts?.(effects, answer) ?? effects.facts)];
-            this.#show('', factsOf({ facts }), [...reversed.details, ...warnings, ...findings, ...details], drawn);
+            const hints = this.options.hints?.(answer) ?? [];
+            this.#show('', factsOf({ facts }), [...hints, ...reversed.details, ...warnings, ...findings, ...details], drawn);
             // The user must see cancellations, new breaches and unchecked rules before confirming them.
             const mayBreach = answer.breaches?.added.count || answer.breaches?.unchecked.length;
             const needsReview = change.warning || counts.legs.cancelled || mayBreach || reversed.facts.length;

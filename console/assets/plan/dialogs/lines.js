@@ -244,7 +244,7 @@ export function openSwap(board, changes, legs) {
         field(
             'Last day (optional)',
             until,
-            `The aircraft return to their own legs after the flights that start on this ${look.isLocal ? 'local' : 'UTC'} date. Clear it to swap all later legs.`,
+            `The aircraft return to their own legs after the flights that start on this ${look.isLocal ? 'local' : 'UTC'} date. Without one, all later legs are swapped. The first day on which both end at one station is proposed, if there is one.`,
         ),
     ];
     return new Form(board, changes, 'Swap aircraft', fields, async () => {

@@ -86,30 +86,32 @@ function unreachableText({ registration, to, due, is_check }) {
 }
 
 /**
+ * Suggests the options of the form that may leave fewer legs unassigned.
+ * @param {Answer} answer
+ * @param {boolean} hasMoreTypes whether the form can include a further aircraft type
+ */
+export function repairHints({ notices }, hasMoreTypes) {
+    const outcome = outcomesOf(notices, 'repair').find(it => it.opened.count);
+    if (!outcome) return [];
+
+    const hints = [];
+    if (hasMoreTypes) hints.push('Aircraft of another type may fly the unassigned legs. Select it above.');
+    if (outcome.can_raise_max_delay) hints.push('A longer delay may leave fewer legs unassigned.');
+    return hints.map(text => make('p', { class: 'hint' }, text));
+}
+
+/**
  * Lists the lost flights of a repair, then its ferry flights, delays and changes of aircraft.
  * @param {Board} board
  * @param {Effects} effects
  * @param {Answer} answer
  * @param {(flight: FerryFlight) => void} addFerry called when the planner chooses a needed ferry flight
- * @param {boolean} hasMoreTypes whether the form can include a further aircraft type
  */
-export function repairPreview(board, effects, { notices }, addFerry, hasMoreTypes) {
+export function repairPreview(board, effects, { notices }, addFerry) {
     const flown = effects.legs.filter(it => !it.loss);
     return outcomesOf(notices, 'repair').flatMap(outcome => {
-        const { moved, opened, delayed, delay_minutes, ferry_flights, unreachable, remaining } = outcome;
+        const { moved, delayed, delay_minutes, ferry_flights, unreachable, remaining } = outcome;
         return [
-            ...(opened.count && hasMoreTypes
-                ? [
-                      make(
-                          'p',
-                          { class: 'hint' },
-                          'Aircraft of another type may fly the unassigned legs. Select it above.',
-                      ),
-                  ]
-                : []),
-            ...(opened.count && outcome.can_raise_max_delay
-                ? [make('p', { class: 'hint' }, 'A longer delay may leave fewer legs unassigned.')]
-                : []),
             ...lossesOf(board, effects),
             ...idleOf(outcome.idle_airplanes),
             ...linesOf(unreachable, unreachableText).map(text => make('p', { class: 'notice' }, text)),

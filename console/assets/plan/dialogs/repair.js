@@ -10,7 +10,7 @@ import { openFerry } from './ferry.js';
 import { field, fieldRow, selectInput, tick } from './fields.js';
 import { Form } from './form.js';
 import { newPeriod, periodFields } from './period.js';
-import { repairPreview } from './repair-preview.js';
+import { repairHints, repairPreview } from './repair-preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Changes} Changes */
@@ -170,7 +170,8 @@ export function openOutOfService(board, changes, leg, context) {
         },
         {
             isComputed: true,
-            details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd, hasMoreTypes),
+            hints: answer => repairHints(answer, hasMoreTypes),
+            details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd),
         },
     );
     showSpares(board);
