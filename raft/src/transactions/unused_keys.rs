@@ -13,7 +13,7 @@
 //! remembers its keys. The outcome of a two-phase commit has no events, so later writes need a snapshot that covers it.
 
 use rotabase_engine::domain::Domain;
-use rotabase_engine::entry::Metadata;
+use rotabase_engine::entry::{Metadata, idempotency_key_hash};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 
 use super::key_locks::KeyLocks;
@@ -67,14 +67,17 @@ impl<D: Domain> Node<D> {
         }
         self.note_key_locks(&keys.fences);
 
-        let has_key = metadata.idempotency_key.is_some();
+        let key = metadata.idempotency_key.as_ref();
+        let hash = key.map(|key| idempotency_key_hash(&metadata.user, key));
+        assert!(hash.is_none_or(|it| keys.keys.contains(&it)), "the leader checks the stored key");
+
         let mut statement = self.statement(requests, read_values, metadata);
         statement.keys = Some(Box::new(keys));
         let outcome = self.execute_statement(statement, limits, nowait).await?;
 
         // Only events carry the key into the log.
         Ok(outcome.map(|outcome| {
-            let stored_key = has_key && outcome.emitted.iter().any(|events| *events > 0);
+            let stored_key = hash.is_some() && outcome.emitted.iter().any(|events| *events > 0);
             Outcome { stored_key, ..outcome }
         }))
     }

@@ -1,15 +1,15 @@
 //! Tracks the leg ids that are committed but not yet applied to the projections.
 //!
-//! A write that supplies leg ids must check them against every committed leg. If each such write waited for the
-//! projections, they would apply tiny batches, which costs several times more per event. The check instead reads the
-//! few unapplied log entries from the feed's cache. Writes with generated ids do no work for this.
+//! On a single node with several shards, a write that supplies leg ids must check them against every committed leg. If each
+//! such write waited for the projections, they would apply tiny batches, which costs several times more per event. The check
+//! instead reads the few unapplied log entries from the feed's cache. Writes with generated ids do no work for this.
 
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
-use rotabase_engine::schedule::{Event, Schedule};
+use rotabase_engine::schedule::Schedule;
 use rotabase_queries::projection::{NewLegIds, Projections};
 use rotabase_raft::Node;
 use rustc_hash::FxHashMap;
@@ -105,8 +105,8 @@ impl AddedIds {
             let Ok(event) = Schedule::decode_event(stored.kind, stored.payload) else {
                 return false;
             };
-            if let Event::LegAdded(leg) | Event::OpenLegScheduled(leg) = event {
-                self.entries.insert((leg.id.0.as_u128(), committed.shard), committed.index);
+            if let Some(id) = Schedule::added_key(&event) {
+                self.entries.insert((id, committed.shard), committed.index);
             }
         }
         true
