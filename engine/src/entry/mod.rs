@@ -102,7 +102,7 @@ pub struct Metadata {
     pub idempotency_key: Option<String>,
 }
 
-/// Returns the 128-bit FNV-1a hash that stands for a user's idempotency key. All nodes of a cluster must compute the same
+/// Returns the 128-bit FNV-1a hash of a user's idempotency key. All nodes of a cluster must compute the same
 /// value.
 pub fn idempotency_key_hash(user: &str, key: &str) -> u128 {
     const BASIS: u128 = 0x6c62_272e_07bb_0142_62b8_2175_6295_c58d;

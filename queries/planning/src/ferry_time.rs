@@ -33,7 +33,7 @@ pub static FUNCTIONS: FunctionTable =
 
 static SETS: &[SetFunction] = &[rows(16915, NAME, ARGUMENTS, COLUMNS, |_, _| only_in_from()).lax()];
 
-/// Returns the relation that implements `function`, if that is `ferry_time`. An empty aircraft type stands for null.
+/// Returns the relation that implements `function`, if that is `ferry_time`. An empty aircraft type means null.
 pub fn relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
     static RELATION: LazyLock<Arc<dyn Relation>> =
         LazyLock::new(|| FunctionRelation::of(NAME, ARGUMENTS, COLUMNS, read));

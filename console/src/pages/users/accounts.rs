@@ -185,7 +185,7 @@ pub(super) async fn apply(
 
 /// If the user is an administrator, passes the user's views to a new role with a Viewer's privileges and no login.
 ///
-/// A view keeps its grants and runs with its owner's privileges, so the user can still read whatever the new owner can.
+/// A view keeps its grants and runs with its owner's privileges, so the user can still read the new owner's tables and views.
 /// An existing role could have members or other privileges, and one role for all users would read all of their views.
 async fn pass_views(session: &mut Session, name: &str) -> SqlResult<Option<PassedViews>> {
     const UNUSED_NAME: &str = "SELECT 'rotabase_view_owner_' || min(n)

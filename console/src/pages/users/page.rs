@@ -186,7 +186,7 @@ fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>
                 (levels(fields.level.or(user.level)))
                 p.quiet { "This replaces all of the user's privileges and memberships, including any granted in SQL." }
                 @if let (Some(Level::Administrator), Some(views)) = (user.level, &user.views) {
-                    p.notice { "With any other access, the user loses these SQL views, and they can read only what a Viewer can: " (views) }
+                    p.notice { "With any other access, the user loses these SQL views, and they run with a Viewer's privileges: " (views) }
                 }
             },
         ),

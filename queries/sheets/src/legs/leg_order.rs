@@ -2,7 +2,7 @@
 //!
 //! Some files give all legs of a flight the date of its first one. A leg after midnight is then read a day early, which a
 //! column of leg numbers or day offsets can reveal. If a delay lets the flights of two days meet at a stop, only a stated day
-//! of origin tells which one departs first.
+//! of origin determines their order.
 
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::error;

@@ -1,4 +1,4 @@
-//! Tests that pages omit what a planner does not need, and summarise the rest in a planner's terms.
+//! Tests that pages omit needless notices and SQL, and summarise in a planner's terms.
 
 use rotabase_tests::browser::Browser;
 use serde_json::json;
