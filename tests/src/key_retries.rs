@@ -61,6 +61,8 @@ async fn store(client: &TestClient, number: usize, flight: usize) -> bool {
         let Err(error) = client.0.batch_execute(&insert).await else { return true };
         match sqlstate(&error) {
             "23505" => return false,
+            // A write node accepts no chosen ids.
+            "0A000" if key.is_empty() => return false,
             "08007" | "57P03" => {}
             _ => panic!("write {number}: {error:?}"),
         }
