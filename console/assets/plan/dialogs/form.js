@@ -224,7 +224,12 @@ export class Form {
             const findings = this.options.hasOwnWarnings ? [] : [...warningsOf(effects), ...breachesOf(answer)];
             const facts = [...reversed.facts, ...(change.facts?.(effects, answer) ?? effects.facts)];
             const hints = this.options.hints?.(answer) ?? [];
-            this.#show('', factsOf({ facts }), [...hints, ...reversed.details, ...warnings, ...findings, ...details], drawn);
+            this.#show(
+                '',
+                factsOf({ facts }),
+                [...hints, ...reversed.details, ...warnings, ...findings, ...details],
+                drawn,
+            );
             // The user must see cancellations, new breaches and unchecked rules before confirming them.
             const mayBreach = answer.breaches?.added.count || answer.breaches?.unchecked.length;
             const needsReview = change.warning || counts.legs.cancelled || mayBreach || reversed.facts.length;

@@ -7,10 +7,12 @@ use super::tables::{Column, Kind, given};
 use crate::error::Result;
 use crate::sessions::AuthenticatedRequest;
 
-/// Has a row unless exactly one instant has the local time `$1` in the zone `$2`.
-const IS_NOT_UNIQUE: &str = "SELECT 1 FROM generate_series(-120, 120, 30) minutes
-    WHERE (($1::timestamp AT TIME ZONE $2::text) + minutes * interval '1 minute') AT TIME ZONE $2::text = $1::timestamp
-    HAVING count(*) <> 1";
+/// Selects the UTC offset, in minutes, of each instant that has the local time `$1` in the zone `$2`.
+const OFFSETS: &str =
+    "SELECT (extract(epoch FROM $1::timestamp - (instant AT TIME ZONE 'UTC')) / 60)::int
+    FROM (SELECT ($1::timestamp AT TIME ZONE $2::text) + minutes * interval '1 minute' AS instant
+          FROM generate_series(-120, 120, 30) minutes) near
+    WHERE instant AT TIME ZONE $2::text = $1::timestamp ORDER BY instant";
 
 /// Returns the entered value of a column, with the form's time zone if it is a time that has none of its own.
 pub(super) async fn entered(
@@ -31,13 +33,23 @@ pub(super) async fn entered(
         return Ok(value);
     }
 
-    if request.finds(IS_NOT_UNIQUE, &[time, zone]).await? {
-        let error = error!(INVALID_PARAMETER_VALUE, "{time} is not a unique time in {zone}")
-            .with_detail("A clock change repeats or skips this time.")
-            .with_hint("Add its UTC offset, as in 2027-10-31 02:15+02.");
-        return Err(error.into());
-    }
-    Ok(Some(format!("{time} {zone}")))
+    let error = match request.rows::<i64>(OFFSETS, &[time, zone]).await?[..] {
+        [_] => return Ok(Some(format!("{time} {zone}"))),
+        [] => error!(INVALID_PARAMETER_VALUE, "{time} does not exist in {zone}")
+            .with_hint("Enter a time before or after the clocks go forward."),
+        [first, .., last] => {
+            let [first, last] = [first, last].map(offset);
+            error!(INVALID_PARAMETER_VALUE, "{time} occurs twice in {zone}").with_hint(format!(
+                "Enter {time}{first} for the time before the clocks go back, or {time}{last}."
+            ))
+        }
+    };
+    Err(error.into())
+}
+
+fn offset(minutes: i64) -> String {
+    let sign = if minutes < 0 { '-' } else { '+' };
+    format!("{sign}{:02}:{:02}", minutes.abs() / 60, minutes.abs() % 60)
 }
 
 fn is_local(time: &str) -> bool {

@@ -148,11 +148,16 @@ fn data_uses_the_time_zone_of_the_board_and_a_program_uses_utc() {
     user.submit_form(TAB, &form);
     assert_eq!(asked(&server, STORED), "2026-10-25 00:30:00+00|2026-10-25 09:00:00+00");
 
-    // The clocks repeat the first of these times, and skip the second.
-    for start in ["2026-10-25+02:15", "2026-03-29+02:30"] {
+    for (start, refusal) in [
+        (
+            "2026-10-25+02:15",
+            "02:15+02:00 for the time before the clocks go back, or 2026-10-25 02:15+01:00",
+        ),
+        ("2026-03-29+02:30", "does not exist in Europe/Berlin"),
+    ] {
         let typed = format!("starts_at={start}");
         let form = user.open(&page.link("edit=")).submission("Save", &typed).1;
-        user.submit_form(TAB, &form).shows(&["is not a unique time in Europe/Berlin"]);
+        user.submit_form(TAB, &form).shows(&[refusal]);
     }
     assert!(asked(&server, STORED).starts_with("2026-10-25 00:30:00+00"));
 
