@@ -26,8 +26,8 @@ const BEFORE_0_1_4: [&str; 6] =
     ["9dfd2b7", "91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4"];
 
 /// The releases with a stored backup and stored clusters.
-const RELEASES: [&str; 7] =
-    ["91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4", "de158ad5", "64858fa0"];
+const RELEASES: [&str; 8] =
+    ["91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4", "de158ad5", "64858fa0", "4d79f345"];
 
 fn archives() -> PathBuf {
     in_repository("tests/data/released")
@@ -494,6 +494,27 @@ async fn single_nodes_of_64858fa0_open() {
 #[tokio::test]
 async fn backup_of_64858fa0_restores_to_its_end_and_to_a_timestamp() {
     check_backup("64858fa0").await;
+}
+
+#[tokio::test]
+async fn restored_directory_of_4d79f345_opens_with_both_timelines() {
+    Fixture::new("4d79f345", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+async fn resharded_directory_of_4d79f345_opens() {
+    Fixture::new("4d79f345", "resharded").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_4d79f345_open() {
+    check_single_nodes("4d79f345").await;
+}
+
+#[tokio::test]
+async fn backup_of_4d79f345_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("4d79f345").await;
 }
 
 #[tokio::test]
