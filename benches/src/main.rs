@@ -35,7 +35,7 @@ fn main() -> ExitCode {
 }
 
 fn run(options: &Options) -> Result<(), String> {
-    let setup = Setup::detect(options);
+    let setup = Setup::detect(options)?;
     println!("{setup}");
 
     let parts: Vec<&Part> = PARTS.iter().filter(|part| options.selects(part)).collect();

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::io::Write as _;
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use rotabase_tests::server::binary;
 use rotabase_tests::tool;
@@ -12,6 +12,13 @@ use super::figures;
 use crate::options::Options;
 use crate::statistics::median;
 use crate::systems::{duckdb, postgres};
+
+/// Figures are published only if the load average is below this value at the start of their run.
+const LOAD_MAX: f64 = 1.0;
+
+/// The kernel updates the load average every five seconds. After a build, it falls to a third in about a minute.
+const LOAD_INTERVAL: Duration = Duration::from_secs(5);
+const LOAD_CHECKS_MAX: usize = 120;
 
 #[derive(Debug, Default)]
 pub(crate) struct Setup {
@@ -24,7 +31,8 @@ pub(crate) struct Setup {
 }
 
 impl Setup {
-    pub(crate) fn detect(options: &Options) -> Self {
+    /// Builds the server if necessary. A run that publishes its figures then waits until the host is idle.
+    pub(crate) fn detect(options: &Options) -> Result<Self, String> {
         let versions = [postgres::version(&options.postgres), duckdb::version(&options.duckdb)];
         let compared: Vec<_> = versions.iter().flatten().cloned().collect();
         let problems = versions.into_iter().filter_map(Result::err).collect();
@@ -37,13 +45,17 @@ impl Setup {
             compared.join(", "),
             arguments(options),
         );
-        let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
+
+        let load = if options.write.is_some() {
+            wait_until_idle(load_average, || std::thread::sleep(LOAD_INTERVAL))?
+        } else {
+            load_average()?
+        };
         let conditions = format!(
-            "At the start of the run, `fdatasync` took {:.2} ms, and the load average was {}.",
+            "At the start of the run, `fdatasync` took {:.2} ms, and the load average was {load:.2}.",
             sync_milliseconds(),
-            load.split(' ').next().unwrap_or_default(),
         );
-        Self { identity, conditions, problems }
+        Ok(Self { identity, conditions, problems })
     }
 
     pub(crate) fn require_all_systems(&self) -> Result<(), String> {
@@ -55,6 +67,34 @@ impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}\n{}", self.identity, self.conditions)
     }
+}
+
+/// Returns the first load average below [`LOAD_MAX`].
+fn wait_until_idle(
+    mut read_load: impl FnMut() -> Result<f64, String>,
+    pause: impl Fn(),
+) -> Result<f64, String> {
+    for check in 0..LOAD_CHECKS_MAX {
+        let load = read_load()?;
+        if load < LOAD_MAX {
+            return Ok(load);
+        }
+        if check == 0 {
+            eprintln!("Waiting until the load average falls from {load:.2} to below {LOAD_MAX}.");
+        }
+        pause();
+    }
+    Err(format!(
+        "the load average did not fall below {LOAD_MAX}\n\
+         HINT: Stop the host's other work, or omit --write to only print the figures."
+    ))
+}
+
+/// Returns the load average of the last minute.
+fn load_average() -> Result<f64, String> {
+    let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    let load = text.split(' ').next().and_then(|it| it.parse().ok());
+    load.ok_or_else(|| "could not read the load average from /proc/loadavg".to_owned())
 }
 
 /// Describes the server. The checksum distinguishes builds of one commit.
@@ -99,4 +139,18 @@ pub(crate) fn sync_milliseconds() -> f64 {
         start.elapsed().as_secs_f64() * 1000.0
     });
     median(&times)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_published_run_starts_only_on_an_idle_host() {
+        let mut loads = [8.38, 1.0, 0.97, 0.5].into_iter();
+        assert_eq!(wait_until_idle(|| Ok(loads.next().unwrap()), || ()), Ok(0.97));
+
+        let error = wait_until_idle(|| Ok(1.2), || ()).unwrap_err();
+        assert!(error.contains("did not fall below 1"), "{error}");
+    }
 }
