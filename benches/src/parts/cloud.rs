@@ -11,12 +11,10 @@ use crate::systems::deployment::Topology;
 
 const CLIENTS: usize = 16;
 
-/// Fixed delays make the rates steady, so this part saves time on rounds.
-const ROUNDS_MAX: usize = 2;
-
 /// INSERTs are last, so that the other requests find equally many legs in all systems.
-const REQUESTS: [Request; 8] = [
+const REQUESTS: [Request; 9] = [
     Request::SelectAndUpdate,
+    Request::FiveUpdates,
     Request::List,
     Request::UnvalidatedList,
     Request::LockingList,
@@ -42,7 +40,7 @@ const TITLES: [&str; 6] = [
 /// The ratios of one request on each deployment.
 struct Row {
     request: Request,
-    cells: Vec<Vec<f64>>,
+    cells: Vec<(Topology, Vec<f64>)>,
 }
 
 pub(super) fn run(options: &Options) -> Section {
@@ -54,31 +52,56 @@ pub(super) fn run(options: &Options) -> Section {
         let lineup = Lineup { topologies, with_triggers: false, delays: Some(&path), client_zones };
         let mut contest = Contest::start(options, &lineup);
         for row in &mut rows {
-            let rates = contest.measure(row.request, CLIENTS, options.rounds.min(ROUNDS_MAX));
-            row.cells.extend((0..topologies.len()).map(|index| rates.ratios(index)));
+            let rates = contest.measure(row.request, CLIENTS, options.rounds);
+            let cells = topologies.iter().enumerate();
+            row.cells.extend(cells.map(|(index, topology)| (*topology, rates.ratios(index))));
         }
         contest.finish();
     }
 
-    let headlines = vec![worst(&rows)];
+    let headlines = THREE_NODES.iter().map(|cluster| worst(&rows, *cluster)).collect();
     let rows = rows.map(|Row { request, cells }| {
         std::array::from_fn(|column| match column {
             0 => request.label().to_owned(),
-            _ => spread(&cells[column - 1]),
+            _ => spread(&cells[column - 1].1),
         })
     });
     Section { headlines, ..table(TITLES, &rows).into() }
 }
 
-fn worst(rows: &[Row]) -> Headline {
+/// Returns the lowest ratio of a cluster, over all requests and both placements of the clients.
+fn worst(rows: &[Row], cluster: Topology) -> Headline {
     let cells = rows.iter().flat_map(|row| {
-        row.cells.iter().zip(&TITLES[1..]).map(|(ratios, title)| (ratios, row.request, title))
+        let cells = row.cells.iter().zip(&TITLES[1..]).filter(|((it, _), _)| *it == cluster);
+        cells.map(|((_, ratios), title)| (ratios, row.request, title))
     });
     let (ratios, request, title) =
         cells.min_by(|a, b| median(a.0).total_cmp(&median(b.0))).expect("there are requests");
 
     Headline {
-        workload: format!("Worst case with cloud delays: {}, on {title}", request.label()),
+        workload: format!("Worst case with cloud delays on {title}: {}", request.label()),
         ratios: [spread(ratios), String::new()],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_cluster_has_its_own_worst_case() {
+        let row = |request, ratios: [f64; 5]| {
+            let topologies = LINEUPS.iter().flat_map(|(topologies, _)| topologies.iter().copied());
+            Row { request, cells: topologies.zip(ratios.map(|it| vec![it])).collect() }
+        };
+        let rows = [
+            row(Request::FiveUpdates, [0.1, 0.5, 0.4, 0.6, 0.4]),
+            row(Request::List, [1.0, 0.9, 0.4, 0.8, 0.2]),
+        ];
+
+        let [recommended, default] = [0, 1].map(|index| worst(&rows, THREE_NODES[index]));
+        assert!(recommended.workload.contains("1 shard: Five UPDATEs"), "{recommended:?}");
+        assert!(default.workload.contains("16 shards, clients in 3 zones: SELECT"), "{default:?}");
+        assert_eq!([&recommended.ratios[0], &default.ratios[0]], ["0.50", "0.20"]);
     }
 }

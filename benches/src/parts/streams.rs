@@ -5,7 +5,7 @@ use crate::options::Options;
 use crate::prepared::{Argument, Call};
 use crate::process;
 use crate::report::figures::{quantity, spread};
-use crate::report::{RELATIVE, Section, table};
+use crate::report::{Headline, RELATIVE, Section, table};
 use crate::statistics::{median, median_during, quotients};
 use crate::systems::loaded_season::LoadedSeason;
 
@@ -43,7 +43,10 @@ pub(super) fn run(options: &Options, season: &LoadedSeason) -> Section {
         let [ours, theirs] = measure(options, &systems);
         [label.to_owned(), quantity(median(&ours)), spread(&quotients(&theirs, &ours))]
     });
-    table(["Read", "Time (ms)", RELATIVE], &rows).into()
+
+    let workload = "Read of a rotation's event stream".to_owned();
+    let headlines = vec![Headline { workload, ratios: [rows[0][2].clone(), String::new()] }];
+    Section { headlines, ..table(["Read", "Time (ms)", RELATIVE], &rows).into() }
 }
 
 /// Returns each system's median milliseconds per call, for each round.

@@ -50,7 +50,8 @@ pub(super) fn run(options: &Options) -> Section {
     let workload = format!("Count of all violations in {} legs", count(options.legs));
     let calls = [ROTABASE_VIOLATIONS, POSTGRES_VIOLATIONS, POSTGRES_VIOLATIONS].map(once);
     let all = compare(options, season, &workload, &calls);
-    let headlines = vec![Headline { workload, ratios: [all[2].clone(), all[3].clone()] }];
+    // Without triggers, PostgreSQL computes the count. Only the performance page explains that ratio.
+    let headlines = vec![Headline { workload, ratios: [String::new(), all[3].clone()] }];
 
     let queries = [ROTABASE_ROTATION, COMPUTED_ROTATION, MAINTAINED_ROTATION];
     let calls = for_each_id(season, "SELECT id FROM rotations", queries);

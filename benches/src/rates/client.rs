@@ -29,6 +29,8 @@ pub(crate) enum Request {
     InsertWithIdInTransaction,
     SelectAndUpdate,
     UpdateTwoRotations,
+    /// Updates five legs of a rotation, each with its own statement.
+    FiveUpdates,
     /// Lists 20 legs and updates another.
     List,
     /// The same with `rotabase.validate_reads = off`, which PostgreSQL accepts and ignores.
@@ -48,6 +50,7 @@ impl Request {
             Self::KeyedUpdate => "UPDATE with an idempotency key",
             Self::SelectAndUpdate => "SELECT and UPDATE",
             Self::UpdateTwoRotations => "UPDATEs in two rotations",
+            Self::FiveUpdates => "Five UPDATEs in a transaction",
             Self::List => "SELECT of 20 legs and UPDATE of one",
             Self::UnvalidatedList => "SELECT of 20 legs and UPDATE with `validate_reads = off`",
             Self::LockingSelectAndUpdate => "SELECT and UPDATE with `locking`",
@@ -75,6 +78,7 @@ impl Request {
         match self {
             Self::Lookup => 0,
             Self::UpdateTwoRotations => 2,
+            Self::FiveUpdates => 5,
             Self::Insert
             | Self::InsertWithId
             | Self::Update
@@ -109,6 +113,7 @@ pub(super) struct Client {
     inserted: usize,
     /// The number of edits of each initial leg, by rotation and day.
     edits: Vec<[usize; DAYS]>,
+    last_key: Option<String>,
 }
 
 impl Client {
@@ -147,6 +152,7 @@ impl Client {
             random: SplitMix::new(shuttles[0].rotation.as_u64_pair().0),
             inserted: 0,
             edits: vec![[0; DAYS]; shuttles.len()],
+            last_key: None,
             shuttles,
         })
     }
@@ -199,6 +205,11 @@ impl Client {
                 self.edit(rotation, day).await?;
                 self.edit((rotation + 1) % self.shuttles.len(), day).await?;
             }
+            Request::FiveUpdates => {
+                for day in day..day + 5 {
+                    self.edit(rotation, day % (DAYS - 1)).await?;
+                }
+            }
             Request::List | Request::UnvalidatedList | Request::LockingList => {
                 self.session.execute(&self.list, &[]).await?;
                 self.edit(rotation % ROTATIONS_NEAR_LIST, day).await?;
@@ -246,7 +257,18 @@ impl Client {
         let (leg, arrival) = self.next_arrival(rotation, day);
         let key = self.random_id().to_string();
         self.session.execute(&self.keyed_update, &[&leg, &arrival, &key]).await?;
+        self.last_key = Some(key);
         Ok(())
+    }
+
+    /// Asserts that the database has stored the client's last idempotency key, if it has used one.
+    pub(super) async fn verify_last_key(&self) {
+        let Some(key) = &self.last_key else { return };
+        let (leg, arrival) = (self.shuttles[0].legs[0], shuttles::time(0, 59));
+
+        let repeated = self.session.execute(&self.keyed_update, &[&leg, &arrival, key]).await;
+        let error = repeated.expect_err("a repeated key is rejected");
+        assert_eq!(error.code(), Some(&SqlState::UNIQUE_VIOLATION), "{error:?}");
     }
 
     /// Appends a leg to the next rotation.

@@ -136,8 +136,13 @@ impl Contestant {
         }
     }
 
-    /// Asserts that each committed change is stored once, and that the schedule is still valid.
+    /// Asserts that idempotency keys take effect, that each committed change is stored once, and that the schedule is
+    /// still valid.
     pub(super) fn verify(&self) {
+        for client in &self.clients {
+            self.runtime.block_on(client.verify_last_key());
+        }
+
         let (changes, violations) = match self.system {
             System::Rotabase => ("SELECT sum(revision) FROM legs", ROTABASE_VIOLATIONS),
             System::Postgres => ("SELECT count(*) FROM events", POSTGRES_VIOLATIONS),

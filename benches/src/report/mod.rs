@@ -34,7 +34,7 @@ pub(crate) struct Chart {
 #[derive(Debug)]
 pub(crate) struct Headline {
     pub(crate) workload: String,
-    /// The speed relative to PostgreSQL without and with maintained violations. The second may be empty.
+    /// The speed relative to PostgreSQL without and with maintained violations. Either may be empty.
     pub(crate) ratios: [String; 2],
 }
 

@@ -20,14 +20,23 @@ pub(super) fn section(measurements: &[Measurement]) -> Section {
     Section { chart: Some(chart), summary, ..table(["Workload", "Cost"], &rows).into() }
 }
 
-/// States the capacity that the cost of the write scenario implies for the last and largest cluster of write nodes.
+/// States the capacities that the costs of an INSERT imply for the last and largest cluster of each kind.
 fn summarise(measurements: &[Measurement]) -> Option<String> {
-    let last = measurements.iter().rfind(|it| matches!(it.workload, Workload::Plan))?;
-    let Topology::Write { nodes } = last.topology else { return None };
+    let (mut full, mut write) = (None, None);
+    for Measurement { topology, workload, costs } in measurements {
+        let capacity = ratio(highest(costs).recip());
+        match (*topology, workload) {
+            (Topology::Full { nodes, .. }, Workload::Insert) => full = Some((nodes, capacity)),
+            (Topology::Write { nodes }, Workload::Insert) => write = Some((nodes, capacity)),
+            _ => {}
+        }
+    }
+
+    let ((full_nodes, full), (write_nodes, write)) = full.zip(write)?;
     Some(format!(
-        "Writes scale out: {nodes} write nodes and a query node can take {} times the INSERTs of a single \
-         node. This is a model on one host, from the CPU time of the busiest node.",
-        ratio(highest(&last.costs).recip()),
+        "Writes scale out: {full_nodes} full nodes take {full} times the INSERTs of one node. \
+         {write_nodes} write nodes, which leave the projections to one query node, take {write} \
+         times. This is a model on one host, from the CPU time of the busiest node."
     ))
 }
 
@@ -77,13 +86,23 @@ mod tests {
     }
 
     #[test]
-    fn the_summary_inverts_the_cost_of_the_largest_cluster() {
-        let measurements = [(3, 0.8), (6, 0.4)].map(|(nodes, cost)| Measurement {
-            topology: Topology::Write { nodes },
-            workload: Workload::Plan,
+    fn the_summary_inverts_the_costs_of_the_largest_clusters() {
+        let measurements = [
+            (Topology::full(3), Workload::Insert, 0.9),
+            (Topology::full(6), Workload::Insert, 0.625),
+            (Topology::full(6), Workload::Update, 0.8),
+            (Topology::Write { nodes: 3 }, Workload::Insert, 0.8),
+            (Topology::Write { nodes: 6 }, Workload::Insert, 0.4),
+            (Topology::Write { nodes: 6 }, Workload::Plan, 0.2),
+        ];
+        let measurements = measurements.map(|(topology, workload, cost)| Measurement {
+            topology,
+            workload,
             costs: vec![0.1, cost],
         });
+
         let summary = summarise(&measurements).unwrap();
-        assert!(summary.contains("6 write nodes and a query node can take 2.5 times"), "{summary}");
+        assert!(summary.contains("6 full nodes take 1.6 times"), "{summary}");
+        assert!(summary.contains("6 write nodes,") && summary.contains("take 2.5"), "{summary}");
     }
 }

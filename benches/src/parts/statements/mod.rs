@@ -42,7 +42,7 @@ pub(super) fn run(options: &Options, season: &LoadedSeason) -> Section {
     let samples =
         sql::parameters(&season.postgres.query(&read_own_file("statements/parameters.sql")));
     assert!(
-        samples.len() > TRIAL_SAMPLES,
+        samples.len() > TRIAL_SAMPLES + options.rounds,
         "the season is too short for the statements; increase --legs"
     );
     let checksum = season.rotabase.query(CHECKSUM).rows;
@@ -116,15 +116,13 @@ fn measure(
         rounds.push(runner.round(values)?);
 
         // Short statements are noisy, so they continue beyond the wanted number of rounds.
-        let limit =
-            if rounds.len() <= options.rounds { options.round() } else { options.round() / 10 };
-        if start.elapsed() > limit {
+        if rounds.len() > options.rounds && start.elapsed() > options.round() / 10 {
             break;
         }
     }
 
-    // The first round makes the plans, so it counts only if there was no time for another.
-    let counted = if rounds.len() > 1 { &rounds[1..] } else { &rounds };
+    // The first round makes the plans.
+    let counted = &rounds[1..];
     let of_system =
         |system: usize| median(&counted.iter().map(|it| it[system]).collect::<Vec<_>>());
     Ok((0..counted[0].len()).map(of_system).collect())
