@@ -145,7 +145,7 @@ fn the_sheet_guide_shows_the_preview_of_its_timetable() {
 #[test]
 #[ignore = "slow"]
 fn the_cluster_guide_shows_three_nodes() {
-    let cluster = Cluster::start(3);
+    let cluster = Cluster::start_with_shards(3, 1);
     let browser = framed(enter(cluster.node(1)), 640);
     browser.press("Cluster");
     browser.wait_for_text("3 nodes, and every shard has a leader");
