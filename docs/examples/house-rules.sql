@@ -1,15 +1,4 @@
--- Six house rules and their reference data, for psql or for `rotabase check --rules`.
-
-CREATE OR REPLACE VIEW curfews (airport, zone, opens, closes) AS
-  VALUES ('FRA', 'Europe/Berlin', time '05:00', time '23:00'),
-         ('ZRH', 'Europe/Zurich', time '06:00', time '23:30');
-
--- Times are compared relative to the opening, so an airport can also close after midnight.
-CREATE OR REPLACE VIEW house_rule_curfew AS
-  SELECT id AS leg_id, 'lands during the curfew of ' || airport AS message
-  FROM legs JOIN curfews ON airport = arrival_airport
-  WHERE (arrival_time AT TIME ZONE zone)::time - opens::interval > closes - opens::interval;
-COMMENT ON VIEW house_rule_curfew IS 'No leg lands while its airport is closed.';
+-- Five house rules and their reference data, for psql or for `rotabase check --rules`.
 
 CREATE OR REPLACE VIEW departure_limits (airport, per_hour) AS
   VALUES ('LHR', 2), ('AMS', 3);

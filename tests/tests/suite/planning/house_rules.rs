@@ -17,10 +17,7 @@ const SCHEDULE: &str = "SET TimeZone = 'UTC';
     SELECT (SELECT id FROM rotations WHERE name = line), 'RB', flight, departs::date, origin,
         destination, departs, departs + block, type
     FROM (VALUES
-        (NULL, 1, 'HAM', 'FRA', timestamptz '2026-11-02 21:00', interval '1:00', '320'),
-        (NULL, 2, 'HAM', 'FRA', '2026-11-02 21:00', '1:01', '320'),
-        (NULL, 3, 'HAM', 'FRA', '2026-07-02 20:00', '1:01', '320'),
-        (NULL, 10, 'LHR', 'HAM', '2026-11-02 08:00', '1:00', '320'),
+        (NULL, 10, 'LHR', 'HAM', timestamptz '2026-11-02 08:00', interval '1:00', '320'),
         (NULL, 11, 'LHR', 'HAM', '2026-11-02 08:30', '1:00', '320'),
         (NULL, 12, 'LHR', 'HAM', '2026-11-02 08:59', '1:00', '320'),
         (NULL, 13, 'LHR', 'HAM', '2026-11-02 09:00', '5:00', '320'),
@@ -47,7 +44,6 @@ fn examples_find_the_same_breaches_in_every_time_zone() {
         FROM rule_breaches LEFT JOIN legs ON id = leg_id GROUP BY 1, 3 ORDER BY 1;";
     let expected = [
         "away_from_base|{25}|D-B is away from its maintenance bases for more than 3 days",
-        "curfew|{2,3}|lands during the curfew of FRA",
         "daily_block_hours|{NULL}|D-B has more than 18 block hours on 2026-11-02",
         "departures_per_hour|{10,11,12}|more than 2 departures from LHR in this hour",
         "range|{14}|exceeds the 5-hour range of type 320",
@@ -74,12 +70,12 @@ fn dumps_include_breaches_only_by_name_or_for_a_view() {
     };
 
     let script = dump(&["-Tknown_airports"]);
-    assert!(script.contains("CREATE VIEW public.house_rule_curfew"));
+    assert!(script.contains("CREATE VIEW public.house_rule_range"));
     for name in ["rule_breaches", "house_rules", "breaches_of"] {
         assert!(!script.contains(name), "{name}");
     }
 
-    let row = "\tlands during the curfew of FRA\n";
+    let row = "\texceeds the 5-hour range of type 320\n";
     assert!(dump(&["-trule_breaches"]).contains(row));
     server.run("CREATE VIEW report AS TABLE rule_breaches;");
     assert!(dump(&["-Tknown_airports"]).contains(row));

@@ -10,7 +10,7 @@ use super::page::{Page, root};
 
 const GUIDE: &str = "docs/guide/applications.md";
 
-/// Starts a server, and runs the guide's `sql` blocks except the last one, which breaks the curfew. Returns that block.
+/// Starts a server, and runs the guide's `sql` blocks except the last one, which breaks the rule. Returns that block.
 fn prepare(page: &Page) -> (Server, String) {
     let blocks = page.code_blocks().into_iter().filter(|block| block.language == "sql");
     let mut scripts: Vec<String> = blocks.map(|block| page.lines[block.lines].join("\n")).collect();
@@ -47,7 +47,7 @@ fn the_subscriber_prints_a_new_breach() {
     let mut rows = lines.map(Result::unwrap).filter(|row| !row.starts_with("heartbeat,"));
     let mut printed = vec![rows.next().expect("the snapshot's commit")];
     server.run(&breach);
-    let leg = server.run("SELECT leg_id FROM house_rule_curfew;");
+    let leg = server.run("SELECT leg_id FROM house_rule_range;");
     printed.extend(rows.take(2));
     // psql exits when it loses its connection.
     drop(server);
