@@ -221,6 +221,8 @@ fn statement_timeout_ends_the_wait_of_a_key_behind_a_hung_sync() {
     let data = directory.path().join("data");
     let server = Server::try_launch(program, "127.0.0.1", 0, &data, &[]).unwrap();
     insert(&server, "FRA");
+    // The next INSERT reads the projections, whose first write must therefore end before the disk hangs.
+    server.wait_for_output(CODES, "FRA");
 
     // With two entries in flight, the leader starts on no further statement.
     fs::write(&hang, "").unwrap();
