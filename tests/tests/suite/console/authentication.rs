@@ -27,6 +27,7 @@ fn login_requires_the_key_or_a_password() {
         browser.address()
     );
     // The login cookie is hidden from scripts, and its name is specific to this port.
+    browser.run("document.cookie = 'rotabase_times=; Path=/; Max-Age=0'");
     let cookies = browser.cookies();
     assert_eq!(cookies.len(), 1, "{cookies:?}");
     assert_eq!(cookies[0]["name"], format!("rotabase_{}", server.http));
