@@ -1,11 +1,18 @@
 //! The memory, reads and steps of a job must not grow faster than the job. Each test counts them at two sizes.
 
+use std::process::Command;
+
 use rotabase_tests::client::TestClient;
-use rotabase_tests::server::Server;
+use rotabase_tests::server::{Server, binary};
 
 #[tokio::test]
 async fn pending_views_and_savepoints_retain_no_catalogs() {
-    let server = Server::start();
+    // With huge pages, the first allocations of each further thread would raise the peak by megabytes.
+    let mut program = Command::new(binary());
+    program.env("MIMALLOC_ALLOW_THP", "0");
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    let server = Server::try_launch(program, "127.0.0.1", 0, &data, &[]).unwrap();
     let client = TestClient::to(&server).await;
     client.run("BEGIN").await;
 
