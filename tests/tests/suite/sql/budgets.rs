@@ -374,7 +374,8 @@ async fn every_copy_format_limits_its_records() {
 #[ignore = "slow"]
 async fn large_values_are_limited_in_total() {
     // The statement's own limit applies even if the node's memory does not.
-    let capped = Capped::start_with(&["--set", "memory_limit_bytes=17179869184"]).await;
+    let start = || Capped::start_with(&["--set", "memory_limit_bytes=17179869184"]);
+    let capped = start().await;
     for (seed, doubled) in [
         ("repeat('a', 1000000)", "x || x"),
         ("array_fill(1, ARRAY[10000])", "x || x"),
@@ -384,6 +385,10 @@ async fn large_values_are_limited_in_total() {
         let query = nested(&template, &format!("(SELECT {seed} AS x)"), 40);
         capped.expect(&format!("SELECT x IS NULL FROM {query} t"), "54000").await;
     }
+    drop(capped);
+
+    // The cap also counts the address space that the allocator has kept from earlier statements.
+    let capped = start().await;
     let many = numbered("repeat('a', 300000000 + #)", 20, ", ");
     capped.expect(&format!("SELECT ARRAY[{many}] IS NULL"), "54000").await;
     // Values that are no longer in use do not count.
