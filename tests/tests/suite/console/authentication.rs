@@ -10,9 +10,14 @@ use rotabase_tests::cluster::eventually;
 use rotabase_tests::http;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{CLOSE, Client, FORM, empty, enter, key, log_in, post};
+
+/// Returns the browser's cookies, except the choice of times that [`enter`] has stored.
+fn server_cookies(browser: &Browser) -> Vec<Value> {
+    browser.cookies().into_iter().filter(|it| it["name"] != "rotabase_times").collect()
+}
 
 #[test]
 #[ignore = "slow"]
@@ -27,8 +32,7 @@ fn login_requires_the_key_or_a_password() {
         browser.address()
     );
     // The login cookie is hidden from scripts, and its name is specific to this port.
-    browser.run("document.cookie = 'rotabase_times=; Path=/; Max-Age=0'");
-    let cookies = browser.cookies();
+    let cookies = server_cookies(&browser);
     assert_eq!(cookies.len(), 1, "{cookies:?}");
     assert_eq!(cookies[0]["name"], format!("rotabase_{}", server.http));
     assert_eq!(cookies[0]["httpOnly"], true);
@@ -316,7 +320,7 @@ fn one_port_serves_both_http_and_https() {
     assert!(address.starts_with("https://"), "{address}");
     let browser = enter(&server);
     assert!(browser.address().starts_with("https://"));
-    assert_eq!(browser.cookies()[0]["secure"], true);
+    assert_eq!(server_cookies(&browser)[0]["secure"], true);
     // Metrics remain available over plain HTTP.
     assert_eq!(http::ask(server.http, "GET", "/metrics", &[CLOSE], b"").status, 200);
     let port = server.http.to_string();
