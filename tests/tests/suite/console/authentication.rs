@@ -38,7 +38,7 @@ fn login_requires_the_key_or_a_password() {
     assert_eq!(cookies[0]["httpOnly"], true);
     assert_eq!(cookies[0]["sameSite"], "Lax");
     assert_eq!(cookies[0]["secure"], false);
-    assert_eq!(browser.run("return document.cookie"), "");
+    assert_eq!(browser.run("return document.cookie"), "rotabase_times=utc");
 
     let browser = Browser::start();
     let base = format!("http://127.0.0.1:{}", server.http);
