@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::net::UdpSocket;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -25,9 +26,49 @@ use crate::suite::sql::history_access::assert_index_equals_scan;
 const BEFORE_0_1_4: [&str; 6] =
     ["9dfd2b7", "91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4"];
 
-/// The releases with a stored backup and stored clusters.
-const RELEASES: [&str; 8] =
-    ["91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4", "de158ad5", "64858fa0", "4d79f345"];
+/// Defines [`RELEASES`], and a module of tests for each row. A row has the module's name, the release, and the
+/// directories that a restore has created.
+macro_rules! releases {
+    ($($module:ident: $release:literal, $restored:expr;)*) => {
+        /// The releases with a stored backup and stored clusters, oldest first.
+        const RELEASES: &[&str] = &[$($release),*];
+
+        $(mod $module {
+            #[tokio::test]
+            async fn restored_directories_open() {
+                for name in $restored {
+                    super::Fixture::new($release, name).check_single_node(&[]).await;
+                }
+            }
+
+            #[tokio::test]
+            #[ignore = "slow"]
+            async fn single_nodes_open() {
+                super::check_single_nodes($release).await;
+            }
+
+            #[tokio::test]
+            async fn backup_restores_to_its_end_and_to_a_timestamp() {
+                super::check_backup($release).await;
+            }
+        })*
+    };
+}
+
+releases! {
+    commit_91ed30c: "91ed30c", ["restored"];
+    commit_47dd4662: "47dd4662", ["restored"];
+    v0_1_1: "bf880692", ["restored"];
+    v0_1_2: "e659bd12", ["restored"];
+    v0_1_3: "b0269db4", ["restored"];
+    v0_1_4: "de158ad5", ["restored"];
+    v0_1_5: "64858fa0", ["restored"];
+    v0_1_6: "4d79f345", ["restored", "resharded"];
+    v0_1_7: "8d74f22f", ["restored", "resharded"];
+}
+
+/// The stored clusters of each release, with their numbers of nodes and of full nodes.
+const CLUSTERS: [(&str, usize, usize); 2] = [("cluster5", 5, 5), ("cluster-write", 6, 2)];
 
 fn archives() -> PathBuf {
     in_repository("tests/data/released")
@@ -229,14 +270,14 @@ impl Fixture {
         assert!(number(used.expect("a cluster node has the metric")) >= number(&stored));
     }
 
-    /// Starts the nodes of a cluster, and waits until all are ready.
-    fn start_cluster(&self, nodes: usize) -> Vec<Server> {
+    /// Starts these nodes of a cluster, and waits until all are ready.
+    fn start_cluster(&self, nodes: RangeInclusive<usize>) -> Vec<Server> {
         let start = |number: usize| {
             let server = start_member(&self.data, number);
             self.check_protocol(&server);
             server
         };
-        let servers: Vec<Server> = (1..=nodes).map(start).collect();
+        let servers: Vec<Server> = nodes.map(start).collect();
         servers.iter().for_each(wait_until_ready);
         servers
     }
@@ -364,9 +405,9 @@ async fn check_backup(release: &'static str) {
 
 async fn check_clusters(release: &'static str) {
     let _lock = lock_peer_ports();
-    for (name, nodes, full_nodes) in [("cluster5", 5, 5), ("cluster-write", 6, 2)] {
+    for (name, nodes, full_nodes) in CLUSTERS {
         let fixture = Fixture::new(release, name);
-        let servers = fixture.start_cluster(nodes);
+        let servers = fixture.start_cluster(1..=nodes);
         eventually("a member logs the irreversible step", || {
             let logs: String = servers.iter().map(Server::log).collect();
             logs.contains("raising the cluster's protocol version").then_some(()).ok_or(logs)
@@ -384,143 +425,23 @@ async fn check_clusters(release: &'static str) {
     }
 }
 
-#[tokio::test]
-async fn restored_directory_of_91ed30c_opens_with_both_timelines() {
-    Fixture::new("91ed30c", "restored").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn single_nodes_of_91ed30c_open() {
-    check_single_nodes("91ed30c").await;
-}
-
-#[tokio::test]
-async fn backup_of_91ed30c_restores_to_its_end_and_to_a_timestamp() {
-    check_backup("91ed30c").await;
-}
-
-#[tokio::test]
-async fn restored_directory_of_47dd4662_opens_with_both_timelines() {
-    Fixture::new("47dd4662", "restored").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn single_nodes_of_47dd4662_open() {
-    check_single_nodes("47dd4662").await;
-}
-
-#[tokio::test]
-async fn backup_of_47dd4662_restores_to_its_end_and_to_a_timestamp() {
-    check_backup("47dd4662").await;
-}
-
-#[tokio::test]
-async fn restored_directory_of_bf880692_opens_with_both_timelines() {
-    Fixture::new("bf880692", "restored").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn single_nodes_of_bf880692_open() {
-    check_single_nodes("bf880692").await;
-}
-
-#[tokio::test]
-async fn backup_of_bf880692_restores_to_its_end_and_to_a_timestamp() {
-    check_backup("bf880692").await;
-}
-
-#[tokio::test]
-async fn restored_directory_of_e659bd12_opens_with_both_timelines() {
-    Fixture::new("e659bd12", "restored").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn single_nodes_of_e659bd12_open() {
-    check_single_nodes("e659bd12").await;
-}
-
-#[tokio::test]
-async fn backup_of_e659bd12_restores_to_its_end_and_to_a_timestamp() {
-    check_backup("e659bd12").await;
-}
-
-#[tokio::test]
-async fn restored_directory_of_b0269db4_opens_with_both_timelines() {
-    Fixture::new("b0269db4", "restored").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn single_nodes_of_b0269db4_open() {
-    check_single_nodes("b0269db4").await;
-}
-
-#[tokio::test]
-async fn backup_of_b0269db4_restores_to_its_end_and_to_a_timestamp() {
-    check_backup("b0269db4").await;
-}
-
-#[tokio::test]
-async fn restored_directory_of_de158ad5_opens_with_both_timelines() {
-    Fixture::new("de158ad5", "restored").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn single_nodes_of_de158ad5_open() {
-    check_single_nodes("de158ad5").await;
-}
-
-#[tokio::test]
-async fn backup_of_de158ad5_restores_to_its_end_and_to_a_timestamp() {
-    check_backup("de158ad5").await;
-}
-
-#[tokio::test]
-async fn restored_directory_of_64858fa0_opens_with_both_timelines() {
-    Fixture::new("64858fa0", "restored").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn single_nodes_of_64858fa0_open() {
-    check_single_nodes("64858fa0").await;
-}
-
-#[tokio::test]
-async fn backup_of_64858fa0_restores_to_its_end_and_to_a_timestamp() {
-    check_backup("64858fa0").await;
-}
-
-#[tokio::test]
-async fn restored_directory_of_4d79f345_opens_with_both_timelines() {
-    Fixture::new("4d79f345", "restored").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-async fn resharded_directory_of_4d79f345_opens() {
-    Fixture::new("4d79f345", "resharded").check_single_node(&[]).await;
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn single_nodes_of_4d79f345_open() {
-    check_single_nodes("4d79f345").await;
-}
-
-#[tokio::test]
-async fn backup_of_4d79f345_restores_to_its_end_and_to_a_timestamp() {
-    check_backup("4d79f345").await;
+/// Node 1 has bootstrapped the cluster, and the others must not need it for their first start.
+async fn check_clusters_without_first_node(release: &'static str) {
+    let _lock = lock_peer_ports();
+    for (name, nodes, _) in CLUSTERS {
+        let fixture = Fixture::new(release, name);
+        let servers = fixture.start_cluster(2..=nodes);
+        fixture.check_reads(&servers[0]).await;
+        fixture.check_writes(&servers[0]);
+        servers[0].run("CREATE ROLE newcomer;");
+    }
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn backups_of_all_releases_change_their_shard_count() {
-    for (release, shards) in RELEASES.into_iter().zip([["1", "3"], ["3", "1"]].into_iter().cycle())
+    for (release, shards) in
+        RELEASES.iter().copied().zip([["1", "3"], ["3", "1"]].into_iter().cycle())
     {
         let whole = Fixture::new(release, "backup");
         whole.forget_positions();
@@ -540,8 +461,16 @@ async fn backups_of_all_releases_change_their_shard_count() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn clusters_of_all_releases_open() {
-    for release in RELEASES.into_iter().rev().take(sized(1, RELEASES.len())) {
+    for release in RELEASES.iter().copied().rev().take(sized(1, RELEASES.len())) {
         check_clusters(release).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn clusters_of_all_releases_start_without_their_first_node() {
+    for release in RELEASES.iter().copied().rev().take(sized(1, RELEASES.len())) {
+        check_clusters_without_first_node(release).await;
     }
 }
 
