@@ -48,8 +48,8 @@ impl Catalog {
         Self { at, after: Some(after), text: text.to_owned(), earlier: Vec::new() }
     }
 
-    /// Appends this version to the versions of a file. Those of earlier releases stay whole, so that these releases
-    /// can still restore them.
+    /// Appends this version to the versions of a file. One without `after` stays whole, because a difference needs that
+    /// time.
     pub(crate) fn append_to(mut self, catalogs: &mut Vec<Self>) {
         if let Some(previous) = catalogs.last_mut()
             && let (Some(after), Ok(wanted)) = (previous.after, previous.parse())

@@ -17,7 +17,7 @@ use rotabase_engine::threshold::Threshold;
 use serde::{Deserialize, Serialize};
 
 use crate::error::BackupError;
-use crate::file::{END_BYTES, FileName, Frame, TableOfContents, hash_of};
+use crate::file::{END_BYTES, FORMAT, FileName, Frame, TableOfContents, check_format, hash_of};
 use crate::location::Location;
 use crate::progress::ShardProgress;
 
@@ -32,6 +32,7 @@ const TAIL_BYTES: Threshold<u64> = Threshold::new(64 << 10, 32);
 /// The manifest of a backup: its newest file and its progress in each shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Manifest {
+    /// Always [`FORMAT`] in memory, so that every write of an older manifest raises its format.
     format: u32,
     pub(crate) database: String,
     pub(crate) shards: u16,
@@ -43,7 +44,7 @@ pub(crate) struct Manifest {
     /// The progress of each shard, indexed by shard.
     pub(crate) progress: Vec<ShardProgress>,
     /// Whether every writer of this backup so far belongs to a release that creates the `archive` marker file for a log
-    /// archive. Earlier releases create no marker, and drop this field when they rewrite the manifest.
+    /// archive. Earlier releases wrote neither the marker nor this field.
     #[serde(default)]
     pub(crate) marks_archives: bool,
     /// The number of the file that was last reread.
@@ -54,15 +55,13 @@ pub(crate) struct Manifest {
     pub(crate) is_unconditional: bool,
 }
 
-const MANIFEST_FORMAT: u32 = 1;
-
 impl Manifest {
     /// Creates the manifest of an empty backup.
     pub(crate) fn of_new(database: &str, shards: u16) -> Self {
         let progress = vec![ShardProgress::default(); usize::from(shards)];
         let database = database.to_owned();
         Self {
-            format: MANIFEST_FORMAT,
+            format: FORMAT,
             database,
             shards,
             next_number: 1,
@@ -104,15 +103,13 @@ impl Manifest {
         if hash_of(text.as_bytes()) != hash {
             return Err(corrupt("hash mismatch"));
         }
+        check_format(text.as_bytes())?;
         let newest: Self =
             serde_json::from_str(text).map_err(|error| corrupt(&error.to_string()))?;
-        if newest.format != MANIFEST_FORMAT {
-            return Err(BackupError::Newer(newest.format));
-        }
         if newest.database != database {
             return Err(corrupt("it belongs to another backup"));
         }
-        Ok(newest)
+        Ok(Self { format: FORMAT, ..newest })
     }
 }
 
@@ -273,4 +270,17 @@ impl Location {
 /// Returns the path of a file in a database's backup.
 pub(crate) fn path(database: &str, file: &str) -> Path {
     Path::from(format!("{database}/{file}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn manifest_of_a_later_format_is_not_corrupt_even_with_other_members() {
+        let text = format!(r#"{{"format":{},"database":7}}"#, FORMAT + 1);
+        let stored = format!("{text}\n{}\n", hash_of(text.as_bytes()));
+        let decoded = Manifest::decode("plan", stored.as_bytes());
+        assert!(matches!(decoded, Err(BackupError::Newer(_))), "{decoded:?}");
+    }
 }

@@ -28,8 +28,9 @@ use sha2::{Digest as _, Sha256};
 use crate::catalog::Catalog;
 use crate::error::BackupError;
 
-/// The version of the file format.
-const FORMAT: u32 = 1;
+/// The format of the data files and manifests that this release writes. Format 1 has the same layout, but only the
+/// entries, roles and views that releases before 0.2 can read.
+pub(crate) const FORMAT: u32 = 2;
 
 const MAGIC: [u8; 8] = *b"rotabase";
 
@@ -91,6 +92,20 @@ pub(crate) fn hash_of(bytes: &[u8]) -> String {
         let _ = write!(text, "{byte:02x}");
         text
     })
+}
+
+/// Rejects a manifest or a table of contents of a later format. This check comes before the other members are parsed,
+/// because a repair would replace a file that counts as corrupt.
+pub(crate) fn check_format(json: &[u8]) -> Result<(), BackupError> {
+    #[derive(Deserialize)]
+    struct Header {
+        format: u32,
+    }
+
+    match serde_json::from_slice(json) {
+        Ok(Header { format }) if format > FORMAT => Err(BackupError::Newer(format)),
+        _ => Ok(()),
+    }
 }
 
 /// The state of a backup that ends with a certain file.
@@ -374,12 +389,8 @@ impl TableOfContents {
         if crc32c::crc32c(text).to_be_bytes() != end[4..8] {
             return Err(corrupt("checksum mismatch"));
         }
-        let contents: Self =
-            serde_json::from_slice(text).map_err(|error| corrupt(&error.to_string()))?;
-        if contents.format != FORMAT {
-            return Err(BackupError::Newer(contents.format));
-        }
-        Ok(contents)
+        check_format(text)?;
+        serde_json::from_slice(text).map_err(|error| corrupt(&error.to_string()))
     }
 }
 

@@ -32,7 +32,7 @@ pub struct Removed {
 }
 
 impl Location {
-    /// Deletes the files that a merge or a repair has replaced. After a failure, [`Location::keep_since`] deletes the
+    /// Deletes the files that a merge or a repair has replaced. After a failure, [`Location::prune`] deletes the
     /// rest.
     pub(crate) async fn remove_replaced(&self, database: &str, files: &[String]) {
         for file in files {
@@ -62,9 +62,9 @@ impl Location {
         }
     }
 
-    /// Deletes the files that no backup references or can come to reference. `_since` is ignored: the age of a backup
-    /// does not show that its database is retired, so only [`Location::delete_backup`] deletes entire backups.
-    pub async fn keep_since(&self, _since: i64) -> Result<Removed, BackupError> {
+    /// Deletes the files that no backup references or can come to reference. The age of a backup does not show that
+    /// its database is retired, so only [`Location::delete_backup`] deletes entire backups.
+    pub async fn prune(&self) -> Result<Removed, BackupError> {
         let mut removed = Removed::default();
         if !has_conditional_writes(self).await? {
             tracing::warn!("\"{}\" lacks conditional writes, so no file is deleted", self.name());

@@ -214,7 +214,7 @@ async fn delete_old(
         let removed = place.delete_backup(database, since).await?;
         (files, bytes) = (removed.files, removed.bytes);
     }
-    let removed = place.keep_since(since).await?;
+    let removed = place.prune().await?;
     let files = counted_plain(files + removed.files, "unneeded file", "unneeded files");
     let bytes = size(bytes + removed.bytes);
     announce(&format!("backup: deleted {files} of {bytes}"));

@@ -13,6 +13,8 @@ pub fn backup_error(error: BackupError) -> SqlError {
         BackupError::Corrupt(_) | BackupError::Missing(_) => {
             SqlError::new(SqlState::DATA_CORRUPTED, error.to_string()).with_hint(REPAIR_HINT)
         }
+        BackupError::Newer(_) => SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, error.to_string())
+            .with_hint("Use the release that last wrote to this location, or a later one."),
         _ => SqlError::new(SqlState::IO_ERROR, error.to_string()),
     }
 }
