@@ -1,5 +1,4 @@
-//! The checksum of the catalog file. It is the first member of the JSON object, which earlier releases ignore, and it
-//! covers all following bytes.
+//! The checksum of the catalog file. It is the first member of the JSON object, and covers all following bytes.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

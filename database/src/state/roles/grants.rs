@@ -1,12 +1,10 @@
 //! Stores and looks up grants on relations, on schema `public` and on the database.
 //!
 //! A grant is stored with its grantee, in one of three fields of [`Role`]. An owner's grants on relations are in
-//! `grants`, which every release reads. The privileges that PUBLIC has by default are implicit until they appear in
+//! `grants`. The privileges that PUBLIC has by default are implicit until they appear in
 //! `revoked_defaults`. All other grants, and all grant options, are in `acl`.
 //!
-//! Older replicas ignore `acl`. An unknown privilege in `grants` would make the catalog unreadable for them. An older
-//! member would drop `acl` and `identity` when it rewrites the catalog, so both need protocol version 8, as amendments
-//! do. PUBLIC stores the defaults that it has lost, so old catalogs need no migration.
+//! PUBLIC stores the defaults that it has lost, so old catalogs need no migration.
 
 use std::collections::BTreeSet;
 

@@ -9,7 +9,11 @@
 //! # Format
 //!
 //! The first member of `catalog.json` is `checksum`: the SHA-256, in Base64, of the text after that member's comma.
-//! Files of releases before 0.1.3 have none. A `version` above 1 is rejected, also in a replication stream or a backup.
+//! Files of releases before 0.1.3 have none.
+//!
+//! Every serialized catalog has `version` 2, also in a backup, a replication stream or a cluster's log. Version 1 has the
+//! same members, and a later version is rejected. A stream sends its catalog before any log entry, so the version also
+//! stops older replicas and backups before they store an entry.
 //!
 //! A role in `catalog.json` has the optional lists `acl` and `revoked_defaults` for the grants that `grants` cannot
 //! hold. An entry of `acl` has `object`, `privilege`, and optionally `grantor` and `is_option`.
@@ -49,7 +53,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_queries::catalog::{View, ViewComments};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::offload;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 pub(crate) use subjects::Subjects;
 
 use crate::state::definitions::Pending;
@@ -64,7 +68,7 @@ pub const OBJECTS_MAX: usize = 10_000;
 pub(crate) const CATALOG_FILE: &str = "catalog.json";
 
 /// The version of the catalog's format that this release writes, and the newest that it reads.
-const FORMAT_VERSION: u32 = 1;
+const FORMAT_VERSION: u32 = 2;
 
 /// The name of the log's metadata record with the revision of the last catalog file.
 const SAVED_REVISION: &str = "catalog";
@@ -80,7 +84,8 @@ const FILE_MODE: u32 = 0o600;
 /// A snapshot of all roles and views, as stored in the catalog file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Objects {
-    /// The version of the file format.
+    /// Always [`FORMAT_VERSION`] in memory, so that every write of an older catalog raises its version.
+    #[serde(deserialize_with = "current_version")]
     version: u32,
     /// A number that rises with each change, and is the same on all nodes. Earlier releases omit it, which reads as 0.
     #[serde(default)]
@@ -97,6 +102,10 @@ pub struct Objects {
     /// recovered node records them, so joining nodes and read replicas receive them with the catalog.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) origins: Vec<String>,
+}
+
+fn current_version<'de, D: Deserializer<'de>>(stored: D) -> std::result::Result<u32, D::Error> {
+    u32::deserialize(stored).map(|_| FORMAT_VERSION)
 }
 
 /// The stored definition of a user-defined view.
@@ -362,7 +371,7 @@ impl ObjectStore {
         self
     }
 
-    /// Gives the catalog of an earlier release its first revision. A replica keeps 0 until its upstream is upgraded.
+    /// Gives the catalog of an earlier release its first revision. A replica keeps 0 until it receives its upstream's.
     pub(crate) fn with_revision(mut self, is_replica: bool) -> Self {
         let objects = Arc::make_mut(self.current.get_mut());
         objects.revision = objects.revision.max(u64::from(!is_replica));
@@ -491,7 +500,7 @@ pub(crate) fn check_version(catalog: &[u8], origin: &str) -> Result<()> {
             "{origin} has roles and views of format {version}, which requires a later version of \
              Rotabase"
         )
-        .with_detail(format!("This release reads format {FORMAT_VERSION}."))
+        .with_detail(format!("This release reads formats up to {FORMAT_VERSION}."))
         .with_hint("Use the release that wrote them, or a later one.")),
         _ => Ok(()),
     }
