@@ -96,7 +96,7 @@ impl From<StreamError> for SqlError {
     fn from(ended: StreamError) -> Self {
         match ended {
             StreamError::Source(error) => {
-                if let Some(refusal) = error.write_node_refusal("back up") {
+                if let Some(refusal) = error.refusal("back up") {
                     return refusal;
                 }
                 let message = format!("could not stream the log from the node: {error}");
@@ -261,10 +261,10 @@ impl Run {
 }
 
 /// Whether a certificate file is unusable, or the node rejected the role, its privileges or the database name, or is
-/// a write node.
+/// a write node, or runs an older release.
 fn is_misconfigured(error: &UpstreamError) -> bool {
     match error {
-        UpstreamError::Secure(_) => true,
+        UpstreamError::Secure(_) | UpstreamError::OlderRelease => true,
         UpstreamError::Protocol(error) => error.code().is_some_and(|state| {
             ["0A", "28", "3D", "42"].iter().any(|class| state.code().starts_with(class))
         }),
@@ -349,14 +349,14 @@ async fn follow(
             match message {
                 Message::Row(shard, row) => writer.push(shard, &[row]).await?,
                 // The first version goes into the first file, so that an unfinished backup has it too.
-                Message::Catalog(text, Some(at)) if !has_catalog => {
+                Message::Catalog(text, at) if !has_catalog => {
                     has_catalog = true;
                     writer.push_catalog(at, &String::from_utf8_lossy(&text));
                 }
                 Message::Catalog(text, at) => {
-                    if let Some((earlier, Some(since))) = catalog.replace((text, at))
+                    if let Some((earlier, since)) = catalog.replace((text, at))
                         && (earlier.len() <= SMALL_CATALOG_BYTES
-                            || at.map(catalog_interval) != Some(catalog_interval(since)))
+                            || catalog_interval(at) != catalog_interval(since))
                     {
                         writer.push_catalog_change(since, &String::from_utf8_lossy(&earlier));
                     }
@@ -367,10 +367,7 @@ async fn follow(
                 Message::Hello(_) => {}
                 Message::Heartbeat(Proof { at, positions: sent, .. }) => {
                     if let Some((text, since)) = catalog.take() {
-                        writer.push_catalog_change(
-                            since.unwrap_or(at),
-                            &String::from_utf8_lossy(&text),
-                        );
+                        writer.push_catalog_change(since, &String::from_utf8_lossy(&text));
                     }
                     if !is_due(saved_at, FOLLOW_INTERVAL) {
                         continue;
@@ -397,7 +394,7 @@ async fn follow(
                     }
                     (run.failures, run.conflicts, run.reread) = (0, 0, Reread::Nothing);
 
-                    // Notify the node, which reports the backup to monitoring. Older versions reject this request.
+                    // Notify the node, which reports the backup to monitoring. A failure does not affect the backup.
                     let _ = asking.barrier(BACKED_UP).await;
                     saved_at = Some(Instant::now());
                     if is_due(run.reported_at, REPORT_INTERVAL) {
@@ -414,7 +411,7 @@ async fn follow(
     }
 }
 
-/// Logs a warning if the node's log repeats or skips a version. Nodes of earlier releases reject the request.
+/// Logs a warning if the node's log repeats or skips a version.
 async fn warn_of_damaged_aggregates(node: &Upstream) {
     let messages = node.client().simple_query(&format!("SHOW {DAMAGED_AGGREGATES}")).await;
     for message in messages.unwrap_or_default() {

@@ -64,10 +64,6 @@ impl Database {
     }
 
     async fn wait_for_upstream_catalog(&self, replica: &Replica) -> Result<()> {
-        if self.catalog_revision() == 0 {
-            // The upstream runs an earlier release, which has no such barrier.
-            return Ok(());
-        }
         let wanted = replica.catalog_barrier(COMMAND_DEADLINE).await?;
         let mut revision = self.shared.catalog_revision.subscribe();
         let received = tokio::time::timeout(RECEIVE_TIMEOUT, revision.wait_for(|it| *it >= wanted));

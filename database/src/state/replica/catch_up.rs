@@ -93,7 +93,7 @@ async fn log_progress(database: &Database, replica: &Replica) {
     loop {
         replica.wait_for_upstreams(|it| it.stream.is_some()).await;
 
-        let announced = replica.stream().and_then(|stream| stream.hello.entries);
+        let announced = replica.stream().map(|stream| stream.hello.entries);
         let proven = database.shared().freshness.latest().map(|proof| lsn(&proof.positions));
         tracing::info!(
             readable_entries = lsn(&database.projections().positions()),

@@ -3,7 +3,7 @@
 use super::upstream::REPLICA_APPLICATION;
 use crate::state::roles::{Attribute, Objects};
 
-/// The default `application_name` of the backups of all releases.
+/// The default `application_name` of backups.
 const BACKUP_APPLICATION: &str = "rotabase backup";
 
 /// The timeouts that would end a stream, or the mostly idle connection beside it.

@@ -24,7 +24,9 @@ use tokio::time::Instant;
 use super::options::ReplicaOptions;
 use super::progress::lsn;
 use super::status::{Replica, Stream};
-use super::upstream::{Entries, HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
+use super::upstream::{
+    Entries, HEARTBEAT_INTERVAL, Hello, Message, OLDER_RELEASE_HINT, Upstream, UpstreamError,
+};
 use super::{catch_up, choice, requests, seeding};
 use crate::state::node::Database;
 use crate::state::node::completeness::CompletenessRecord;
@@ -67,8 +69,6 @@ enum FollowError {
     Silent { other: String },
     #[error("upstream receives its log from this replica")]
     Ring,
-    #[error("upstream runs an older release, and its roles and views may be outdated")]
-    NoRevision,
     #[error("could not apply the upstream's roles and views: {0}")]
     Catalog(String),
     #[error(
@@ -137,7 +137,7 @@ async fn follow_for_ever(database: &Database, replica: &Replica) {
 
 /// Logs a failed connection, as an error if it needs an operator.
 fn log_failure(node: &str, error: &UpstreamError) {
-    if let Some(refusal) = error.write_node_refusal("follow") {
+    if let Some(refusal) = error.refusal("follow") {
         tracing::error!(node, hint = refusal.hint, "{refusal}");
     } else if let Some(hint) = error.credentials_hint() {
         tracing::error!(node, %error, hint, "could not replicate from upstream");
@@ -305,6 +305,7 @@ impl<'a> Attempt<'a> {
         }
         tracing::info!(
             node = self.node,
+            release = hello.release,
             writable = hello.writable,
             "replicating from the upstream node"
         );
@@ -373,12 +374,7 @@ impl<'a> Attempt<'a> {
         let was_connected = replica.upstreams.send_if_modified(|it| it.stream.take().is_some());
 
         // A working stream that breaks may resume at once.
-        let has_failed = match error {
-            FollowError::Upstream(UpstreamError::Late) => true,
-            FollowError::NoRevision => false,
-            _ => !self.was_useful,
-        };
-        if has_failed {
+        if !self.was_useful || matches!(error, FollowError::Upstream(UpstreamError::Late)) {
             replica.record_failure(node);
         }
 
@@ -386,6 +382,12 @@ impl<'a> Attempt<'a> {
             FollowError::OtherHistory(_) | FollowError::OtherCluster => {
                 tracing::error!(node, %error, "could not replicate from upstream");
                 replica.upstreams.send_modify(|it| it.refused = Some(format!("{node}: {error}")));
+            }
+            FollowError::Upstream(error @ UpstreamError::OlderRelease) => {
+                log_failure(node, error);
+                let reason =
+                    format!("{node}: {error}. {}", OLDER_RELEASE_HINT.trim_end_matches('.'));
+                replica.upstreams.send_modify(|it| it.refused = Some(reason));
             }
             _ if was_connected => {
                 tracing::warn!(node, %error, "lost the connection to the upstream");
@@ -425,11 +427,8 @@ async fn take_catalog(
 ) -> Result<(), FollowError> {
     let refused = |error: SqlError| FollowError::Catalog(error.message);
     let objects: Objects = offload::run(|| roles::parse(catalog)).map_err(refused)?;
-    if should_try_others(database, replica, &objects) {
-        return Err(FollowError::NoRevision);
-    }
-    // A lower revision is current only if the count has restarted, as after a downgrade.
-    if (1..database.catalog_revision()).contains(&objects.revision)
+    // A lower revision is current only if the upstream has lost changes, as after a return to a disk snapshot.
+    if objects.revision.max(1) < database.catalog_revision()
         && replica.catalog_barrier(READ_TIMEOUT).await.map_err(refused)? > objects.revision
     {
         return Ok(());
@@ -447,20 +446,8 @@ async fn take_catalog(
     }
 }
 
-/// Returns whether to try the other upstreams before a catalog without a revision replaces a different one that has one.
-fn should_try_others(database: &Database, replica: &Replica, received: &Objects) -> bool {
-    let own = database.shared().objects.current();
-    let may_be_older = received.revision == 0
-        && own.revision > 0
-        && offload::run(|| received.roles != own.roles || received.views != own.views);
-    let skipped = replica.upstreams.borrow().skipped;
-    let skips = may_be_older && skipped + 1 < replica.options.nodes.len();
-    replica.upstreams.send_modify(|it| it.skipped = if skips { skipped + 1 } else { 0 });
-    skips
-}
-
 /// Fetches the cluster ID and shard count that a new replica needs to create its log. Tries the upstreams in turn until
-/// one responds. Fails if all of them are write nodes.
+/// one responds. Fails if all of them are write nodes or run an older release.
 pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Result<Hello, SqlError> {
     let (resolver, mut pause) = (Resolver::default(), PAUSE_MIN);
     loop {
@@ -470,7 +457,7 @@ pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Result<Hello, SqlEr
                 Ok(hello) => return Ok(hello),
                 Err(error) => {
                     log_failure(node, &error);
-                    refusals.extend(error.write_node_refusal("follow"));
+                    refusals.extend(error.refusal("follow"));
                 }
             }
         }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::choice::probe;
 use super::progress::{REPORT_INTERVAL, Report};
-use super::status::{Replica, Stream};
+use super::status::Replica;
 use super::upstream::{BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, Upstream};
 use crate::state::node::Database;
 use crate::state::node::config::COMMAND_DEADLINE;
@@ -81,7 +81,7 @@ pub(super) async fn serve(database: Database, replica: Arc<Replica>) {
         let report_at = requester.report_at;
         let report_is_due = async {
             sleep_until(report_at).await;
-            replica.wait_for_upstreams(|it| it.stream.as_ref().is_some_and(takes_reports)).await;
+            replica.wait_for_upstreams(|it| it.stream.is_some()).await;
         };
         tokio::select! {
             () = replica.requests.arrived.notified() => {}
@@ -100,10 +100,6 @@ pub(super) async fn serve(database: Database, replica: Arc<Replica>) {
         }
         requester.round(&mut waiters).await;
     }
-}
-
-fn takes_reports(stream: &Stream) -> bool {
-    stream.hello.stream.is_some()
 }
 
 /// Removes the barriers that have their response or no waiter. Returns whether any remains.
@@ -132,7 +128,7 @@ impl Requester<'_> {
     async fn round(&mut self, waiters: &mut Waiters) {
         let stream = self.replica.stream();
         let is_due = Instant::now() >= self.report_at;
-        let mut reported = stream.as_ref().filter(|_| is_due).and_then(|it| it.hello.stream);
+        let mut reported = stream.as_ref().filter(|_| is_due).map(|it| it.hello.stream);
         if reported.is_some() {
             self.report_at = Instant::now() + REPORT_INTERVAL;
         }

@@ -39,10 +39,9 @@ pub(super) struct Upstreams {
     pub(super) stream: Option<Stream>,
     /// The address of the writable node, if known.
     pub(super) writer: Option<String>,
-    /// The error from the last upstream that has another cluster ID or history. Cleared by a valid heartbeat.
+    /// The error from the last upstream that has another cluster ID or history, or runs an older release. Cleared by a
+    /// valid heartbeat.
     pub(super) refused: Option<String>,
-    /// The number of upstreams in a row that were left because their catalog had no revision.
-    pub(super) skipped: usize,
     /// The upstreams that have failed since any of them last supplied entries, a current proof or a barrier.
     pub(super) failed: BTreeSet<String>,
     /// When a message last arrived in a stream whose history has been compared with the replica's.
@@ -137,7 +136,7 @@ impl Replica {
         *self.caught_up.borrow()
     }
 
-    /// Returns the error if an upstream was rejected because it has another cluster ID or history.
+    /// Returns the error if an upstream was rejected because it has another cluster ID or history, or is too old.
     pub(crate) fn refused(&self) -> Option<String> {
         self.upstreams.borrow().refused.clone()
     }

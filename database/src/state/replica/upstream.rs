@@ -36,7 +36,7 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// upstream.
 pub(crate) const BARRIER: &str = "rotabase.barrier";
 
-/// The `application_name` of the read replicas of all releases.
+/// The `application_name` of read replicas.
 pub(crate) const REPLICA_APPLICATION: &str = "rotabase replica";
 
 /// Like [`BARRIER`], but covers every change with a timestamp up to now, acknowledged or not.
@@ -56,6 +56,9 @@ const CATALOG_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The rates of two hosts' monotonic clocks may differ by one part in this many.
 const DRIFT_PARTS: u32 = 100;
+
+/// The remedy for [`UpstreamError::OlderRelease`].
+pub(super) const OLDER_RELEASE_HINT: &str = "Upgrade that server first. Until then, its replicas and backups need the release that it runs.";
 
 /// The port used for an address that specifies none.
 const PORT_DEFAULT: u16 = 7432;
@@ -99,6 +102,8 @@ impl Kind {
 /// The first message of a replication stream, which identifies the upstream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
+    /// The sender's release. A greeting without it is from a release before 0.2, and is rejected.
+    pub(crate) release: String,
     /// The cluster ID, a UUID in text form.
     pub(crate) cluster: String,
     /// The number of shards.
@@ -108,20 +113,26 @@ pub(crate) struct Hello {
     /// Whether the sender accepts writes.
     pub(crate) writable: bool,
     /// The cluster IDs of the databases that this one was derived from, most recent first.
-    #[serde(default)]
     pub(crate) origins: Vec<String>,
-    /// The id under which the sender accepts reports about this stream. Older releases omit this and the later fields.
-    #[serde(default)]
-    pub(crate) stream: Option<u64>,
+    /// The id under which the sender accepts reports about this stream.
+    pub(crate) stream: u64,
     /// The sender's LSN.
-    #[serde(default)]
-    pub(crate) entries: Option<i64>,
+    pub(crate) entries: i64,
     /// The ids of the replicas through which the log passes, ending with the sender if it is one.
-    #[serde(default)]
     pub(crate) chain: Vec<u64>,
     /// Whether the sender is a replica that receives no stream.
-    #[serde(default)]
     pub(crate) lacks_upstream: bool,
+}
+
+impl Hello {
+    fn decode(json: &[u8]) -> Result<Self, UpstreamError> {
+        let malformed = |_| UpstreamError::Malformed("hello");
+        let members: serde_json::Value = serde_json::from_slice(json).map_err(malformed)?;
+        if members.get("release").is_none() {
+            return Err(UpstreamError::OlderRelease);
+        }
+        serde_json::from_value(members).map_err(malformed)
+    }
 }
 
 /// The writable node's log positions at a time on its own clock.
@@ -131,12 +142,10 @@ pub(crate) struct Heartbeat {
     pub(crate) at: i64,
     /// The positions, as text.
     pub(crate) positions: String,
-    /// The milliseconds since that time, on the monotonic clocks of the senders. Older releases omit it.
-    #[serde(default)]
+    /// The milliseconds since that time, on the monotonic clocks of the senders.
     pub(crate) age_ms: u32,
-    /// The milliseconds since the start of the stream, on the sender's monotonic clock. Older releases omit it.
-    #[serde(default)]
-    pub(crate) sent_ms: Option<u64>,
+    /// The milliseconds since the start of the stream, on the sender's monotonic clock.
+    pub(crate) sent_ms: u64,
     /// The current value of [`Hello::chain`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) chain: Vec<u64>,
@@ -147,8 +156,8 @@ pub(crate) struct Heartbeat {
 pub(crate) enum Message {
     Row(ShardId, LogRow),
     Hello(Hello),
-    /// The roles and views, and the time at which the sender saw them. Older releases omit the time.
-    Catalog(Bytes, Option<i64>),
+    /// The roles and views, and the time at which the sender saw them.
+    Catalog(Bytes, i64),
     Heartbeat(Proof),
 }
 
@@ -167,6 +176,8 @@ pub(crate) enum UpstreamError {
     Malformed(&'static str),
     #[error("upstream closed the subscription")]
     Ended,
+    #[error("server runs a release older than 0.2")]
+    OlderRelease,
 }
 
 impl UpstreamError {
@@ -188,10 +199,20 @@ impl UpstreamError {
         error.code().is_some_and(|code| states.iter().any(|state| state.0 == code.code()))
     }
 
-    /// Returns the error to report if the upstream is a write node. `action` is the verb for the attempted use of it.
+    /// Returns the error to report if the upstream cannot serve its log to this release. `action` is the verb for the
+    /// attempted use of it.
+    pub(crate) fn refusal(&self, action: &str) -> Option<SqlError> {
+        if !matches!(self, Self::OlderRelease) {
+            return self.write_node_refusal(action);
+        }
+        let message = format!("could not {action} the node: {self}");
+        Some(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_hint(OLDER_RELEASE_HINT))
+    }
+
+    /// Like [`Self::refusal`], but only if the upstream is a write node.
     pub(crate) fn write_node_refusal(&self, action: &str) -> Option<SqlError> {
         let Self::Protocol(error) = self else { return None };
-        // The upstream may run another release, and sends only the SQLSTATE and the message to identify this error.
+        // The upstream sends only the SQLSTATE and the message to identify this error.
         let refusal = SqlError::from(StoreError::NoProjections);
         let error = error
             .as_db_error()
@@ -298,7 +319,7 @@ impl Upstream {
         );
         let types = [Type::INT4, Type::INT8, Type::INT4, Type::INT8, Type::INT8, Type::BYTEA];
         let subscribing = async {
-            // An older release applies its default timeout to streams.
+            // The server's default timeout applies to a backup with another `application_name`.
             self.client.batch_execute("SET statement_timeout = 0").await?;
             self.client.copy_out(&sql).await
         };
@@ -413,8 +434,7 @@ fn message(
             Message::Row(ShardId(shard), LogRow { index: LogIndex(index), leader, kind, payload })
         }
         Kind::Hello => {
-            let hello: Hello =
-                serde_json::from_slice(payload).map_err(|_| UpstreamError::Malformed("hello"))?;
+            let hello = Hello::decode(payload)?;
             chain.clone_from(&hello.chain);
             Message::Hello(hello)
         }
@@ -426,8 +446,7 @@ fn message(
             *chain = heartbeat.chain;
 
             let age = Duration::from_millis(heartbeat.age_ms.into());
-            let now = Instant::now();
-            let sent = heartbeat.sent_ms.map_or(now, |sent_ms| clock.advance(sent_ms, now));
+            let sent = clock.advance(heartbeat.sent_ms, Instant::now());
             let began = sent.checked_sub(age).ok_or_else(malformed)?;
             Message::Heartbeat(Proof { at: heartbeat.at, began, positions })
         }

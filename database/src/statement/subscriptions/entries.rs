@@ -176,13 +176,14 @@ impl ReplicationStream {
     fn greet(&mut self, out: CopyRows) -> Result<CopyRows> {
         let replica = self.database.replica();
         let hello = Hello {
+            release: env!("CARGO_PKG_VERSION").to_owned(),
             cluster: self.database.cluster().to_string(),
             shards: self.database.node().shards(),
             writer: replica.and_then(|replica| replica.writer()),
             writable: replica.is_none(),
             origins: self.database.origins(),
-            stream: Some(self.progress.id),
-            entries: Some(lsn(&self.database.node().applied())),
+            stream: self.progress.id,
+            entries: lsn(&self.database.node().applied()),
             chain: self.chain(),
             lacks_upstream: replica.is_some_and(|replica| !replica.is_connected()),
         };
@@ -247,7 +248,7 @@ impl ReplicationStream {
             at: proof.at,
             positions: proof.positions.to_string(),
             age_ms: u32::try_from(proof.began.elapsed().as_millis()).unwrap_or(u32::MAX),
-            sent_ms: u64::try_from(self.started.elapsed().as_millis()).ok(),
+            sent_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
             chain: self.chain(),
         };
         self.message(Kind::Heartbeat, None, &encoded(&heartbeat)?, CopyRows::default()).map(Some)

@@ -150,7 +150,7 @@ impl DatabaseState {
             return age;
         }
         let at = self.current_at().or_else(|| *self.freshness.estimated_at.lock())?;
-        // With an upstream of an older release, only the wall clocks show how long a heartbeat was in transit.
+        // Only the wall clock covers the time before a restart, or while the host was suspended.
         let since = self.config.clock.now_microseconds().saturating_sub(at);
         age.max(Some(Duration::from_micros(u64::try_from(since).unwrap_or(0))))
     }
