@@ -55,7 +55,7 @@ mod walk;
 mod working_copy;
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -218,10 +218,8 @@ pub struct Db {
     pub(crate) backend: Backend,
     /// The durable lengths of the write-ahead log files, as last recorded.
     pub(crate) noted: Mutex<DurableLengths>,
-    /// The format version of the `DURABLE` file, which depends on the log's entries.
-    format: AtomicU8,
-    /// The format version that the `DURABLE` file is known to have.
-    recorded_format: AtomicU8,
+    /// Whether the `DURABLE` file is known to have this release's format on disk.
+    is_format_raised: AtomicBool,
     torn_tail: Option<TornTail>,
     reserve: Option<Arc<DiskReserve>>,
     /// The size of the rows that the caller buffers for a later ingestion, in bytes.
@@ -329,10 +327,10 @@ impl Db {
             // The open has moved the records of the write-ahead log to table files.
             manifest::record_length(path);
         }
+        opened.noted.get_mut().format = format;
 
         let opened = Arc::new(Self {
-            format: AtomicU8::new(format),
-            recorded_format: AtomicU8::new(format),
+            is_format_raised: AtomicBool::new(format == wal::FORMAT),
             torn_tail,
             reserve,
             corrupt,
@@ -353,8 +351,7 @@ impl Db {
             tuned,
             backend,
             noted: Mutex::default(),
-            format: AtomicU8::new(0),
-            recorded_format: AtomicU8::new(0),
+            is_format_raised: AtomicBool::new(false),
             torn_tail: None,
             corruption: OnceLock::new(),
             recording: Mutex::default(),
@@ -509,8 +506,21 @@ impl Db {
         WriteBatch { db: Arc::clone(self), changes }
     }
 
-    /// Applies a batch atomically, without syncing it to disk.
+    /// Applies a batch atomically, without syncing it to disk. The first write to the write-ahead log raises the
+    /// directory's format.
     pub fn write(&self, batch: WriteBatch, durability: Durability) -> Result<(), StoreError> {
+        if durability == Durability::Wal {
+            self.raise_format()?;
+        }
+        self.write_keeping_format(batch, durability)
+    }
+
+    /// Like [`Db::write`], for a batch that only duplicates stored data.
+    pub(crate) fn write_keeping_format(
+        &self,
+        batch: WriteBatch,
+        durability: Durability,
+    ) -> Result<(), StoreError> {
         assert!(
             std::ptr::eq(self, Arc::as_ptr(&batch.db)),
             "a batch is written to the database that created it"
@@ -520,7 +530,6 @@ impl Db {
         }
         match (&self.backend, batch.changes) {
             (Backend::Directory(raw), BatchBackend::Directory(changes)) => {
-                self.record_raised_format()?;
                 perf_counters::disable();
                 let mut options = WriteOptions::default();
                 options.disable_wal(durability == Durability::NoWal);

@@ -19,6 +19,9 @@
 //!
 //! The server writes the file in every second with writes, and at a clean stop. The lengths are measured before a sync
 //! that has completed. `flushed` means that log entries also exist outside the WAL.
+//!
+//! `format` is that of the whole directory. It rises to [`FORMAT`] before the first write to the WAL, so a program that
+//! only reads leaves the directory usable for the release that wrote it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -27,9 +30,8 @@ use std::io::{ErrorKind, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
-use crate::db::directory::with_real_paths;
+use crate::db::directory::{OpenDirectory, with_real_paths};
 use crate::db::{Backend, Db, Family, StoreError};
-use crate::entry::{has_event_type_from, has_idempotency_key};
 use crate::record;
 
 /// The name of the file that records the durable WAL lengths.
@@ -38,19 +40,12 @@ const NOTE_FILE: &str = "DURABLE";
 /// The temporary file that is written first and then renamed to `DURABLE`.
 const NEXT_NOTE_FILE: &str = "DURABLE.dbtmp";
 
-/// The format version of the `DURABLE` file. Also raise it for any other change to the directory that older releases
-/// would misread: they check it before modifying the directory, and reject an unknown value.
-const NOTE_FORMAT: u8 = 1;
+/// The directory format that this release writes. Raise it for any change that older releases would misread: they check
+/// it before modifying the directory, and reject an unknown value.
+pub(super) const FORMAT: u8 = 4;
 
-/// The format version once the log contains an idempotency key, which older releases would report as corruption. The file's
-/// layout is the same.
-const KEYED_NOTE_FORMAT: u8 = 2;
-
-/// The format version once the log contains an event type from [`ROUTING_EVENT_TYPES`]. The layout is again the same.
-const ROUTING_NOTE_FORMAT: u8 = 3;
-
-/// The first type number of the events of maintenance periods, ground time rules and scenarios.
-const ROUTING_EVENT_TYPES: u16 = 96;
+/// The oldest directory format. A directory without a `DURABLE` file has it too.
+const OLDEST_FORMAT: u8 = 1;
 
 /// The block size of RocksDB's WAL format. A record fragment never crosses a block boundary.
 const BLOCK_BYTES: usize = 32 << 10;
@@ -92,31 +87,30 @@ pub(crate) struct DurableLengths {
     /// Whether all WAL records had also been flushed to table files, as after a clean shutdown. Recovery can then skip
     /// reading the WAL.
     is_flushed: bool,
-    /// The format version that the log's entries need. Zero means [`NOTE_FORMAT`].
-    format: u8,
+    /// The directory's format, or zero if it has no `DURABLE` file.
+    pub(super) format: u8,
 }
 
-/// Returns the format version in the directory's `DURABLE` file.
-pub(crate) fn format(directory: &Path) -> Result<u8, StoreError> {
+/// Returns the format in the directory's `DURABLE` file, or zero if it has none.
+pub(super) fn format(directory: &Path) -> Result<u8, StoreError> {
     Ok(DurableLengths::read(directory)?.map_or(0, |note| note.format))
 }
 
 impl Db {
-    /// Raises the format of the next `DURABLE` file if an encoded log entry needs a higher one.
-    pub(crate) fn note_entry_format(&self, entry: &[u8]) {
-        let format = self.format.load(Ordering::Relaxed);
-        if format < ROUTING_NOTE_FORMAT && has_event_type_from(entry, ROUTING_EVENT_TYPES) {
-            self.format.fetch_max(ROUTING_NOTE_FORMAT, Ordering::Relaxed);
-        } else if format < KEYED_NOTE_FORMAT && has_idempotency_key(entry) {
-            self.format.fetch_max(KEYED_NOTE_FORMAT, Ordering::Relaxed);
-        }
+    /// Returns whether the directory holds a database of an older release, which can still open it.
+    pub fn has_older_format(path: &Path) -> bool {
+        Self::exists(path) && format(path).is_ok_and(|format| format < FORMAT)
     }
 
-    /// Records a raised format before the entry that needs it is written. A crash must not leave that entry in a
-    /// directory that older versions open.
-    pub(super) fn record_raised_format(&self) -> Result<(), StoreError> {
-        if self.format.load(Ordering::Relaxed) > self.recorded_format.load(Ordering::Acquire) {
-            self.record_durable_lengths(false)?;
+    /// Durably gives the directory this release's format. A crash must not leave a later write in a directory that older
+    /// releases open.
+    pub(crate) fn raise_format(&self) -> Result<(), StoreError> {
+        let Backend::Directory(raw) = &self.backend else { return Ok(()) };
+        if !self.is_format_raised.load(Ordering::Acquire) {
+            self.record(false, FORMAT)?;
+            let synced = OpenDirectory::open(raw.path()).and_then(|directory| directory.sync());
+            synced.map_err(|error| StoreError::of_file(raw.path(), &error))?;
+            self.is_format_raised.store(true, Ordering::Release);
         }
         Ok(())
     }
@@ -124,6 +118,11 @@ impl Db {
     /// Syncs the WAL and records the lengths of its files in the `DURABLE` file, unless that file is up to date.
     /// `is_flushed` states that every column family has been flushed.
     pub(crate) fn record_durable_lengths(&self, is_flushed: bool) -> Result<(), StoreError> {
+        self.record(is_flushed, OLDEST_FORMAT)
+    }
+
+    /// Updates the `DURABLE` file, and raises its format to at least `format_min`.
+    fn record(&self, is_flushed: bool, format_min: u8) -> Result<(), StoreError> {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         self.check_in_place()?;
         let mut noted = self.noted.lock();
@@ -137,7 +136,7 @@ impl Db {
             self.replace_wal()?;
             lengths = self::lengths(raw.path())?;
         }
-        let format = self.format.load(Ordering::Relaxed);
+        let format = noted.format.max(format_min);
         let note = DurableLengths { lengths, is_flushed, format };
         if noted.lengths == note.lengths && noted.is_flushed >= is_flushed && noted.format == format
         {
@@ -146,7 +145,6 @@ impl Db {
         raw.flush_wal(true)?;
         note.write(raw.path())?;
         *noted = note;
-        self.recorded_format.store(format, Ordering::Release);
         Ok(())
     }
 
@@ -243,13 +241,11 @@ impl DurableLengths {
             Ok(bytes) => Self::decode(&bytes).map(Some).ok_or_else(|| {
                 let path = path.display();
                 match record::unseal(NOTE_FILE.as_bytes(), &bytes) {
-                    Some([format, ..]) if *format > ROUTING_NOTE_FORMAT => {
-                        StoreError::Incompatible(format!(
-                            "the database was written by another version of Rotabase and must be \
+                    Some([format, ..]) if *format > FORMAT => StoreError::Incompatible(format!(
+                        "the database was written by another version of Rotabase and must be \
                              opened with that version: \"{path}\" has format {format}, \
-                             and this version reads formats up to {ROUTING_NOTE_FORMAT}"
-                        ))
-                    }
+                             and this version reads formats up to {FORMAT}"
+                    )),
                     _ => StoreError::Corrupted(format!(
                         "could not read \"{path}\", which records the length of the \
                          write-ahead log"
@@ -274,7 +270,7 @@ impl DurableLengths {
     }
 
     fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![self.format.max(NOTE_FORMAT), u8::from(self.is_flushed)];
+        let mut bytes = vec![self.format, u8::from(self.is_flushed)];
         for (number, length) in &self.lengths {
             bytes.extend(number.to_be_bytes());
             bytes.extend(length.to_be_bytes());
@@ -285,7 +281,7 @@ impl DurableLengths {
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let content = record::unseal(NOTE_FILE.as_bytes(), bytes)?;
-        let [format @ NOTE_FORMAT..=ROUTING_NOTE_FORMAT, is_flushed, pairs @ ..] = content else {
+        let [format @ OLDEST_FORMAT..=FORMAT, is_flushed, pairs @ ..] = content else {
             return None;
         };
         let (pairs, []) = pairs.as_chunks::<16>() else { return None };

@@ -39,7 +39,6 @@ mod step;
 pub use builder::{EntryBuilder, EntryError, Savepoint};
 pub use events::{StoredEvent, StoredEvents};
 pub use reader::EntryReader;
-pub(crate) use reader::{has_event_type_from, has_idempotency_key};
 pub use restamp::restamp;
 pub use step::{Attempt, CommitStep, EntryCounts, STEP_BYTES_MAX};
 

@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::{ARCHIVED_FORMAT, Identity, LogRow, LogStore, meta, row};
+use super::{Identity, LogRow, LogStore, meta, row};
 use crate::db::{Durability, StoreError};
 use crate::position::{LogIndex, ShardId};
 use crate::record;
@@ -79,10 +79,6 @@ impl LogStore {
         self.flush()?;
 
         let mut batch = self.db.batch();
-        // Raise the format, so that versions without archive support reject the directory instead of missing entries.
-        let (key, value) = meta::identity_record(&self.identity, ARCHIVED_FORMAT);
-        batch.put(self.families.meta, &key, &value);
-
         let key = meta::key(shard, meta::FIRST);
         let mut value = first.0.to_be_bytes().to_vec();
         record::seal(&key, &mut value);
@@ -110,7 +106,8 @@ impl LogStore {
         record::seal(&key, &mut value);
         let mut batch = self.db.batch();
         batch.put(self.families.meta, &key, &value);
-        self.db.write(batch, Durability::Wal)
+        // A read can store the duplicate, also in a dry run.
+        self.db.write_keeping_format(batch, Durability::Wal)
     }
 
     /// The local duplicate of the entry at `index`, if there is one.
@@ -211,9 +208,8 @@ impl LogStore {
         removed: &[&str],
     ) -> Result<(), StoreError> {
         let mut batch = self.db.batch();
-        let format = if self.has_archived() { ARCHIVED_FORMAT } else { super::STORE_FORMAT };
         let identity = Identity { cluster, ..self.identity };
-        let (key, value) = meta::identity_record(&identity, format);
+        let (key, value) = meta::identity_record(&identity);
         batch.put(self.families.meta, &key, &value);
         let key = meta::key(ShardId(0), ORIGIN.as_bytes());
         let mut value = origin.to_vec();

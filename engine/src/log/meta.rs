@@ -34,8 +34,7 @@
 //! shard u16 . "deleted_replica"        on a write node: the id of the last deleted replica, as a varint
 //! ```
 //!
-//! The identity's format is 1, or 2 once entries have been archived. This stops older versions from opening an
-//! incomplete log.
+//! The identity's format is 1. Releases before 0.2 stored 2 once entries had been archived, with the same layout.
 
 use std::ops::ControlFlow;
 
@@ -50,11 +49,11 @@ use crate::position::{LogIndex, SHARDS_MAX, ShardId};
 use crate::record;
 use crate::varint::Reader;
 
-/// The format of the data directory that this version reads and writes.
-pub const STORE_FORMAT: u32 = 1;
+/// The format of a new identity record.
+const IDENTITY_FORMAT: u32 = 1;
 
-/// The format of a directory whose oldest entries are only in an archive. Versions without archive support reject it.
-pub const ARCHIVED_FORMAT: u32 = 2;
+/// The highest format of a stored identity record.
+const IDENTITY_FORMAT_MAX: u32 = 2;
 
 const STORE_WIDE: u16 = u16::MAX;
 const _: () = assert!(SHARDS_MAX < STORE_WIDE, "no shard uses the store's reserved prefix");
@@ -190,9 +189,9 @@ pub(crate) fn read_first(db: &Db, family: Family, shard: ShardId) -> Result<LogI
 }
 
 /// Encodes the key and value of the identity record.
-pub(crate) fn identity_record(identity: &Identity, format: u32) -> (Vec<u8>, Vec<u8>) {
+pub(crate) fn identity_record(identity: &Identity) -> (Vec<u8>, Vec<u8>) {
     let key = key(ShardId(STORE_WIDE), IDENTITY);
-    let mut value = format.to_be_bytes().to_vec();
+    let mut value = IDENTITY_FORMAT.to_be_bytes().to_vec();
     value.extend_from_slice(identity.cluster.as_bytes());
     value.extend_from_slice(&identity.shards.to_be_bytes());
     record::seal(&key, &mut value);
@@ -206,9 +205,9 @@ pub(crate) fn read_identity(db: &Db, family: Family) -> Result<Option<Identity>,
     };
     let mut reader = Reader::new("the identity record", &value);
     let format = u32::from_be_bytes(reader.array()?);
-    if !(STORE_FORMAT..=ARCHIVED_FORMAT).contains(&format) {
+    if !(IDENTITY_FORMAT..=IDENTITY_FORMAT_MAX).contains(&format) {
         let text = format!(
-            "the data directory has format {format}, and this version reads formats up to {ARCHIVED_FORMAT}"
+            "the data directory has format {format}, and this version reads formats up to {IDENTITY_FORMAT_MAX}"
         );
         return Err(StoreError::Incompatible(text));
     }

@@ -39,7 +39,7 @@ use crate::record;
 use crate::threshold::Threshold;
 
 pub use self::archive::{LogArchive, ORIGIN};
-pub use self::meta::{ARCHIVED_FORMAT, Committed, Identity, STORE_FORMAT, write_meta};
+pub use self::meta::{Committed, Identity, write_meta};
 pub(crate) use self::open::families;
 pub use self::row::{Leader, LogRow, RowKind};
 
@@ -291,6 +291,11 @@ impl LogStore {
         self.db.record_durable_lengths(false)
     }
 
+    /// Gives the directory this release's format, which older releases reject. The first write to the log does so too.
+    pub fn raise_format(&self) -> Result<(), StoreError> {
+        self.db.raise_format()
+    }
+
     /// Returns the torn tail that was truncated from the write-ahead log at the open, if any.
     pub fn torn_tail(&self) -> Option<&TornTail> {
         self.db.torn_tail()
@@ -350,9 +355,6 @@ impl LogStore {
             LogChange::Append { shard, epoch, rows, new_leaders } => {
                 for row in rows {
                     let key = row::key(*shard, row.index);
-                    if row.kind == RowKind::Events {
-                        self.db.note_entry_format(&row.payload);
-                    }
                     row.encode(&key, encoded);
                     batch.put(log, &key, encoded);
                 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::tail::Tail;
-use super::{Families, Identity, LogOptions, LogRow, LogStore, STORE_FORMAT, ShardLog, meta, row};
+use super::{Families, Identity, LogOptions, LogRow, LogStore, ShardLog, meta, row};
 use crate::db::{Db, Direction, Durability, FamilyOptions, StoreError};
 use crate::index::Index;
 use crate::position::{LogIndex, SHARDS_MAX, ShardId};
@@ -188,7 +188,7 @@ fn read_or_create_identity(
         )));
     };
 
-    let (key, value) = meta::identity_record(&identity, STORE_FORMAT);
+    let (key, value) = meta::identity_record(&identity);
     let mut batch = db.batch();
     batch.put(families.meta, &key, &value);
     db.write(batch, Durability::Wal)?;

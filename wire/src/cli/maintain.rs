@@ -69,6 +69,7 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     };
     delete_derived(&log).map_err(|error| unopened_log(&log, error))?;
     let store = open_log(&log, data)?;
+    store.raise_format()?;
     let report = complete_index(&store, &|store, shard| {
         let known = known_ends.get(usize::from(shard.0)).copied().flatten();
         Ok(committed_end(store, shard)?.max(known))

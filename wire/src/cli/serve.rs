@@ -302,6 +302,12 @@ pub(super) async fn listen_in(directory: &Path, config: &Config) -> Result<Liste
     bind_socket(directory, port).await.map(Listeners::Local)
 }
 
+/// Fails if the server could not bind its TCP ports.
+pub(super) async fn check_ports(config: &Config, has_tcp: bool) -> Result<(), CliError> {
+    let _clients = if has_tcp { Some(bind(config.listen).await?) } else { None };
+    bind(config.http).await.map(drop)
+}
+
 async fn bind_socket(directory: &Path, port: u16) -> Result<LocalListener, CliError> {
     let failed = |error| CliError::io(format!("listen in \"{}\"", directory.display()), error);
     let local = LocalListener::bind(directory, port).await.map_err(failed)?;

@@ -9,17 +9,19 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rotabase_engine::db::Db;
+
 use super::certificates::Certificates;
 use super::cluster::needs_peer;
 use super::error::CliError;
 use super::reload::Source;
-use super::serve::{Probes, Serving, listen, listen_in};
+use super::serve::{Probes, Serving, check_ports, listen, listen_in};
 use super::signals::{hangups, stop_signal_or_end_of_input};
 use super::{StartArguments, announce, directory, logging, password, runtime};
 use crate::address;
 use crate::cluster::PeerOptions;
 use crate::config::{Config, PEER_PORT};
-use crate::database::{Database, DatabaseConfig, SHARDS_OF_CLUSTER, needs_repair};
+use crate::database::{Database, DatabaseConfig, LOG_DIRECTORY, SHARDS_OF_CLUSTER, needs_repair};
 use crate::descriptors::DescriptorBudget;
 use crate::env::{SystemClock, SystemRandom};
 
@@ -59,6 +61,11 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             archive: config.archive_of(data)?,
             ..database_config(data, &config, &random)
         };
+        if Db::has_older_format(&data.join(LOG_DIRECTORY)) {
+            // Opening the database raises its format, which a start that cannot serve must not do.
+            check_ports(&config, only_socket.is_none()).await?;
+        }
+
         // A new replica waits indefinitely for an upstream and for its projections, so a stop signal must interrupt
         // both waits.
         let mut probes = Probes::default();

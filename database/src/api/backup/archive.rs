@@ -24,6 +24,7 @@ use super::error::backup_error;
 use super::run::warn_if_new;
 use crate::state::node::Database;
 use crate::state::node::archive_options::ArchiveOptions;
+use crate::state::node::files::check_archive_is_set;
 use crate::state::replica::seeding;
 use crate::state::roles::{self, Objects};
 
@@ -44,14 +45,8 @@ pub(super) const RESTORED_FROM: &str = "restored";
 
 /// Attaches the configured archive to a log. Fails if the log has archived entries and no archive is configured.
 pub fn attach(log: &LogStore, options: Option<&ArchiveOptions>) -> Result<Option<Arc<Archive>>> {
-    let Some(options) = options else {
-        if log.has_archived() {
-            let message = "the oldest part of the log is in an archive";
-            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-                .with_hint("Set log_archive to the location of the archive."));
-        }
-        return Ok(None);
-    };
+    check_archive_is_set(log, options)?;
+    let Some(options) = options else { return Ok(None) };
 
     // A restore copies the whole log, so only the databases since then can have archived a part of this one.
     let restored_from = log.meta(ShardId(0), RESTORED_FROM)?.unwrap_or_default();

@@ -338,7 +338,12 @@ impl Database {
             archive.scale_cache(config.memory_scale());
         }
 
-        if is_only_copy(&config, membership.as_ref()) && is_left_torn(&store).await? {
+        // The checks precede every write to the log, so that a refused start keeps the directory's format.
+        let options = db_options(&config, &reserve, &failures);
+        let objects = check_beside_log(&config, &store, &options, membership.as_ref()).await;
+
+        let may_convert = objects.is_ok() && is_only_copy(&config, membership.as_ref());
+        if may_convert && is_left_torn(&store).await? {
             tracing::warn!(
                 "an earlier recovery left torn transactions in the log; repeating the recovery"
             );
@@ -357,8 +362,6 @@ impl Database {
         }
 
         // Each failure stops the running parts, because the next attempt needs the stores and the peer port.
-        let options = db_options(&config, &reserve, &failures);
-        let objects = check_beside_log(&config, &store, &options, membership.as_ref()).await;
         let node = match &objects {
             Ok(_) => open_node(&config, store, membership.as_ref()).await,
             Err(error) => {
@@ -369,7 +372,8 @@ impl Database {
 
         let assembled = node.clone().and_then(|node| {
             let membership = membership.clone();
-            let objects = objects?;
+            log.raise_format()?;
+            let objects = objects?.recorded_in(&log);
             Self::assemble(
                 config,
                 Parts { reserve, failures, replica, membership, log, archive, objects, node },
@@ -648,7 +652,7 @@ async fn check_beside_log(
             objects.supersede_recorded(log)?;
         }
     }
-    Ok(objects.recorded_in(log))
+    Ok(objects)
 }
 
 /// Opens the Raft node as a single node, a cluster member or a read replica.

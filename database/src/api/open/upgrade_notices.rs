@@ -1,6 +1,6 @@
-//! Logs the irreversible changes that opening a data directory is about to make: rebuilding the projections of another
-//! version, or converting a single node into a cluster member. They are logged in advance so that the operator has a
-//! record of them.
+//! Logs the irreversible changes that opening a data directory is about to make: raising its format, rebuilding the
+//! projections of another version, or converting a single node into a cluster member. They are logged in advance so that
+//! the operator has a record of them.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -23,6 +23,12 @@ fn changes(data: &Path, is_member: bool) -> Vec<String> {
     if !Db::exists(&data.join(LOG_DIRECTORY)) {
         return changes;
     }
+    if Db::has_older_format(&data.join(LOG_DIRECTORY)) {
+        let change =
+            "a successful start gives the data directory a format that older releases cannot open";
+        changes.push(change.to_owned());
+    }
+
     let versions = stored_versions(&data.join(PROJECTIONS_DIRECTORY));
     if !versions.contains(&PROJECTION_VERSION)
         && let Some(version) = versions.last()

@@ -11,8 +11,9 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::writer::OnFatal;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::projection::{LogComparison, compare_with_log, delete_projections};
-use rotabase_raft::DirectoryStore;
+use rotabase_raft::{DirectoryStore, is_read_replica};
 
+use super::archive_options::ArchiveOptions;
 use super::config::DatabaseConfig;
 use super::storage_failure::FailurePolicy;
 use crate::state::env::FileSystem;
@@ -190,8 +191,35 @@ pub(crate) fn open_log(
     let store = store.map_err(|error| unopened_log(&path, error))?;
     if options.create.is_none() {
         crate::state::write_node::startup::check_recorded(config, &store)?;
+        check_settings_fit(config, store.log_store())?;
     }
     Ok(store.with_aggregate_bytes(config.aggregate_cache_bytes))
+}
+
+/// Fails if a stored log cannot run with these settings. A member must find that out before it starts its system shard,
+/// whose first write is irreversible.
+fn check_settings_fit(config: &DatabaseConfig, log: &LogStore) -> Result<()> {
+    if config.peer.is_some() && is_read_replica(log)? {
+        return Err(error!(
+            OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "data directory \"{}\" belongs to a read replica",
+            config.path.display()
+        )
+        .with_hint("Start it with --replica-of and without --peer, or run `rotabase promote`."));
+    }
+    check_archive_is_set(log, config.archive.as_ref())
+}
+
+/// Fails if the log has archived entries and no archive is configured.
+pub(crate) fn check_archive_is_set(log: &LogStore, archive: Option<&ArchiveOptions>) -> Result<()> {
+    if archive.is_none() && log.has_archived() {
+        return Err(error!(
+            OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "the oldest part of the log is in an archive"
+        )
+        .with_hint("Set log_archive to the location of the archive."));
+    }
+    Ok(())
 }
 
 /// Describes the failure to open the log in `path`, with a remedy if its files may be the cause.

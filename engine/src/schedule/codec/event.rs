@@ -76,7 +76,6 @@ event_types! {
     OpenLegRedesignated = 52 version 1;
     Revised = 64 version 1;
     KeyRecorded = 80 version 1;
-    // The first event with a number from 96 raises the format of the data directory.
     MaintenancePeriodAdded = 96 version 1;
     MaintenancePeriodChanged = 97 version 1;
     MaintenancePeriodRemoved = 98 version 1;

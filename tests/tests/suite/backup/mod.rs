@@ -9,6 +9,7 @@ mod crash_transactions;
 mod damaged_files;
 mod disk_full;
 mod diverged_histories;
+mod formats;
 mod log_repair;
 mod moved_directory;
 mod object_storage;

@@ -183,15 +183,15 @@ async fn compare_feed(server: &Server, release: &str, expected: &Path) {
 }
 
 /// An unpacked archive of release 91ed30c or a later one.
-struct Fixture {
+pub(super) struct Fixture {
     release: &'static str,
-    data: PathBuf,
+    pub(super) data: PathBuf,
     expected: PathBuf,
     directory: TempDir,
 }
 
 impl Fixture {
-    fn new(release: &'static str, name: &str) -> Self {
+    pub(super) fn new(release: &'static str, name: &str) -> Self {
         Self::with_expected(release, name, name)
     }
 
@@ -210,7 +210,7 @@ impl Fixture {
     }
 
     /// Checks the rows, the positions of the leg feed and a password.
-    async fn check_reads(&self, server: &Server) {
+    pub(super) async fn check_reads(&self, server: &Server) {
         assert!(compare_rows(server, self.release, &self.expected).await > 1000);
         compare_feed(server, self.release, &self.expected).await;
         for (password, is_valid) in [("planner-password", true), ("another", false)] {
@@ -239,7 +239,7 @@ impl Fixture {
     }
 
     /// Restores the backup and starts a server on the result.
-    fn restore(&self, arguments: &[&str]) -> Server {
+    pub(super) fn restore(&self, arguments: &[&str]) -> Server {
         let data = self.directory.path().join("data");
         let mut restore = Command::new(binary());
         restore.args(["restore", "--from"]).arg(&self.data).arg("--data").arg(&data);

@@ -34,12 +34,8 @@ fn restarts_replicas_and_backups_keep_both_tables() {
         SELECT * FROM schedule_violations ORDER BY detail;";
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
-    let format = || std::fs::read(path("plan").join("log/DURABLE")).unwrap()[0];
     let mut server = Server::start_on(&path("plan"), &[]);
     server.psql(&schedule()).expect_success();
-    server.terminate();
-    assert!(format() < 3, "earlier releases can open a directory without the new rows");
-    server = Server::start_on(&path("plan"), &[]);
     server.psql(&(period("D-A", "'HAM'", [11, 14]) + RULE)).expect_success();
     let expected = server.psql(SHOWN).expect_success();
     assert_eq!(expected.lines().count(), 4);
@@ -56,5 +52,4 @@ fn restarts_replicas_and_backups_keep_both_tables() {
         server.terminate();
         verify(&path(name));
     }
-    assert_eq!(format(), 3);
 }

@@ -19,7 +19,6 @@ fn restarts_replicas_and_backups_keep_scenarios() {
     make_sharded(&path("plan"));
     let mut server = Server::start_on(&path("plan"), &[]);
     server.run(&format!("{} CALL create_scenario('test');", schedule()));
-    assert_eq!(std::fs::read(path("plan").join("log/DURABLE")).unwrap()[0], 3);
     let edits =
         format!("SET rotabase.scenario = test; {} {}", shift(1, 5), period("D-A", "NULL", [8, 9]));
     server.run(&edits);

@@ -51,20 +51,6 @@ async fn keys_survive_a_crash_a_rebuild_and_a_restore() {
     assert_keys_are_known(&restored).await;
 }
 
-/// Older releases cannot read keys. They reject a directory whose `DURABLE` file has a format other than 1.
-#[test]
-fn first_key_raises_the_format_of_the_directory() {
-    let directory = tempfile::tempdir().unwrap();
-    let data = directory.path().join("data");
-    let insert = "INSERT INTO rotations (name) VALUES ('R');";
-    for (key, format) in [("", 1), ("first", 2), ("", 2)] {
-        let mut server = Server::start_on(&data, &[]);
-        server.run(&format!("{}; {insert}", set_key(key)));
-        server.terminate();
-        assert_eq!(std::fs::read(data.join("log/DURABLE")).unwrap()[0], format);
-    }
-}
-
 #[test]
 fn key_can_be_reused_after_its_retention() {
     let server = Server::start_with(&["--set", "idempotency_key_retention=1 second"]);
