@@ -101,7 +101,7 @@ pub(super) fn upstream(upstream: &UpstreamState) -> Markup {
                 tbody { tr {
                     td { code { (upstream.address) } }
                     td {
-                        @if upstream.rejection.is_some() { span.badge.bad { "diverged" } }
+                        @if upstream.rejection.is_some() { span.badge.bad { "rejected" } }
                         @else if !upstream.is_connected { span.badge.bad { "unreachable" } }
                         @else if is_lagging(upstream) { span.badge.warned { "late" } }
                         @else { span.badge.good { "streaming" } }
