@@ -76,10 +76,12 @@ fn recovery_drops_only_the_torn_tail() {
     assert!(lefts.is_sorted_by(|left, right| left >= right) && lefts[5] >= all - 5, "{lefts:?}");
 }
 
+/// The first releases wrote no `DURABLE` file.
 #[test]
-fn wal_corruption_is_detected_unless_it_is_in_the_last_record() {
+fn wal_corruption_before_the_last_record_is_detected_without_a_durable_file() {
     let directory = tempfile::tempdir().unwrap();
     killed(&directory.path().join("killed"));
+    std::fs::remove_file(directory.path().join("killed/DURABLE")).unwrap();
     let wal = newest_file(&directory.path().join("killed"), "log");
     let length = written_length(&std::fs::read(wal).unwrap());
     for at in (0..length).step_by(length / 37) {
@@ -145,9 +147,12 @@ fn open_fails_if_the_wal_lost_durable_data() {
 #[test]
 fn torn_last_write_is_truncated_and_reported() {
     let directory = tempfile::tempdir().unwrap();
-    for (name, noted) in [("noted", 30), ("not noted", usize::MAX)] {
-        let path = directory.path().join(name);
-        killed_after_a_note(&path, noted);
+    for has_note in [true, false] {
+        let path = directory.path().join(has_note.to_string());
+        killed_after_a_note(&path, 30);
+        if !has_note {
+            std::fs::remove_file(path.join("DURABLE")).unwrap();
+        }
         let wal = newest_file(&path, "log");
         let whole = std::fs::read(&wal).unwrap();
         // Simulate a file that was extended but whose new data never reached the disk.
