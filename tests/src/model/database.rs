@@ -138,7 +138,9 @@ impl Database {
             }
             schedule = change.revert(&schedule)?;
         }
-        schedule.broken_constraints().is_empty().then_some(schedule)
+        let oldest = self.changes.iter().find(|it| labels.contains(&it.label));
+        let doubles = oldest.is_some_and(|it| schedule.doubles_a_later_row(now, &it.after));
+        (schedule.broken_constraints().is_empty() && !doubles).then_some(schedule)
     }
 
     /// The undo of a change, unless that undo is itself undone.

@@ -138,13 +138,18 @@ impl Run {
         self.plan.session.query("RESET rotabase.note").await?;
         let merged = self.plan.session.query("CALL merge_scenario('model')").await;
         self.plan.note(&format!("CALL merge_scenario('model'); -- {merged:?}"));
-        if self.conflicts.is_empty() {
+        // `move_model` predicts whether the scenario has added a second airplane on purpose.
+        let (plan, empty) = (&self.plan.model.committed, Schedule::default());
+        let may_fail = self.scenario.committed.doubles_a_later_row(plan, &empty);
+        if self.conflicts.is_empty() && (merged.is_ok() || !may_fail) {
             coverage.merges += u32::from(!std::mem::take(&mut self.entries).is_empty());
             self.plan.model = Database::new(self.scenario.committed.clone());
             return merged.and(self.plan.compare().await);
         }
         if !merged.is_err_and(|failure| failure.contains("55000")) {
-            return Err("a merge with conflicts did not fail with 55000".to_owned());
+            return Err(
+                "a merge with conflicts or a second airplane did not fail with 55000".to_owned()
+            );
         }
         for row in self.plan.session.query(DROP).await?.iter().filter(|_| random.chance(800)) {
             let call = row[0].as_deref().unwrap_or_default();

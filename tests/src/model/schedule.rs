@@ -63,6 +63,19 @@ impl Schedule {
         keys.filter(|key| self.rows.get(key) != other.rows.get(key)).cloned().collect()
     }
 
+    /// Whether a rotation or period has more airplanes than in `now`, and keeps one that lacked it in `earlier`.
+    pub(super) fn doubles_a_later_row(&self, now: &Self, earlier: &Self) -> bool {
+        let airplanes = |schedule: &Self, (table, key): &Key| {
+            schedule.rows.keys().filter(|it| it.0 == *table && it.1[1] == key[1]).count()
+        };
+        now.rows.keys().any(|key| {
+            matches!(key.0, Table::AirplaneRotations | Table::MaintenancePeriods)
+                && self.rows.contains_key(key)
+                && !earlier.rows.contains_key(key)
+                && airplanes(self, key) > airplanes(now, key)
+        })
+    }
+
     /// The SQLSTATEs of all constraints that the rows break.
     pub(super) fn broken_constraints(&self) -> Errors {
         let mut errors = Errors::new();

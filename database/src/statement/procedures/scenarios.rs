@@ -7,7 +7,7 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::planning::scenario::replay::Replay;
 use rotabase_queries::planning::scenario::{
-    AppliedEntry, AppliedScenario, SCENARIOS_MAX, drop_entry, find,
+    self, AppliedEntry, AppliedScenario, SCENARIOS_MAX, drop_entry, find,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::{CommandRequest, Target};
@@ -113,13 +113,15 @@ pub(super) fn merge(context: &StatementContext, arguments: &[Datum]) -> Result<C
         }
         let mut commands = vec![record(snapshot, id, Event::ScenarioMerged)?];
         commands.extend(applied.commands(snapshot, limits)?);
+        let since = (scenario.created_at, Some(id));
+        let doubled = scenario::second_airplanes(snapshot, &commands, since, limits)?;
+        second_airplanes::explained(not_merged(&name), &doubled, &readable).map_or(Ok(()), Err)?;
         let (appeared, ended) = merge_effects(&applied, snapshot, limits)?;
         let [rows, appeared, ended] = [applied.entries.len(), appeared, ended].map(count);
         let outcome = Outcome::Merge(MergeOutcome { rows, appeared, ended });
         let warning = duplicates_warning(applied.duplicates(snapshot, limits)?, &readable);
         let warning = warning.map(|error| Notice { severity: Severity::Warning, error }.into());
-        let mut notices =
-            second_airplanes::warnings(("merge", &commands), snapshot, &readable, limits)?;
+        let mut notices = second_airplanes::warnings("merge", &doubled, &readable);
         notices.extend(warning.into_iter().chain([outcome.into()]));
         Ok(Computation { notices, ..commands.into() })
     });

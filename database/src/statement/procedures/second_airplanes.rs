@@ -1,28 +1,45 @@
-//! Warns of the rotations and maintenance periods that a merge or an undo puts on a second airplane.
+//! Reports the rotations and maintenance periods that a merge or an undo puts on a second airplane.
 
 use rotabase_engine::schedule::table_name;
-use rotabase_queries::error::{Result, error};
-use rotabase_queries::planning::scenario::{SecondAirplane, second_airplanes};
-use rotabase_queries::projection::Snapshot;
-use rotabase_queries::tables::CommandRequest;
+use rotabase_queries::error::{SqlError, error};
+use rotabase_queries::planning::scenario::SecondAirplane;
 use rotabase_queries::types::wording::counted;
-use rotabase_queries::undo::Limits;
 
 use crate::state::session::api::{Notice, Severity};
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::Listed;
 
-/// The number of rotations, and of periods, that a warning names.
+/// The number of rotations, and of periods, that a message names.
 const ROWS_LISTED: usize = 100;
 
-/// Returns the warnings for the `commands` of a `procedure`. They name only the rows of the `readable` tables.
-pub(super) fn warnings(
-    (procedure, commands): (&str, &[CommandRequest]),
-    snapshot: &Snapshot,
+/// Returns the `refusal` of a merge with its details, if one of the rows may be doubled by accident. It names only the rows
+/// of the `readable` tables.
+pub(super) fn explained(
+    refusal: SqlError,
+    found: &[SecondAirplane],
     readable: &[&str],
-    limits: &Limits,
-) -> Result<Vec<TypedNotice>> {
-    let found = second_airplanes(snapshot, commands, limits)?;
+) -> Option<SqlError> {
+    let rows: Vec<_> = found.iter().filter(|it| it.later.is_some()).collect();
+    let table = rows.first()?.table;
+    let lines = Listed::first(ROWS_LISTED, rows.into_iter()).lines(|it| {
+        if readable.contains(&it.table) {
+            format!("It would put {} on airplanes {}.", it.name, airplanes(it))
+        } else {
+            format!("It would put a row of {} on a second airplane.", it.table)
+        }
+    });
+    Some(refusal.with_detail(lines.join("\n")).with_hint(format!(
+        "The plan has chosen another airplane since. In the scenario, delete the extra rows from \
+         {table}. If a second airplane is intended, add it after the merge."
+    )))
+}
+
+/// Returns the warnings of a `procedure`. They name only the rows of the `readable` tables.
+pub(super) fn warnings(
+    procedure: &str,
+    found: &[SecondAirplane],
+    readable: &[&str],
+) -> Vec<TypedNotice> {
     let mut warnings = Vec::new();
     for (table, one, many) in [
         (table_name::AIRPLANE_ROTATIONS, "rotation", "rotations"),
@@ -38,14 +55,14 @@ pub(super) fn warnings(
         let mut error = error!(WARNING, "the {procedure} puts {count} on a second airplane")
             .with_hint(format!("If that is not intended, delete the extra rows from {table}."));
         if readable.contains(&table) {
-            error = error.with_detail(rows.lines(|it| line(it)).join("\n"));
+            let lines = rows.lines(|it| format!("Airplanes {} have {}.", airplanes(it), it.name));
+            error = error.with_detail(lines.join("\n"));
         }
         warnings.push(Notice { severity: Severity::Warning, error }.into());
     }
-    Ok(warnings)
+    warnings
 }
 
-fn line(row: &SecondAirplane) -> String {
-    let airplanes: Vec<_> = row.airplanes.iter().map(ToString::to_string).collect();
-    format!("Airplanes {} have {}.", airplanes.join(" and "), row.name)
+fn airplanes(row: &SecondAirplane) -> String {
+    row.airplanes.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ")
 }

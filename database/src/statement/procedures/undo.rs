@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Remedy, Result, SqlError, error};
+use rotabase_queries::planning::scenario::{self, SecondAirplane};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
-use rotabase_queries::undo::{self, Obstacle, UndoPlan, WriteKind};
+use rotabase_queries::undo::{self, Limits, Obstacle, UndoPlan, WriteKind};
 use uuid::Uuid;
 
 use super::second_airplanes;
@@ -30,11 +32,10 @@ pub(super) fn undo(context: &StatementContext, arguments: &[Datum]) -> Result<Co
     let (ids, cause) = (changes.clone(), context.cause.clone());
     let mut change = ComputedChange::new(Origin::Restored, move |snapshot, limits| {
         refuse_repairs(snapshot, &ids)?;
-        match undo::undo(snapshot, &ids, limits)? {
-            Ok(UndoPlan { commands }) => {
+        match plan(snapshot, &ids, limits)? {
+            Ok((UndoPlan { commands }, doubled)) => {
                 let readable: Vec<_> = privileges.readable.iter().map(|it| it.table()).collect();
-                let notices =
-                    second_airplanes::warnings(("undo", &commands), snapshot, &readable, limits)?;
+                let notices = second_airplanes::warnings("undo", &doubled, &readable);
                 Ok(Computation { notices, ..commands.into() })
             }
             Err(obstacle) => {
@@ -46,6 +47,28 @@ pub(super) fn undo(context: &StatementContext, arguments: &[Datum]) -> Result<Co
     });
     change.undoes = changes;
     Ok(change)
+}
+
+/// Plans an undo, and returns it with the rows that regain a second airplane. An airplane that came later is an obstacle.
+fn plan(
+    snapshot: &Snapshot,
+    ids: &[Uuid],
+    limits: &Limits,
+) -> Result<Result<(UndoPlan, Vec<SecondAirplane>), Obstacle>> {
+    let plan = match undo::undo(snapshot, ids, limits)? {
+        Ok(plan) => plan,
+        Err(obstacle) => return Ok(Err(obstacle)),
+    };
+
+    let mut oldest = Timestamp(u64::MAX);
+    for id in ids {
+        oldest = snapshot.change(*id)?.map_or(oldest, |it| oldest.min(it.timestamp));
+    }
+    let doubled = scenario::second_airplanes(snapshot, &plan.commands, (oldest, None), limits)?;
+    Ok(match doubled.iter().find_map(|it| it.later.clone()) {
+        Some(later) => Err(Obstacle::Changed(later)),
+        None => Ok((plan, doubled)),
+    })
 }
 
 /// The privileges of the session's role that decide how an obstacle to an undo is reported.

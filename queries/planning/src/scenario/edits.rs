@@ -177,7 +177,7 @@ fn too_large(scenario: &ScenarioRow, rows: &str, idle_deletions: usize) -> SqlEr
 
 /// Returns the events that drop an entry, or `None` if there is no such entry. Of a filing that is in conflict, only the
 /// days in conflict are dropped, together with the import's changes to their legs. Of an airplane or a period that is in
-/// conflict, only the rows in conflict are dropped, together with the other entries of their moves.
+/// conflict, only the rows in conflict are dropped. A move is always dropped on both of its airplanes.
 pub fn drop_entry(
     plan: &Snapshot,
     scenario: &ScenarioRow,

@@ -94,7 +94,7 @@ pub(crate) fn name(subject: Subject, states: &[&State]) -> String {
 
 /// Returns the author, time and id of the latest change in a subject's history for which `counts` is true, if any.
 /// `counts` receives the states before and after the whole change, and one of its events.
-pub(super) fn culprit(
+pub(crate) fn culprit(
     snapshot: &Snapshot,
     subject: Subject,
     counts: &dyn Fn(&State, &State, &Record) -> bool,

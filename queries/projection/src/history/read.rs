@@ -38,7 +38,8 @@ impl Record {
         self.timestamp == other.timestamp && self.metadata.transaction == other.metadata.transaction
     }
 
-    pub(crate) fn of(committed: &CommittedEntry, ordinal: usize) -> Result<Self> {
+    /// Decodes the event at `ordinal` of a log entry.
+    pub fn of(committed: &CommittedEntry, ordinal: usize) -> Result<Self> {
         let entry = &committed.entry;
         let stored = entry.events.get(ordinal).ok_or_else(missing_event)?;
         let malformed = |error: DecodeError| StoreError::Corrupted(error.to_string());

@@ -93,11 +93,11 @@ fn the_previews_of_a_merge_and_an_undo_warn_of_a_second_airplane() {
             uuid(1)
         )
     };
-    asked(&server, &format!("CALL create_scenario('s'); {}", add("D-AAAA")));
-    asked(&server, "DELETE FROM maintenance_periods");
+    asked(&server, &format!("{}; {}", add("D-AAAA"), add("D-BBBB")));
+    asked(&server, "DELETE FROM maintenance_periods WHERE registration = 'D-AAAA'");
     let deletion = asked(&server, LAST_CHANGE);
+    asked(&server, "CALL create_scenario('s')");
     asked_in(&server, "s", &add("D-AAAA"));
-    asked(&server, &add("D-BBBB"));
 
     let version = asked(&server, "SELECT version FROM scenarios");
     for (procedure, page) in [

@@ -8,7 +8,7 @@ use rotabase_values::error::Result;
 
 use super::airplane_entry::{AirplaneEntry, own_row, with_rotations};
 use super::conflicts::HeldMove;
-use super::{Movable, MoveIndex, parts};
+use super::{Movable, Move, MoveIndex, parts};
 use crate::scenario::conflict::Reason;
 use crate::scenario::constraints::references;
 use crate::scenario::dependencies::apply_dependent;
@@ -16,7 +16,8 @@ use crate::scenario::{AppliedScenario, Edits, compare, target};
 use crate::undo::Limits;
 use crate::undo::fields::Tolerance;
 
-/// Returns the edits that drop the conflicts which `entry` lists, or the whole entry if it lists none.
+/// Returns the edits that drop the conflicts which `entry` lists, or the whole entry if it lists none. Either way, they
+/// also drop the parts of the affected moves that other entries hold.
 pub(in crate::scenario) fn dropped(
     plan: &Snapshot,
     scenario: &ScenarioRow,
@@ -31,14 +32,17 @@ pub(in crate::scenario) fn dropped(
         None => AppliedScenario::of(plan, scenario, limits)?,
     };
 
-    let mut held = applied.fleet.held.clone();
-    held.retain(|_, it| it.listed_at == entry.key);
+    let held = applied.fleet.held.values().filter(|it| it.listed_at == entry.key);
+    let mut moves: Vec<Move> = held.map(|it| it.parts.clone()).collect();
     let is_rejected = applied.fleet.rejected.contains(&entry.key);
-    if held.is_empty() && !is_rejected {
-        return Ok(Edits::from([(entry.key, None)]));
+    let drops_entry = moves.is_empty() && !is_rejected;
+    if drops_entry {
+        moves = Move::all(applied.entries.iter().map(|it| &it.entry));
+        moves.retain(|it| it.keys().any(|key| key == entry.key));
     }
 
-    let keys: BTreeSet<_> = held.values().flat_map(|it| it.parts.keys()).collect();
+    let rows: BTreeSet<_> = moves.iter().map(|it| it.row).collect();
+    let keys: BTreeSet<_> = moves.iter().flat_map(Move::keys).collect();
     let mut edits = Edits::new();
     for it in applied
         .entries
@@ -46,12 +50,12 @@ pub(in crate::scenario) fn dropped(
         .filter(|it| it.entry.key == entry.key || keys.contains(&it.entry.key))
     {
         let key = it.entry.key;
-        let RowKey::Airplane(_) = key else {
+        if matches!(key, RowKey::Period(..)) || (key == entry.key && drops_entry) {
             edits.insert(key, None);
             continue;
-        };
+        }
         let mut rest = AirplaneEntry::new(key, Some(&it.entry), it.now.as_ref());
-        rest.retain(|id| !held.contains_key(&Movable::Rotation(id)));
+        rest.retain(|id| !rows.contains(&Movable::Rotation(id)));
         if key == entry.key && is_rejected {
             rest.drop_own(it.now.as_ref());
         }

@@ -2,7 +2,7 @@
 //! conflict either way, in SQL or on the console's page, and merges. `MOVE_SEEDS=A..B` selects other seeds.
 //!
 //! The [`oracle`] predicts every row and conflict. Each merge and undo is also checked without it: no move doubles a row,
-//! every other doubled row gets a warning, and no uncontested edit is lost.
+//! every other doubled row is refused or gets a warning, and no uncontested edit is lost.
 
 #![expect(clippy::print_stdout, reason = "the output of a failed test shows its steps")]
 
@@ -373,9 +373,31 @@ impl Run {
     }
 
     async fn merge(&mut self, side: usize) {
-        let shown = self.resolve(side).await.shown;
-        let (before, name) = (self.plan.clone(), self.branches[side].name.clone());
-        assert_eq!(self.call(&format!("CALL merge_scenario('{name}')")).await, "00000");
+        let mut prediction = self.resolve(side).await;
+        let before = self.plan.clone();
+        let merge = format!("CALL merge_scenario('{}')", self.branches[side].name);
+
+        // A scenario may add a second airplane only if it has shown as many others.
+        let is_doubled = |row: &Row| {
+            let (old, new) = (before.of(*row), prediction.shown.of(*row));
+            let Some(change) = self.branches[side].model.changes.get(row) else { return false };
+            let staying = old.keys().filter(|at| new.contains_key(at)).count();
+            let is_removed = |at: &char| old.contains_key(at) && !new.contains_key(at);
+            let shown = change.base.keys().filter(|at| !is_removed(at)).count();
+            new.len() > old.len() && staying > shown
+        };
+        let withdrawal: Edit =
+            ROWS.into_iter().filter(is_doubled).map(|row| (row, before.of(row))).collect();
+        if !withdrawal.is_empty() {
+            assert_eq!(self.call(&merge).await, "55000");
+            self.clock += 1;
+            self.edit(side, &prediction, &withdrawal, false).await;
+            prediction = self.resolve(side).await;
+            self.count("refused merge");
+        }
+
+        let shown = prediction.shown;
+        assert_eq!(self.call(&merge).await, "00000");
         assert_eq!(self.plan, shown);
 
         let model = std::mem::take(&mut self.branches[side].model);
@@ -428,7 +450,7 @@ async fn merges_neither_double_nor_lose_a_row() {
         }
     }
 
-    // There are 8 causes, 4 decisions, 2 warnings, undos in scenarios, and merges.
+    // There are 8 causes, 4 decisions, 2 warnings, undos in scenarios, merges and refused merges.
     println!("{counts:#?}");
-    assert!(chosen.is_some() || counts.len() >= sized(10, 16), "cases are missing: {counts:?}");
+    assert!(chosen.is_some() || counts.len() >= sized(10, 17), "cases are missing: {counts:?}");
 }
