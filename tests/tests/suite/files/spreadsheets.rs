@@ -195,8 +195,8 @@ fn rotation_names_match_despite_spaces_and_case() {
         assert_eq!(copied(&server, copy, &row(name), question).0, answer, "{name}");
     }
     let airplanes = "SELECT rotation_id IS NULL FROM airplanes";
-    let (out, err) =
-        copied(&server, "airplane_rotations FROM STDIN (FORMAT csv)", " d-aizb,r 1", airplanes);
+    let assignments = "airplane_rotations (registration, rotation) FROM STDIN (FORMAT csv)";
+    let (out, err) = copied(&server, assignments, " d-aizb,r 1", airplanes);
     assert_eq!(out, "f", "{err}");
     // An exact name takes precedence. An inexact name that matches two rotations is an error.
     server.run("INSERT INTO rotations (name) VALUES ('r1')");

@@ -92,7 +92,8 @@ async fn assignments_round_trip_through_copy() {
     }
     // COPY with a WHERE clause.
     talk.run("DELETE FROM airplane_rotations").await;
-    let copy = "COPY airplane_rotations FROM STDIN (FORMAT csv) WHERE rotation = 'R1' OR registration = 'D-AIZB'";
+    let copy = "COPY airplane_rotations (registration, rotation) FROM STDIN (FORMAT csv)
+        WHERE rotation = 'R1' OR registration = 'D-AIZB'";
     let rows = format!("D-AIZA,{}\nD-AIZA,R2\nD-AIZB,R2\n", uuid(1));
     assert_eq!(talk.copy(copy, &rows).await.unwrap(), 2);
     assert_eq!(talk.rows(ASSIGNMENTS).await, ["D-AIZA|R1|t", "D-AIZB|R2|t"]);

@@ -25,7 +25,7 @@ const WRITERS: [&str; 12] = [
     "INSERT INTO airplanes (registration, rotation_id) VALUES ('D-AIZB', '{R}')",
     "UPDATE airplanes SET rotation_id = '{R}'",
     "INSERT INTO airplanes (registration) VALUES ('D-AIZA') ON CONFLICT (registration) DO UPDATE SET rotation_id = '{R}'",
-    "COPY airplane_rotations FROM STDIN (FORMAT csv)\nD-AIZA,R1",
+    "COPY airplane_rotations (registration, rotation) FROM STDIN (FORMAT csv)\nD-AIZA,R1",
     "COPY airplanes (registration, rotation_id) FROM STDIN (FORMAT csv)\nD-AIZB,{R}",
     "COPY airplanes (registration, rotation_id) FROM STDIN (FORMAT csv, ON_CONFLICT update)\nD-AIZA,{R}",
     "CALL assign_open_rotations()",

@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 use std::io::Read;
-use std::sync::OnceLock;
 
 use rotabase_engine::schedule::DayOfOrigin;
 use rotabase_queries::error::{Result, SqlState};
@@ -15,7 +14,7 @@ use rotabase_ssim::{Instruction, MessageOptions, SsimOptions};
 use super::converter::{CopyConverter, ReadRows, located};
 use super::leg_rotations::{self, LegRotations};
 use super::pipeline;
-use super::table::{RowDecoder, TableRecords, layouts};
+use super::table::{RowDecoder, TableRecords};
 use crate::state::node::copy_progress::Entry;
 use crate::statement::copy::formats::encoding::utf8;
 use crate::statement::copy::formats::header::{InputHead, InputShape};
@@ -31,7 +30,7 @@ const READ_BYTES: usize = 256 << 10;
 /// A reader over the input of a COPY.
 type Input = Box<dyn Read + Send>;
 
-/// COPY input with its target table and column layouts.
+/// COPY input with its target table and columns.
 struct RecordInput {
     reader: Input,
     table: &'static str,
@@ -51,31 +50,29 @@ impl CopyConverter {
             CopyTarget::Messages | CopyTarget::Schedule(_) => self.load_messages(reader)?,
             CopyTarget::Table { table, columns } => {
                 let target = target_of(&table)?;
-                let layouts = if self.copy.named { vec![columns.clone()] } else { layouts(target) };
-                let text = self.begin(reader, (target.table(), target.columns()), layouts)?;
+                let all = (0..target.columns().len()).collect();
+                let given = if self.copy.named { columns.clone() } else { all };
+                let text = self.begin(reader, (target.table(), target.columns()), given)?;
                 let decoder = RowDecoder::new(&table, target, &columns, &text.shape, &self);
                 let mut rows = TableRecords::new(&table, &decoder, &mut self)?;
                 let count = self.read_records(
                     text,
                     entry,
-                    |record, layout| decoder.decode(record, layout),
-                    |this, record, layout, row| rows.record(this, record, layout, row),
+                    |record| decoder.decode(record),
+                    |this, record, row| rows.record(this, record, row),
                 )?;
                 rows.finish(&mut self)?;
                 count
             }
             CopyTarget::LegRotations(columns) => {
-                let text = self.begin(
-                    reader,
-                    (leg_rotations::TABLE, &LEG_ROTATIONS_COLUMNS),
-                    vec![columns],
-                )?;
-                let mut rotations = LegRotations::new(&text.shape.layouts[0]);
+                let text =
+                    self.begin(reader, (leg_rotations::TABLE, &LEG_ROTATIONS_COLUMNS), columns)?;
+                let mut rotations = LegRotations::new(&text.shape.columns);
                 let rows = self.read_records(
                     text,
                     entry,
-                    |_, _| Ok(()),
-                    |this, record, _, ()| rotations.row(this, record).map(|()| true),
+                    |_| Ok(()),
+                    |this, record, ()| rotations.row(this, record).map(|()| true),
                 )?;
                 rotations.flush(&mut self)?;
                 rows
@@ -151,7 +148,7 @@ impl CopyConverter {
         &self,
         mut reader: Input,
         (table, names): (&'static str, &'static [&'static str]),
-        layouts: Vec<Vec<usize>>,
+        columns: Vec<usize>,
     ) -> Result<RecordInput> {
         let located = |error| located(error, table, 1);
         let options = &self.copy.options;
@@ -167,20 +164,20 @@ impl CopyConverter {
             reader = Box::new(std::io::Cursor::new(head).chain(reader));
         }
         let shape =
-            InputShape::of((table, names), layouts, &self.copy, beginning).map_err(located)?;
+            InputShape::of((table, names), columns, &self.copy, beginning).map_err(located)?;
         Ok(RecordInput { reader, table, shape })
     }
 
     /// Splits the input into records, calls `decode` and `take` for each, and returns the number of copied rows.
     ///
     /// `take` runs in input order, and returns whether the record counts as a copied row. The errors of both are recorded
-    /// as bad records. The first record selects the layout for all of them.
+    /// as bad records.
     fn read_records<T: Send>(
         &mut self,
         records: RecordInput,
         entry: &Entry,
-        decode: impl Fn(&Record, usize) -> Result<T> + Sync,
-        mut take: impl FnMut(&mut Self, &Record, usize, T) -> Result<bool>,
+        decode: impl Fn(&Record) -> Result<T> + Sync,
+        mut take: impl FnMut(&mut Self, &Record, T) -> Result<bool>,
     ) -> Result<u64> {
         let RecordInput { reader, table, shape } = records;
         let mut options = self.copy.options.clone();
@@ -192,34 +189,27 @@ impl CopyConverter {
         let is_parallel =
             matches!(self.copy.target, CopyTarget::Table { .. }) && pipeline::has_second_core();
 
-        let selected = OnceLock::new();
-        let layout_of =
-            |record: &Record| *selected.get_or_init(|| shape.layout_of(record, matches_header));
         let (cancel, rows) = (self.cancel.clone(), Cell::new(0));
         let read = |push: &mut dyn FnMut(&Record) -> Result<()>| {
             let mut is_header = matches_header;
             let mut each = |record: &Record| {
-                let layout = layout_of(record);
                 if !std::mem::take(&mut is_header) {
                     return push(record);
                 }
-                shape
-                    .check_header(record, layout)
-                    .map_err(|error| located(error, table, record.line))
+                shape.check_header(record).map_err(|error| located(error, table, record.line))
             };
             let progress = || entry.rows(rows.get());
             split(reader, RecordParser::new(&options), table, &cancel, progress, &mut each)
         };
         let decode = |record: &Record| {
-            let layout = layout_of(record);
-            shape.check_count(record, layout)?;
-            decode(record, layout)
+            shape.check_count(record)?;
+            decode(record)
         };
 
         let mut is_first = true;
         pipeline::run(is_parallel, read, decode, |record, values: Result<T>| {
             let is_first = std::mem::take(&mut is_first);
-            match values.and_then(|values| take(self, record, layout_of(record), values)) {
+            match values.and_then(|values| take(self, record, values)) {
                 Ok(taken) => rows.set(rows.get() + u64::from(taken)),
                 Err(error) if error.state == SqlState::QUERY_CANCELED => {
                     return Err(located(error, table, record.line));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::relation::{Column, Relation};
 use rotabase_queries::sql::{CopyColumns, CopyFormat};
-use rotabase_queries::tables::{Target, airplane_rotations, legs};
+use rotabase_queries::tables::{Target, airplane_rotations};
 use rotabase_queries::types::{Datum, PgType};
 
 use super::converter::CopyConverter;
@@ -15,43 +15,11 @@ use crate::statement::copy::commands::warnings::{self, MINUTES_HINT, SuspiciousV
 use crate::statement::copy::formats::header::InputShape;
 use crate::statement::copy::formats::record::Record;
 
-/// Returns the column layouts that are accepted if neither the statement nor a header names the columns.
-///
-/// They match the exports of current and earlier releases, with and without generated columns. The first layout with
-/// the record's number of fields applies.
-pub(super) fn layouts(target: Target) -> Vec<Vec<usize>> {
-    if target == Target::AirplaneRotations {
-        use airplane_rotations::{REGISTRATION, ROTATION, ROTATION_ID};
-        let pair = vec![REGISTRATION, ROTATION];
-        return vec![
-            (0..target.columns().len()).collect(),
-            pair,
-            vec![REGISTRATION, ROTATION_ID, ROTATION],
-        ];
-    }
-    let all = target.columns().len();
-    let revision = target.revision_column().unwrap_or(all);
-    let given = |columns: usize| (0..columns).filter(|column| target.insertable(*column)).collect();
-    // All columns, then the layouts of exports that predate the revision column.
-    let mut layouts = vec![(0..all).collect(), (0..revision).collect(), given(revision)];
-    if all > revision + 1 {
-        // Exports that have the revision but predate the columns after it.
-        layouts.push((0..=revision).collect());
-        layouts.push(given(revision + 1));
-    }
-    layouts.push(given(all));
-    if target == Target::Legs {
-        // Still older exports of `legs`, which end before the version column or before the operating carrier column.
-        layouts.splice(0..0, [legs::VERSION, legs::OPERATING_CARRIER].map(|it| (0..it).collect()));
-    }
-    layouts
-}
-
 /// Decodes the records of a COPY into one table, each independently of the others.
 pub(super) struct RowDecoder {
     target: Target,
-    /// The fields of each accepted layout.
-    layouts: Vec<Vec<Field>>,
+    /// The fields of a record, in order.
+    layout: Vec<Field>,
     fields: FieldDecoder,
 }
 
@@ -102,7 +70,7 @@ impl EmptyCell {
 }
 
 impl RowDecoder {
-    /// Prepares to read records with the layouts in `shape`. The FORCE options refer to positions in `columns`.
+    /// Prepares to read records with the columns in `shape`. The FORCE options refer to positions in `columns`.
     pub(super) fn new(
         table: &Arc<dyn Relation>,
         target: Target,
@@ -130,16 +98,14 @@ impl RowDecoder {
             force_null: forced(&options.force_null, *column),
             if_empty: EmptyCell::of(target, &table.schema().columns[*column], options.format),
         };
-        let layouts = shape.layouts.iter();
-        let layouts = layouts.map(|columns| columns.iter().map(field).collect()).collect();
-        Self { target, layouts, fields: converter.fields.clone() }
+        let layout = shape.columns.iter().map(field).collect();
+        Self { target, layout, fields: converter.fields.clone() }
     }
 
-    /// Decodes a record with the layout at index `layout`.
-    pub(super) fn decode(&self, record: &Record, layout: usize) -> Result<DecodedRow> {
+    pub(super) fn decode(&self, record: &Record) -> Result<DecodedRow> {
         let mut ambiguous_dates = SuspiciousValues::default();
         let mut row = vec![None; self.target.columns().len()];
-        for (at, field) in self.layouts[layout].iter().enumerate() {
+        for (at, field) in self.layout.iter().enumerate() {
             // The input's values for generated columns are ignored.
             let value = if self.target.insertable(field.column) {
                 value(&self.fields, record, at, field, &mut ambiguous_dates)
@@ -155,8 +121,8 @@ impl RowDecoder {
     }
 
     /// Returns the columns of a row whose cells were empty and select the default.
-    fn defaulted(&self, layout: usize, row: &[Option<Datum>]) -> impl Iterator<Item = usize> {
-        let columns = self.layouts[layout].iter().map(|field| field.column);
+    fn defaulted(&self, row: &[Option<Datum>]) -> impl Iterator<Item = usize> {
+        let columns = self.layout.iter().map(|field| field.column);
         columns.filter(move |column| row[*column].is_none() && self.target.insertable(*column))
     }
 
@@ -189,24 +155,23 @@ impl<'d> TableRecords<'d> {
         })
     }
 
-    /// Converts a record with the layout at index `layout` into commands. Returns `false` if the WHERE clause or
+    /// Converts a record into commands. Returns `false` if the WHERE clause or
     /// `ON_CONFLICT ignore` excludes it.
     pub(super) fn record(
         &mut self,
         converter: &mut CopyConverter,
         record: &Record,
-        layout: usize,
         DecodedRow { row, ambiguous_dates }: DecodedRow,
     ) -> Result<bool> {
         converter.dates.get_mut().append(ambiguous_dates);
 
         // Skip a row that a spreadsheet has cleared, even if every column has a default.
-        if record.is_blank() && self.decoder.defaulted(layout, &row).next().is_some() {
+        if record.is_blank() && self.decoder.defaulted(&row).next().is_some() {
             return Ok(false);
         }
         let ground_time = self.ground_time.map(|column| (column, row[column].clone()));
         let defaulted: Vec<usize> = if self.rows.has_existing() {
-            self.decoder.defaulted(layout, &row).collect()
+            self.decoder.defaulted(&row).collect()
         } else {
             Vec::new()
         };
@@ -216,20 +181,14 @@ impl<'d> TableRecords<'d> {
             InputRow { values: row, defaulted: &defaulted, derived: &[] },
         )?;
         if let Some((column, read)) = ground_time.filter(|_| is_copied) {
-            self.check_ground_time(record, layout, column, read.as_ref());
+            self.check_ground_time(record, column, read.as_ref());
         }
         Ok(is_copied)
     }
 
-    fn check_ground_time(
-        &mut self,
-        record: &Record,
-        layout: usize,
-        column: usize,
-        read: Option<&Datum>,
-    ) {
+    fn check_ground_time(&mut self, record: &Record, column: usize, read: Option<&Datum>) {
         let Some(read) = read.filter(|it| warnings::is_suspicious(it)) else { return };
-        let at = self.decoder.layouts[layout].iter().position(|field| field.column == column);
+        let at = self.decoder.layout.iter().position(|field| field.column == column);
         // Warn only about text without a unit. A value with an explicit unit is intentional, and a binary value is
         // unambiguous.
         if let Some(Ok(Some(written))) = at.map(|at| record.text(at))

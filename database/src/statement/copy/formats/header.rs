@@ -1,7 +1,7 @@
 //! Determines the columns of COPY input from its header line, and diagnoses a wrong delimiter or a missing HEADER
 //! option.
 
-use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use rotabase_queries::sql::{CopyFormat, CopyFrom, CopyHeader, CopyOptions};
 
 use super::record::{Format, Record, Records};
@@ -23,12 +23,14 @@ impl InputHead {
     }
 }
 
-/// The column layouts that input records may have.
+/// The columns of the input's records.
 pub(crate) struct InputShape<'n> {
     /// The names of all columns of the table.
     names: &'n [&'n str],
-    /// The possible layouts, each a list of column indexes in record order. The number of fields selects among several.
-    pub(crate) layouts: Vec<Vec<usize>>,
+    /// The indexes of the columns, in record order.
+    pub(crate) columns: Vec<usize>,
+    /// The table's name, if neither the statement nor a header line names the columns.
+    unlisted: Option<&'n str>,
     /// Whether the first line is a header, which is skipped.
     pub(crate) heading: bool,
     /// Whether the input is in binary format.
@@ -42,20 +44,22 @@ pub(crate) struct InputShape<'n> {
 impl<'n> InputShape<'n> {
     /// Determines the columns of the input. A header line defines them, unless the statement lists them.
     pub(crate) fn of(
-        (table, names): (&str, &'n [&'n str]),
-        layouts: Vec<Vec<usize>>,
+        (table, names): (&'n str, &'n [&'n str]),
+        columns: Vec<usize>,
         copy: &CopyFrom,
         beginning: InputHead,
     ) -> Result<Self> {
         let heading = copy.options.header == CopyHeader::Present;
         let binary = copy.options.format == CopyFormat::Binary;
-        let mut shape = Self { names, layouts, heading, binary, spare: 0, beginning };
+        let unlisted = (!copy.named).then_some(table);
+        let mut shape = Self { names, columns, unlisted, heading, binary, spare: 0, beginning };
         match shape.headed_columns(table, copy) {
             Ok(None) => {}
             Ok(Some((columns, fields))) => {
                 shape.heading = true;
                 shape.spare = fields - columns.len();
-                shape.layouts = vec![columns];
+                shape.columns = columns;
+                shape.unlisted = None;
             }
             Err(error) => return Err(shape.explain(&copy.options, error)),
         }
@@ -119,45 +123,42 @@ impl<'n> InputShape<'n> {
             )
     }
 
-    /// Selects the layout for the first record: the one that its header matches, or else the first with the same number
-    /// of columns.
-    pub(crate) fn layout_of(&self, record: &Record, header: bool) -> usize {
-        let layouts = 0..self.layouts.len();
-        let named = layouts.clone().find(|it| header && self.check_header(record, *it).is_ok());
-        let fits = |it: &usize| self.layouts[*it].len() == record.len();
-        named.or_else(|| layouts.clone().find(fits)).unwrap_or_default()
-    }
-
-    /// Fails unless a record has as many fields as its layout has columns.
-    pub(crate) fn check_count(&self, record: &Record, layout: usize) -> Result<()> {
-        let columns = &self.layouts[layout];
-        if record.len() == columns.len() {
+    /// Fails unless a record has one field for each column.
+    pub(crate) fn check_count(&self, record: &Record) -> Result<()> {
+        let (found, expected) = (record.len(), self.columns.len());
+        let is_blank = |at| record.field(at).unwrap_or_default().trim_ascii().is_empty();
+        if (expected..=expected + self.spare).contains(&found) && (expected..found).all(is_blank) {
             return Ok(());
         }
-        if self.binary {
-            let (found, expected) = (record.len(), columns.len());
-            bail!(BAD_COPY_FILE_FORMAT, "row field count is {found}, expected {expected}");
-        }
-        if let Some(missing) = columns.get(record.len()) {
-            bail!(BAD_COPY_FILE_FORMAT, "missing data for column \"{}\"", self.names[*missing]);
-        }
-        let mut more = (columns.len()..record.len()).map(|at| record.field(at).unwrap_or_default());
-        if record.len() <= columns.len() + self.spare
-            && more.all(|field| field.trim_ascii().is_empty())
-        {
-            return Ok(());
-        }
-        Err(error!(BAD_COPY_FILE_FORMAT, "extra data after last expected column"))
+
+        let message = match self.columns.get(found) {
+            _ if self.binary => format!("row field count is {found}, expected {expected}"),
+            Some(missing) => format!("missing data for column \"{}\"", self.names[*missing]),
+            None => "extra data after last expected column".to_owned(),
+        };
+        Err(self.count_error(message))
     }
 
-    /// Fails unless the record consists of the layout's column names, for `HEADER MATCH`.
-    pub(crate) fn check_header(&self, record: &Record, layout: usize) -> Result<()> {
-        let columns = &self.layouts[layout];
+    /// Returns the error for a line with the wrong number of fields.
+    fn count_error(&self, message: String) -> SqlError {
+        let hint = self.unlisted.map(|table| {
+            format!(
+                "List the input's columns in their order. \
+                 Without a list, the statement means COPY {table} ({}).",
+                self.names.join(", ")
+            )
+        });
+        SqlError { hint, ..SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message) }
+    }
+
+    /// Fails unless the record consists of the column names, for `HEADER MATCH`.
+    pub(crate) fn check_header(&self, record: &Record) -> Result<()> {
+        let columns = &self.columns;
         if record.len() != columns.len() {
             let (got, expected) = (record.len(), columns.len());
             let message =
                 format!("wrong number of fields in header line: got {got}, expected {expected}");
-            return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message));
+            return Err(self.count_error(message));
         }
         for (at, column) in columns.iter().enumerate() {
             let (found, expected) = (record.text(at)?, self.names[*column]);
@@ -199,8 +200,7 @@ impl<'n> InputShape<'n> {
                 CopyOptions { format: CopyFormat::Csv, delimiter: delimiter.0, ..options.clone() };
             first_record(line, &csv).is_some_and(|record| {
                 let count = record.len();
-                let has_layout = || self.layouts.iter().any(|layout| layout.len() == count);
-                count > fields && (has_layout() || self.named_by(&record) > 0)
+                count > fields && (count <= self.columns.len() || self.named_by(&record) > 0)
             })
         };
         let (_, name, delimiter) = SEPARATORS.iter().find(fits)?;
@@ -280,7 +280,7 @@ mod tests {
     fn shape(line: &str, named: bool, options: CopyOptions) -> Result<InputShape<'static>> {
         let beginning = InputHead::of(line.as_bytes(), &options);
         let copy = CopyFrom { target: CopyTarget::Ssim, named, filter: None, options };
-        InputShape::of(("airports", NAMES), vec![vec![0, 1], vec![0, 1, 2]], &copy, beginning)
+        InputShape::of(("airports", NAMES), vec![0, 1, 2], &copy, beginning)
     }
 
     #[test]
@@ -296,7 +296,7 @@ mod tests {
         ] {
             for header in [CopyHeader::Present, CopyHeader::None] {
                 let shape = shape(line, false, CopyOptions { header, ..csv() }).unwrap();
-                assert_eq!(shape.layouts, [columns], "{line}");
+                assert_eq!(shape.columns, columns, "{line}");
                 assert!(shape.heading, "{line}");
             }
         }
@@ -318,7 +318,7 @@ mod tests {
         // A column list overrides the header, and without HEADER the line is data.
         for (header, named) in [(CopyHeader::Present, true), (CopyHeader::None, false)] {
             let shape = shape("code,minimum", named, options(header)).unwrap();
-            assert_eq!((shape.layouts.len(), shape.heading), (2, header == CopyHeader::Present));
+            assert_eq!((shape.columns.len(), shape.heading), (3, header == CopyHeader::Present));
         }
     }
 

@@ -77,12 +77,8 @@ impl TemporaryInput {
     ) -> Result<u64> {
         let TemporaryCopy { copy, row: expressions } = &*self.bound;
         let names: Vec<&str> = table.columns.iter().map(|column| &*column.name).collect();
-        let shape = InputShape::of(
-            (&table.name, &names),
-            vec![columns.to_vec()],
-            copy,
-            InputHead::default(),
-        )?;
+        let shape =
+            InputShape::of((&table.name, &names), columns.to_vec(), copy, InputHead::default())?;
         let complete = Evaluator::new(expressions, exec)?;
         let filter = copy.filter.as_ref().map(|it| std::slice::from_ref(&it.predicate));
         let filter = filter.map(|it| Evaluator::new(it, exec)).transpose()?;
@@ -92,9 +88,9 @@ impl TemporaryInput {
         let (mut fields, mut row, mut count) = (Vec::new(), Vec::new(), 0);
         self.each_record(&table.name, exec, &mut |record| {
             if std::mem::take(&mut is_header) {
-                return shape.check_header(record, 0);
+                return shape.check_header(record);
             }
-            shape.check_count(record, 0)?;
+            shape.check_count(record)?;
             exec.eval.cancel.check()?;
             fields.clear();
             let mut meter = Meter::new(&exec.eval);
