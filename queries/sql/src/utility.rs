@@ -284,8 +284,6 @@ pub struct RoleOptions {
     pub members: Vec<RoleName>,
     /// `ADMIN`: the roles that become members of this role with the admin option.
     pub admins: Vec<RoleName>,
-    /// The options that occur more than once, and of which only the last occurrence applies.
-    pub repeated: Vec<&'static str>,
     /// Whether the obsolete option `SYSID` is present.
     pub has_sysid: bool,
 }

@@ -222,12 +222,7 @@ fn password_fault(password: &str) -> Option<&'static str> {
 
 /// Returns a warning for each option that does not have its usual effect.
 fn option_warnings(options: &RoleOptions) -> Vec<SqlError> {
-    let repeated = |keyword: &&str| {
-        error!(WARNING, "conflicting or redundant options")
-            .with_detail(format!("Only the last {keyword} applies."))
-    };
-    let mut warnings: Vec<SqlError> = options.repeated.iter().map(repeated).collect();
-
+    let mut warnings = Vec::new();
     if options.has_sysid {
         warnings.push(
             error!(WARNING, "SYSID has no effect")

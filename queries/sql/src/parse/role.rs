@@ -161,11 +161,7 @@ fn role_option(
         "createdb" => set(&mut options.createdb, value),
         "createrole" => set(&mut options.createrole, value),
         "inherit" => set(&mut options.inherit, value),
-        // Released scripts repeat this option, so that is not an error.
-        "login" => {
-            options.repeated.extend(set(&mut options.login, value).then_some("LOGIN or NOLOGIN"));
-            false
-        }
+        "login" => set(&mut options.login, value),
         "replication" => set(&mut options.replication, value),
         "bypassrls" => set(&mut options.bypassrls, value),
         _ => return valued_role_option(cursor, options, create),
@@ -195,28 +191,25 @@ fn valued_role_option(
     if encrypted || !create {
         return Err(cursor.error());
     }
-    let (keyword, roles) =
-        if cursor.take_all(&["in", "role"]) || cursor.take_all(&["in", "group"]) {
-            ("IN ROLE", &mut options.in_roles)
-        } else if cursor.take("role") || cursor.take("user") {
-            ("ROLE", &mut options.members)
-        } else if cursor.take("admin") {
-            ("ADMIN", &mut options.admins)
-        } else if cursor.take("sysid") {
-            cursor.integer()?;
-            options.has_sysid = true;
-            return Ok(false);
-        } else {
-            return Err(match cursor.word() {
-                Some(word) => error!(SYNTAX_ERROR, "unrecognized role option \"{word}\"")
-                    .at(cursor.position()),
-                None => cursor.error(),
-            });
-        };
-    if !std::mem::replace(roles, cursor.list(role_name)?).is_empty() {
-        options.repeated.push(keyword);
-    }
-    Ok(false)
+    let roles = if cursor.take_all(&["in", "role"]) || cursor.take_all(&["in", "group"]) {
+        &mut options.in_roles
+    } else if cursor.take("role") || cursor.take("user") {
+        &mut options.members
+    } else if cursor.take("admin") {
+        &mut options.admins
+    } else if cursor.take("sysid") {
+        cursor.integer()?;
+        options.has_sysid = true;
+        return Ok(false);
+    } else {
+        return Err(match cursor.word() {
+            Some(word) => {
+                error!(SYNTAX_ERROR, "unrecognized role option \"{word}\"").at(cursor.position())
+            }
+            None => cursor.error(),
+        });
+    };
+    Ok(!std::mem::replace(roles, cursor.list(role_name)?).is_empty())
 }
 
 /// Parses `GRANT` or `REVOKE` of privileges or roles.

@@ -1,8 +1,7 @@
 //! Applies a resolved GRANT or REVOKE to the catalog: chooses the grantor, and follows dependent grants.
 //!
 //! After a REVOKE, each entry needs a chain of grant options from the owner. Unlike in PostgreSQL, an inherited option
-//! does not continue the chain, so a change of membership never leaves a grant without a source. Some of PostgreSQL's
-//! errors are warnings, for the sake of released scripts.
+//! does not continue the chain, so a change of membership never leaves a grant without a source.
 
 use std::collections::BTreeSet;
 
@@ -77,8 +76,7 @@ impl GrantChange {
     fn changes(&self, seen: &Objects, grantee: &str, entry: &AclEntry) -> bool {
         match self.action {
             Action::Grant { with_option } => {
-                let is_option = with_option && grantee != PUBLIC_ROLE;
-                !seen.has_grant(grantee, &AclEntry { is_option, ..entry.clone() })
+                !seen.has_grant(grantee, &AclEntry { is_option: with_option, ..entry.clone() })
             }
             Action::Revoke { only_option, .. } => revoked_entries(seen, entry, only_option)
                 .iter()
@@ -130,7 +128,7 @@ impl GrantChange {
         Ok(())
     }
 
-    fn no_grant_option(&self) -> SqlError {
+    pub(super) fn no_grant_option(&self) -> SqlError {
         let user = &self.user;
         error!(INSUFFICIENT_PRIVILEGE, "permission denied to grant privileges")
             .with_detail(format!("Role \"{user}\" has no grant option for these privileges."))
@@ -160,7 +158,7 @@ impl GrantChange {
 }
 
 fn add(objects: &mut Objects, grantee: &str, entry: &AclEntry, with_option: bool) -> Result<()> {
-    if with_option && grantee != PUBLIC_ROLE {
+    if with_option {
         if let Some(grantor) = entry.grantor.as_deref()
             && !objects
                 .option_holders(&entry.object, entry.privilege, Some(grantee))

@@ -1,7 +1,6 @@
 //! GRANT and REVOKE of privileges.
 //!
-//! A part of a statement that cannot take effect causes a warning, and the remainder is applied. That includes some
-//! mistakes for which PostgreSQL raises an error, because released scripts contain them.
+//! A valid part of a statement that cannot take effect causes a warning, and the remainder is applied.
 
 mod change;
 mod resolve;
@@ -24,9 +23,9 @@ pub(super) async fn grant(
 ) -> Result<()> {
     let (change, mut warnings) = resolve::resolve(context, grant)?;
     let before = context.names.objects();
-    warnings.extend(
-        change.targets.iter().filter_map(|it| missing_options(&before, grant, &change, it)),
-    );
+    for target in &change.targets {
+        warnings.extend(missing_options(&before, grant, &change, target)?);
+    }
 
     // Outside a transaction, the statement applies to the latest catalog, so that concurrent ones are serial.
     let effects = context.settings.in_transaction().then(|| change.effects(&before));
@@ -50,21 +49,26 @@ pub(super) async fn grant(
     Ok(())
 }
 
-/// Returns PostgreSQL's warning for the privileges on `target` for which the user lacks the grant option.
+/// Returns PostgreSQL's warning for the privileges on `target` for which the user lacks the grant option. Fails with
+/// 42501 if the user has no privilege on it at all.
 fn missing_options(
     objects: &Objects,
     grant: &Grant,
     change: &GrantChange,
     target: &AclObject,
-) -> Option<SqlError> {
+) -> Result<Option<SqlError>> {
     let allowed = change.grantor(objects, target).privileges;
+    let holds = |it: &Privilege| objects.holds(&change.user, *it, target);
+    if allowed.is_empty() && !resolve::privileges_on(&grant.objects).1.iter().any(holds) {
+        return Err(change.no_grant_option());
+    }
     if allowed == change.privileges || (grant.privileges.is_none() && !allowed.is_empty()) {
-        return None;
+        return Ok(None);
     }
     let amount = if allowed.is_empty() { "no" } else { "not all" };
     let verb = if grant.grant { "were granted" } else { "could be revoked" };
     let message = format!("{amount} privileges {verb} for \"{}\"", object_name(target));
-    Some(SqlError::new(SqlState::WARNING, message))
+    Ok(Some(SqlError::new(SqlState::WARNING, message)))
 }
 
 /// Returns at most one warning per grantee of a REVOKE, about a privilege that the role unexpectedly keeps.

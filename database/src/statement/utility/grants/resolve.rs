@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rotabase_queries::catalog::{
     Entry, PUBLIC, any_role_may_hide, needs_grant_on_legs, needs_no_grant,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{self, Grant, GrantObjects, pgbench_hint};
 use rotabase_raft::Feature;
 
@@ -24,7 +24,7 @@ pub(super) fn resolve(
     grant: &Grant,
 ) -> Result<(GrantChange, Vec<SqlError>)> {
     let mut resolver = Resolver { context, grant, warnings: Vec::new() };
-    let (targets, privileges) = (resolver.targets()?, resolver.privileges());
+    let (targets, privileges) = (resolver.targets()?, resolver.privileges()?);
     if grant.grant && privileges.contains(&Truncate) {
         context.require(Feature::TruncatePrivilege, "GRANT TRUNCATE")?;
     }
@@ -37,7 +37,7 @@ pub(super) fn resolve(
         _ => false,
     };
     let change = GrantChange {
-        action: resolver.action(&grantees),
+        action: resolver.action(&grantees)?,
         user: context.names.user().to_owned(),
         built_in: targets.iter().filter(is_built_in).cloned().collect(),
         targets,
@@ -77,32 +77,23 @@ impl Resolver<'_> {
         required.map_err(|error| self.skip(error)).is_ok()
     }
 
-    fn action(&mut self, grantees: &[String]) -> Action {
+    fn action(&mut self, grantees: &[String]) -> Result<Action> {
         let Grant { grant, grant_option, cascade, .. } = *self.grant;
         if !grant {
-            return Action::Revoke { only_option: grant_option, cascade };
+            return Ok(Action::Revoke { only_option: grant_option, cascade });
         }
         if grant_option && grantees.iter().any(|it| it == PUBLIC_ROLE) {
-            let error =
-                error!(INVALID_GRANT_OPERATION, "grant options can only be granted to roles");
-            self.warnings.push(error.with_detail("PUBLIC gets the privileges without the option."));
+            bail!(INVALID_GRANT_OPERATION, "grant options can only be granted to roles");
         }
-        Action::Grant { with_option: grant_option && self.is_storable("WITH GRANT OPTION") }
+        Ok(Action::Grant { with_option: grant_option && self.is_storable("WITH GRANT OPTION") })
     }
 
-    fn privileges(&mut self) -> BTreeSet<Privilege> {
-        let (kind, valid): (_, &[Privilege]) = match self.grant.objects {
-            GrantObjects::Databases(_) => ("database", &[Create, Connect, Temporary]),
-            GrantObjects::Schemas(_) => ("schema", &[Create, Usage]),
-            _ => ("table", &[Select, Insert, Update, Delete, Truncate]),
-        };
+    fn privileges(&mut self) -> Result<BTreeSet<Privilege>> {
+        let (kind, valid) = privileges_on(&self.grant.objects);
         let Some(named) = &self.grant.privileges else {
             // DELETE implies TRUNCATE, so only REVOKE ALL must name it.
-            return valid
-                .iter()
-                .copied()
-                .filter(|it| *it != Truncate || !self.grant.grant)
-                .collect();
+            let all = valid.iter().copied();
+            return Ok(all.filter(|it| *it != Truncate || !self.grant.grant).collect());
         };
 
         let mut privileges = BTreeSet::new();
@@ -115,10 +106,9 @@ impl Resolver<'_> {
                 None if is_unused && valid.contains(&Select) => {
                     self.warn(keyword, "No role can create foreign keys or triggers.");
                 }
-                None => self.skip(error!(
-                    INVALID_GRANT_OPERATION,
-                    "invalid privilege type {keyword} for {kind}"
-                )),
+                None => {
+                    bail!(INVALID_GRANT_OPERATION, "invalid privilege type {keyword} for {kind}")
+                }
             }
         }
 
@@ -128,7 +118,7 @@ impl Resolver<'_> {
             self.warn("CREATE ON DATABASE", reason);
         }
 
-        privileges
+        Ok(privileges)
     }
 
     fn targets(&mut self) -> Result<BTreeSet<AclObject>> {
@@ -142,20 +132,20 @@ impl Resolver<'_> {
             GrantObjects::AllTablesInSchemas(schemas) => {
                 let (catalog, _) = self.context.names.catalog();
                 for schema in schemas {
-                    self.is_public_schema(schema, "on the system relations of");
+                    self.is_public_schema(schema, "on the system relations of")?;
                     targets.extend(catalog.entries(schema).filter_map(restricted));
                 }
             }
             GrantObjects::Schemas(schemas) => {
                 for schema in schemas {
-                    if self.is_public_schema(schema, "on") && self.is_storable("ON SCHEMA") {
+                    if self.is_public_schema(schema, "on")? && self.is_storable("ON SCHEMA") {
                         targets.insert(AclObject::Schema);
                     }
                 }
             }
             GrantObjects::Databases(names) => {
                 for name in names {
-                    if self.is_the_database(name) && self.is_storable("ON DATABASE") {
+                    if self.is_the_database(name)? && self.is_storable("ON DATABASE") {
                         targets.insert(AclObject::Database);
                     }
                 }
@@ -198,33 +188,44 @@ impl Resolver<'_> {
         self.grant.grant && named.any(|it| matches!(it, Some(Insert | Update | Delete | Truncate)))
     }
 
-    /// Returns whether `name` is the only schema that has grants, and warns otherwise.
-    fn is_public_schema(&mut self, name: &str, preposition: &str) -> bool {
+    /// Returns whether `name` is the only schema that has grants, and warns of a system schema.
+    fn is_public_schema(&mut self, name: &str, preposition: &str) -> Result<bool> {
         if !self.context.names.catalog().0.has_schema(name) {
             let error = error!(INVALID_SCHEMA_NAME, "schema \"{name}\" does not exist");
-            self.skip(error.with_hint("The schedule and all views are in schema public."));
-        } else if name != PUBLIC {
+            return Err(error.with_hint("The schedule and all views are in schema public."));
+        }
+        if name != PUBLIC {
             let reason = "Every role can read the system schemas, and no role can change them.";
             self.warn(&format!("{preposition} schema \"{name}\""), reason);
         }
-        name == PUBLIC
+        Ok(name == PUBLIC)
     }
 
-    /// Returns whether `name` is the database's own name, and warns otherwise. Scripts for PostgreSQL revoke CONNECT on
+    /// Returns whether `name` is the database's own name, and warns of an alias. Scripts for PostgreSQL revoke CONNECT on
     /// its maintenance databases, whose names are aliases here. That must not lock every role out.
-    fn is_the_database(&mut self, name: &str) -> bool {
+    fn is_the_database(&mut self, name: &str) -> Result<bool> {
         let fact = format!("This server has one database: \"{DATABASE_NAME}\".");
         if !is_database_name(name) {
             let error = error!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
-            self.skip(error.with_hint(fact));
-        } else if name != DATABASE_NAME {
+            return Err(error.with_hint(fact));
+        }
+        if name != DATABASE_NAME {
             let verb = self.verb();
             let warning = sql::no_effect(&format!("{verb} on the alias \"{name}\""), &fact);
             self.warnings.push(warning.with_hint(format!(
                 "Use {verb} ... ON DATABASE {DATABASE_NAME}, which also applies to its aliases."
             )));
         }
-        name == DATABASE_NAME
+        Ok(name == DATABASE_NAME)
+    }
+}
+
+/// Returns the kind of a statement's objects, and the privileges that this kind has.
+pub(super) fn privileges_on(objects: &GrantObjects) -> (&'static str, &'static [Privilege]) {
+    match objects {
+        GrantObjects::Databases(_) => ("database", &[Create, Connect, Temporary]),
+        GrantObjects::Schemas(_) => ("schema", &[Create, Usage]),
+        _ => ("table", &[Select, Insert, Update, Delete, Truncate]),
     }
 }
 
