@@ -55,22 +55,6 @@ pub(crate) fn begin_without_data(context: &mut StatementContext) {
     context.transaction.implicit_modes = Some(current_modes(context));
 }
 
-/// Applies a default that a statement has set by `name` to an implicit transaction that has accessed no data yet.
-/// PostgreSQL does not, but scripts for earlier releases rely on it.
-pub(crate) fn adopt_default(context: &mut StatementContext, name: &str) {
-    let Some(mut modes) = context.transaction.implicit_modes else { return };
-    let defaults = default_modes(context);
-    match name {
-        "default_transaction_isolation" => modes.isolation = defaults.isolation,
-        "default_transaction_read_only" => modes.read_only = defaults.read_only,
-        "default_transaction_deferrable" => modes.deferrable = defaults.deferrable,
-        _ => return,
-    }
-
-    context.transaction.implicit_modes = Some(modes);
-    show_modes(context);
-}
-
 /// Executes SET TRANSACTION.
 pub(crate) fn set_transaction(
     context: &mut StatementContext,
@@ -167,7 +151,6 @@ pub(crate) fn set_characteristics(
     for (name, value) in values {
         if let Some(value) = value {
             context.settings.set_for_session(name, value)?;
-            adopt_default(context, name);
         }
     }
     follow_defaults(context);
@@ -205,8 +188,8 @@ pub(crate) fn set_mode(
         _ => modes.deferrable = Some(value == "on"),
     }
     let reason = match set_modes(context, modes) {
-        Err(error) if given.is_some() && modes.deferrable.is_none() => return Err(error),
-        // Existing scripts rely on RESET and `transaction_deferrable` to succeed at any time.
+        Err(error) if given.is_some() => return Err(error),
+        // RESET succeeds at any time in PostgreSQL 15.
         Err(_) => "The transaction can no longer change this mode.",
         Ok(()) => {
             "The mode applies only to the current transaction, which ends with this statement."

@@ -26,7 +26,6 @@ use crate::state::session::settings::{
 use crate::transaction::StatementContext;
 use crate::transaction::concurrency::warn_of_late_concurrency;
 use crate::transaction::idempotency::statements::warn_if_unused;
-use crate::transaction::modes::adopt_default;
 use crate::transaction::{follow_defaults, set_mode};
 
 /// The name under which `SHOW` returns the number of damaged aggregates to a backup.
@@ -44,16 +43,12 @@ pub(crate) fn set(context: &mut StatementContext, Set { name, values, local }: &
     context.names.check_may_set(name)?;
     let value = values.as_ref().map(|values| SessionSettings::joined(name, values));
     change(context, name, value.as_deref(), *local)
-        .map_err(|error| with_name_hint(context, error, name))?;
-    adopt_default(context, name);
-    Ok(())
+        .map_err(|error| with_name_hint(context, error, name))
 }
 
 /// Executes RESET of one setting.
 pub(crate) fn reset(context: &mut StatementContext, name: &str) -> Result<()> {
-    change(context, name, None, false)?;
-    adopt_default(context, name);
-    Ok(())
+    change(context, name, None, false)
 }
 
 /// Adds a hint if `error` is about the unknown setting `name`.
