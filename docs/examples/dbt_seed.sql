@@ -14,6 +14,7 @@
   {{ run_hooks(pre_hooks, inside_transaction=false) }}
   {{ run_hooks(pre_hooks, inside_transaction=true) }}
   {% call statement('main') %}
+    {% if should_full_refresh() %}DROP VIEW IF EXISTS {{ this }} CASCADE;{% endif %}
     CREATE OR REPLACE VIEW {{ this }} AS SELECT * FROM jsonb_to_recordset('{{ tojson(rows) | replace("'", "''") }}') AS seed (
       {% for name in sheet.column_names %}
         {{ adapter.quote(name) }} {{ chosen.get(name) or adapter.convert_type(sheet, loop.index0) }}{{ ',' if not loop.last }}

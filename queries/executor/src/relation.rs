@@ -423,7 +423,7 @@ pub trait Relation: Debug + Send + Sync {
         false
     }
 
-    /// Whether a user's view may have this relation's name, because earlier releases left that name free.
+    /// Whether a user's view may have this relation's name, because stored views and their dumps can predate the relation.
     fn can_be_shadowed(&self) -> bool {
         false
     }

@@ -45,8 +45,10 @@ pub use bind::query::house_rules::{bind_closures, check_house_rule};
 pub use bind::query::lock_marker::LockingQueryId;
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
 pub use bind::remarks::{Remarks, SettingCall, no_effect};
-pub use bind::stored_view::{ResolvedQuery, resolve_view_query, view_columns};
-pub use bind::temporary_view::with_temporary_dependents;
+pub use bind::stored_view::{ResolvedQuery, check_replacement, resolve_view_query, view_columns};
+pub use bind::temporary_view::{
+    dependents_error, temporary_dependencies, with_temporary_dependents,
+};
 pub use bind::{
     bind, bind_arguments, bind_arguments_within, bind_with_privileges, bind_with_remarks,
 };
@@ -71,6 +73,4 @@ pub use temporary::{
 };
 pub use topics::LOADING_HINT;
 pub use utility::*;
-pub use view_references::{
-    pin_columns, pin_trailing_columns, reads_view, rename_view_in, unpin_lost_columns,
-};
+pub use view_references::{pin_columns, pin_system_columns, reads_view, rename_view_in};

@@ -6,8 +6,8 @@
 use std::ops::ControlFlow;
 
 use rotabase_values::error::{Result, SqlError};
-use sqlparser::ast::{AccessExpr, Expr, Ident, SetExpr, TableFactor, Visit, Visitor};
-use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
+use sqlparser::ast::{AccessExpr, Expr, Ident, Visit, Visitor};
+use sqlparser::tokenizer::Span;
 
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC, quote};
 use crate::view_text::{Edit, Reference, ViewText, is_keyword};
@@ -30,7 +30,7 @@ pub fn rename_view_in(catalog: &Catalog, query: &str, old: &str, new: &str) -> R
     }
     let text = ViewText::parse(query)?;
     let renamed = format!("{PUBLIC}.{}", quote(new));
-    replace_references(&text, old, &references(catalog, &text, old), (&renamed, ""))
+    replace_references(&text, (PUBLIC, old), &references(catalog, &text, old), (&renamed, ""))
 }
 
 /// Returns a query that reads exactly `columns` of the view `name`, in this order, whichever columns that view gets.
@@ -42,79 +42,27 @@ pub fn pin_columns(
     columns: &[String],
 ) -> Result<String> {
     let text = ViewText::parse(query)?;
-    let mut references = references(catalog, &text, name);
-    references.retain(|it| !is_pinned(it));
-    let opening = format!("(SELECT {} FROM {PUBLIC}.{}", select_list(columns), quote(name));
-    replace_references(&text, name, &references, (&opening, &format!(" {})", quote(PINNED))))
+    pin(&text, (PUBLIC, name), references(catalog, &text, name), columns)
 }
 
-/// Returns a query without the pinned columns that the view `name` has lost. `columns` are its current ones. Returns
-/// `None` if the result could be a valid query with another meaning.
-pub fn unpin_lost_columns(
-    catalog: &Catalog,
-    query: &str,
-    name: &str,
-    columns: &[String],
-) -> Option<String> {
-    let text = ViewText::parse(query).ok()?;
-    if uses_column_positions(&text) {
-        return None;
-    }
-    repin(catalog, &text, name, |pinned| {
-        Some(pinned.iter().filter(|it| columns.contains(it)).cloned().collect())
-    })
+/// Like [`pin_columns`], for a relation of schema `pg_catalog`.
+pub fn pin_system_columns(query: &str, name: &str, columns: &[String]) -> Result<String> {
+    let text = ViewText::parse(query)?;
+    let mut references = text.references();
+    references.retain(|it| it.name == name && it.schema.as_ref().is_none_or(|it| it == PG_CATALOG));
+    pin(&text, (PG_CATALOG, name), references, columns)
 }
 
-/// Returns a query that reads all current `columns` of the view `name`, if that view has only gained or lost trailing
-/// ones. Returns `None` if a name or a join in the query could change its meaning.
-pub fn pin_trailing_columns(
-    catalog: &Catalog,
-    query: &str,
-    name: &str,
-    columns: &[String],
-) -> Option<String> {
-    let text = ViewText::parse(query).ok()?;
-    if text.tokens.iter().any(|it| is_keyword(it, "natural"))
-        || text.query.visit(&mut ColumnAliases).is_break()
-    {
-        return None;
-    }
-    repin(catalog, &text, name, |pinned| {
-        (columns.starts_with(pinned) || pinned.starts_with(columns)).then(|| columns.to_vec())
-    })
-}
-
-/// Replaces the columns of each pinned reference to the view `name` with those that `choose` returns for them.
-fn repin(
-    catalog: &Catalog,
+fn pin(
     text: &ViewText,
-    name: &str,
-    choose: impl Fn(&[String]) -> Option<Vec<String>>,
-) -> Option<String> {
-    let mut edits = Vec::new();
-    for reference in references(catalog, text, name).into_iter().filter(is_pinned) {
-        let (from, before) = text.tokens_before(reference.range.start).split_last()?;
-        let select = before.iter().rposition(|it| is_keyword(it, "select"))?;
-        let items = before[select + 1..].split(|it| it.token == Token::Comma);
-        let pinned: Vec<String> = items.filter_map(|item| word(item.last()?).cloned()).collect();
-        let chosen = choose(&pinned)?;
-        // An unqualified name could switch between this view's column and one of an outer query.
-        let names_changed_column = |pair: &[TokenWithSpan]| {
-            pair[0].token != Token::Period
-                && !is_keyword(&pair[0], "as")
-                && word(&pair[1]).is_some_and(|it| pinned.contains(it) != chosen.contains(it))
-        };
-        if text.tokens.windows(2).any(names_changed_column) {
-            return None;
-        }
-        let list = text.range(Span::new(before[select].span.end, from.span.start));
-        edits.push((list, format!(" {} ", select_list(&chosen))));
-    }
-    Some(text.edited(edits))
-}
-
-fn word(token: &TokenWithSpan) -> Option<&String> {
-    if let Token::Word(word) = &token.token { Some(&word.value) } else { None }
+    (schema, name): (&str, &str),
+    mut references: Vec<Reference>,
+    columns: &[String],
+) -> Result<String> {
+    references.retain(|it| !is_pinned(it));
+    let opening = format!("(SELECT {} FROM {schema}.{}", select_list(columns), quote(name));
+    let closing = format!(" {})", quote(PINNED));
+    replace_references(text, (schema, name), &references, (&opening, &closing))
 }
 
 fn is_pinned(reference: &Reference) -> bool {
@@ -138,11 +86,11 @@ fn references(catalog: &Catalog, text: &ViewText, name: &str) -> Vec<Reference> 
 /// without an alias gets `name` as one, so the query's column references stay valid.
 fn replace_references(
     text: &ViewText,
-    name: &str,
+    (schema, name): (&str, &str),
     references: &[Reference],
     (opening, closing): (&str, &str),
 ) -> Result<String> {
-    let mut qualifiers = SchemaQualifiers { text, name, edits: Vec::new() };
+    let mut qualifiers = SchemaQualifiers { text, schema, name, edits: Vec::new() };
     let _ = text.query.visit(&mut qualifiers);
     let mut edits = qualifiers.edits;
     for reference in references {
@@ -168,43 +116,10 @@ fn replace_references(
     Ok(edited)
 }
 
-/// Whether a query has a `*`, a natural join or a list of column aliases, which use columns without naming them.
-fn uses_column_positions(text: &ViewText) -> bool {
-    let uses_all_columns = |pair: &[TokenWithSpan]| match (&pair[0].token, &pair[1].token) {
-        (Token::Period, Token::Mul) | (Token::Mul, Token::Comma) => true,
-        (Token::Mul, _) => is_keyword(&pair[1], "from"),
-        _ => is_keyword(&pair[0], "table") || is_keyword(&pair[0], "natural"),
-    };
-    text.tokens.windows(2).any(uses_all_columns) || text.query.visit(&mut ColumnAliases).is_break()
-}
-
-/// Stops at the first subquery or join that has column aliases.
-struct ColumnAliases;
-
-impl Visitor for ColumnAliases {
-    type Break = ();
-
-    fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
-        match factor {
-            TableFactor::Derived { subquery, .. }
-                if matches!(*subquery.body, SetExpr::Values(_)) =>
-            {
-                ControlFlow::Continue(())
-            }
-            TableFactor::Derived { alias: Some(alias), .. }
-            | TableFactor::NestedJoin { alias: Some(alias), .. }
-                if !alias.columns.is_empty() =>
-            {
-                ControlFlow::Break(())
-            }
-            _ => ControlFlow::Continue(()),
-        }
-    }
-}
-
-/// Collects the edits that turn `public.name.column` into `name.column`, which an alias resolves.
+/// Collects the edits that turn `schema.name.column` into `name.column`, which an alias resolves.
 struct SchemaQualifiers<'a> {
     text: &'a ViewText,
+    schema: &'a str,
     name: &'a str,
     edits: Vec<Edit>,
 }
@@ -215,7 +130,7 @@ impl Visitor for SchemaQualifiers<'_> {
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
         let parts = name_parts(expr);
         if let [.., schema, own, _] = parts.as_slice()
-            && schema.value == PUBLIC
+            && schema.value == self.schema
             && own.value == self.name
         {
             let qualifier = Span::new(parts[0].span.start, own.span.start);

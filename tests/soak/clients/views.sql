@@ -13,7 +13,7 @@ COMMENT ON VIEW model_{client} IS '{unique}';
 --: covers ViewChange::Owner
 ALTER VIEW model_{client} OWNER TO CURRENT_USER;
 CREATE VIEW draft_{client} AS SELECT *, timestamptz '2027-03-01' AS since FROM model_{client};
-CREATE OR REPLACE VIEW model_{client} AS SELECT count(*) AS legs, carrier FROM legs GROUP BY carrier;
+CREATE OR REPLACE VIEW model_{client} AS SELECT carrier, count(*) AS legs, min(flight_number) FROM legs GROUP BY carrier;
 COMMIT;
 SELECT count(*) FROM model_{client};
 --: covers Utility::DropView

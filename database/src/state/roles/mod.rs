@@ -25,6 +25,7 @@
 mod amendment;
 mod checksum;
 mod effects;
+mod former_columns;
 mod grants;
 mod membership;
 mod pinned;
@@ -125,6 +126,9 @@ pub struct StoredView {
     pub columns: Vec<String>,
     /// The SQL text of the view's query.
     pub query: String,
+    /// The version of the built-in relations' columns for which the query was written. It is 0 before release 0.2.
+    #[serde(default, skip_serializing_if = "former_columns::is_first_version")]
+    pub relations_version: u32,
     /// The role that owns it. The view's query runs with this role's privileges.
     pub owner: String,
     /// Whether readers need a grant on the view. False for views of earlier releases, which are also readable with
@@ -149,6 +153,7 @@ impl StoredView {
             name: view.name.clone(),
             columns: view.columns.clone(),
             query: view.query.clone(),
+            relations_version: former_columns::RELATIONS_VERSION,
             owner: owner.to_owned(),
             requires_grant: true,
             comment: view.comments.view.clone(),
@@ -163,7 +168,7 @@ impl StoredView {
             schema: self.schema.clone(),
             name: self.name.clone(),
             columns: self.columns.clone(),
-            query: self.query.clone(),
+            query: former_columns::pinned(&self.query, self.relations_version),
             owner: self.owner.clone(),
             built_in: None,
             comments: ViewComments {

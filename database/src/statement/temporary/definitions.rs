@@ -119,11 +119,31 @@ fn create_view(context: &mut StatementContext, create: &CreateTemporaryView) -> 
         None => new_oid(context, name)?,
     };
     let query = offload::run(|| resolved_query(context, &view.query))?;
-    let bytes = view.columns.len() * COLUMN_BYTES + query.len();
-    let entry = Entry::View(Arc::new(View { oid, query, ..view.clone() }));
-    let relation = charged(context, entry, OnCommit::PreserveRows, bytes)?;
+    let relation = charged_view(context, View { oid, query, ..view.clone() })?;
     context.change_temporary(|schema| schema.define(relation));
     Ok(())
+}
+
+/// Returns the session's temporary views that read the stored view `old`, as they must be once it is called `new`.
+pub(crate) fn readers_after_rename(
+    context: &StatementContext,
+    old: &str,
+    new: &str,
+) -> Result<Vec<TemporaryRelation>> {
+    let mut readers = Vec::new();
+    for relation in context.temporary.current().relations() {
+        let Entry::View(view) = &relation.entry else { continue };
+        let query = sql::rename_view_in(&context.database.shared().base, &view.query, old, new)?;
+        if query != view.query {
+            readers.push(charged_view(context, View { query, ..View::clone(view) })?);
+        }
+    }
+    Ok(readers)
+}
+
+fn charged_view(context: &StatementContext, view: View) -> Result<TemporaryRelation> {
+    let bytes = view.columns.len() * COLUMN_BYTES + view.query.len();
+    charged(context, Entry::View(Arc::new(view)), OnCommit::PreserveRows, bytes)
 }
 
 /// Returns a view's query in a form that keeps its meaning if settings, or the columns of a stored view, change.

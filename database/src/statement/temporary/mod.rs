@@ -4,7 +4,7 @@
 mod definitions;
 mod rows;
 
-pub(crate) use definitions::truncate;
+pub(crate) use definitions::{readers_after_rename, truncate};
 use rotabase_queries::error::Result;
 use rotabase_queries::sql::Bound;
 use rotabase_queries::types::Datum;

@@ -103,13 +103,7 @@ impl Binder<'_> {
             .filter_map(|(schema, name)| self.find_temporary((schema.as_deref(), name)))
             .collect();
         // Dropping nothing is no write, so a script can replace its temporary view on a replica too.
-        if !temporary.is_empty() || left.is_empty() {
-            if temporary.len() < left.len() {
-                return Err(SqlError::unsupported(
-                    "cannot drop temporary and stored views in one statement",
-                )
-                .with_hint("Use one DROP VIEW for each kind."));
-            }
+        if temporary.len() == left.len() {
             return self.bind_temporary_drop(VIEW.drop, &temporary, cascade, notices);
         }
         let rest = Utility::DropView { views: left, if_exists, cascade };
@@ -242,7 +236,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Whether the name denotes a built-in relation, but a script for an earlier release can use it for its own view.
+    /// Whether the name denotes a built-in relation, but a user's view can have it too.
     fn can_be_shadowed(&self, (schema, name): Name<'_>) -> bool {
         let entry = self.catalog.find(schema, name, &self.settings.search_path);
         matches!(entry, Some(Entry::Relation(it)) if it.can_be_shadowed())

@@ -1,15 +1,16 @@
 //! Computes the text that a view stores, and the columns of a stored view.
 //!
 //! The text must not depend on its reader, so date literals get an unambiguous spelling, and relations outside the
-//! default search path get their schema. Relative literals such as `'today'` keep following the clock, because released
-//! scripts rely on that.
+//! default search path get their schema. Relative literals such as `'today'` keep following the clock, because stored
+//! views have them, and must keep their meaning in a dump.
 
 use std::sync::Arc;
 
 use rotabase_executor::budget::PlanningBudget;
 use rotabase_executor::exec::Settings;
 use rotabase_executor::plan::OutputColumn;
-use rotabase_values::error::{Result, SqlError, error};
+use rotabase_values::error::{Result, SqlError, bail, error};
+use rotabase_values::typmod::format_type;
 
 use super::binder::Binder;
 use super::text::StatementText;
@@ -84,4 +85,29 @@ pub fn view_columns(
     let mut binder = Binder::new(catalog, settings, &budget, StatementText::default());
     binder.view.only_describes = true;
     Ok(Arc::clone(&binder.bind_view(view, None)?.columns))
+}
+
+/// Fails with 42P16 unless the new columns of a view begin with its old ones.
+pub fn check_replacement(old: &[OutputColumn], new: &[OutputColumn]) -> Result<()> {
+    if new.len() < old.len() {
+        bail!(INVALID_TABLE_DEFINITION, "cannot drop columns from view");
+    }
+    for (old, new) in old.iter().zip(new) {
+        let name = &old.name;
+        if *name != new.name {
+            bail!(
+                INVALID_TABLE_DEFINITION,
+                "cannot change name of view column \"{name}\" to \"{}\"",
+                new.name
+            );
+        }
+        let (from, to) = (format_type(old.ty, old.typmod), format_type(new.ty, new.typmod));
+        if from != to {
+            bail!(
+                INVALID_TABLE_DEFINITION,
+                "cannot change data type of view column \"{name}\" from {from} to {to}"
+            );
+        }
+    }
+    Ok(())
 }

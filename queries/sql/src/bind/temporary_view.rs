@@ -3,12 +3,11 @@
 //! The text of a temporary view names the schema of each relation, so that a later temporary table cannot redirect it.
 
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_executor::plan::OutputColumn;
-use rotabase_values::error::{Result, SqlError, bail, error};
-use rotabase_values::typmod::format_type;
+use rotabase_values::error::{Result, SqlError, error};
 
 use super::binder::Binder;
 use super::definition::Name;
+use super::stored_view::check_replacement;
 use super::text::StatementText;
 use crate::bound::{Bound, CreateView};
 use crate::catalog::{Catalog, Entry, TEMPORARY, View, quote, real_schema};
@@ -83,19 +82,9 @@ impl Binder<'_> {
     ) -> Result<Bound> {
         let found = dependents(self.catalog, dropped);
         if !cascade && !found.is_empty() {
-            let (subject, pronoun) = match dropped {
-                [only] => (described(only), "it"),
-                _ => ("desired object(s)".to_owned(), "them"),
-            };
-            let lines = found.iter().map(|(view, input)| {
-                format!("{} depends on {}", described(view), described(input))
-            });
-            return Err(error!(
-                DEPENDENT_OBJECTS_STILL_EXIST,
-                "cannot drop {subject} because other objects depend on {pronoun}"
-            )
-            .with_detail(lines.collect::<Vec<_>>().join("\n"))
-            .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
+            let names: Vec<_> = dropped.iter().map(described).collect();
+            let detail = temporary_dependencies(self.catalog, dropped).join("\n");
+            return Err(dependents_error(&names, detail));
         }
         let lines: Vec<String> =
             found.iter().map(|(view, _)| format!("drop cascades to {}", described(view))).collect();
@@ -110,6 +99,26 @@ impl Binder<'_> {
         let names = with_temporary_dependents(self.catalog, dropped);
         Ok(Bound::Temporary(TemporaryStatement::Drop { tag, names, notices }))
     }
+}
+
+/// Returns the error for a DROP without CASCADE. Each of the `dropped` relations is described as in `view a`.
+pub fn dependents_error(dropped: &[String], detail: String) -> SqlError {
+    let (subject, pronoun) = match dropped {
+        [only] => (only.as_str(), "it"),
+        _ => ("desired object(s)", "them"),
+    };
+    error!(
+        DEPENDENT_OBJECTS_STILL_EXIST,
+        "cannot drop {subject} because other objects depend on {pronoun}"
+    )
+    .with_detail(detail)
+    .with_hint("Use DROP ... CASCADE to drop the dependent objects too.")
+}
+
+/// Returns a line of a DETAIL for each other temporary view that reads `inputs` directly or indirectly.
+pub fn temporary_dependencies(catalog: &Catalog, inputs: &[Entry]) -> Vec<String> {
+    let line = |(view, input)| format!("{} depends on {}", described(view), described(input));
+    dependents(catalog, inputs).into_iter().map(line).collect()
 }
 
 /// Returns the names of the temporary relations `inputs`, and of the views that read them directly or indirectly.
@@ -145,29 +154,4 @@ fn dependents<'c>(catalog: &'c Catalog, inputs: &'c [Entry]) -> Vec<(&'c Entry, 
 fn described(entry: &Entry) -> String {
     let kind = if matches!(entry, Entry::View(_)) { "view" } else { "table" };
     format!("{kind} {}", quote(entry.name()))
-}
-
-/// Fails with 42P16 unless the new columns of a view begin with its old ones.
-fn check_replacement(old: &[OutputColumn], new: &[OutputColumn]) -> Result<()> {
-    if new.len() < old.len() {
-        bail!(INVALID_TABLE_DEFINITION, "cannot drop columns from view");
-    }
-    for (old, new) in old.iter().zip(new) {
-        let name = &old.name;
-        if *name != new.name {
-            bail!(
-                INVALID_TABLE_DEFINITION,
-                "cannot change name of view column \"{name}\" to \"{}\"",
-                new.name
-            );
-        }
-        let (from, to) = (format_type(old.ty, old.typmod), format_type(new.ty, new.typmod));
-        if from != to {
-            bail!(
-                INVALID_TABLE_DEFINITION,
-                "cannot change data type of view column \"{name}\" from {from} to {to}"
-            );
-        }
-    }
-    Ok(())
 }

@@ -143,7 +143,10 @@ fn a_changed_or_foreign_view_is_not_overwritten() {
     admin.open(PATH).shows(&["written in SQL", "MUC 23:00 05:00"]).lacks("Add").lacks("Edit");
     assert_eq!(asked(&server, "SELECT count(closes) FROM planning_closures"), "2");
 
-    asked(&server, "DROP VIEW planning_closures; CREATE VIEW planning_closures AS SELECT 1");
+    asked(
+        &server,
+        "DROP VIEW planning_closures CASCADE; CREATE VIEW planning_closures AS SELECT 1",
+    );
     admin.open(PATH).shows(&["cannot be read", "airport"]).lacks("Add");
 }
 

@@ -1,5 +1,6 @@
-//! Compares the meaning and the ownership of stored views with PostgreSQL 15.
+//! Compares the meaning and the ownership of stored views with PostgreSQL 15, and opens those of earlier releases.
 
+use rotabase_tests::client::TestClient;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 
@@ -139,4 +140,77 @@ TABLE derived;
 ",
     );
     assert!(printed.contains("derived|ben\n"), "{printed}");
+}
+
+#[test]
+fn a_view_keeps_its_columns_and_its_inputs() {
+    compare(
+        r"
+CREATE VIEW base AS SELECT 1 AS n, 'a'::varchar(3) AS label;
+CREATE OR REPLACE VIEW base AS SELECT 1 AS n;
+CREATE OR REPLACE VIEW base AS SELECT 1 AS m, 'a'::varchar(3) AS label;
+CREATE OR REPLACE VIEW base AS SELECT 1.5 AS n, 'a'::varchar(3) AS label;
+CREATE OR REPLACE VIEW base AS SELECT 1 AS n, 'a'::varchar(4) AS label;
+CREATE OR REPLACE VIEW base AS SELECT 'a'::varchar(3) AS label, 1 AS n;
+CREATE VIEW middle AS SELECT * FROM base;
+CREATE VIEW top AS SELECT * FROM middle;
+CREATE TEMP VIEW staged AS SELECT * FROM top;
+CREATE OR REPLACE VIEW base AS SELECT 2 AS n, 'b'::varchar(3) AS label, 3 AS added;
+SELECT * FROM middle, top, staged;
+DROP VIEW base;
+DROP VIEW IF EXISTS base RESTRICT;
+DROP VIEW base, middle;
+DROP VIEW base, middle, top;
+ALTER VIEW top RENAME TO summit;
+TABLE staged;
+BEGIN;
+DROP VIEW middle, staged, summit;
+SELECT to_regclass('staged'), to_regclass('summit'), to_regclass('base');
+ROLLBACK;
+DROP VIEW base CASCADE;
+SELECT to_regclass('staged'), to_regclass('summit');
+",
+    );
+}
+
+/// Releases before 0.2 could break a view's dependents, and had another column order in `pg_stat_statements`.
+#[tokio::test]
+async fn views_of_an_earlier_release_keep_their_meaning_or_can_be_repaired() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    let mut server = Server::start_on(&data, &[]);
+    server.run("CREATE ROLE anna; GRANT CREATE ON SCHEMA public TO anna");
+    assert!(server.terminate().success());
+    let file = data.join("catalog.json");
+    let mut catalog: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    let views = [
+        ("orphan", "a b", "SELECT * FROM lost"),
+        ("reader", "a b", "SELECT * FROM orphan"),
+        ("waiting", "a", "SELECT a FROM lost"),
+        ("endless", "a", "SELECT a FROM endless"),
+        ("slow", "userid dbid toplevel queryid query calls", "SELECT * FROM pg_stat_statements"),
+    ];
+    for (oid, (name, columns, query)) in (100_000..).zip(views) {
+        catalog["views"][name] = serde_json::json!({
+            "oid": oid, "schema": "public", "name": name, "query": query, "owner": "rotabase",
+            "columns": columns.split(' ').collect::<Vec<_>>(),
+        });
+    }
+    std::fs::write(&file, catalog.to_string()).unwrap();
+
+    let server = Server::start_on(&data, &[]);
+    let talk = TestClient::to(&server).await;
+    talk.refused("TABLE reader", "42P01").await;
+    talk.refused("DROP VIEW orphan", "2BP01").await;
+    talk.run("CREATE OR REPLACE VIEW orphan AS SELECT 0 AS other, 2 AS b, 1 AS a").await;
+    assert_eq!(talk.one("TABLE reader").await, "1|2");
+    talk.refused("SET ROLE anna; CREATE VIEW lost AS SELECT 7 AS a", "42501").await;
+    talk.run("CREATE VIEW lost AS SELECT 7 AS a; DROP VIEW endless").await;
+    assert_eq!(talk.one("TABLE waiting").await, "7");
+
+    let calls = "SELECT calls FROM slow WHERE query = 'TABLE waiting'";
+    assert_eq!(talk.one(calls).await, "1");
+    talk.run("DROP VIEW slow; CREATE VIEW slow AS SELECT * FROM pg_stat_statements").await;
+    assert_eq!(talk.one(calls).await, "1");
 }

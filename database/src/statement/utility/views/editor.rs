@@ -5,9 +5,10 @@ use std::sync::Arc;
 use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::catalog::{Entry, PUBLIC, View, any_role_may_hide};
 use rotabase_queries::error::{Result, SqlError, bail, error};
+use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql;
 
-use super::dependents::{Dependents, Shape, cascade_notice, cascaded};
+use super::dependents::{Dependents, cascade_notice, cascaded, dependency_line, listed};
 use super::environment::ViewEnvironment;
 use crate::state::roles::{Objects, PUBLIC_ROLE, Privilege, StoredView, no_role};
 use crate::state::session::api::Severity;
@@ -15,6 +16,17 @@ use crate::state::sqlstate;
 
 /// The maximum size of a comment. Every change to a role or view rewrites the whole catalog, including its comments.
 const COMMENT_BYTES_MAX: usize = 64 * 1024;
+
+/// A DROP VIEW that names a stored view.
+pub(super) struct ViewDrop {
+    pub(super) stored: Vec<String>,
+    /// The temporary views that it also names.
+    pub(super) temporary: Vec<String>,
+    /// One line for each other temporary view of the session that depends on the named views.
+    pub(super) temporary_dependencies: Vec<String>,
+    pub(super) if_exists: bool,
+    pub(super) cascade: bool,
+}
 
 /// The roles and views that a statement changes, and the session that runs it.
 pub(super) struct ViewEditor<'a> {
@@ -25,11 +37,11 @@ pub(super) struct ViewEditor<'a> {
 }
 
 impl<'a> ViewEditor<'a> {
-    /// Creates or replaces a view whose query was bound with the views `inputs`.
+    /// Creates or replaces a view whose query was bound with the views `inputs`, and has these `columns`.
     pub(super) fn create(
         &mut self,
         view: &StoredView,
-        inputs: &[Arc<View>],
+        (inputs, columns): (&[Arc<View>], &[OutputColumn]),
         replace: bool,
     ) -> Result<()> {
         let name = &view.name;
@@ -44,91 +56,68 @@ impl<'a> ViewEditor<'a> {
 
             // A replaced view keeps its owner, its grants and the comments of its remaining columns.
             let mut before = self.owned(name)?.clone();
+            let names = self.replaced_columns(&before, columns)?;
+            if !columns.iter().map(|it| &it.name).eq(&names) {
+                dependents.pin(self.objects, &names)?;
+            }
             before.column_comments.retain(|column, _| view.columns.contains(column));
-            StoredView { columns: view.columns.clone(), query: view.query.clone(), ..before }
+            let StoredView { columns, query, relations_version, .. } = view.clone();
+            StoredView { columns, query, relations_version, ..before }
         } else {
             self.check_shadowing(name, replace)?;
             self.check_may_redirect(name, &dependents)?;
-            if self.is_built_in(name) {
-                self.warn(dependents.shadowing_warning());
-            }
-
             self.objects.remove_grants(name);
             StoredView { oid: self.objects.next_oid(), ..view.clone() }
         };
 
-        let before = dependents.shape(self.objects);
         self.objects.views.insert(name.clone(), stored);
-        self.adapt(&dependents, before.as_ref())?;
-
-        let cycle = dependents.cycle_warning(self.objects);
-        self.warn(cycle);
+        dependents.check_acyclic(self.objects)?;
         self.warn(self.unusable_rule(name));
         Ok(())
     }
 
-    /// Drops views, and returns them with the dependents that `cascade` has dropped.
-    pub(super) fn drop_views(
-        &mut self,
-        names: &[String],
-        if_exists: bool,
-        cascade: bool,
-    ) -> Result<Vec<StoredView>> {
+    /// Returns the column names of the view `old`. Fails with 42P16 unless the `new` columns begin with its columns.
+    fn replaced_columns(&self, old: &StoredView, new: &[OutputColumn]) -> Result<Vec<String>> {
+        // A broken view has no columns to preserve.
+        let Ok(columns) = self.columns_of(old.to_view()) else { return Ok(old.columns.clone()) };
+        sql::check_replacement(&columns, new).map_err(|error| {
+            error.with_hint("Keep the view's columns, or drop the view and create it again.")
+        })?;
+        Ok(columns.iter().map(|it| it.name.clone()).collect())
+    }
+
+    fn columns_of(&self, view: View) -> Result<Arc<[OutputColumn]>> {
+        let (catalog, settings) = self.environment.names_of(self.objects);
+        sql::view_columns(&catalog, &settings, &Arc::new(view))
+    }
+
+    /// Drops stored views, and returns them with the dependents that `cascade` has dropped.
+    pub(super) fn drop_views(&mut self, drop: &ViewDrop) -> Result<Vec<StoredView>> {
         let mut dropped = Vec::new();
-        for name in names {
-            if !dropped.contains(name) && (!if_exists || self.objects.views.contains_key(name)) {
+        for name in &drop.stored {
+            let is_skipped = drop.if_exists && !self.objects.views.contains_key(name);
+            if !dropped.contains(name) && !is_skipped {
                 self.owned(name)?;
                 dropped.push(name.clone());
             }
         }
 
-        let mut orphans = Vec::new();
-        if cascade {
-            let more = cascaded(&self.environment.built_in, self.objects, &dropped);
-            self.notices.extend(cascade_notice(&more).map(|it| (Severity::Notice, it)));
-            dropped.extend(more);
-        } else {
-            for name in &dropped {
-                orphans.push(self.keep_dependents(name, &dropped)?);
-            }
+        let more = cascaded(&self.environment.built_in, self.objects, &dropped);
+        let lines = more.iter().map(|it| dependency_line(&it.view, &it.input));
+        let lines: Vec<_> = lines.chain(drop.temporary_dependencies.iter().cloned()).collect();
+        if !drop.cascade && !lines.is_empty() {
+            let named = dropped.iter().chain(&drop.temporary).map(|it| format!("view {it}"));
+            return Err(sql::dependents_error(&named.collect::<Vec<_>>(), listed(&lines)));
         }
 
+        let more: Vec<_> = more.into_iter().map(|it| it.view).collect();
+        self.notices.extend(cascade_notice(&more).map(|it| (Severity::Notice, it)));
         let mut removed = Vec::new();
-        for name in &dropped {
+        for name in dropped.iter().chain(&more) {
             removed.extend(self.objects.views.remove(name));
             self.objects.remove_grants(name);
         }
-
-        // A built-in relation takes the place of the view that hid it.
-        orphans.iter().try_for_each(|it| self.adapt(it, None))?;
         Ok(removed)
-    }
-
-    /// Prepares the dependents of `name` that are not `dropped` for a later view of that name. PostgreSQL refuses to
-    /// keep any, but scripts for earlier releases drop a view and create it again.
-    fn keep_dependents(&mut self, name: &str, dropped: &[String]) -> Result<Dependents<'a>> {
-        let mut dependents = self.dependents(name);
-        dependents.names.retain(|it| !dropped.contains(it));
-        if !self.owns_all(&dependents) {
-            return Err(error!(
-                DEPENDENT_OBJECTS_STILL_EXIST,
-                "cannot drop view {name} because other objects depend on it"
-            )
-            .with_detail(dependents.detail())
-            .with_hint("Use DROP ... CASCADE to drop the dependent objects too."));
-        }
-        let Some(shape) = dependents.shape(self.objects) else { return Ok(dependents) };
-        dependents.pin(self.objects, &shape)?;
-        let effect = if self.is_built_in(name) {
-            "now read the built-in relation"
-        } else {
-            "fail until it exists again"
-        };
-        let warning = error!(WARNING, "views that depend on view {name} {effect}")
-            .with_detail(dependents.detail())
-            .with_hint("Use DROP ... CASCADE to drop the dependent objects too.");
-        self.warn(Some(warning));
-        Ok(dependents)
     }
 
     /// Renames a view. As in PostgreSQL, it keeps its OID, its grants and the views that depend on it.
@@ -142,12 +131,7 @@ impl<'a> ViewEditor<'a> {
         }
         self.check_shadowing(new, false)?;
         self.check_may_own(new, &owner)?;
-        let waiting = self.dependents(new);
-        self.check_may_redirect(new, &waiting)?;
-        if let Some(hidden) = waiting.shape(self.objects) {
-            waiting.pin(self.objects, &hidden)?;
-            self.warn(waiting.shadowing_warning());
-        }
+        self.check_may_redirect(new, &self.dependents(new))?;
         for view in self.objects.views.values_mut() {
             view.query = sql::rename_view_in(&self.environment.built_in, &view.query, old, new)?;
         }
@@ -157,10 +141,9 @@ impl<'a> ViewEditor<'a> {
             .views
             .insert(new.to_owned(), StoredView { name: new.to_owned(), identity, ..view });
         self.objects.rename_grants(old, new);
-        let cycle = self.dependents(new).cycle_warning(self.objects);
-        self.warn(cycle);
+        self.dependents(new).check_acyclic(self.objects)?;
         self.warn(self.unusable_rule(new));
-        self.adapt(&waiting, None)
+        Ok(())
     }
 
     /// Gives a view to another role. Its query then runs with that role's privileges, so the current role must be
@@ -220,13 +203,7 @@ impl<'a> ViewEditor<'a> {
     }
 
     fn dependents(&self, name: &str) -> Dependents<'a> {
-        Dependents::of(self.environment, self.objects, name)
-    }
-
-    fn adapt(&mut self, dependents: &Dependents<'_>, before: Option<&Shape>) -> Result<()> {
-        let warnings = dependents.adapt(self.objects, before)?;
-        self.warn(warnings);
-        Ok(())
+        Dependents::of(&self.environment.built_in, self.objects, name)
     }
 
     fn warn(&mut self, warnings: impl IntoIterator<Item = SqlError>) {
@@ -240,10 +217,6 @@ impl<'a> ViewEditor<'a> {
     fn owns(&self, name: &str) -> bool {
         let is_owner = |view: &StoredView| self.objects.has_privileges_of(self.user, &view.owner);
         self.objects.is_superuser(self.user) || self.objects.views.get(name).is_some_and(is_owner)
-    }
-
-    fn owns_all(&self, dependents: &Dependents<'_>) -> bool {
-        dependents.names.iter().all(|it| self.owns(it))
     }
 
     /// Returns a view for modification. Fails with 42501 unless the role has the privileges of its owner.
@@ -285,9 +258,18 @@ impl<'a> ViewEditor<'a> {
             .with_hint("Choose another name."))
     }
 
-    /// Fails if a new view would supply the rows of another role's view, whose input of that name was dropped.
+    /// Fails if a new view would replace the built-in input of other views, or would supply the rows of another role's
+    /// broken view. Releases before 0.2 could drop a view and keep its dependents.
     fn check_may_redirect(&self, name: &str, dependents: &Dependents<'_>) -> Result<()> {
-        if self.owns_all(dependents) {
+        if self.is_built_in(name) && !dependents.names.is_empty() {
+            return Err(error!(
+                DEPENDENT_OBJECTS_STILL_EXIST,
+                "cannot hide built-in relation {name} because other objects depend on it"
+            )
+            .with_detail(dependents.detail())
+            .with_hint("Choose another name, or drop those views."));
+        }
+        if dependents.names.iter().all(|it| self.owns(it)) {
             return Ok(());
         }
         Err(error!(
@@ -301,7 +283,15 @@ impl<'a> ViewEditor<'a> {
     /// Fails with 40001 if another session has dropped one of `inputs`, renamed it or changed its columns.
     fn check_unchanged(&self, inputs: &[Arc<View>]) -> Result<()> {
         let is_changed = |input: &&Arc<View>| {
-            self.objects.views.get(&input.name).is_none_or(|it| it.columns != input.columns)
+            let Some(now) = self.objects.views.get(&input.name).map(StoredView::to_view) else {
+                return true;
+            };
+            let types = |view: &View| {
+                let columns = self.columns_of(view.clone()).ok()?;
+                Some(columns.iter().map(|it| it.ty).collect::<Vec<_>>())
+            };
+            now.columns != input.columns
+                || (now.query != input.query && types(&now) != types(input))
         };
         let Some(changed) = inputs.iter().find(is_changed) else { return Ok(()) };
         Err(sqlstate::conflict()

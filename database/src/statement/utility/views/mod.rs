@@ -9,11 +9,11 @@ mod environment;
 use std::sync::{Arc, OnceLock};
 
 use dependents::cascade_notice;
-use editor::ViewEditor;
+use editor::{ViewDrop, ViewEditor};
 use environment::ViewEnvironment;
 use parking_lot::Mutex;
-use rotabase_queries::catalog::{Catalog, Entry, PUBLIC};
-use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::catalog::{Entry, PUBLIC};
+use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::sql::{self, CreateView, ViewChange};
 use rotabase_raft::offload;
 
@@ -22,6 +22,7 @@ use crate::state::roles::{Objects, Privilege, StoredView, Subjects};
 use crate::state::session::api::{Execution, Severity};
 use crate::state::session::running;
 use crate::state::sqlstate;
+use crate::statement::temporary::readers_after_rename;
 use crate::transaction::StatementContext;
 
 /// Executes CREATE VIEW.
@@ -41,13 +42,13 @@ pub(crate) async fn create_view(
         ..StoredView::of(&create.view, context.names.user())
     };
     let subjects = Subjects::of_views(vec![view.name.clone()]);
-    let replace = create.replace;
+    let (replace, columns) = (create.replace, Arc::clone(&create.columns));
     let is_explicit = !context.transaction.is_idle();
     let existed = OnceLock::<bool>::new();
     edit(context, statement, subjects, move |editor| {
         let is_present = editor.objects.views.contains_key(&view.name);
         let is_new = !*existed.get_or_init(|| is_present);
-        editor.create(&view, &inputs, replace)?;
+        editor.create(&view, (&inputs, &columns), replace)?;
         if is_explicit && is_new && is_present {
             return Err(unseen_view(&view.name, "replace"));
         }
@@ -68,13 +69,23 @@ pub(super) async fn drop_views(
     cascade: bool,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    let names: Vec<String> = views.iter().map(|(_, name)| name.clone()).collect();
-    let subjects = Subjects::of_views(names.clone());
-    let (before, _) = context.names.catalog_with_temporary();
+    let ((before, _), settings) =
+        (context.names.catalog_with_temporary(), context.settings.shared());
+    let (mut named, mut stored, mut temporary) = (Vec::new(), Vec::new(), Vec::new());
+    for (schema, name) in views {
+        let entry = before.find(schema.as_deref(), name, &settings.search_path);
+        if entry.is_some_and(Entry::is_temporary) { &mut temporary } else { &mut stored }
+            .push(name.clone());
+        named.extend(entry.cloned());
+    }
+
+    let subjects = Subjects::of_views(stored.clone());
+    let temporary_dependencies = sql::temporary_dependencies(&before, &named);
+    let drop = ViewDrop { stored, temporary, temporary_dependencies, if_exists, cascade };
     let checks_dependents = cascade && !context.transaction.is_idle();
     let first_run = OnceLock::<Vec<StoredView>>::new();
     edit(context, statement, subjects, move |editor| {
-        let dropped = editor.drop_views(&names, if_exists, cascade)?;
+        let dropped = editor.drop_views(&drop)?;
         if !checks_dependents {
             return Ok(());
         }
@@ -84,7 +95,20 @@ pub(super) async fn drop_views(
         unseen.map_or(Ok(()), |view| Err(unseen_view(&view.name, "drop")))
     })
     .await?;
-    handle_temporary_dependents(context, &before, cascade);
+
+    if context.names.has_temporary() {
+        let objects = context.names.objects();
+        let is_lost = |it: &&Entry| !it.is_built_in() && !objects.views.contains_key(it.name());
+        let mut lost: Vec<Entry> = before.entries(PUBLIC).filter(is_lost).cloned().collect();
+        let stored = lost.len();
+        lost.extend(named.into_iter().filter(Entry::is_temporary));
+
+        let names = sql::with_temporary_dependents(&before, &lost);
+        if let Some(notice) = cascade_notice(&names[lost.len()..]) {
+            context.notices.add(Severity::Notice, notice);
+        }
+        context.change_temporary(|schema| schema.remove(&names[stored..]));
+    }
     Ok(())
 }
 
@@ -105,28 +129,6 @@ fn unseen_view(name: &str, action: &str) -> SqlError {
         .with_hint("The transaction might succeed if retried.")
 }
 
-/// Finds the session's temporary views that have lost a stored input since the catalog `before`. Drops them with
-/// `cascade`, and warns otherwise.
-fn handle_temporary_dependents(context: &mut StatementContext, before: &Catalog, cascade: bool) {
-    if !context.names.has_temporary() {
-        return;
-    }
-    let objects = context.names.objects();
-    let is_lost = |it: &&Entry| !it.is_built_in() && !objects.views.contains_key(it.name());
-    let lost: Vec<Entry> = before.entries(PUBLIC).filter(is_lost).cloned().collect();
-    let names = sql::with_temporary_dependents(before, &lost).split_off(lost.len());
-    let Some(notice) = cascade_notice(&names) else { return };
-    if cascade {
-        context.notices.add(Severity::Notice, notice);
-        context.change_temporary(|schema| schema.remove(&names));
-    } else {
-        let warning = error!(WARNING, "temporary views have lost a view that they read")
-            .with_detail(format!("They are: {}.", names.join(", ")))
-            .with_hint("Replace or drop those views.");
-        context.notices.add(Severity::Warning, warning);
-    }
-}
-
 /// Executes ALTER VIEW or COMMENT.
 pub(super) async fn alter_view(
     context: &mut StatementContext,
@@ -139,11 +141,13 @@ pub(super) async fn alter_view(
 
     match change.clone() {
         ViewChange::Rename(new) => {
-            let (before, _) = context.names.catalog_with_temporary();
+            let readers = readers_after_rename(context, &name, &new)?;
             let identity = context.new_identity();
             edit(context, statement, subjects, move |editor| editor.rename(&name, &new, identity))
                 .await?;
-            handle_temporary_dependents(context, &before, false);
+            for view in readers {
+                context.change_temporary(|schema| schema.define(view));
+            }
             Ok(())
         }
         ViewChange::Owner(role) => {

@@ -24,7 +24,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(0, "pg_stat_statements_reset", &[], Void, reset).volatile(),
 ];
 
-/// The columns in PostgreSQL's order. The view keeps the measured ones first, where released programs expect them.
+/// The columns, which are those of the view.
 #[rustfmt::skip]
 const COLUMNS: &[(&str, PgType)] = &[
     ("userid", Oid), ("dbid", Oid), ("toplevel", Bool), ("queryid", Int8), ("query", Text), ("plans", Int8),

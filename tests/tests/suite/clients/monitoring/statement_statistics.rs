@@ -136,3 +136,13 @@ fn any_role_can_turn_its_tracking_off() {
     let calls = "SELECT calls FROM pg_stat_statements WHERE query = 'VALUES ($1)';";
     assert_eq!(server.run(calls), "1\n");
 }
+
+#[test]
+fn the_view_has_the_column_order_of_postgresql() {
+    let columns = "SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute
+        WHERE attrelid = 'pg_stat_statements'::regclass AND attnum IN (5, 6, 11, 12, 18, 19);";
+    assert_eq!(
+        Server::start().run(columns),
+        "query plans stddev_plan_time calls rows shared_blks_hit\n"
+    );
+}
