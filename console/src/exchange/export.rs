@@ -80,7 +80,6 @@ pub(crate) struct PublishingOptions {
     pub(crate) terminals: String,
     pub(crate) status: String,
     pub(crate) e_ticketing: String,
-    pub(crate) legacy_records: String,
 }
 
 impl PublishingOptions {
@@ -91,7 +90,6 @@ impl PublishingOptions {
         if format == "ssim" {
             options.push(("status", &*self.status));
             options.push(("e_ticketing", &*self.e_ticketing));
-            options.push(("legacy_records", &*self.legacy_records));
         }
         options
     }

@@ -64,7 +64,6 @@ pub(crate) struct ImportOptions {
     /// The carrier of the flights that have none.
     carrier: String,
     /// The date or the period of a file without dates.
-    #[serde(alias = "period")]
     date: String,
     /// The user's choices by position, as JSON. The key `0` holds the table of the first sheet, and `0.2` the column
     /// under its third heading. An empty value ignores the sheet or the column.

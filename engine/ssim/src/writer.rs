@@ -103,8 +103,6 @@ pub struct CarrierOptions {
     pub is_confirmed: bool,
     /// Whether legs are eligible for electronic tickets by default. `None` leaves the field blank.
     pub e_ticketing: Option<bool>,
-    /// Whether all series keep their itinerary variation, for which the carrier record is repeated.
-    pub keeps_variations: bool,
 }
 
 /// The report about a finished file.
@@ -415,7 +413,7 @@ impl SsimWriter {
         let mut blocks: BTreeMap<usize, Block<'c>> = BTreeMap::new();
         for chains in flights {
             let mut series = chains.series_in(section);
-            if !self.options.keeps_variations && variations::renumber(&mut series).is_err() {
+            if variations::renumber(&mut series).is_err() {
                 self.written.repeated_flights.insert(chains.flight);
             }
 

@@ -92,8 +92,6 @@ pub struct ScheduleExport {
     pub is_confirmed: Option<bool>,
     /// The value of `E_TICKETING`, if it is specified.
     pub e_ticketing: Option<bool>,
-    /// The value of `LEGACY_RECORDS`, if it is specified.
-    pub legacy_records: Option<bool>,
 }
 
 /// The options of `COPY schedule_messages`. `COPY ssim TO` shares the time mode.

@@ -19,9 +19,6 @@ const NAMES = /** @type {const} */ ([
     'maintenance',
 ]);
 
-/** Other names of `season`, which bookmarks may contain. */
-const SEASON_ALIASES = ['build', 'allocate', 'fit'];
-
 /**
  * Returns to Flights or Unassigned when the next form closes. The page then confirms a saved change.
  * @param {import('../../board/board.js').Board} board
@@ -81,7 +78,7 @@ async function linkedLegs(board, leg, query) {
  */
 export async function followLink(board, actions, query) {
     const wanted = query.get('do') ?? '';
-    const name = SEASON_ALIASES.includes(wanted) ? 'season' : NAMES.find(it => it === wanted);
+    const name = NAMES.find(it => it === wanted);
     if (!name) return report(board, 'error', `The link names an unknown action, “${wanted}”.`);
     const [from = '', to = ''] = query.get('period')?.split('/') ?? [];
     const days = query.get('days');

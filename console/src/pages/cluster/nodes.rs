@@ -150,7 +150,7 @@ pub(super) fn replicas(nodes: &[Node], is_superuser: bool) -> Markup {
             }
         }
         p.quiet {
-            @if !replicas.is_empty() { "Lag is the age of the data that a replica serves. For a replica of an older release, it is the age of the data sent to it." }
+            @if !replicas.is_empty() { "Lag is the age of the data that a replica serves." }
             @else if silent.is_empty() { "No read replica is connected." }
             @if !silent.is_empty() { " The replicas of node " (silent.join(" and node ")) " are unknown." }
         }

@@ -49,8 +49,8 @@ pub(super) fn remembered_options(
     headers: &HeaderMap,
 ) -> PublishingOptions {
     let text = cookie(headers, &options_name(request)).unwrap_or_default();
-    let [configurations, terminals, status, e_ticketing, legacy_records] = split_fields(text);
-    PublishingOptions { configurations, terminals, status, e_ticketing, legacy_records }
+    let [configurations, terminals, status, e_ticketing] = split_fields(text);
+    PublishingOptions { configurations, terminals, status, e_ticketing }
 }
 
 /// Returns the cookie that remembers the options, or `None` if they are too long.
@@ -58,9 +58,8 @@ pub(super) fn options_cookie(
     request: &AuthenticatedRequest,
     options: &PublishingOptions,
 ) -> Option<HeaderValue> {
-    let PublishingOptions { configurations, terminals, status, e_ticketing, legacy_records } =
-        options;
-    let value = join_fields([configurations, terminals, status, e_ticketing, legacy_records]);
+    let PublishingOptions { configurations, terminals, status, e_ticketing } = options;
+    let value = join_fields([configurations, terminals, status, e_ticketing]);
     // The pages of scenarios are not below /data.
     set_cookie(&options_name(request), &value, "/")
 }

@@ -80,7 +80,6 @@ fn publishing(options: &PublishingOptions) -> Markup {
                 }
                 (choice("Status (SSIM)", "status", &options.status, &[("", "Planned"), ("confirmed", "Confirmed")]))
                 (choice("E-ticketing (SSIM)", "e_ticketing", &options.e_ticketing, &[("", "Not stated"), ("true", "Yes"), ("false", "No")]))
-                (choice("Carrier records (SSIM)", "legacy_records", &options.legacy_records, &[("", "Standard"), ("true", "For older Rotabase")]))
             }
         }
     }

@@ -51,11 +51,12 @@ fn resolve(path: &Path, data: &Path) -> Result<PathBuf, LocationError> {
     if archive == root || managed.iter().any(|name| archive.starts_with(root.join(name))) {
         return refuse("log_archive must not be a directory that holds the node's own data");
     }
-    // Earlier releases resolved the path against the working directory.
+    // Starting with an empty archive would hide the entries that the other directory holds.
     if !Location::is_used_directory(&resolved) && Location::is_used_directory(path) {
-        let archive = absolute(path);
-        tracing::warn!(archive = %archive.display(), "log_archive exists only in the working directory; set it to this absolute path");
-        return Ok(archive);
+        return refuse(
+            "a relative log_archive starts at the data directory, but this one exists only in the \
+             working directory; set an absolute path",
+        );
     }
     Ok(resolved)
 }

@@ -5,19 +5,15 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use rotabase_engine::schedule::{BlockTime, DayOfOrigin, Leg, LegId, UtcTime};
 use rotabase_model::plain_leg;
-use rotabase_ssim::{CarrierOptions, SsimExportError, SsimWriter, leg_id};
+use rotabase_ssim::{SsimExportError, SsimWriter, leg_id};
 
 use crate::samples;
 
 fn write(legs: &[Leg]) -> Result<Vec<u8>, SsimExportError> {
-    write_with(legs, CarrierOptions::default())
-}
-
-fn write_with(legs: &[Leg], options: CarrierOptions) -> Result<Vec<u8>, SsimExportError> {
     let mut legs = legs.to_vec();
     legs.sort_by_key(|it| it.designator.flight);
     let mut out = Vec::new();
-    let mut writer = SsimWriter::new(UtcTime(845_000_000_000_000)).with_options(options);
+    let mut writer = SsimWriter::new(UtcTime(845_000_000_000_000));
     for leg in &legs {
         writer.leg(leg, &mut out)?;
     }
@@ -41,15 +37,9 @@ fn unnumbered(legs: &[Leg]) -> Vec<Leg> {
     legs
 }
 
-/// Asserts that imported legs survive an export and import, and with their variations also their ids.
+/// Asserts that imported legs survive an export and import.
 pub(crate) fn assert_round_trip(legs: &[Leg]) {
     assert_eq!(unnumbered(&read(&write(legs).unwrap())), unnumbered(legs));
-
-    let mut options = CarrierOptions::default();
-    options.keeps_variations = true;
-    let again = read(&write_with(legs, options).unwrap());
-    assert_eq!(again.len(), legs.len());
-    assert_eq!(by_id(&again), by_id(legs));
 }
 
 fn records(file: &[u8], record_type: u8) -> usize {

@@ -63,7 +63,7 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
         if (!is_schedule || node.from) && options.export != ScheduleExport::default() {
-            let message = "CONFIGURATIONS, TERMINALS, STATUS, E_TICKETING and LEGACY_RECORDS \
+            let message = "CONFIGURATIONS, TERMINALS, STATUS and E_TICKETING \
                            can only be used to export the schedule";
             let error = SqlError::new(SqlState::SYNTAX_ERROR, message);
             return Err(error.with_hint("Use them with COPY ssim TO."));

@@ -39,8 +39,7 @@ fn check_options(
         (ScheduleFormat::Ssim, false) => {
             valid.messages.utc = options.messages.utc;
             valid.export.clone_from(&options.export);
-            "Valid options are TIME_MODE, CONFIGURATIONS, TERMINALS, STATUS, E_TICKETING \
-             and LEGACY_RECORDS."
+            "Valid options are TIME_MODE, CONFIGURATIONS, TERMINALS, STATUS and E_TICKETING."
         }
         (ScheduleFormat::Messages, true) => {
             valid.ssim.horizon.clone_from(&options.ssim.horizon);

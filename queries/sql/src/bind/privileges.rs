@@ -100,7 +100,7 @@ impl RequiredPrivileges {
 
 /// Returns the privileges that an INSERT requires. `ON CONFLICT DO UPDATE` reads and changes stored rows, so it also
 /// needs UPDATE and SELECT. Any other INSERT returns only the rows that the caller supplied. Unlike in PostgreSQL, its
-/// `RETURNING` therefore needs no SELECT. Existing client programs rely on that.
+/// `RETURNING` therefore needs no SELECT. Stored roles with only INSERT rely on that.
 fn privileges_of_insert(insert: &Insert) -> &'static [Privilege] {
     let conflict = insert.on_conflict.as_ref();
     if conflict.is_some_and(|it| matches!(it.action, ConflictAction::Update { .. })) {

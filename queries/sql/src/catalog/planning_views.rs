@@ -1,6 +1,6 @@
 //! The built-in views, which answer common planning questions with queries over the tables.
 //!
-//! A user's view of the same name shadows a built-in view, so that existing applications keep working. A built-in
+//! A user's view of the same name shadows a built-in view, because a stored view can predate it. A built-in
 //! view's own query always refers to the built-in relations, even if they are shadowed.
 
 use std::sync::Arc;

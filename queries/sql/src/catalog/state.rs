@@ -142,7 +142,7 @@ pub struct ReplicationRow {
     pub has_caught_up: bool,
     /// The sum, over all shards, of the last log index that was sent.
     pub sent_entries: i64,
-    /// The receiver's latest report. Backups and the replicas of older releases send none.
+    /// The receiver's latest report. Backups send none.
     pub reply: Option<ReplyRow>,
 }
 

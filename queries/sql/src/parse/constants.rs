@@ -27,7 +27,7 @@ pub(super) fn check(tokens: &[TokenWithSpan], positions: &Positions) -> Result<(
 }
 
 /// Whether `next` looks like a part of `constant`, but would be read as its alias. A keyword may touch a number, as in
-/// `x=1AND y=2`, because earlier releases read that as intended.
+/// `x=1AND y=2`, because that is unambiguous.
 pub(crate) fn is_accidental_alias(constant: &TokenWithSpan, next: &TokenWithSpan) -> bool {
     let touching_word = || word_of(next).filter(|_| constant.span.end == next.span.start);
     match &constant.token {

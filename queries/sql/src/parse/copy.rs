@@ -210,7 +210,6 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
             raw.export.is_confirmed.replace(is_confirmed).is_some()
         }
         "e_ticketing" => raw.export.e_ticketing.replace(boolean(cursor, name)?).is_some(),
-        "legacy_records" => raw.export.legacy_records.replace(boolean(cursor, name)?).is_some(),
         "overwrite" => raw.overwrite.replace(boolean(cursor, name)?).is_some(),
         "replace" => raw.replace.replace(boolean(cursor, name)?).is_some(),
         "strict" => raw.strict.replace(boolean(cursor, name)?).is_some(),

@@ -281,7 +281,7 @@ fn named(expr: Expr, name: &str) -> Expr {
 }
 
 /// Whether the next tokens are `NOT EXISTS (..)` followed by `::` or `||`. `sqlparser` reads `NOT EXISTS (..)` as one
-/// operand. That is kept only here, where PostgreSQL's precedence would reject a query that earlier releases accept.
+/// operand. That is kept only here, where PostgreSQL's precedence would reject the query of a stored view.
 fn converts_not_exists(parser: &Parser) -> bool {
     let mut tokens = (parser.index() + 1..).map(|at| &parser.token_at(at).token);
     if !matches!(tokens.next(), Some(Token::Word(word)) if word.keyword == Keyword::EXISTS) {

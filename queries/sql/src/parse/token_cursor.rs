@@ -239,7 +239,7 @@ impl<'a> TokenCursor<'a> {
 }
 
 /// The reserved words that delimit parts of the statements that this cursor parses. PostgreSQL's other reserved words
-/// stay valid as names, for example of cursors and roles, because existing programs use them.
+/// stay valid as names, for example of cursors and roles, because they are unambiguous there.
 const RESERVED: [&str; 30] = [
     "all", "and", "as", "create", "default", "false", "fetch", "for", "from", "grant", "group",
     "having", "in", "into", "limit", "not", "null", "offset", "on", "or", "order", "select",

@@ -344,7 +344,7 @@ fn rotations_can_be_assigned_whole_instead_of_dissolved() {
     let (server, browser) = board_after(
         "DELETE FROM airplane_rotations; UPDATE legs SET rotation_id = NULL WHERE day_of_origin = '2026-11-15'",
     );
-    open_page(&server, &browser, "/?do=allocate");
+    open_page(&server, &browser, "/?do=season");
     assert_eq!(table(&browser, "Hand-built rotations", 1), "Shuttle");
     browser.wait(&format!("{BOARD}.layout.titles.pool === '0 unassigned'"));
 
@@ -357,7 +357,7 @@ fn rotations_can_be_assigned_whole_instead_of_dissolved() {
 #[ignore = "slow"]
 fn types_and_days_restrict_the_planned_legs() {
     let (server, browser) = board_after("UPDATE legs SET rotation_id = NULL");
-    open_page(&server, &browser, "/?do=build");
+    open_page(&server, &browser, "/?do=season");
     for (field, prompt) in [
         (("types", "3'20"), "Enter aircraft types"),
         (("types", "359"), "Nothing changes"),
@@ -374,7 +374,7 @@ fn types_and_days_restrict_the_planned_legs() {
     browser.press("Include all");
     preview(&browser, "28 legs assigned");
 
-    open_page(&server, &browser, "/?do=fit&period=2026-11-04/2026-11-05");
+    open_page(&server, &browser, "/?do=season&period=2026-11-04/2026-11-05");
     save_as_previewed(&server, &browser, "4 legs assigned");
 }
 

@@ -143,10 +143,10 @@ async fn connect(conninfo: &str, consistency: &str) -> Result<Client, SqlError> 
     Ok(client)
 }
 
-/// Prints a warning if the server is too slow for a load test. An older server lacks the setting, and gets no warning.
+/// Prints a warning if the server is too slow for a load test.
 #[expect(clippy::print_stderr, reason = "standard output has the pgbench commands")]
 async fn warn_if_development_build(client: &Client) -> Result<(), CliError> {
-    let sql = "SELECT count(*) WHERE current_setting('debug_assertions', true) = 'on'";
+    let sql = "SELECT count(*) WHERE current_setting('debug_assertions') = 'on'";
     if client.query_integer(sql).await? > 0 {
         eprintln!(
             "WARNING: the server is an unoptimised development build, and several times slower; {RELEASE_HINT}"

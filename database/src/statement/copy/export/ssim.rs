@@ -58,7 +58,6 @@ pub(crate) async fn copy_ssim_out(
     let mut carrier_options = CarrierOptions::default();
     carrier_options.is_confirmed = options.export.is_confirmed == Some(true);
     carrier_options.e_ticketing = options.export.e_ticketing;
-    carrier_options.keeps_variations = options.export.legacy_records == Some(true);
 
     context.transaction.note_unconditional_reads(&[AggregateKind::Rotation, AggregateKind::Flight]);
     let exec = reading(context, PastReads::default(), &statement, Vec::new()).await?;

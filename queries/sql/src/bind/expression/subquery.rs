@@ -38,7 +38,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let (plan, correlated) = self.bind_subplan(query)?;
         let types: Vec<PgType> = plan.columns.iter().map(|column| column.ty).collect();
-        // PostgreSQL rejects a subquery that returns the whole row as one record, but earlier releases accept it.
+        // PostgreSQL rejects a subquery that returns the whole row as one record, but stored views can have one.
         if types == [PgType::Record] && !left.iter().map(Expr::ty).eq([PgType::Record]) {
             let right = self.scalar_subquery(plan, correlated, right_ast)?;
             return self.operator(name, Expr::Row(left), left_ast, right, right_ast);

@@ -188,7 +188,7 @@ fn number(text: &str) -> (Token, usize) {
         end = digits_from(end + 2);
     }
 
-    // Earlier releases accept the suffix of `1L`, which has no effect.
+    // Stored views can have the suffix of `1L`, which has no effect.
     let has_suffix = text[end..].starts_with('L');
     (Token::Number(text[..end].to_owned(), has_suffix), end + usize::from(has_suffix))
 }

@@ -32,7 +32,7 @@ pub(super) fn first(text: &str) -> (Token, usize) {
         .unwrap_or_else(|| (Token::CustomBinaryOperator(name.to_owned()), name.len()))
 }
 
-/// Returns the first of two operators that earlier releases accept without a space, as in `x!=-1` and `t.*=u.*`.
+/// Returns the first of two operators that a stored view can have without a space, as in `x!=-1` and `t.*=u.*`.
 /// PostgreSQL reads one operator there, which does not exist.
 fn leading_operator(name: &str) -> Option<&'static str> {
     let starts_operand = |rest: &str| {

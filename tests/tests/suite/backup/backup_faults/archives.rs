@@ -19,9 +19,8 @@ fn recover_reads_a_relative_archive_in_the_data_directory() {
     site.run(&recover).expect_success();
     assert_eq!(rotations(&site.start("plan", &[])), 4);
 
-    // Earlier releases resolved the path against the working directory.
     std::fs::rename(site.path("plan/old"), site.path("old")).unwrap();
-    assert_eq!(rotations(&site.start("plan", &[])), 4);
+    assert_fails(&site.run(&["verify", "--data", "plan"]), "only in the working directory");
 }
 
 #[test]

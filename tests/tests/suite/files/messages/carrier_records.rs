@@ -25,10 +25,6 @@ fn later_series_take_unused_variations_under_one_carrier_record() {
     let before = server.rows("SELECT id, revision FROM legs ORDER BY id");
     load_file(&server, &file, "(replace, strict)");
     assert_eq!(server.rows("SELECT id, revision FROM legs ORDER BY id"), before);
-
-    let legacy = copy_out(&server, "COPY ssim TO STDOUT (LEGACY_RECORDS)");
-    assert_eq!(fields(&legacy, '2', 15, 28), ["02NOV2629NOV26"; 3]);
-    assert_eq!(fields(&legacy, '3', 10, 11), ["01", "02", "01", "01"]);
 }
 
 #[test]
