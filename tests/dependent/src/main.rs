@@ -9,8 +9,6 @@ use rotabase_database::{Connection, Database, Result, SqlState, Uuid};
 
 #[cfg(feature = "dates")]
 mod dates;
-mod former_names;
-mod reexports;
 
 #[expect(unused_variables, reason = "the example only shows how to read a column")]
 #[rustfmt::skip]
@@ -45,7 +43,6 @@ async fn main() -> Result<()> {
     serde_json_keeps_its_default_behaviour();
     overflows_are_errors(&conn).await;
     cloud_storage_is_rejected();
-    former_names::check().await?;
     #[cfg(feature = "dates")]
     dates::check(&conn).await?;
     println!("the dependent program works");

@@ -10,8 +10,7 @@ use tempfile::TempDir;
 use super::write_stub;
 
 /// The programs that only record their call, and fail if it starts with `FAILING`.
-const RECORDED: [&str; 17] = [
-    ".ci/api",
+const RECORDED: [&str; 16] = [
     ".ci/dependent",
     ".ci/lint-scripts",
     ".ci/wheel",
@@ -245,28 +244,4 @@ fn code_that_rustfmt_skips_for_its_width_is_reported() {
         assert_eq!(printed.success, !is_reported, "{statement}: {printed:?}");
         assert_eq!(printed.out.starts_with("a.rs:"), is_reported, "{statement}: {printed:?}");
     }
-}
-
-#[test]
-fn the_api_comparison_exempts_only_the_unstable_module() {
-    let directory = tempfile::tempdir().unwrap();
-    for (version, parameter) in [("released", "u8"), ("current", "u16")] {
-        let source = format!(
-            "mod inner {{ pub fn kept(_: {parameter}) {{}} pub fn free(_: {parameter}) {{}} }}
-             #[doc(hidden)] pub mod hidden {{ pub use crate::inner::kept; }}
-             pub mod unstable {{ pub use crate::inner::{{free, kept}}; }}"
-        );
-        let mut rustdoc = Command::new("rustdoc");
-        rustdoc.args(["-", "--crate-name=rotabase_database", "-Zunstable-options", "-wjson"]);
-        rustdoc.args(["--document-hidden-items", "--document-private-items", "-o"]);
-        rustdoc.arg(directory.path().join(version)).env("RUSTC_BOOTSTRAP", "1");
-        tool::run(&mut rustdoc, &source).expect_success();
-    }
-
-    let mut compare = python("tests/dependent/api/compare.py", directory.path());
-    let printed = tool::run(compare.args(["released", "current", "."]), "");
-    assert_eq!(
-        printed.err,
-        "error: rotabase_database::hidden::kept had the types (u8; ), and now has (u16; )\n"
-    );
 }
