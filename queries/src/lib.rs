@@ -50,6 +50,4 @@ pub mod projection {
         compare_with_log, delete_projections, entry_missing_from_log, packed, part_of,
         past_directory, verify, verify_rows,
     };
-    #[expect(deprecated, reason = "the types stay public")]
-    pub use rotabase_projection::{ContinuityViolation, GroundTimeViolation, LegEdit};
 }

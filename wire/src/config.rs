@@ -452,12 +452,6 @@ impl Config {
         ArchiveOptions::open(name, data, keep, crate::environment::storage(name)?).map(Some)
     }
 
-    /// The log archive, with a relative path resolved against the working directory.
-    #[deprecated(note = "use `archive_of`")]
-    pub fn archive(&self) -> Result<Option<ArchiveOptions>, LocationError> {
-        self.archive_of(Path::new("."))
-    }
-
     /// How connections between nodes are secured.
     pub fn node_security(&self) -> Result<Arc<dyn Security>, TlsError> {
         Ok(match self.node_tls()? {

@@ -35,8 +35,6 @@ pub use log::LOG_TARGET;
 pub use rotabase_raft::offload;
 
 pub use crate::state::panics::{catch_async_panic, catch_panic};
-#[expect(deprecated, reason = "the former name stays available")]
-pub use crate::state::session::api::Rows;
 pub use crate::state::session::api::{
     Backend, CancelHandle, CopyInFormat, CopyOut, CopyRows, CopySource, CopyStep, ExecuteOptions,
     Execution, Logged, Login, Notice, Notification, Prepared, ResultRows, RowSource, RowsTag,
@@ -53,7 +51,3 @@ pub use crate::state::session::settings::{
 };
 pub use crate::state::session::wakeup::Wakeup;
 pub use crate::state::session::{api, bound, outcome, portals};
-
-/// The former name of [`ClientInfo`].
-#[deprecated(note = "renamed to `ClientInfo`")]
-pub type Visitor = ClientInfo;

@@ -60,10 +60,6 @@ use std::fmt;
 
 use uuid::Uuid;
 
-/// The former name of [`AggregateState`].
-#[deprecated(note = "use `AggregateState`")]
-pub type State = AggregateState;
-
 /// The id of a flight aggregate, which holds the open legs of one carrier, number and suffix.
 ///
 /// ```

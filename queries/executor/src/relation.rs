@@ -302,14 +302,6 @@ pub trait Relation: Debug + Send + Sync {
     /// Returns the relation's schema.
     fn schema(&self) -> &Arc<RelationSchema>;
 
-    /// The same as [`Relation::schema`].
-    #[deprecated(
-        note = "use `sql::bind_with_privileges` to find the privileges that a statement requires"
-    )]
-    fn guard(&self) -> &Arc<RelationSchema> {
-        self.schema()
-    }
-
     /// Starts a scan of the rows that `access` selects in the context's snapshot. Each row has `columns`, in that
     /// order.
     fn scan(

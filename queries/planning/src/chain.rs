@@ -102,22 +102,6 @@ pub(super) fn scheduled_links(input: &ChainInput<'_>) -> ScheduledLinks {
     ScheduledLinks { through, next: links.next, broken }
 }
 
-/// Chains legs into rotations. `minimum` returns an airport's minimum ground time in microseconds. `onward` returns the
-/// onward flight that an SSIM file specifies for a leg.
-#[deprecated(note = "use `chain_legs`, whose minimum can depend on the aircraft type")]
-pub fn chain(
-    legs: &[Leg],
-    minimum: impl Fn(AirportCode) -> i64,
-    onward: impl Fn(&Leg) -> Option<OnwardFlight>,
-) -> ChainedLegs {
-    chain_legs(&ChainInput {
-        legs,
-        selected: legs.len(),
-        minimum: &|leg| minimum(leg.arrival_airport),
-        filed: &|leg| FiledLinks { onward: onward(leg), ..FiledLinks::default() },
-    })
-}
-
 /// For each leg to chain, its successor and whether it has a predecessor.
 struct Links {
     next: Vec<Option<usize>>,

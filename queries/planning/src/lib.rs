@@ -37,8 +37,6 @@ pub mod undo;
 mod wording;
 
 pub use assign::{Assigned, LeftBecause, assign};
-#[expect(deprecated, reason = "the function stays public")]
-pub use chain::chain;
 pub use chain::{BrokenLink, ChainedLegs, LinkObstacle, chain_legs};
 pub use closures::{Closure, Restrictions};
 pub use delay::{Delay, Delayed, delay};

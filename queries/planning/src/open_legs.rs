@@ -80,12 +80,6 @@ impl OpenLegs {
         ended.map(|()| LegSelection { filter, legs, selected, passed_over, surface })
     }
 
-    /// Reads the matching open legs that need an airplane.
-    #[deprecated(note = "use `OpenLegs::select`")]
-    pub fn read(&self, snapshot: &Snapshot, stopped: &dyn Fn() -> Result<()>) -> Result<Vec<Leg>> {
-        Ok(self.select(snapshot, stopped)?.legs)
-    }
-
     fn matches(&self, row: &LegRow) -> bool {
         row.rotation().is_none()
             && self.days.contains(&row.leg.designator.day_of_origin.0)

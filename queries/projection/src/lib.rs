@@ -54,7 +54,6 @@
 // | `layout` | Keys, rows and their encodings |
 // | `resources` | Memory budgets and threads |
 
-mod deprecated;
 mod fold;
 mod follower;
 mod layout;
@@ -77,8 +76,6 @@ pub mod verdict;
 #[doc(hidden)]
 pub mod violations;
 
-#[expect(deprecated, reason = "the types stay public")]
-pub use deprecated::{ContinuityViolation, GroundTimeViolation, LegEdit};
 pub use fold::caches::FoldCaches;
 pub use follower::Folded;
 pub use follower::log_check::{LogComparison, compare_with_log, entry_missing_from_log};

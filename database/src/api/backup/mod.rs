@@ -13,7 +13,6 @@ pub(crate) mod archive;
 pub(crate) mod client;
 mod conninfo;
 mod conversion;
-mod deprecated;
 pub(crate) mod error;
 mod new_log;
 mod offline;
@@ -28,8 +27,6 @@ mod tls;
 pub use archive::{attach as attach_archive, check_readable as check_archive_readable};
 pub use client::Client;
 pub use conversion::{describe_effect, name_transaction, torn_for_good};
-#[expect(deprecated, reason = "released programs use these names")]
-pub use deprecated::{Complete, Copy, CopyError, Saved, Until, Wanted, examine, make_database};
 pub use offline::take_offline;
 pub use promotion::{
     Survivor, SurvivorKind, check_archive, conversion_warnings, convert_to_single_node,

@@ -61,18 +61,6 @@ pub fn is_marked_for_repair(data: &Path) -> bool {
     data.join(MARKER_FILE).exists()
 }
 
-/// The former name of [`is_marked_for_repair`].
-#[deprecated(note = "use `is_marked_for_repair`")]
-pub fn is_corrupt(data: &Path) -> bool {
-    is_marked_for_repair(data)
-}
-
-/// A former name of [`is_marked_for_repair`].
-#[deprecated(note = "use `is_marked_for_repair`")]
-pub fn is_damaged(data: &Path) -> bool {
-    is_marked_for_repair(data)
-}
-
 /// Removes the repair marker, if it exists.
 pub(crate) fn clear_repair_marker(data: &Path) -> Result<()> {
     if !is_marked_for_repair(data) {

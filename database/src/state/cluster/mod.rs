@@ -27,8 +27,6 @@ pub(crate) use catalog::{
 pub(crate) use catalog_log::{logged_catalog, newest_catalog};
 pub use log_repair::is_marked_for_repair;
 pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};
-#[expect(deprecated, reason = "released programs use this name")]
-pub use log_repair::{is_corrupt, is_damaged};
 pub use member::{CLUSTER_DIRECTORY, is_member};
 pub(crate) use member::{open, single_node_config};
 pub use options::PeerOptions;

@@ -200,27 +200,6 @@ impl Database {
         self.shared.running.set_reload_handler(reload);
     }
 
-    /// The former name of [`Self::set_shown_settings`].
-    #[deprecated(note = "use `set_shown_settings`")]
-    #[doc(hidden)]
-    pub fn tell_settings(&self, settings: Vec<(&'static str, String)>) {
-        self.set_shown_settings(settings);
-    }
-
-    /// The former name of [`Self::set_server_settings`].
-    #[deprecated(note = "use `set_server_settings`")]
-    #[doc(hidden)]
-    pub fn tell_configuration(&self, settings: Vec<ServerSettingRow>) {
-        self.set_server_settings(settings);
-    }
-
-    /// The former name of [`Self::set_reload_handler`].
-    #[deprecated(note = "use `set_reload_handler`")]
-    #[doc(hidden)]
-    pub fn reload_with(&self, reload: Reload) {
-        self.set_reload_handler(reload);
-    }
-
     /// Replaces the session defaults. Existing sessions adopt them between transactions.
     pub fn set_session_defaults(&self, defaults: SessionDefaults) {
         log_ignored_defaults(&defaults.settings);

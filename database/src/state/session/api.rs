@@ -247,10 +247,6 @@ pub struct ResultRows {
     source: Option<Mutex<Box<dyn RowSource>>>,
 }
 
-/// The former name of [`ResultRows`].
-#[deprecated(note = "renamed to `ResultRows`")]
-pub type Rows = ResultRows;
-
 impl ResultRows {
     /// Creates a result from a single complete batch.
     pub fn complete(columns: Arc<[OutputColumn]>, tag: RowsTag, batch: Batch) -> Self {
@@ -593,22 +589,6 @@ pub trait SessionApi: Send + 'static {
         prepared: &Arc<Prepared<Self::Statement>>,
         runs: &mut VecDeque<Vec<Datum>>,
     ) -> impl Future<Output = Vec<Result<Execution>>> + Send;
-
-    /// The former name of [`SessionApi::can_pipeline`].
-    #[deprecated(note = "use `can_pipeline`")]
-    fn takes_series(&self, prepared: &Arc<Prepared<Self::Statement>>) -> bool {
-        self.can_pipeline(prepared)
-    }
-
-    /// The former name of [`SessionApi::execute_pipelined`].
-    #[deprecated(note = "use `execute_pipelined`")]
-    fn execute_series(
-        &mut self,
-        prepared: &Arc<Prepared<Self::Statement>>,
-        runs: &mut VecDeque<Vec<Datum>>,
-    ) -> impl Future<Output = Vec<Result<Execution>>> + Send {
-        self.execute_pipelined(prepared, runs)
-    }
 
     /// Accepts a chunk of COPY input, which need not end at a row boundary. Returns whether [`SessionApi::copy_drain`]
     /// must be called before the next chunk. An error ends the COPY.

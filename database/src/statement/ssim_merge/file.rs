@@ -79,7 +79,6 @@ pub(crate) fn load(
         output.notice(Severity::Warning, skipped_warning(skipped));
     }
     if let Some(trace) = &mut output.trace {
-        trace.note_stated_offsets();
         trace.skipped_records = skipped.map_or(0, |it| it.count);
         trace.note_time_modes(blocks.iter().map(|it| it.record.utc));
     } else if let Some(warning) = offset_warning(&records, &snapshot.time_zones()?)? {

@@ -187,7 +187,7 @@ fn subjects(snapshot: &Snapshot, change: &HistoryChange) -> rows::Result<BTreeSe
         }
         if found.len() >= SCANNED_MAX { Err(Stop::LimitReached) } else { Ok(()) }
     };
-    match snapshot.try_visit_change(change, &mut visit) {
+    match snapshot.visit_change(change, &mut visit) {
         Ok(()) | Err(Stop::LimitReached) => Ok(found),
         Err(Stop::Failed(error)) => Err(error),
     }

@@ -146,7 +146,7 @@ impl LoggedChange {
         let change = snapshot.change(id)?;
 
         if let Some(change) = &change {
-            snapshot.try_visit_change(change, &mut |committed| {
+            snapshot.visit_change(change, &mut |committed| {
                 cancel.check()?;
                 let known = legs.len() + flights.len();
                 for event in committed.entry.events.iter() {

@@ -12,9 +12,6 @@ use rotabase_engine::schedule::{Command, LegId, RotationId};
 pub struct ImportTrace {
     /// The name of the sheet, if the file is a workbook.
     pub sheet: Option<String>,
-    /// Whether the file states the UTC offsets of all its legs, as an SSIM file does.
-    #[deprecated(note = "the check of UTC offsets no longer depends on a leg's file")]
-    pub states_offsets: bool,
     /// The clocks of an SSIM file or of messages: `UTC`, `local time` or both.
     pub time_modes: BTreeSet<&'static str>,
     /// The number of bad SSIM records that were skipped.
@@ -26,12 +23,6 @@ pub struct ImportTrace {
 }
 
 impl ImportTrace {
-    /// Records that the file states the UTC offsets of all its legs.
-    #[expect(deprecated, reason = "the released field keeps its meaning")]
-    pub fn note_stated_offsets(&mut self) {
-        self.states_offsets = true;
-    }
-
     /// Records for each part of a file whether it is in UTC.
     pub fn note_time_modes(&mut self, are_in_utc: impl Iterator<Item = bool>) {
         self.time_modes.extend(are_in_utc.map(|is_utc| if is_utc { "UTC" } else { "local time" }));

@@ -53,10 +53,6 @@ use uuid::Uuid;
 /// The maximum number of events in a change that can be undone.
 pub const SUBJECTS_MAX: usize = 4_000_000;
 
-/// Returns true when the work should stop, for example because the statement was cancelled.
-#[deprecated(note = "use `Limits`")]
-pub type Stopped<'a> = &'a dyn Fn() -> bool;
-
 /// Returns the limits of a statement that `cancel` stops, and whose memory only `pool` limits.
 pub fn limits(cancel: &Cancel, pool: &Arc<MemoryPool>) -> Limits {
     Limits::new(cancel, Reservation::new(&Budget::new(usize::MAX, pool)))

@@ -83,7 +83,7 @@ fn events_of(
     memory: &mut Reservation,
 ) -> Result<Vec<OwnEvent>> {
     let mut events = Vec::new();
-    snapshot.try_visit_change(change, &mut |committed| {
+    snapshot.visit_change(change, &mut |committed| {
         limits.check()?;
         let malformed = |error| undecoded(committed, &error);
         for (ordinal, stored) in committed.entry.events.iter().enumerate() {

@@ -222,7 +222,7 @@ impl<R: WriteRows> Fold<R> {
     pub(crate) fn settle(&mut self) -> Result<()> {
         self.settle_airplanes()?;
         self.settle_maintenance()?;
-        Count::MAINTAINED.iter().try_for_each(|count| self.write_count(*count))
+        Count::ALL.iter().try_for_each(|count| self.write_count(*count))
     }
 
     /// Adds the deferred change of a row count to the stored count.

@@ -164,7 +164,7 @@ impl Snapshot {
 
     /// Visits the log entries that contain a change's events, in log order per shard. The entries may also contain
     /// events of other changes.
-    pub fn try_visit_change<E: From<StoreError>>(
+    pub fn visit_change<E: From<StoreError>>(
         &self,
         change: &HistoryChange,
         visit: &mut dyn FnMut(&CommittedEntry) -> Result<(), E>,
@@ -181,32 +181,6 @@ impl Snapshot {
             }
         }
         Ok(())
-    }
-
-    /// Returns all changes with the next timestamp in `left`, each with its counts of affected rows, and removes that
-    /// timestamp from the range. Changes are ordered by id in the scan direction.
-    #[deprecated(note = "query the table `changes`")]
-    pub fn next_changes(
-        &self,
-        left: &mut Range,
-        direction: Direction,
-    ) -> Result<Vec<(HistoryChange, Touched)>> {
-        let Some(EntryLocation { timestamp, .. }) =
-            self.first(left, direction, EntryLocation::decode)?
-        else {
-            left.to = Some(left.from.clone());
-            return Ok(Vec::new());
-        };
-
-        let mut changes = self.changes_in(timestamp, &entries_at(self, timestamp)?)?;
-        match direction {
-            Direction::Forward => left.from = between(Timestamp(timestamp.0 + 1), None).from,
-            Direction::Backward => {
-                left.to = Some(between(timestamp, None).from);
-                changes.reverse();
-            }
-        }
-        Ok(changes)
     }
 
     /// Returns the changes in the entries of one timestamp, ordered by id, each with its counts of affected rows.

@@ -296,18 +296,6 @@ impl Column {
         }
     }
 
-    /// Builds a column by picking each of `rows` from `left` or `right`, which must have the same kind.
-    #[deprecated(note = "use `append` and `select`")]
-    pub fn gather(left: &Self, right: &Self, rows: &[GatheredRow]) -> Self {
-        let position = |row: &GatheredRow| match *row {
-            GatheredRow::Left(row) => row,
-            GatheredRow::Right(row) => left.len() + row,
-        };
-        let mut both = left.clone();
-        both.append(right);
-        both.select_positions(rows.iter().map(position))
-    }
-
     /// Returns a copy of a range of rows.
     #[must_use]
     pub fn slice(&self, rows: std::ops::Range<usize>) -> Self {
@@ -335,15 +323,6 @@ fn append_placed(
     let before = u32::try_from(values.len()).expect("a column holds fewer than 2^32 values");
     Arc::make_mut(values).extend_from_slice(others);
     own.extend(other.iter().map(|place| place + before));
-}
-
-/// The source column and row number of one output row of [`Column::gather`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GatheredRow {
-    /// A row of the left column.
-    Left(usize),
-    /// A row of the right column.
-    Right(usize),
 }
 
 #[cfg(test)]
@@ -386,28 +365,5 @@ mod tests {
         assert!(!column.push(&Datum::Int4(1)));
         assert!(column.push(&Datum::text("")));
         assert_eq!(column.len(), 1);
-    }
-
-    #[test]
-    #[expect(deprecated, reason = "the function stays public")]
-    fn rows_are_gathered_from_both_sides() {
-        let column = |values: &[Option<i32>]| {
-            let mut column = Column::with_capacity(ColumnKind::Int4, 0);
-            for value in values {
-                assert!(column.push(&value.map_or(Datum::Null, Datum::Int4)));
-            }
-            column
-        };
-        let (left, right) = (column(&[Some(1), Some(2)]), column(&[None, Some(4)]));
-        let gathered = Column::gather(
-            &left,
-            &right,
-            &[GatheredRow::Right(1), GatheredRow::Left(0), GatheredRow::Right(0)],
-        );
-        assert_eq!(gathered.len(), 3);
-        assert!(matches!(gathered.datum(0), Datum::Int4(4)));
-        assert!(matches!(gathered.datum(1), Datum::Int4(1)));
-        assert!(gathered.is_null(2));
-        assert!(matches!(gathered.slice(1..2).datum(0), Datum::Int4(1)));
     }
 }

@@ -9,7 +9,7 @@ use super::row::Fields;
 use super::rows::{ReadRows, Result};
 
 /// The number of [`Count`] variants.
-pub(crate) const COUNTS: usize = Count::MAINTAINED.len();
+pub(crate) const COUNTS: usize = Count::ALL.len();
 
 /// A relation, or a subset of one, whose row count is maintained. A count is stored under its discriminant, so a new
 /// variant goes last.
@@ -36,7 +36,7 @@ pub enum Count {
 
 impl Count {
     /// All variants, in discriminant order.
-    pub(crate) const MAINTAINED: &[Self] = &[
+    pub(crate) const ALL: &[Self] = &[
         Self::Airports,
         Self::Airplanes,
         Self::Rotations,
@@ -58,7 +58,7 @@ impl Count {
         i64::from(leg.0.get_version_num() == 5)
     }
 
-    /// Returns the index in [`Count::MAINTAINED`].
+    /// Returns the index in [`Count::ALL`].
     #[expect(clippy::as_conversions, reason = "the discriminants are the indexes")]
     pub(crate) fn place(self) -> usize {
         self as usize

@@ -119,17 +119,8 @@ impl Snapshot {
 
     /// Passes former values of legs to `visit`, in no order and possibly twice: the last values of the
     /// [`DELETED_LEGS_MAX`] most recently deleted legs, and those of the [`SUPERSEDED_EVENTS_MAX`] most recently
-    /// superseded events. It scans the history index, and ends early if `stopped` returns true.
-    pub fn visit_former_legs<E: From<StoreError>>(
-        &self,
-        stopped: &dyn Fn() -> bool,
-        visit: &mut dyn FnMut(&Leg) -> Result<(), E>,
-    ) -> Result<(), E> {
-        self.visit_former_values(None, stopped, visit)
-    }
-
-    /// Like [`Self::visit_former_legs`], but reads only the histories of `legs` if they are given.
-    #[doc(hidden)]
+    /// superseded events. It scans the history index, and ends early if `stopped` returns true. With `legs`, it reads
+    /// only their histories.
     pub fn visit_former_values<E: From<StoreError>>(
         &self,
         legs: Option<&BTreeSet<LegId>>,
@@ -152,7 +143,7 @@ impl Snapshot {
         Ok(())
     }
 
-    /// Returns the history rows for [`Self::visit_former_legs`] within the ranges `left`, in log order.
+    /// Returns the history rows for [`Self::visit_former_values`] within the ranges `left`, in log order.
     fn former_leg_rows(
         &self,
         mut left: Vec<Range>,

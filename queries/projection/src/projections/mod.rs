@@ -618,7 +618,7 @@ impl ProjectionState {
 
     fn estimate(&self) -> Result<()> {
         let snapshot = self.current.read().snapshot.clone();
-        for &count in Count::MAINTAINED {
+        for &count in Count::ALL {
             self.estimates.set(count, snapshot.count(count)?);
         }
         self.samples.publish(snapshot, &self.estimates);

@@ -111,7 +111,7 @@ impl Samples {
     pub(crate) fn publish(&self, snapshot: Snapshot, estimates: &Estimates) {
         let events = estimates.get(Count::Events);
         let legs = estimates.get(Count::Legs);
-        for (&count, table) in Count::MAINTAINED.iter().zip(&self.tables) {
+        for (&count, table) in Count::ALL.iter().zip(&self.tables) {
             let rows = estimates.get(count);
             let before = table.rows.load(Ordering::Relaxed);
             // Events are not counted per table. Most of them concern legs.

@@ -137,7 +137,7 @@ impl ChangeView {
         let histories = Histories::around(snapshot, limits, change.timestamp);
         let mut touched = TouchedSubjects::default();
         let mut memory = limits.reservation();
-        histories.snapshot.try_visit_change(change, &mut |committed| {
+        histories.snapshot.visit_change(change, &mut |committed| {
             limits.check()?;
             touched.add(committed, change, &mut memory)
         })?;

@@ -63,7 +63,7 @@ mod tests {
         for Kind { name, table, count } in Kind::all() {
             let is_free = (table::CONTINUITY..table::LEG_HISTORY).contains(&table);
             assert!(is_free && table != table::STEPS, "{name} uses a table of other rows");
-            assert_eq!(Count::MAINTAINED.get(count.place()), Some(&count));
+            assert_eq!(Count::ALL.get(count.place()), Some(&count));
         }
     }
 }

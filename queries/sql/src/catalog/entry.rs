@@ -90,17 +90,6 @@ impl Catalog {
         self
     }
 
-    /// Removes a view, if it exists. A built-in object that the view shadowed is not restored.
-    #[must_use]
-    pub fn without_view(mut self, schema: &str, name: &str) -> Self {
-        if let Some(entries) = self.schemas.get_mut(schema)
-            && matches!(entries.get(name), Some(Entry::View(_)))
-        {
-            entries.remove(name);
-        }
-        self
-    }
-
     /// Returns a copy with a session's temporary relations.
     #[must_use]
     pub fn with_temporary(self: &Arc<Self>, entries: &[Entry]) -> Self {

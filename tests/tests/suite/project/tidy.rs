@@ -98,8 +98,7 @@ const COPY_LAYERS: [&str; 7] =
     ["copy_in", "schedule_file", "storing", "conversion", "commands", "export", "formats"];
 
 /// The layers of `queries/projection/src`, from the top. Each may import only itself and later ones.
-const PROJECTION_LAYERS: [&str; 17] = [
-    "deprecated",
+const PROJECTION_LAYERS: [&str; 16] = [
     "projections",
     "verify",
     "past",
