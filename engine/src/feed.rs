@@ -17,7 +17,6 @@ pub const FEED_READ_BYTES_MAX: Threshold = Threshold::new(512 << 10, 256);
 
 /// The result of a search for an aggregate's events in the event index.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Located {
     /// The aggregate's shard, and the ascending runs of the requested events.
     Runs(ShardId, Vec<EventRun>),

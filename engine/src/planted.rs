@@ -250,14 +250,12 @@ thread_local! {
 
 /// Enables `bug` on this thread, or disables the current one if it is `None`.
 #[cfg(debug_assertions)]
-#[doc(hidden)]
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
 }
 
 /// Panics, because a simulation without assertions and planted bugs would pass without checking them.
 #[cfg(not(debug_assertions))]
-#[doc(hidden)]
 pub fn plant(_: Option<Bug>) {
     panic!(
         "the simulation requires a build with debug assertions: use the profile `dev` or `simulation`"

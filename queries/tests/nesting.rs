@@ -6,7 +6,7 @@ use rotabase_queries::exec::{EXEC_STACK_BYTES, ExecContext};
 use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::optimize::optimize;
 use rotabase_queries::types::context::{Meter, ReadContext};
-use rotabase_queries::types::{Jsonb, PgType, binary, text};
+use rotabase_queries::types::{PgType, binary, text};
 
 use crate::common;
 
@@ -95,12 +95,6 @@ fn nesting_of_records_and_arrays_is_limited() {
     let dimensions = r#"SELECT * FROM jsonb_to_record('{"a": [[[[[[[1]]]]]]]}') AS t(a int[])"#;
     let queries = [nest("ROW(x)"), nest("ROW(ARRAY[x])"), dimensions.to_owned()];
     expect(&common::context(), &queries.map(|query| (query, "54000")));
-}
-
-#[test]
-fn a_program_parses_only_json_that_fits_its_own_stack() {
-    let parse = |depth| ("[".repeat(depth) + &"]".repeat(depth)).parse::<Jsonb>();
-    assert!(parse(1000).is_ok() && parse(1001).is_err());
 }
 
 #[test]

@@ -113,7 +113,6 @@ impl ImportOptions {
                 date_literal("sent_on", &self.sent_on)?.map(|date| format!("SENT_ON {date}")),
             ),
             Format::Csv | Format::Workbook => options.extend(self.sheet_options(format)?),
-            _ => return Err(malformed(format!("unsupported file format {format:?}"))),
         }
         let options: Vec<String> = options.into_iter().flatten().collect();
         Ok((format, format!("COPY schedule FROM STDIN WITH ({})", options.join(", "))))
@@ -215,7 +214,7 @@ pub(crate) fn parameter_of(answer: &Answer) -> (&'static str, Option<String>) {
         Answer::Carrier => ("carrier", None),
         Answer::Days => ("date", None),
         Answer::Horizon => ("horizon", None),
-        // The user completes the layout, as for `Zones` and `LayoutLike`.
-        _ => ("layout", None),
+        // The user completes the layout.
+        Answer::Zones(_) | Answer::LayoutLike(_) => ("layout", None),
     }
 }

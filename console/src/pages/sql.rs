@@ -182,7 +182,7 @@ async fn plan(request: &AuthenticatedRequest, sql: String) -> Result<Given> {
         Box::pin(async move {
             let (begun, query) = (Instant::now(), format!("{EXPLAIN_QUERY}{sql}"));
             // The prefix applies only to the first statement, and a later one could end the transaction.
-            if session.parse_cancellable(&query).await?.len() > 1 {
+            if session.parse(&query).await?.len() > 1 {
                 let error = error!(SYNTAX_ERROR, "cannot show the plan of several statements");
                 return Err(error.with_hint("Enter a single statement."));
             }

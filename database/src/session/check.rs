@@ -12,20 +12,17 @@ use crate::statement::check::check_schedule;
 impl Session {
     /// Makes each later COPY keep a trace. A leg that would overlap another one then stays open instead of failing the
     /// statement. Overlaps and wrong UTC offsets cause no warning, because [`Self::check_schedule`] reports them.
-    #[doc(hidden)]
     pub fn trace_imports(&mut self) {
         self.context.import_traces = Some(Vec::new());
     }
 
     /// Removes and returns the traces of the last COPY, one for each sheet.
-    #[doc(hidden)]
     pub fn take_import_traces(&mut self) -> Vec<ImportTrace> {
         self.context.import_traces.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// Checks the whole schedule, and stores nothing. `files` has the name and the traces of each file, in the order of
     /// loading.
-    #[doc(hidden)]
     pub fn check_schedule(
         &mut self,
         files: Vec<(String, Vec<ImportTrace>)>,

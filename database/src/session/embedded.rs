@@ -61,7 +61,7 @@ impl Session {
 
     async fn run_statements(&mut self, sql: &str, parameters: Vec<Datum>) -> Result<Vec<Reply>> {
         let statements = if parameters.is_empty() {
-            self.parse_cancellable(sql).await?
+            self.parse(sql).await?
         } else {
             vec![self.prepare(sql, &[]).await?]
         };

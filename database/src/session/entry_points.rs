@@ -127,18 +127,7 @@ fn guarded<F: Future>(statement: Pin<&mut F>) -> impl Future<Output = Result<F::
 impl SessionApi for Session {
     type Statement = SessionStatement;
 
-    fn parse(&mut self, text: &str) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
-        let parsed = reject_zero_byte(text).and_then(|()| catch_panic(|| sql::parse(text))?);
-        let parsed = parsed.inspect_err(|error| self.log_failure(text, error));
-        let statements = parsed.inspect_err(|_| self.fail_transaction())?;
-        let statements = statements.into_iter().filter(|statement| !statement.is_empty());
-        Ok(statements.map(SessionStatement::unbound).map(unbound).collect())
-    }
-
-    async fn parse_cancellable(
-        &mut self,
-        text: &str,
-    ) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
+    async fn parse(&mut self, text: &str) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
         self.follow();
         let parsed = self.parsing(text).await.inspect_err(|error| self.log_failure(text, error));
         let statements = parsed.inspect_err(|_| self.fail_transaction())?;

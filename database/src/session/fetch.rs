@@ -49,10 +49,9 @@ impl Session {
 
     async fn cursor_of(&mut self, name: &str, portal: Portal<SessionStatement>) -> Result<Cursor> {
         if matches!(portal.state, PortalState::Ready) {
-            let hidden_now = self.hidden_tables()?;
-            self.portals.hidden_at_bind(name)?.check(&hidden_now)?;
+            portal.check_hidden_tables(&self.hidden_tables()?)?;
         }
-        let Portal { prepared, parameters, formats, state } = portal;
+        let Portal { prepared, parameters, formats, state, .. } = portal;
         let columns = prepared.columns.clone().ok_or_else(|| cannot_run(name))?;
         let source = match state {
             PortalState::Ready => match self.running(&prepared, parameters).await? {

@@ -5,7 +5,6 @@ use super::client::Session;
 
 /// A view named `house_rule_NAME`.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct HouseRule {
     /// The name without its prefix.
     pub name: String,

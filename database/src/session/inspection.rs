@@ -32,25 +32,21 @@ impl Session {
     }
 
     /// Returns whether `rotabase.scenario` names a scenario.
-    #[doc(hidden)]
     pub fn is_in_scenario(&self) -> bool {
         self.context.settings.scenario().is_some()
     }
 
     /// Sets whether statements are kept from changing `rotabase.scenario`.
-    #[doc(hidden)]
     pub fn pin_scenario(&mut self, is_pinned: bool) {
         self.context.settings.pin_scenario(is_pinned);
     }
 
     /// Omits the warning on entering a scenario with conflicts, for a client that shows them by itself.
-    #[doc(hidden)]
     pub fn omit_conflict_warnings(&mut self) {
         self.context.reported_conflicts.is_silent = true;
     }
 
     /// Returns the keys of the rows that the open transaction has written.
-    #[doc(hidden)]
     pub fn written_rows(&self) -> WrittenRows {
         match self.context.transaction.open() {
             Some(open) => offload::run_if_large(open.size(), || open.written_rows()),
@@ -60,14 +56,12 @@ impl Session {
 
     /// Returns the entries in conflict that the open transaction replaces in its scenario. If they cannot be read, it
     /// returns none, and COMMIT fails for the same reason.
-    #[doc(hidden)]
     pub fn replaced_entries(&self) -> Vec<ScenarioEntry> {
         let transaction = self.context.transaction.open().into_iter();
         transaction.flat_map(|open| open.replaced().unwrap_or_default().entries).collect()
     }
 
     /// Returns the deletions of imported rows that the open transaction replaces in its scenario, given its `changed` rows.
-    #[doc(hidden)]
     pub fn replaced_deletions(&self, changed: &[ScenarioEntry]) -> Result<Vec<ScenarioEntry>> {
         match self.context.transaction.open() {
             Some(open) => offload::run_if_large(open.size(), || open.replaced_deletions(changed)),
@@ -77,7 +71,6 @@ impl Session {
 
     /// Adds the warning that committing the open transaction would give, for a preview that rolls it back. An error in
     /// computing that warning takes its place.
-    #[doc(hidden)]
     pub fn warn_as_commit_would(&mut self) {
         let warning = self.context.transaction.open().map(OpenTransaction::replaced_conflicts);
         if let Some(warning) = warning.and_then(|it| it.unwrap_or_else(Some)) {
@@ -87,7 +80,6 @@ impl Session {
 
     /// Returns both states of each row that the open transaction has changed, or `None` if it has more than `events_max`
     /// events. The caller must await the future to its end.
-    #[doc(hidden)]
     pub fn changed_rows(
         &mut self,
         events_max: usize,
@@ -103,7 +95,6 @@ impl Session {
 
     /// Adds both states of each changed row to `collector`, without holding all rows in memory. Returns `None` if no
     /// transaction is open. The caller must await the future to its end.
-    #[doc(hidden)]
     pub fn collect_changed_rows<T: Send + 'static>(
         &mut self,
         mut collector: T,
@@ -123,7 +114,6 @@ impl Session {
     }
 
     /// Adds an edit to the open transaction, which must belong to a scenario. After an error, the caller must roll back.
-    #[doc(hidden)]
     pub fn replay(&mut self, edit: Replay) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             self.begin_scenario_edit().await?;
@@ -142,7 +132,6 @@ impl Session {
     /// Runs one SELECT on a state of the open transaction, with the session's privileges. Consecutive inspections read
     /// the same snapshot at every isolation level. COMMIT does not validate their reads, so they cause no conflicts.
     /// The caller must await the future to its end.
-    #[doc(hidden)]
     pub fn inspect<'s>(
         &'s mut self,
         side: Side,

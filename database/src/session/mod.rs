@@ -3,7 +3,6 @@
 //! [`api`] defines the interface that the protocol layer calls, independent of message formats. [`client`] implements
 //! it for a [`crate::Database`].
 
-#[doc(hidden)]
 pub mod check;
 pub mod client;
 pub(crate) mod connect;
@@ -13,7 +12,6 @@ mod entry_points;
 pub(crate) mod explain;
 mod fetch;
 pub(crate) mod house_rules;
-#[doc(hidden)]
 pub mod inspection;
 pub(crate) mod listing;
 pub(crate) mod log;
@@ -42,9 +40,7 @@ pub use crate::state::session::api::{
 };
 pub use crate::state::session::cause::Cause;
 pub use crate::state::session::notices::TypedNotice;
-pub use crate::state::session::portals::{
-    Formats, HiddenAtBind, Portal, PortalState, Portals, RowCursor,
-};
+pub use crate::state::session::portals::{Formats, Portal, PortalState, Portals, RowCursor};
 pub use crate::state::session::redaction::{HIDDEN, without_password};
 pub use crate::state::session::settings::{
     SERVER_VERSION, SERVER_VERSION_NUM, check_session_default,

@@ -48,7 +48,7 @@ impl Session {
         replies: &mut Vec<Reply>,
     ) -> Result<()> {
         let statements = if parameters.is_empty() {
-            self.parse_cancellable(sql).await?
+            self.parse(sql).await?
         } else {
             vec![self.prepare(sql, &[]).await?]
         };

@@ -1,7 +1,5 @@
 //! Computes index rows from committed log entries, and buffers them until they are written.
 
-use std::panic::{RefUnwindSafe, UnwindSafe};
-
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
@@ -41,10 +39,6 @@ pub struct Indexer {
     /// `None` if the indexer only recomputes rows for a comparison.
     versions: Option<VersionCheck>,
 }
-
-// Released programs can rely on these traits, which the version check's handle of the index lacks.
-impl UnwindSafe for Indexer {}
-impl RefUnwindSafe for Indexer {}
 
 /// A batch of index changes, to be written after the log entries that it covers.
 #[derive(Debug)]

@@ -24,7 +24,6 @@ pub struct SsimCarrier {
 
 /// The claims of a carrier record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct CarrierBlock {
     /// The standard fields.
     pub record: SsimCarrier,

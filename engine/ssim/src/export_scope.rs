@@ -23,7 +23,6 @@ const OMITS_UNWRITABLE: &[u8] = b"OMITS NON-SSIM LEGS";
 
 /// The part of its period for which a carrier block that Rotabase has written is complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct ExportScope {
     /// The first and the last day of origin of which the file has all legs. `None` if there is no such day.
     pub complete_days: Option<(i32, i32)>,

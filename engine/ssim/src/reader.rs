@@ -109,7 +109,7 @@ impl SsimReader {
         self.findings.allows_early_departures = true;
     }
 
-    /// Skips bad leg and segment data records instead of rejecting the file. [`Self::finish_with_skipped`] returns them.
+    /// Skips bad leg and segment data records instead of rejecting the file. [`Self::finish_blocks`] returns them.
     #[doc(hidden)]
     pub fn skip_bad_records(&mut self) {
         self.findings.skipped = Some(SsimRefused { errors: Vec::new(), count: 0 });
@@ -157,21 +157,12 @@ impl SsimReader {
         self,
         sink: &mut impl FnMut(SsimRecord),
     ) -> Result<SsimSummary, SsimRefused> {
-        self.finish_blocks(sink).map(|(summary, _)| summary)
+        self.finish_blocks(sink).map(|(summary, ..)| summary)
     }
 
-    /// Like [`Self::finish_records`], but also returns the distinct carrier blocks, sorted.
+    /// Like [`Self::finish_records`], but also returns the distinct carrier blocks, sorted, and any skipped records.
     #[doc(hidden)]
     pub fn finish_blocks(
-        self,
-        sink: &mut impl FnMut(SsimRecord),
-    ) -> Result<(SsimSummary, Vec<CarrierBlock>), SsimRefused> {
-        self.finish_with_skipped(sink).map(|(summary, blocks, _)| (summary, blocks))
-    }
-
-    /// Like [`Self::finish_blocks`], but also returns any skipped records.
-    #[doc(hidden)]
-    pub fn finish_with_skipped(
         mut self,
         sink: &mut impl FnMut(SsimRecord),
     ) -> Result<(SsimSummary, Vec<CarrierBlock>, Option<SsimRefused>), SsimRefused> {

@@ -19,7 +19,6 @@ mod closures;
 mod delay;
 pub mod ferry_time;
 mod filed_links;
-#[doc(hidden)]
 pub mod filing_history;
 mod ground;
 mod maintenance;

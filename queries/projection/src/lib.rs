@@ -69,11 +69,8 @@ mod uncommitted;
 mod verify;
 
 // The storage layout and the building blocks of queries, for the other crates of the read side.
-#[doc(hidden)]
 pub mod history;
-#[doc(hidden)]
 pub mod verdict;
-#[doc(hidden)]
 pub mod violations;
 
 pub use fold::caches::FoldCaches;

@@ -5,7 +5,6 @@ macro_rules! named_ids {
     ($(#[$doc:meta])* $id:ident { $($variant:ident = $name:literal,)* }) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum $id {
             $(#[doc = concat!("`", $name, "`")] $variant,)*
             /// A part of a report that cannot be imported, with its name.

@@ -23,7 +23,6 @@ pub const ZONE_PLACEHOLDER: &str = "AREA/CITY";
 /// The choices for a file. Those outside `sheets` apply to all sheets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Layout {
     /// The SQL name of the table, or [`IGNORED`].
     #[serde(deserialize_with = "name_or_null", skip_serializing_if = "Option::is_none")]
@@ -63,7 +62,6 @@ pub struct Layout {
 /// The choices for one column. JSON can abbreviate them to the value of `column`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ColumnLayout {
     /// The SQL name of the table's column, or [`IGNORED`].
     #[serde(deserialize_with = "name_or_null", skip_serializing_if = "Option::is_none")]

@@ -63,7 +63,6 @@ pub trait Lookup {
 
 /// The clock in which times are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum TimeMode {
     /// UTC.
     Utc,
@@ -88,7 +87,6 @@ impl TimeMode {
 
 /// The order of the numbers in a date such as `02/11/26`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DateOrder {
     /// Day, month, year.
     #[default]

@@ -46,7 +46,6 @@ impl Topic {
 
 /// The reading of a file, as far as it got.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Report {
     /// The type of the file.
     pub format: Format,
@@ -148,7 +147,6 @@ impl Report {
 
 /// The reading of a sheet or a CSV file.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct SheetReport {
     /// The 0-based position among the workbook's sheets.
     pub index: usize,
@@ -164,7 +162,6 @@ pub struct SheetReport {
 
 /// The effect of one sheet. The rows of a timetable count as their legs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Counts {
     /// The number of copied rows.
     pub rows: u64,
@@ -187,7 +184,6 @@ impl Counts {
 
 /// The reading of one column.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct HeadingReport {
     /// The 0-based position in the row.
     pub at: usize,
@@ -203,7 +199,6 @@ pub struct HeadingReport {
 
 /// A fact that the file leaves open.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Question {
     /// The name of the sheet, or `None` for a CSV file.
     pub sheet: Option<String>,
@@ -221,7 +216,6 @@ pub struct Question {
 
 /// A warning about a valid file that probably means something else, with the layout for that meaning.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Suggestion {
     /// The name of the sheet, or `None` for a CSV file.
     pub sheet: Option<String>,
@@ -235,7 +229,6 @@ pub struct Suggestion {
 
 /// One answer to a question.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Choice {
     /// The meaning of the answer, with an example from the file, as a sentence without its full stop.
     pub text: String,
@@ -255,7 +248,6 @@ impl Choice {
 
 /// An option that decides a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Answer {
     /// `TIME_MODE` with this value.
     TimeMode(TimeMode),

@@ -8,7 +8,6 @@ use crate::words::folded;
 
 /// The content of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Kind {
     /// A short code or word.
     Text,
@@ -58,7 +57,6 @@ pub enum Kind {
 
 /// The directions in which a column is exchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Usage {
     /// The column identifies a file as this table.
     Required,
@@ -76,7 +74,6 @@ pub enum Usage {
 
 /// A column of a table in a file.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Column {
     /// The identity.
     pub id: ColumnId,
@@ -93,7 +90,6 @@ pub struct Column {
 
 /// A table that is exchanged as a CSV file or as a sheet of a workbook.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Table {
     /// The identity.
     pub id: TableId,

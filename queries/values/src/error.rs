@@ -152,7 +152,6 @@ macro_rules! remedies {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
         /// The remedy that an error's hint describes in SQL, for a client that offers it in another form.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Remedy {
             $($(#[$doc])* $variant,)*
         }

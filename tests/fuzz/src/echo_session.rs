@@ -74,7 +74,7 @@ fn run(prepared: &Statement, values: Vec<Datum>) -> Result<Execution> {
 impl SessionApi for EchoSession {
     type Statement = String;
 
-    fn parse(&mut self, sql: &str) -> Result<Vec<Statement>> {
+    async fn parse(&mut self, sql: &str) -> Result<Vec<Statement>> {
         Ok(sql.split_terminator(';').map(|sql| prepared(sql, Vec::new())).collect())
     }
 

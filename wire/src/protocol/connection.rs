@@ -22,8 +22,7 @@ use super::metrics::ProtocolMetrics;
 use super::timeouts::Timeouts;
 use super::values::put_row;
 use crate::session::{
-    Formats, HiddenAtBind, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup,
-    catch_async_panic,
+    Formats, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup, catch_async_panic,
 };
 
 /// Whether the message loop continues.
@@ -40,8 +39,6 @@ pub(crate) struct Connection<S: SessionApi> {
     pub(crate) unnamed: Option<Arc<Prepared<S::Statement>>>,
     /// The unnamed portal. The session stores the named ones.
     pub(crate) portal: Option<Portal<S::Statement>>,
-    /// The tables that were hidden when the unnamed portal was bound.
-    pub(crate) hidden_at_bind: HiddenAtBind,
     pub(crate) metrics: Arc<ProtocolMetrics>,
     /// Set after an error in the extended protocol, to discard messages until the next Sync.
     skipping: bool,
@@ -60,7 +57,6 @@ impl<S: SessionApi> Connection<S> {
             session,
             unnamed: None,
             portal: None,
-            hidden_at_bind: HiddenAtBind::default(),
             metrics,
             skipping: false,
             wakeup,

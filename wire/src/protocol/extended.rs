@@ -18,8 +18,8 @@ use super::values::read_parameter;
 use crate::session::api::PLAN_CHANGED;
 use crate::session::portals::{Taken, cannot_run, no_portal};
 use crate::session::{
-    ExecuteOptions, Execution, Formats, HiddenAtBind, Portal, PortalState, Prepared, RowCursor,
-    RowsTag, SessionApi,
+    ExecuteOptions, Execution, Formats, Portal, PortalState, Prepared, RowCursor, RowsTag,
+    SessionApi,
 };
 
 impl<S: SessionApi> Connection<S> {
@@ -67,13 +67,13 @@ impl<S: SessionApi> Connection<S> {
         let names = BindNames { portal, statement };
         let (parameters, formats) = read_bind(body, names, &prepared, &context, &self.session)
             .inspect_err(|error| self.session.log_rejected(&prepared, error))?;
-        let hidden = HiddenAtBind(self.session.hidden_tables()?);
-        let bound = Portal { prepared, parameters, formats, state: PortalState::Ready };
+        let hidden_tables = self.session.hidden_tables()?;
+        let bound =
+            Portal { prepared, parameters, formats, state: PortalState::Ready, hidden_tables };
         if portal.is_empty() {
             self.portal = Some(bound);
-            self.hidden_at_bind = hidden;
         } else {
-            self.session.portals().bind_with_hidden(portal, bound, hidden)?;
+            self.session.portals().bind(portal, bound)?;
         }
         self.link.output.bind_complete();
         Ok(())
@@ -239,12 +239,7 @@ impl<S: SessionApi> Connection<S> {
         limit: u64,
     ) -> Outcome<()> {
         if !ends_failed_transaction(portal.prepared.command) {
-            let hidden_now = self.session.hidden_tables()?;
-            let at_bind = match name {
-                "" => &self.hidden_at_bind,
-                _ => self.session.portals().hidden_at_bind(name)?,
-            };
-            at_bind.check(&hidden_now)?;
+            portal.check_hidden_tables(&self.session.hidden_tables()?)?;
         }
 
         if self.session.describe_again(&portal.prepared).is_some() {

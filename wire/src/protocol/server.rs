@@ -58,7 +58,6 @@ pub struct ServerConfig {
 
 /// The sockets on which the server accepts clients.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Listeners {
     /// A TCP port, and optionally a Unix socket.
     Tcp(TcpListener, Option<LocalListener>),

@@ -17,7 +17,7 @@ impl<S: SessionApi> Connection<S> {
         // As in PostgreSQL, a simple query discards the unnamed statement and portal.
         self.unnamed = None;
         self.portal = None;
-        let statements = self.session.parse_cancellable(text).await?;
+        let statements = self.session.parse(text).await?;
         if statements.is_empty() {
             self.metrics.statement("");
             self.link.output.empty_query();

@@ -285,7 +285,7 @@ impl FakeSession {
 impl SessionApi for FakeSession {
     type Statement = String;
 
-    fn parse(&mut self, sql: &str) -> Result<Vec<Arc<Prepared<String>>>> {
+    async fn parse(&mut self, sql: &str) -> Result<Vec<Arc<Prepared<String>>>> {
         if sql.contains("syntax") {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error").at(Some(1)));
         }
@@ -293,7 +293,7 @@ impl SessionApi for FakeSession {
     }
 
     async fn prepare(&mut self, sql: &str, _: &[u32]) -> Result<Arc<Prepared<String>>> {
-        let mut statements = self.parse(sql)?;
+        let mut statements = self.parse(sql).await?;
         match statements.len() {
             0 => Ok(prepared("")),
             1 => Ok(statements.remove(0)),

@@ -54,7 +54,7 @@ pub(super) fn render(typed: &TypedNotice) -> Markup {
     let error = &typed.notice.error;
     let detail = error.detail.as_deref().unwrap_or_default();
     let hint = error.hint.as_deref().unwrap_or_default();
-    let Text { sentence, detail, advice } = match NoticeCause::of(typed) {
+    let Text { sentence, detail, advice } = match typed.cause.as_deref() {
         Some(cause) => of_cause(cause, detail, hint),
         None => Text::new(capitalised(&error.message)).detail(detail).advice(hint),
     };
@@ -104,7 +104,7 @@ fn outdated(list: &FlightList) -> Text {
 
 /// Like [`render`], for an export that omits only ferry flights from its period.
 pub(super) fn render_without_ferries(typed: &TypedNotice) -> Markup {
-    if !matches!(NoticeCause::of(typed), Some(NoticeCause::IncompletePeriod)) {
+    if !matches!(typed.cause.as_deref(), Some(NoticeCause::IncompletePeriod)) {
         return render(typed);
     }
     html! {
@@ -118,7 +118,7 @@ pub(super) fn render_without_ferries(typed: &TypedNotice) -> Markup {
 /// Returns whether a notice reports planners' work that the import may revert.
 pub(super) fn reports_reverted_edits(notice: &TypedNotice) -> bool {
     matches!(
-        NoticeCause::of(notice),
+        notice.cause.as_deref(),
         Some(NoticeCause::UncheckedEdits(_) | NoticeCause::RestoredLegs)
     )
 }

@@ -44,7 +44,6 @@ pub(super) async fn take_over(
 
 /// Returns the torn transactions of a full node's log whose missing entries exist on no node. With `is_single_node`, no other
 /// node has the log, so these are all torn ones.
-#[doc(hidden)]
 pub fn torn_for_good(log: &LogStore, is_single_node: bool) -> Result<Vec<AffectedTransaction>> {
     let mut torn = TornRepair::plan(log)?.transactions().to_vec();
     torn.retain(|it| it.effect != RepairEffect::DroppedAsDependent);
@@ -53,7 +52,6 @@ pub fn torn_for_good(log: &LogStore, is_single_node: bool) -> Result<Vec<Affecte
 }
 
 /// Names a transaction for an operator.
-#[doc(hidden)]
 pub fn name_transaction(transaction: &AffectedTransaction) -> String {
     let AffectedTransaction { user, events, .. } = transaction;
     let at = utc(transaction.timestamp.microseconds());
@@ -66,7 +64,6 @@ pub fn name_transaction(transaction: &AffectedTransaction) -> String {
 }
 
 /// Describes the effect of a conversion on a transaction, in one line.
-#[doc(hidden)]
 pub fn describe_effect(transaction: &AffectedTransaction) -> String {
     let name = name_transaction(transaction);
     match transaction.effect {

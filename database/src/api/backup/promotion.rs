@@ -79,7 +79,6 @@ fn kind_of(log: &LogStore, data: &Path) -> Result<SurvivorKind> {
 }
 
 /// Returns a warning for each kind of data that a surviving directory may lack, besides the latest writes.
-#[doc(hidden)]
 pub fn conversion_warnings(data: &Path, kind: SurvivorKind) -> Vec<String> {
     let mut warnings = Vec::new();
     if kind == SurvivorKind::Replica && seeding::is_incomplete(data) {

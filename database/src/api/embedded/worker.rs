@@ -305,7 +305,7 @@ impl Worker {
     /// Runs the statements of `source` in one transaction, and returns the outcome of the last one.
     async fn run_source(&mut self, source: Source, mode: Mode, caller: &Caller) -> Result<Outcome> {
         let (mut plans, values) = match source {
-            Source::Text(sql) => (self.session.parse_cancellable(&sql).await?, Vec::new()),
+            Source::Text(sql) => (self.session.parse(&sql).await?, Vec::new()),
             Source::Prepared(statement, parameters) => {
                 let plan = self.plan_of(&statement)?;
                 let values = self.decode(&plan, &parameters);
@@ -406,7 +406,7 @@ impl Worker {
     /// Runs transaction control statements.
     async fn control(&mut self, statements: &[&str]) -> Result<()> {
         for sql in statements {
-            for plan in self.session.parse(sql)? {
+            for plan in self.session.parse(sql).await? {
                 let executed = self.session.execute(&plan, Vec::new(), LAST_STATEMENT).await;
                 self.session.end_request(executed.map(drop)).await?;
             }

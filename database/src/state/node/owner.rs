@@ -27,7 +27,6 @@ pub fn new_runtime() -> std::io::Result<Runtime> {
 }
 
 /// Like [`new_runtime`], with a positive number of workers.
-#[doc(hidden)]
 pub fn new_runtime_with_workers(workers: usize) -> std::io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(workers)

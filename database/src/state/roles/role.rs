@@ -45,7 +45,6 @@ impl Privilege {
 /// An object on which privileges are granted.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum AclObject {
     /// The server's only database.
     Database,

@@ -534,16 +534,12 @@ pub trait SessionApi: Send + 'static {
 
     /// Parses a query string into statements, each to be executed once, in order. They are not bound yet, because each
     /// may depend on the effects of earlier ones. Empty statements are omitted.
-    fn parse(&mut self, sql: &str) -> Result<Vec<Arc<Prepared<Self::Statement>>>>;
-
-    /// Like [`SessionApi::parse`], but a long text does not block the calling thread, and a cancel request or
-    /// `statement_timeout` stops the parsing.
-    fn parse_cancellable(
+    ///
+    /// A long text does not block the calling thread, and a cancel request or `statement_timeout` stops the parsing.
+    fn parse(
         &mut self,
         sql: &str,
-    ) -> impl Future<Output = Result<Vec<Arc<Prepared<Self::Statement>>>>> + Send {
-        std::future::ready(self.parse(sql))
-    }
+    ) -> impl Future<Output = Result<Vec<Arc<Prepared<Self::Statement>>>>> + Send;
 
     /// Parses and binds one statement, or fails with 42601 if `sql` has several. `parameter_oids` are the declared
     /// types of the leading parameters, with 0 for a type that is to be inferred.

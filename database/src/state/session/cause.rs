@@ -14,7 +14,6 @@ use crate::state::sqlstate;
 /// The cause of an error. In JSON, the field `kind` names the variant in snake case.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Cause {
     /// A row with the same key exists.
     DuplicateKey {

@@ -4,7 +4,6 @@ use rotabase_engine::schedule::{AircraftType, Carrier};
 use rotabase_queries::planning::merge::FlightList;
 use rotabase_sheets::SheetCause;
 
-use super::notices::TypedNotice;
 use super::outcome::Listed;
 
 /// The cause of a notice or a warning.
@@ -53,13 +52,6 @@ pub enum NoticeCause {
         /// The aircraft types of the legs without seats.
         types_without_seats: Vec<AircraftType>,
     },
-}
-
-impl NoticeCause {
-    /// Returns the cause of a notice, if it has a typed one.
-    pub fn of(notice: &TypedNotice) -> Option<&Self> {
-        notice.cause.as_deref()
-    }
 }
 
 /// A problem of an exported leg.

@@ -18,13 +18,13 @@ const STORE_KNOWN_ZONES: &str = "INSERT INTO airports (code, time_zone) \
 
 /// A notice, and the outcome that it reports.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct TypedNotice {
     /// The notice that an SQL client receives.
     pub notice: Notice,
     /// The outcome, if the notice reports the result of a procedure or an import.
     pub outcome: Option<Box<Outcome>>,
-    pub(super) cause: Option<Box<NoticeCause>>,
+    /// The cause, if the notice has a typed one.
+    pub cause: Option<Box<NoticeCause>>,
 }
 
 impl TypedNotice {

@@ -67,19 +67,17 @@ pub struct Portal<S> {
     pub formats: Formats,
     /// The execution state.
     pub state: PortalState,
+    /// The built-in tables that temporary relations hid at Bind.
+    pub hidden_tables: Vec<String>,
 }
 
-/// The built-in tables that temporary relations hid at Bind. They are kept beside the [`Portal`], because released
-/// programs construct that type from its fields.
-#[derive(Clone, Debug, Default)]
-pub struct HiddenAtBind(pub Vec<String>);
-
-impl HiddenAtBind {
+impl<S> Portal<S> {
     /// Fails with 55000 unless the same tables are hidden as at Bind. Execution resolves names again, so a statement
     /// for a temporary table would otherwise change the schedule, or the reverse.
-    pub fn check(&self, hidden_now: &[String]) -> Result<()> {
-        let has_changed = |table: &&String| self.0.contains(table) != hidden_now.contains(table);
-        let Some(table) = self.0.iter().chain(hidden_now).find(has_changed) else {
+    pub fn check_hidden_tables(&self, hidden_now: &[String]) -> Result<()> {
+        let at_bind = &self.hidden_tables;
+        let has_changed = |table: &&String| at_bind.contains(table) != hidden_now.contains(table);
+        let Some(table) = at_bind.iter().chain(hidden_now).find(has_changed) else {
             return Ok(());
         };
         Err(error!(
@@ -147,7 +145,6 @@ struct NamedPortal<S> {
     held: PortalOrCursor<S>,
     /// The creation order: the number of portals that the session created earlier.
     number: u64,
-    hidden: HiddenAtBind,
     /// The node's memory for the parameters of a portal.
     _memory: PoolShare,
 }
@@ -198,43 +195,20 @@ impl<S> Portals<S> {
         Ok(())
     }
 
-    fn add(
-        &mut self,
-        name: &str,
-        held: PortalOrCursor<S>,
-        hidden: HiddenAtBind,
-        memory: PoolShare,
-    ) {
-        let portal = NamedPortal { held, number: self.opened, hidden, _memory: memory };
+    fn add(&mut self, name: &str, held: PortalOrCursor<S>, memory: PoolShare) {
+        let portal = NamedPortal { held, number: self.opened, _memory: memory };
         self.by_name.insert(name.to_owned(), portal);
         self.opened += 1;
     }
 
     /// Stores a portal created by Bind. Fails if the name is taken, or if the node has no memory for the parameters.
     pub fn bind(&mut self, name: &str, portal: Portal<S>) -> Result<()> {
-        self.bind_with_hidden(name, portal, HiddenAtBind::default())
-    }
-
-    /// Like [`Portals::bind`], in a session whose temporary relations may hide built-in tables.
-    #[doc(hidden)]
-    pub fn bind_with_hidden(
-        &mut self,
-        name: &str,
-        portal: Portal<S>,
-        hidden: HiddenAtBind,
-    ) -> Result<()> {
         self.check_free(name)?;
         let mut memory = PoolShare::new(&self.pool);
         let bytes = portal.parameters.iter().map(|it| size_of::<Datum>() + heap_bytes(it));
         memory.grow(bytes.sum::<usize>().saturating_sub(UNPOOLED_PARAMETER_BYTES))?;
-        self.add(name, PortalOrCursor::Portal(portal), hidden, memory);
+        self.add(name, PortalOrCursor::Portal(portal), memory);
         Ok(())
-    }
-
-    /// Returns the tables that were hidden when a portal was bound.
-    #[doc(hidden)]
-    pub fn hidden_at_bind(&self, name: &str) -> Result<&HiddenAtBind> {
-        Ok(&self.by_name.get(name).ok_or_else(|| no_portal(name))?.hidden)
     }
 
     /// Returns a portal's result columns, if it returns rows, and its result formats.
@@ -257,6 +231,7 @@ impl<S> Portals<S> {
                 parameters: std::mem::take(&mut portal.parameters),
                 formats: std::mem::take(&mut portal.formats),
                 state: std::mem::replace(&mut portal.state, PortalState::Spent),
+                hidden_tables: std::mem::take(&mut portal.hidden_tables),
             })),
             PortalOrCursor::Cursor(cursor) => {
                 Ok(Taken::Cursor(cursor.formats().clone(), cursor.tag()))
@@ -295,7 +270,7 @@ impl<S> Portals<S> {
     /// Stores a cursor. The caller must have checked that the name is free.
     pub(crate) fn declare(&mut self, name: &str, cursor: Cursor) {
         let held = PortalOrCursor::Cursor(Box::new(cursor));
-        self.add(name, held, HiddenAtBind::default(), PoolShare::new(&self.pool));
+        self.add(name, held, PoolShare::new(&self.pool));
     }
 
     /// Takes a portal created by Bind in order to convert it into a cursor. Returns `None` if it is already a cursor.

@@ -78,7 +78,6 @@ pub(super) async fn read(
             let reading = Topic::Reading.message(SqlState::SUCCESSFUL_COMPLETION, text);
             (vec![part], vec![TypedNotice::new(reading, None)])
         }
-        _ => return Err(SqlError::internal(format!("no reader for {}", format.noun()))),
     };
     notices.extend(ignored.map(|it| TypedNotice::new(it, None)));
     Ok(CompleteCopy { parts, notices, entry })

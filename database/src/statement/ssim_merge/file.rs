@@ -141,7 +141,7 @@ fn read(
         entry.rows(ssim.legs());
     }
     let (summary, blocks, skipped) =
-        ssim.finish_with_skipped(&mut sink).map_err(|refused| refusal(&refused, &head))?;
+        ssim.finish_blocks(&mut sink).map_err(|refused| refusal(&refused, &head))?;
     Ok(ParsedFile { records, summary, blocks, skipped })
 }
 

@@ -93,7 +93,7 @@ impl Applied {
         }
 
         let (snapshot, reversal) = charging_growth(charge, |check| {
-            self.snapshot.with_more_reversibly_checked(timestamp, events, caches, check)
+            self.snapshot.with_more_reversibly(timestamp, events, caches, check)
         })?;
         self.snapshot = snapshot;
         self.reversal_bytes += reversal.bytes();

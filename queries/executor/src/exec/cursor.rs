@@ -106,7 +106,6 @@ impl Cursor {
     }
 
     /// Returns an empty reservation against the query's memory budget, with which a test competes with the operators.
-    #[doc(hidden)]
     pub fn reservation(&self) -> Reservation {
         self.statement.reservation()
     }

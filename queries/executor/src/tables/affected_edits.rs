@@ -49,7 +49,6 @@ pub trait Change {
 /// The effect of an import on a planner's edit or deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum EditOutcome {
     /// The filed values have changed, and the leg still differs from them or stays deleted.
     Kept,

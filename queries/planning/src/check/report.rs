@@ -10,7 +10,6 @@ use rotabase_projection::TurnRule;
 
 /// The findings of a schedule, and a summary of its aircraft types.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct ScheduleReport {
     /// The violations and then the warnings, each starting with the most days.
     pub findings: Vec<Series>,
@@ -28,7 +27,6 @@ pub struct ScheduleReport {
 
 /// The kinds of findings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum FindingKind {
     /// Two legs of one airplane or rotation overlap.
     Overlap,
@@ -148,7 +146,6 @@ impl FindingKind {
 
 /// One finding, with all days on which it occurs.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Series {
     /// The kind of the finding.
     pub kind: FindingKind,
@@ -182,7 +179,6 @@ impl Series {
 
 /// A line of a text file, or a row of a workbook.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub struct SourceLine {
     /// The name of the file.
     pub file: Arc<str>,
@@ -194,7 +190,6 @@ pub struct SourceLine {
 
 /// The legs of one airline and aircraft type.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Fleet {
     /// The airline whose airplanes fly the legs.
     pub carrier: Carrier,
@@ -211,24 +206,9 @@ pub struct Fleet {
     pub unbalanced: Vec<UnbalancedAirport>,
 }
 
-impl Default for Fleet {
-    /// Returns a fleet without legs. Its carrier is the placeholder `YY`.
-    fn default() -> Self {
-        Self {
-            carrier: "YY".parse().expect("two letters are a carrier"),
-            aircraft_type: None,
-            legs: 0,
-            airplanes_needed: None,
-            busy_at_peak: 0,
-            unbalanced: Vec::new(),
-        }
-    }
-}
-
 /// An airport at which one aircraft type has unequal numbers of arrivals and departures, in total or for a part of
 /// the schedule.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct UnbalancedAirport {
     /// The airport.
     pub airport: AirportCode,

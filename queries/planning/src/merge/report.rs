@@ -34,7 +34,6 @@ pub struct MergeReport {
 
 /// A planner's edit or deletion that an import has affected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct AffectedEdit {
     /// The id of the leg.
     pub leg_id: String,
@@ -68,7 +67,6 @@ impl AffectedEdit {
 
 /// The numbers of legs and violations that an import has affected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LegCounts {
     /// New legs.
     pub scheduled: u64,

@@ -19,7 +19,6 @@ const DEPARTURES_MAX: usize = 64;
 
 /// A flight that an airplane needs to reach a maintenance airport or its next leg, and that is not in the schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FerryFlight {
     /// The airplane.
     pub registration: Registration,
@@ -41,7 +40,6 @@ pub struct FerryFlight {
 
 /// An airplane that could fly an opened leg after a ferry flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct IdleAirplane {
     /// The airplane.
     pub registration: Registration,
@@ -53,7 +51,6 @@ pub struct IdleAirplane {
 
 /// A check or a leg that an airplane misses, because it has no time for the ferry flights.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Unreachable {
     /// The airplane.
     pub registration: Registration,

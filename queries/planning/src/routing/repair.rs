@@ -44,7 +44,6 @@ pub struct Repair {
 
 /// The changes of a repair or a fitting.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct RoutingChanges {
     /// The number of legs that change airplanes.
     pub moved: usize,
@@ -71,7 +70,6 @@ pub struct RoutingChanges {
 
 /// The result of [`repair`].
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Repaired {
     /// The changes.
     pub changes: RoutingChanges,

@@ -14,7 +14,6 @@ const PARKED_MIN: i64 = DAY;
 
 /// The causes of airplanes that do not fly.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Parked {
     /// The checks whose airport keeps an airplane idle, or parked while legs of its type are left.
     pub checks: Vec<Period>,

@@ -25,7 +25,6 @@ const SCAN_ROWS: usize = 4096;
 
 /// The violations of the selected types in the window, after the call.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Remaining {
     /// Their number.
     pub violations: usize,

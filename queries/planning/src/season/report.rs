@@ -23,7 +23,6 @@ const REPLACEMENT_GAP_MAX: u64 = 3 * DAY.unsigned_abs();
 /// The result of [`plan_season`](super::plan_season). Legs are identified by their index in
 /// [`SeasonLegs::all`](super::SeasonLegs::all).
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct SeasonReport {
     /// The number of legs that get an airplane.
     pub assigned: usize,
@@ -76,7 +75,6 @@ pub struct SeasonReport {
 
 /// A new automatic flight.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct AddedFerry {
     /// The leg.
     pub leg: Leg,
@@ -88,7 +86,6 @@ pub struct AddedFerry {
 
 /// The stored and the new legs of an airplane between the first selected departure and the last selected arrival.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct AirplaneHours {
     /// The airplane.
     pub airplane: AirplaneRow,

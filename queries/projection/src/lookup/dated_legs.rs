@@ -28,7 +28,6 @@ fn split_day(key: &[u8]) -> Result<(&[u8], i32)> {
     Ok((&key[..offset], Fields::at(key, offset).int4()?))
 }
 
-#[doc(hidden)]
 impl Snapshot {
     /// Returns the legs that have or ever had a day of origin in `days`, with a designator whose key starts with
     /// `prefix`. Returns `None` if there are more than `legs_max`, or once `stopped` returns true.

@@ -43,7 +43,6 @@ impl Snapshot {
 
     /// Returns at least the flights whose filing has a leg with an id that does not encode the flight, in ascending
     /// order. The stored filings are searched once per store snapshot, so all callers must pass the same `decode`.
-    #[doc(hidden)]
     pub fn flights_with_foreign_ids(&self, decode: FlightOfId) -> Result<Vec<FlightId>> {
         let Some(stored) = self.stored() else { return search_foreign_ids(self, decode) };
         let cache = &stored.caches().flights_with_foreign_ids;

@@ -17,7 +17,6 @@ const SEARCHED_ROTATIONS_MIN: Threshold = Threshold::new(if cfg!(test) { 1 } els
 impl Snapshot {
     /// Returns at least these rotations of an airplane, ordered by id: those with a leg in the window or with the
     /// nearest leg on either side, those that overlap one of them, and those without legs.
-    #[doc(hidden)]
     pub fn rotations_around(
         &self,
         airplane: Registration,

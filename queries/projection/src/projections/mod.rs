@@ -304,7 +304,6 @@ impl Projections {
     }
 
     /// Writes the applied rows to the database, so that a simulation can compare them there.
-    #[doc(hidden)]
     pub fn flush(&self) -> Result<()> {
         let store = self.shared.current.read().store.clone();
         store.map_or(Ok(()), |store| store.flush())
@@ -331,7 +330,6 @@ impl Projections {
     }
 
     /// Like [`Self::as_of`], for a caller that reads only `scope`. Other rows of the result can be missing or wrong.
-    #[doc(hidden)]
     pub fn part_as_of(
         &self,
         at: Timestamp,
@@ -375,7 +373,6 @@ impl Projections {
     }
 
     /// Returns false while the projections are being built from the log, and still lack entries that it had at the start.
-    #[doc(hidden)]
     pub fn is_built(&self) -> bool {
         self.shared.waiters.reached(&self.shared.opened_at) || self.shared.current.read().complete
     }

@@ -50,7 +50,6 @@ impl TurnRule {
 
 /// A rule about two consecutive legs. Rules are compared by their tables.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct TurnRule {
     /// The value of the column `kind` in `schedule_violations`.
     pub kind: &'static str,

@@ -114,18 +114,8 @@ impl Snapshot {
         Ok(self)
     }
 
-    /// Like [`Self::with_more_cached`], but also returns the argument for [`Self::reverted`].
+    /// Like [`Self::with_more_checked`], but also returns the argument for [`Self::reverted`].
     pub fn with_more_reversibly(
-        self,
-        timestamp: Timestamp,
-        events: &[Uncommitted],
-        caches: &mut FoldCaches,
-    ) -> Result<(Self, Reversal)> {
-        self.with_more_reversibly_checked(timestamp, events, caches, &mut |_| true)
-    }
-
-    /// Like [`Self::with_more_reversibly`], but fails once `check` returns false.
-    pub fn with_more_reversibly_checked(
         mut self,
         timestamp: Timestamp,
         events: &[Uncommitted],
@@ -260,7 +250,7 @@ mod tests {
             for events in events.chunks(step) {
                 let before = (contents(&snapshot), snapshot.own_bytes());
                 let reversal;
-                (snapshot, reversal) = snapshot.with_more_reversibly(NOW, events, &mut caches).unwrap();
+                (snapshot, reversal) = snapshot.with_more_reversibly(NOW, events, &mut caches, &mut |_| true).unwrap();
                 earlier.push((reversal, before));
             }
             prop_assert_eq!(contents(&snapshot), contents(&Snapshot::empty().with(NOW, &events).unwrap()));

@@ -21,7 +21,6 @@ const FORMAT_SETTINGS: [&str; 5] =
 
 /// The binder's findings about one statement.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Remarks {
     /// The warnings, such as one for each clause that has no effect.
     pub warnings: Vec<SqlError>,

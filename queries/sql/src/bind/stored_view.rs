@@ -20,7 +20,6 @@ use crate::view_text::ViewText;
 
 /// A view's query in a form that has the same meaning in every session.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ResolvedQuery {
     /// The text to store.
     pub text: String,

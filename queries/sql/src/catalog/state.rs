@@ -16,7 +16,6 @@ pub const BOOTSTRAP_ROLE: (&str, u32) = ("rotabase", 10);
 
 /// The statistics of one role's executions of one statement.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct StatementRow {
     /// The OID of the role.
     pub role: u32,

@@ -40,7 +40,7 @@ pub(crate) enum Event {
 
 /// Validates JSON text without building a tree.
 pub(crate) fn check(text: &str, meter: &mut Meter<'_>) -> Result<()> {
-    Parser { lexer: Lexer::new(text, false), depth_max: DEPTH_MAX }.run(meter, |_, _, _| Ok(()))
+    Parser { lexer: Lexer::new(text, false) }.run(meter, |_, _, _| Ok(()))
 }
 
 /// The maximum number of values in a parsed document. A value can take as little as two bytes of text, but needs far
@@ -63,20 +63,15 @@ pub fn read(text: &str) -> Result<Jsonb> {
 
 /// Parses text into a `jsonb` value, whose size `meter` counts.
 pub(crate) fn read_metered(text: &str, meter: &mut Meter<'_>) -> Result<Jsonb> {
-    read_to_depth(text, DEPTH_MAX, meter)
-}
-
-/// Like [`read_metered`], with another limit on the nesting.
-pub(super) fn read_to_depth(text: &str, depth_max: usize, meter: &mut Meter<'_>) -> Result<Jsonb> {
     check_parts(text)?;
-    Parser { lexer: Lexer::new(text, true), depth_max }.tree(meter)
+    Parser { lexer: Lexer::new(text, true) }.tree(meter)
 }
 
 /// Parses JSON that Rotabase wrote, such as an event payload or a spilled value. It accepts NUL characters and any number
 /// of values, because the limits on input must not make existing data unreadable.
 pub fn read_stored(text: &str) -> Result<Jsonb> {
     let lexer = Lexer { allows_nul: true, ..Lexer::new(text, true) };
-    Parser { lexer, depth_max: DEPTH_MAX }.tree(&mut Meter::unlimited())
+    Parser { lexer }.tree(&mut Meter::unlimited())
 }
 
 /// Parses text, and passes its events to `emit` in document order. `emit` counts the memory that it keeps.
@@ -86,7 +81,7 @@ pub(crate) fn events(
     mut emit: impl FnMut(Event, &mut Meter<'_>) -> Result<()>,
 ) -> Result<()> {
     check_parts(text)?;
-    let parser = Parser { lexer: Lexer::new(text, true), depth_max: DEPTH_MAX };
+    let parser = Parser { lexer: Lexer::new(text, true) };
     parser.run(meter, |event, _, meter| emit(event, meter))
 }
 
@@ -110,7 +105,6 @@ fn scalar(lexer: &mut Lexer<'_>) -> Result<Jsonb> {
 
 struct Parser<'a> {
     lexer: Lexer<'a>,
-    depth_max: usize,
 }
 
 impl Parser<'_> {
@@ -173,8 +167,8 @@ impl Parser<'_> {
             let event = self.start_of_value()?;
             let mut is_first = false;
             if let Event::Start { object, .. } = event {
-                if open.len() == self.depth_max {
-                    return Err(too_deep(self.depth_max));
+                if open.len() == DEPTH_MAX {
+                    return Err(too_deep(DEPTH_MAX));
                 }
                 open.push(object);
                 is_first = true;

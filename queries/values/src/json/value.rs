@@ -1,8 +1,7 @@
 //! The in-memory tree of a `jsonb` value.
 //!
 //! `serde_json::Value` keeps exact numbers and key order only with cargo features, which would also change the JSON
-//! handling of every program that embeds Rotabase. These types need no feature. Their variants and accessors are named
-//! like those of `serde_json`, and `convert.rs` converts between the two.
+//! handling of every program that embeds Rotabase. These types need no feature.
 
 use std::fmt;
 use std::ops::Index;
@@ -15,8 +14,6 @@ use super::compare_keys;
 ///
 /// `Display` writes compact JSON, and [`json::to_text`](super::to_text) writes PostgreSQL's format. `==` compares the
 /// text of numbers, so `1.0` differs from `1`. [`json::compare`](super::compare) implements SQL's comparison.
-///
-/// `Jsonb::from` accepts a `serde_json::Value`, and `serde_json::to_value` converts back.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Jsonb {
     /// JSON's `null`, which is not SQL's NULL.
@@ -40,19 +37,6 @@ impl Jsonb {
         index.find_in(self)
     }
 
-    /// Returns the value at a JSON Pointer (RFC 6901), such as `/legs/0/carrier`.
-    pub fn pointer(&self, pointer: &str) -> Option<&Self> {
-        if pointer.is_empty() {
-            return Some(self);
-        }
-        pointer.strip_prefix('/')?.split('/').try_fold(self, |value, step| match value {
-            Self::Array(items) => {
-                items.get(step.parse().ok().filter(|index: &usize| index.to_string() == step)?)
-            }
-            _ => value.get(step.replace("~1", "/").replace("~0", "~")),
-        })
-    }
-
     /// Returns the value of a boolean.
     pub fn as_bool(&self) -> Option<bool> {
         if let Self::Bool(it) = self { Some(*it) } else { None }
@@ -66,16 +50,6 @@ impl Jsonb {
     /// Returns a number that has no decimal places and fits in `i64`.
     pub fn as_i64(&self) -> Option<i64> {
         self.as_number()?.as_i64()
-    }
-
-    /// Returns a number that has no decimal places and fits in `u64`.
-    pub fn as_u64(&self) -> Option<u64> {
-        self.as_number()?.as_u64()
-    }
-
-    /// Returns a number rounded to the nearest `f64`, unless it is out of range.
-    pub fn as_f64(&self) -> Option<f64> {
-        self.as_number()?.as_f64()
     }
 
     /// Returns the contents of a string.
@@ -96,11 +70,6 @@ impl Jsonb {
     /// Whether the value is JSON's `null`.
     pub fn is_null(&self) -> bool {
         matches!(self, Self::Null)
-    }
-
-    /// Whether the value is a boolean. Embedding programs reach this method through `Datum`.
-    pub fn is_boolean(&self) -> bool {
-        matches!(self, Self::Bool(_))
     }
 
     /// Returns the name of the value's JSON type, as `jsonb_typeof` does.
@@ -197,16 +166,6 @@ impl Number {
     /// Returns the number if it has no decimal places and fits in `i64`.
     pub fn as_i64(&self) -> Option<i64> {
         self.0.parse().ok()
-    }
-
-    /// Returns the number if it has no decimal places and fits in `u64`.
-    pub fn as_u64(&self) -> Option<u64> {
-        self.0.parse().ok()
-    }
-
-    /// Returns the nearest `f64`, unless the number is out of range.
-    pub fn as_f64(&self) -> Option<f64> {
-        self.0.parse().ok().filter(|it: &f64| it.is_finite())
     }
 }
 

@@ -248,13 +248,7 @@ impl Numeric {
     }
 
     /// The greatest common divisor.
-    #[must_use]
-    pub fn gcd(&self, other: &Self) -> Self {
-        self.gcd_cancellable(other, &Cancel::default()).expect("only a cancellation fails")
-    }
-
-    /// Like [`Self::gcd`], but polls `cancel`.
-    pub(crate) fn gcd_cancellable(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
+    pub(crate) fn gcd(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
         match (self, other) {
             (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t }) => {
                 let scale = *s.max(t);
@@ -265,12 +259,7 @@ impl Numeric {
     }
 
     /// The least common multiple.
-    pub fn lcm(&self, other: &Self) -> Result<Self> {
-        self.lcm_cancellable(other, &Cancel::default())
-    }
-
-    /// Like [`Self::lcm`], but polls `cancel`.
-    pub(crate) fn lcm_cancellable(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
+    pub(crate) fn lcm(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
         match (self, other) {
             (Finite { coefficient: a, scale: s }, Finite { coefficient: b, scale: t }) => {
                 let scale = *s.max(t);

@@ -110,12 +110,7 @@ impl Numeric {
     }
 
     /// Returns `e^self`. It overflows from 6000 upward, and a result that is too small for 1,000 places is zero.
-    pub fn exp(&self) -> Result<Self> {
-        self.exp_cancellable(&Cancel::default())
-    }
-
-    /// Like [`Self::exp`], but polls `cancel`.
-    pub(crate) fn exp_cancellable(&self, cancel: &Cancel) -> Result<Self> {
+    pub(crate) fn exp(&self, cancel: &Cancel) -> Result<Self> {
         match self {
             NaN | Infinity => Ok(self.clone()),
             NegativeInfinity => Ok(Self::zero()),
@@ -133,12 +128,7 @@ impl Numeric {
     }
 
     /// Returns the natural logarithm. Zero and negative numbers are errors.
-    pub fn ln(&self) -> Result<Self> {
-        self.ln_cancellable(&Cancel::default())
-    }
-
-    /// Like [`Self::ln`], but polls `cancel`.
-    pub(crate) fn ln_cancellable(&self, cancel: &Cancel) -> Result<Self> {
+    pub(crate) fn ln(&self, cancel: &Cancel) -> Result<Self> {
         let Finite { coefficient, scale } = self.logarithmic()? else { return Ok(self.clone()) };
         let shown = result_scale::of_ln(self);
         let places = working_places(shown, 0);
@@ -149,12 +139,7 @@ impl Numeric {
     ///
     /// If either is NaN, so is the result. Otherwise both must be positive. An infinite base gives 0, an infinite
     /// argument gives infinity, and both together give NaN. With a finite argument, the base 1 is a division by zero.
-    pub fn log(&self, other: &Self) -> Result<Self> {
-        self.log_cancellable(other, &Cancel::default())
-    }
-
-    /// Like [`Self::log`], but polls `cancel`.
-    pub(crate) fn log_cancellable(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
+    pub(crate) fn log(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
         if self.is_nan() || other.is_nan() {
             return Ok(NaN);
         }
@@ -201,12 +186,7 @@ impl Numeric {
     }
 
     /// `self ^ other`.
-    pub fn power(&self, other: &Self) -> Result<Self> {
-        self.power_cancellable(other, &Cancel::default())
-    }
-
-    /// Like [`Self::power`], but polls `cancel`.
-    pub(crate) fn power_cancellable(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
+    pub(crate) fn power(&self, other: &Self, cancel: &Cancel) -> Result<Self> {
         let exponent = Exponent::of(other);
         let undefined =
             |why| Err(SqlError::new(SqlState::INVALID_ARGUMENT_FOR_POWER_FUNCTION, why));

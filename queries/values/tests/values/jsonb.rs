@@ -1,10 +1,9 @@
-//! Tests of `Jsonb` as an embedding program uses it. They hold with any features of `serde_json`.
+//! Tests of `Jsonb`.
 
 use rotabase_values::{Jsonb, json, numeric};
-use serde_json::{Value, json};
 
 fn parsed(text: &str) -> Jsonb {
-    text.parse().expect("valid JSON")
+    json::read(text).expect("valid JSON")
 }
 
 #[test]
@@ -24,40 +23,15 @@ fn numbers_are_formatted_like_numeric() {
     for text in ["0", "-0", "-0.00", "0.00", "-0.5", "-12.50", "1E+2", "1.50e1", "1e-3", &long] {
         assert_eq!(parsed(text).to_string(), numeric::read(text).unwrap().to_string(), "{text}");
     }
-    assert!("9".repeat(200_000).parse::<Jsonb>().is_err());
+    assert!(json::read(&"9".repeat(200_000)).is_err());
 }
 
 #[test]
-fn accessors_match_those_of_serde_json() {
-    let text =
-        r#"{"legs": [{"n": -145, "a/b": true}], "id": 18446744073709551615, "f": 0.5, "s": "x"}"#;
-    let (ours, theirs) = (parsed(text), text.parse::<Value>().unwrap());
-    let pointers =
-        ["", "/legs/0/n", "/legs/0/a~1b", "/legs/00", "/legs/1", "/id", "/f", "/s", "/s/0", "s"];
-    for pointer in pointers {
-        assert_eq!(
-            ours.pointer(pointer).map(|it| (it.as_i64(), it.as_u64(), it.as_f64(), it.as_bool())),
-            theirs.pointer(pointer).map(|it| (it.as_i64(), it.as_u64(), it.as_f64(), it.as_bool())),
-            "{pointer}"
-        );
-    }
-    assert_eq!(ours["legs"][0]["n"], -145);
-    assert_eq!(ours["s"], "x");
-    assert!(ours["missing"][3].is_null());
-}
-
-#[test]
-fn values_convert_to_and_from_serde_json() {
-    let value = json!({ "aa": [u64::MAX, i64::MIN, 0.25, null], "b": { "c": "d" } });
-    let ours = Jsonb::from(value.clone());
-    assert_eq!(
-        ours.to_string(),
-        r#"{"b":{"c":"d"},"aa":[18446744073709551615,-9223372036854775808,0.25,null]}"#
-    );
-    assert_eq!(serde_json::to_string(&ours).unwrap(), ours.to_string());
-    assert_eq!(serde_json::to_value(&ours).unwrap(), value);
-    assert_eq!(serde_json::from_str::<Jsonb>(&value.to_string()).unwrap(), ours);
-    assert_eq!(Jsonb::from(1e21).to_string(), "1000000000000000000000");
+fn indexing_finds_fields_and_elements() {
+    let value = parsed(r#"{"legs": [{"n": -145}], "s": "x"}"#);
+    assert_eq!(value["legs"][0]["n"], -145);
+    assert_eq!(value["s"], "x");
+    assert!(value["missing"][3].is_null());
 }
 
 #[test]

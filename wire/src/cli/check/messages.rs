@@ -84,7 +84,6 @@ pub(super) fn flag(answer: &Answer, file: &InputFile, files: &[InputFile]) -> St
             example.zones.extend(zones);
             layout(&example)
         }
-        _ => answer.to_string(),
     }
 }
 

@@ -438,7 +438,7 @@ fn render_notices(
     let is_among_questions = |it: &TypedNotice| {
         preview.is_some() && questions::applicable(report).any(|own| own.warning == it.notice.error)
     };
-    let about_airports = |it: &TypedNotice| match NoticeCause::of(it) {
+    let about_airports = |it: &TypedNotice| match it.cause.as_deref() {
         Some(NoticeCause::UnregisteredAirports(codes)) => {
             Some(notices::unregistered_airports(codes))
         }
@@ -456,7 +456,7 @@ fn render_notices(
         let is_about_sheets = !report.sheets.is_empty();
         let is_plain_notice = it.notice.severity != Severity::Warning
             && it.notice.error.hint.is_none()
-            && NoticeCause::of(it).is_none();
+            && it.cause.as_deref().is_none();
         Topic::Reading.is_of(&it.notice.error) || (is_about_sheets && is_plain_notice)
     };
     let (readings, shown): (Vec<_>, Vec<_>) = notices
@@ -466,7 +466,7 @@ fn render_notices(
         .partition(is_harmless);
     html! {
         @for it in shown {
-            @if let Some(NoticeCause::KeptOutdatedLegs(list)) = NoticeCause::of(it) { (notices::render_outdated(list, &request.link("/"))) }
+            @if let Some(NoticeCause::KeptOutdatedLegs(list)) = it.cause.as_deref() { (notices::render_outdated(list, &request.link("/"))) }
             @else { (notices::render(it)) }
         }
         @if let Some(import) = import_outcome(notices).filter(|it| it.released.count > 0) {

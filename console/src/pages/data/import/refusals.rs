@@ -71,7 +71,9 @@ pub(super) fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlErro
              To accept all, select \"Revert edits and ASMs\", which applies to all flights."
         }
         Some(Remedy::SetTimeZones) => "Set the time zones below.",
-        _ => return error,
+        Some(Remedy::UndoLaterChange | Remedy::UseFullNode | Remedy::PrepareAgain) | None => {
+            return error;
+        }
     };
     error.with_hint(hint)
 }

@@ -19,7 +19,6 @@ pub use self::text::Figure;
 /// The result of a procedure or an import. In JSON, the field `kind` names the variant in snake case.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Outcome {
     /// The result of `chain_open_legs`.
     Chain(ChainOutcome),
@@ -43,7 +42,6 @@ pub enum Outcome {
 
 /// The first items of a list, and its full length.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Listed<T> {
     /// The first items.
     pub items: Vec<T>,
@@ -76,7 +74,6 @@ pub(crate) fn minutes(microseconds: i64) -> u64 {
 
 /// The result of `chain_open_legs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ChainOutcome {
     /// The number of chained legs.
     pub legs: u64,
@@ -96,7 +93,6 @@ pub struct ChainOutcome {
 
 /// Links between legs that could not be made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Links {
     /// The number of links on all days.
     pub count: u64,
@@ -106,7 +102,6 @@ pub struct Links {
 
 /// The days on which one flight could not be linked to another for one reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LinkSeries {
     /// The arriving flight.
     pub flight: String,
@@ -126,7 +121,6 @@ pub struct LinkSeries {
 
 /// The result of `assign_open_rotations`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct AssignOutcome {
     /// The number of assigned rotations.
     pub assigned: u64,
@@ -138,7 +132,6 @@ pub struct AssignOutcome {
 
 /// A rotation for which no airplane was found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct UnassignedRotation {
     /// The name of the rotation, without control characters.
     pub name: String,
@@ -148,7 +141,6 @@ pub struct UnassignedRotation {
 
 /// The result of `delay_leg`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct DelayOutcome {
     /// The leg that the call names.
     pub leg: ShiftedLeg,
@@ -160,7 +152,6 @@ pub struct DelayOutcome {
 
 /// A leg that moved in time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ShiftedLeg {
     /// The label of the leg, such as `LH400/29MAR26 FRA-JFK`.
     pub label: String,
@@ -170,7 +161,6 @@ pub struct ShiftedLeg {
 
 /// The result of `apply_fix`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct FixOutcome {
     /// The number of legs that changed airplanes.
     pub moved: u64,
@@ -182,7 +172,6 @@ pub struct FixOutcome {
 
 /// The result of `repair_routing`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct RepairOutcome {
     /// The number of legs that changed airplanes.
     pub moved: u64,
@@ -224,7 +213,6 @@ pub struct RepairOutcome {
 
 /// The airport at which a routing assumes an airplane to be, because no leg or maintenance period gives its position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct AssumedPosition {
     /// The airplane.
     pub registration: String,
@@ -234,7 +222,6 @@ pub struct AssumedPosition {
 
 /// A flight that an airplane needs to reach a maintenance airport or its next leg.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct NeededFerryFlight {
     /// The airplane.
     pub registration: String,
@@ -253,7 +240,6 @@ pub struct NeededFerryFlight {
 
 /// An airplane that could fly an opened leg after a ferry flight.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct IdleAirplane {
     /// The airplane.
     pub registration: String,
@@ -265,7 +251,6 @@ pub struct IdleAirplane {
 
 /// A check or a leg that an airplane misses, because it has no time for the ferry flights.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct UnreachableAirport {
     /// The airplane.
     pub registration: String,
@@ -281,7 +266,6 @@ pub struct UnreachableAirport {
 
 /// The result of `fit_open_legs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct FitOutcome {
     /// The number of open legs that got an airplane.
     pub assigned: u64,
@@ -301,7 +285,6 @@ pub struct FitOutcome {
 
 /// The result of `merge_scenario`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct MergeOutcome {
     /// The number of merged rows.
     pub rows: u64,
@@ -313,7 +296,6 @@ pub struct MergeOutcome {
 
 /// The result of importing an SSIM file or schedule messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ImportOutcome {
     /// The number of legs in the file, or of those that the messages affect.
     pub legs: u64,
@@ -333,7 +315,6 @@ pub struct ImportOutcome {
 
 /// The days of origin of one flight that an export of schedule messages changes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ChangedFlight {
     /// The flight, such as `RB100`.
     pub flight: String,

@@ -8,7 +8,6 @@ use super::{AssumedPosition, Links, Listed};
 
 /// The result of `plan_season`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SeasonOutcome {
     /// The number of legs that got an airplane.
     pub assigned: u64,
@@ -79,7 +78,6 @@ pub(crate) struct Remedies {
 
 /// A leg that the result of `plan_season` names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SeasonLeg {
     /// The flight, such as `LH400`.
     pub flight: String,
@@ -97,7 +95,6 @@ pub struct SeasonLeg {
 
 /// A ferry flight that was added.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct PlannedFerry {
     /// The flight, such as `LH9001`.
     pub flight: String,
@@ -117,7 +114,6 @@ pub struct PlannedFerry {
 
 /// A maintenance period with an airport.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct SeasonCheck {
     /// The airplane.
     pub registration: String,
@@ -131,7 +127,6 @@ pub struct SeasonCheck {
 
 /// An airplane that no scheduled flight takes away from its last airport.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct StrandedAirplane {
     /// The airplane.
     pub registration: String,
@@ -143,7 +138,6 @@ pub struct StrandedAirplane {
 
 /// The legs that got no airplane for one reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LeftLegs {
     /// The reason, such as `all airplanes busy`.
     pub reason: String,
@@ -155,7 +149,6 @@ pub struct LeftLegs {
 
 /// An airplane with all its legs between the first selected departure and the last selected arrival.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct PlannedAirplane {
     /// The airplane.
     pub registration: String,

@@ -20,7 +20,6 @@ pub(super) const POSITION_HINT: &str =
 
 /// A number in the message of a notice, with the words that follow it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Figure {
     /// The name of the outcome's field that has the number.
     pub field: &'static str,
