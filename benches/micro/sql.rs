@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use divan::{Bencher, black_box};
-use rotabase::Database;
+use rotabase_database::Database;
 use rotabase_queries::catalog::{Catalog, with_system_relations};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::optimize::optimize;

@@ -2,7 +2,7 @@
 
 use divan::counter::{BytesCount, ItemsCount};
 use divan::{Bencher, black_box};
-use rotabase::ssim::{SsimOptions, SsimReader};
+use rotabase_database::ssim::{SsimOptions, SsimReader};
 use rotabase_engine::schedule::Leg;
 
 /// The size of the chunks that are fed to the reader, as in COPY.

@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use rotabase_database::session::Cause;
+use rotabase_database::internal::session::Cause;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde_json::json;
 

@@ -39,7 +39,7 @@ use axum::response::Response;
 use axum::{Extension, Router, middleware};
 use parking_lot::RwLock;
 use rotabase_database::Database;
-use rotabase_database::session::offload;
+use rotabase_database::internal::session::offload;
 use rotabase_engine::env::Random;
 use tower_http::compression::CompressionLayer;
 use tower_http::compression::predicate::{NotForContentType, Predicate as _, SizeAbove};

@@ -33,6 +33,7 @@
 //! | Keep your own store current | [`ReadModel`], [`Database::project`] |
 //! | Handle errors and notices | [`Error`], [`Database::is_poisoned`], [`Connection::take_notices`] |
 //! | Change the schedule without SQL | [`Database::execute_commands`], [`commands`] |
+//! | Restore a backup, or archive the log | [`backup`] |
 //! | Work without `async` | [`blocking`] |
 //!
 //! The database runs on its own threads. Its futures work on any executor, and are safe to drop.
@@ -43,20 +44,14 @@
 //!
 //! # Stability
 //!
-//! Later releases keep the documented items of this crate, including [`ssim`], and the types in their signatures, such
-//! as `Session` and `Command`. A renamed item stays as a deprecated alias. Exhaustive structs and enums gain no fields
-//! or variants, and new types are `#[non_exhaustive]`. Start from [`DatabaseConfig::new`] instead of a struct literal.
+//! The API consists of the items that this documentation and the manual's guide to embedding show. A release changes
+//! them incompatibly only where users gain, and the changelog then lists the upgrade step.
 //!
-//! Items that are hidden from this documentation serve the server. They keep their names and signatures, but their
-//! types can gain fields and variants.
+//! Structs gain fields and enums gain variants. Start from a constructor, such as [`DatabaseConfig::new`] or
+//! [`Leg::new`](commands::Leg::new), instead of a struct literal, and give each `match` a wildcard arm.
 //!
-//! These promises cover every item that the manual's guide to embedding has named in any release. `.ci/api` and
-//! `.ci/dependent` check them.
-//!
-//! The module [`unstable`] is exempt from these promises.
-//!
-//! The other `rotabase-*` crates are internal, apart from the types that this crate exposes. So are the modules `cli`,
-//! `cluster`, `config`, `http` and `protocol` of the package `rotabase`.
+//! Everything else is internal, and can change in any release: the hidden items, the other `rotabase-*` crates and the
+//! package `rotabase`. So is each method, field or trait implementation that names an internal type.
 
 // # Layers
 //
@@ -70,8 +65,8 @@
 // | `transaction` | The write path: the open transaction, submitting commands, and COMMIT |
 // | `state` | The state of a session and of a node |
 //
-// The modules that are hidden from the documentation serve the package `rotabase`, which adds the PostgreSQL protocol,
-// HTTP and the command line.
+// The module `internal` serves the console and the package `rotabase`, which adds the PostgreSQL protocol, HTTP and the
+// command line.
 //
 // # Boundaries
 //
@@ -83,41 +78,61 @@
 #![recursion_limit = "256"]
 
 mod api;
-#[doc(hidden)]
-pub mod session;
+mod session;
 mod state;
 mod statement;
 mod transaction;
 
+#[doc(inline)]
+pub use api::database::{Consistency, Database, DatabaseConfig, SessionDefaults};
 pub use api::embedded::{
     Column, Connection, CopyInput, CopyOutStream, Event, EventStream, Params, ReadModel, Row,
     RowIndex, RowStream, Statement, ToStatement, Transaction,
 };
-#[doc(hidden)]
-pub use api::{backup, database, health, metrics};
 pub use api::{blocking, commands, types};
-#[doc(inline)]
-pub use database::{Consistency, Database, DatabaseConfig};
 #[doc(inline)]
 pub use rotabase_queries::error::{Result, SqlError as Error, SqlState};
 #[doc(inline)]
 pub use rotabase_ssim as ssim;
 #[doc(inline)]
 pub use session::{Notice, Notification, Severity};
-#[doc(hidden)]
-pub use session::{SERVER_VERSION, SERVER_VERSION_NUM};
 pub use state::node::storage::Contents;
-#[doc(hidden)]
-pub use state::{cluster, definitions, env, replica, roles, scram};
-#[cfg(any(fuzzing, clippy))]
-pub use statement::copy::formats::fuzzing::check_copy_input;
 #[doc(no_inline)]
 pub use uuid::Uuid;
 
-/// Items that only the server and the simulation need. Any release may change or remove them, so other programs must not use them.
+/// Restores backups, and configures the [log archive](DatabaseConfig::archive).
 ///
-/// Export each new item of this kind here, and from no other public module.
-pub mod unstable {
+/// This program restores the backup in the directory `backups` as a database with four shards:
+///
+/// ```no_run
+/// use rotabase_database::backup::{Backup, Location, RestoreOptions, restore_with_shards};
+///
+/// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// let backup = Backup::open(Location::open("backups", [])?, None).await?;
+/// restore_with_shards(&backup, &RestoreOptions::new("plan"), 4, |step| println!("{step:?}")).await?;
+/// # Ok(()) }
+/// ```
+pub mod backup {
+    #[doc(inline)]
+    pub use rotabase_backup::{
+        Backup, BackupError, Location, LocationError, RecoveryTarget, RestoreSummary, RestoreTarget,
+    };
+
+    #[doc(inline)]
+    pub use crate::api::backup::{
+        ArchiveOptions, ReshardProgress, RestoreOptions, RestoredDatabase, restore,
+        restore_with_shards,
+    };
+}
+
+/// The items that only the server, the console and the tests need. Any release may change or remove them.
+#[doc(hidden)]
+pub mod internal {
+    /// The session, on which the server and the console run statements.
+    pub mod session {
+        pub use crate::session::*;
+    }
+
     pub use rotabase_backup::Reread;
     pub use rotabase_queries::projection::{TURN_RULES, TurnRule};
 
@@ -125,8 +140,8 @@ pub mod unstable {
     pub use crate::api::backup::client::{ClientStatement, conninfo_at};
     pub use crate::api::backup::error::backup_error;
     pub use crate::api::backup::restore::{UNFINISHED_DIRECTORY, restore_with_revision};
-    pub use crate::api::backup::run::take_and_reread;
     pub use crate::api::open::simulated::open_simulated;
+    pub use crate::api::{backup, database, health, metrics};
     pub use crate::session::connect::login_revision;
     pub use crate::session::house_rules::HouseRule;
     pub use crate::session::log::{log_refused_login, logged_reason};
@@ -138,6 +153,9 @@ pub mod unstable {
     pub use crate::state::node::monitoring::{CertificateReport, publish_certificates};
     pub use crate::state::session::notice_cause::{ExportProblem, NoticeCause};
     pub use crate::state::tls::{CertificateFiles, CertificateLoader, Credentials, HandshakeLog};
+    pub use crate::state::{cluster, definitions, env, replica, roles, scram};
+    #[cfg(any(fuzzing, clippy))]
+    pub use crate::statement::copy::formats::fuzzing::check_copy_input;
     pub use crate::transaction::rehearsals::{record_rehearsals, take_rehearsals};
 }
 

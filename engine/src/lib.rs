@@ -17,8 +17,8 @@
 //!
 //! # Stability
 //!
-//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
-//! such as `Command`, `Event` and `Positions`. That crate's documentation states the promise for them.
+//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` documents,
+//! such as `Command` and `Leg`. That crate's documentation states the promise for them.
 
 pub mod aggregates;
 mod checksum;

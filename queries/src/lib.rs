@@ -21,8 +21,8 @@
 //!
 //! # Stability
 //!
-//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
-//! such as `SqlError` and `Datum`. That crate's documentation states the promise for them.
+//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` documents,
+//! such as `SqlError`. That crate's documentation states the promise for them.
 
 pub use rotabase_executor::{
     as_of, budget, exec, optimize, plan, relation, subscription, tables, temporary,

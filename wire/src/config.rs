@@ -11,18 +11,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_console::{Network, NetworkError};
+use rotabase_database::internal::backup::{ArchiveOptions, LocationError};
+use rotabase_database::internal::cluster::{NodeType, PeerTls, TlsError};
 use rotabase_raft::config::{ROUND_TRIP_DEFAULT_MS, ROUND_TRIP_MAX_MS};
 use rotabase_raft::net::{Plain, Security};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::address;
-use crate::backup::{ArchiveOptions, LocationError};
-use crate::cluster::{NodeType, PeerTls, TlsError};
-pub use crate::database::Consistency;
+pub use rotabase_database::internal::database::Consistency;
+use rotabase_database::internal::session::check_session_default;
+
 use crate::log_filter;
 use crate::protocol::AuthMethod;
-use crate::session::check_session_default;
 use crate::setting_table::SETTINGS;
 use crate::units;
 

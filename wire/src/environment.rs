@@ -6,9 +6,9 @@
 use std::cell::Cell;
 use std::env::VarError;
 
+use rotabase_database::internal::backup::{Location, LocationError, Source};
 use rotabase_queries::error::{SqlError, SqlState};
 
-use crate::backup::{Location, LocationError, Source};
 use crate::config::{ConfigError, is_setting_variable};
 
 const NOT_UTF8: &str = "value is not valid UTF-8";

@@ -24,10 +24,11 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-pub use crate::health::Health;
 pub use crate::http_connections::HttpTls;
+pub use rotabase_database::internal::health::Health;
+use rotabase_database::internal::metrics::Metrics;
+
 use crate::http_connections::{Client, LimitedListener};
-use crate::metrics::Metrics;
 
 /// A running HTTP server.
 #[derive(Debug)]

@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use axum::serve::Listener;
 use parking_lot::{Mutex, RwLock};
-use rotabase_database::unstable::HandshakeLog;
+use rotabase_database::internal::HandshakeLog;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::oneshot;

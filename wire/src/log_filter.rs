@@ -1,8 +1,7 @@
 //! Validates the `log_level` setting and converts it into a `tracing` filter.
 
+use rotabase_database::internal::session::LOG_TARGET;
 use tracing_subscriber::EnvFilter;
-
-use crate::session::LOG_TARGET;
 
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 

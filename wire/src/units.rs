@@ -3,13 +3,12 @@
 
 use std::time::Duration;
 
+use rotabase_database::internal::env::SystemClock;
 use rotabase_engine::env::Clock as _;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::types::context::ReadContext;
 use rotabase_queries::types::datetime::{self, DAY, zone};
 use rotabase_queries::types::{Datum, PgType};
-
-use crate::env::SystemClock;
 
 fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)

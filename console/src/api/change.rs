@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::http::StatusCode;
-use rotabase_database::session::inspection::Side;
-use rotabase_database::session::{Session, SessionApi as _};
+use rotabase_database::internal::session::inspection::Side;
+use rotabase_database::internal::session::{Session, SessionApi as _};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::planning::scenario::replay::Replay;
 use serde::{Deserialize, Serialize};

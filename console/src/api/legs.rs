@@ -19,7 +19,7 @@ use std::ops::RangeInclusive;
 use axum::Json;
 use axum::response::Response;
 use futures::future::BoxFuture;
-use rotabase_database::session::Session;
+use rotabase_database::internal::session::Session;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::datetime::calendar::UNIX_DAYS;

@@ -3,8 +3,8 @@
 
 use axum::Json;
 use futures::future::BoxFuture;
-use rotabase_database::session::{Reply, Session};
-use rotabase_database::unstable::HouseRule;
+use rotabase_database::internal::HouseRule;
+use rotabase_database::internal::session::{Reply, Session};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::datetime::calendar::UNIX_DAYS;

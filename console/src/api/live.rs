@@ -11,7 +11,7 @@ use axum::extract::{Query, WebSocketUpgrade};
 use axum::response::Response;
 use parking_lot::Mutex;
 use rotabase_database::Database;
-use rotabase_database::session::Backend as _;
+use rotabase_database::internal::session::Backend as _;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::position::Positions;

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use axum::Json;
-use rotabase_database::session::Session;
+use rotabase_database::internal::session::Session;
 use serde::Deserialize;
 
 use crate::error::{HttpError, Result, SqlResult};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::Json;
-use rotabase_database::session::{Reply, Session, Severity, TypedNotice};
+use rotabase_database::internal::session::{Reply, Session, Severity, TypedNotice};
 use rotabase_queries::error::SqlError;
 use serde::Deserialize;
 use serde_json::{Value, json};

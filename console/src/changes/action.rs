@@ -1,6 +1,6 @@
 //! The changes that the forms of pages make: a list of statements, with queries that describe their outcome.
 
-use rotabase_database::session::{Session, Severity, TypedNotice};
+use rotabase_database::internal::session::{Session, Severity, TypedNotice};
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::planning::scenario::replay::Replay;
 use serde::Deserialize;

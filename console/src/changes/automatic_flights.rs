@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_database::session::Session;
+use rotabase_database::internal::session::Session;
 use rotabase_engine::schedule::{
     BlockTime, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, LegId, Suffix, UtcTime,
 };

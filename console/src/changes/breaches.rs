@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use rotabase_database::session::inspection::Side;
-use rotabase_database::session::{Session, offload};
-use rotabase_database::unstable::HouseRule;
+use rotabase_database::internal::HouseRule;
+use rotabase_database::internal::session::inspection::Side;
+use rotabase_database::internal::session::{Session, offload};
 use serde::Serialize;
 
 use super::house_rules::{

@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::Side;
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::Side;
 use rotabase_engine::schedule::{RowState, ScenarioEntry};
 use serde::Serialize;
 use serde_json::Value;

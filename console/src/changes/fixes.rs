@@ -1,6 +1,6 @@
 //! Fixes the violations of a series in one change.
 
-use rotabase_database::session::Session;
+use rotabase_database::internal::session::Session;
 use rotabase_queries::error::SqlState;
 
 use super::action::{Action, Confirmation, Outcome, Preview, transaction};

@@ -5,9 +5,9 @@
 
 use std::time::{Duration, Instant};
 
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::Side;
-use rotabase_database::unstable::HouseRule;
+use rotabase_database::internal::HouseRule;
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::Side;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 

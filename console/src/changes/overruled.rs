@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::Side;
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::Side;
 use rotabase_engine::schedule::LegField;
 use rotabase_queries::error::SqlError;
 use serde_json::Value;

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use rotabase_database::session::{Session, SessionApi as _};
+use rotabase_database::internal::session::{Session, SessionApi as _};
 use rotabase_queries::error::error;
 use rotabase_queries::planning::scenario::replay::Replay;
 

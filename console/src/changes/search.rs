@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_database::session::offload;
+use rotabase_database::internal::session::offload;
 use rotabase_engine::schedule::{FlightId, FlightNumber};
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::projection::Days;

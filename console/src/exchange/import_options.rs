@@ -185,9 +185,7 @@ impl ImportOptions {
             let positions: Option<Vec<usize>> = key.split('.').map(|it| it.parse().ok()).collect();
             let (sheet, choice) = match *positions.unwrap_or_default() {
                 [sheet] if format == Format::Workbook => {
-                    let mut choice = Layout::default();
-                    choice.table = Some(name);
-                    (sheet, choice)
+                    (sheet, Layout { table: Some(name), ..Layout::default() })
                 }
                 [sheet, at] => {
                     (sheet, Layout::of_column(&column_key(at), ColumnLayout::named(&name)))

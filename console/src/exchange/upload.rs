@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::body::{Body, BodyDataStream, Bytes};
 use futures::StreamExt as _;
 use parking_lot::Mutex;
-use rotabase_database::session::{Session, SessionApi as _};
+use rotabase_database::internal::session::{Session, SessionApi as _};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_sheets::{CSV_BYTES_MAX, Format, HEAD_BYTES, Report, WORKBOOK_BYTES_MAX};
 use tokio::sync::oneshot;

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use rotabase_database::unstable::{TURN_RULES, TurnRule};
+use rotabase_database::internal::{TURN_RULES, TurnRule};
 use serde::Serialize;
 
 /// All kinds, in the order in which pages list them.

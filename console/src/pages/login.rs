@@ -7,7 +7,7 @@ use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Form, Json};
 use maud::{Markup, html};
-use rotabase_database::session::Backend as _;
+use rotabase_database::internal::session::Backend as _;
 use serde::Deserialize;
 use serde_json::json;
 

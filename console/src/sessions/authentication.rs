@@ -5,9 +5,9 @@ use std::time::Instant;
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rotabase_database::scram::ScramVerifier;
-use rotabase_database::session::Backend as _;
-use rotabase_database::unstable::log_refused_login;
+use rotabase_database::internal::log_refused_login;
+use rotabase_database::internal::scram::ScramVerifier;
+use rotabase_database::internal::session::Backend as _;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 

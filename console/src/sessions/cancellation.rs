@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rotabase_database::session::CancelHandle;
+use rotabase_database::internal::session::CancelHandle;
 use rotabase_queries::error::error;
 
 use crate::error::SqlResult;

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rotabase_database::Database;
-use rotabase_database::scram::ScramVerifier;
-use rotabase_database::session::{Backend as _, ClientInfo, Session};
-use rotabase_database::unstable::login_revision;
+use rotabase_database::internal::login_revision;
+use rotabase_database::internal::scram::ScramVerifier;
+use rotabase_database::internal::session::{Backend as _, ClientInfo, Session};
 use tokio::sync::Semaphore;
 
 use super::cancellation::CancellableChanges;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderName, header};
-use rotabase_database::session::Backend as _;
+use rotabase_database::internal::session::Backend as _;
 use rotabase_queries::error::SqlError;
 
 use super::logins::Login;

@@ -9,7 +9,7 @@
 //! - A `String` accepts every type. It gets PostgreSQL's text format in the session's settings, which is the form in
 //!   which pages show times and ids, and pass them on as parameters.
 
-use rotabase_database::session::{Reply, Session, SessionApi};
+use rotabase_database::internal::session::{Reply, Session, SessionApi};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::exec::Settings;
 use rotabase_queries::plan::OutputColumn;
@@ -162,7 +162,7 @@ impl IntoDeserializer<'_, Error> for Row<'_> {
 #[cfg(test)]
 mod tests {
     use rotabase_database::Database;
-    use rotabase_database::session::ClientInfo;
+    use rotabase_database::internal::session::ClientInfo;
 
     use super::*;
     use crate::sessions::ask;

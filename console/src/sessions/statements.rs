@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_database::session::inspection::Side;
-use rotabase_database::session::{Reply, Session, SessionApi as _};
+use rotabase_database::internal::session::inspection::Side;
+use rotabase_database::internal::session::{Reply, Session, SessionApi as _};
 use rotabase_queries::error::SqlError;
 use serde::Deserialize;
 use uuid::Uuid;

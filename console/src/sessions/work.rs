@@ -12,10 +12,10 @@ use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use rotabase_database::session::{
+use rotabase_database::internal::pin_read_only;
+use rotabase_database::internal::session::{
     CancelHandle, CopyStep, Session, SessionApi as _, TypedNotice, offload,
 };
-use rotabase_database::unstable::pin_read_only;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Serialize;
 use tokio::sync::mpsc;

@@ -16,20 +16,12 @@
 //! let at = |hour: i64| UtcTime::at_minute(day_of_origin, hour * 60).ok_or("invalid time");
 //! let number = FlightNumber::new(100).ok_or("invalid flight number")?;
 //! let flight = FlightId { carrier: "LH".parse()?, number, suffix: Suffix::NONE };
-//! let leg = Leg {
-//!     id: LegId(Uuid::from_u128(1)),
-//!     designator: FlightDesignator { flight, departure_airport: "FRA".parse()?, day_of_origin },
-//!     arrival_airport: "MUC".parse()?,
-//!     block: BlockTime::new(at(8)?, at(9)?).ok_or("invalid block time")?,
-//!     departure_utc_offset_minutes: 120,
-//!     arrival_utc_offset_minutes: 120,
-//!     leg_sequence: 1,
-//!     itinerary_variation: 1,
-//!     service_type: "J".parse()?,
-//!     aircraft_type: Some("320".parse()?),
-//!     operating_carrier: None,
-//!     revision: 1,
-//! };
+//! let designator = FlightDesignator { flight, departure_airport: "FRA".parse()?, day_of_origin };
+//! let block = BlockTime::new(at(8)?, at(9)?).ok_or("invalid block time")?;
+//! let mut leg = Leg::new(LegId(Uuid::from_u128(1)), designator, "MUC".parse()?, block);
+//! leg.departure_utc_offset_minutes = 120;
+//! leg.arrival_utc_offset_minutes = 120;
+//! leg.aircraft_type = Some("320".parse()?);
 //!
 //! let rotation = AggregateId::Rotation(RotationId(Uuid::from_u128(2)));
 //! let requests: Vec<Request<Schedule>> = vec![
@@ -47,8 +39,13 @@
 //! # Ok(()) }
 //! ```
 //!
-//! This module omits the payloads of [`Command::FileFlight`] and [`Command::ChangeScenario`]. Use SQL for imports and
-//! scenarios.
+//! Imports and scenarios have no commands here. Use SQL for them, and [`Database::events`](crate::Database::events) to
+//! read events.
+//!
+//! # Stability
+//!
+//! These types grow with the domain: a release can add variants to the enums, and fields to the structs and variants.
+//! Create a leg with [`Leg::new`], end a struct's pattern with `..`, and give each `match` a wildcard arm.
 
 #[doc(inline)]
 pub use rotabase_engine::entry::Metadata;

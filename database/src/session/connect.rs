@@ -46,8 +46,9 @@ pub struct ClientInfo {
 }
 
 impl Database {
-    /// Opens an embedded session as the role `user`. No password is required, because a program that embeds the library
-    /// can already read the data files.
+    /// Opens a session as the role `user`. No password is required, because the calling process can already read the
+    /// data files.
+    #[doc(hidden)]
     pub fn session(&self, user: &str) -> Result<Session> {
         self.session_of(user, ClientInfo { may_follow: true, ..ClientInfo::default() })
     }

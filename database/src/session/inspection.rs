@@ -8,7 +8,7 @@ use rotabase_queries::planning::scenario::replay::Replay;
 use rotabase_raft::offload;
 
 use super::client::Session;
-use super::embedded::Reply;
+use super::reply::Reply;
 use super::{Cause, Notice, Severity, TypedNotice};
 use crate::state::blocking::blocking;
 use crate::statement::procedures::replay;

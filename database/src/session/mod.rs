@@ -7,7 +7,6 @@ pub mod check;
 pub mod client;
 pub(crate) mod connect;
 mod dump;
-pub mod embedded;
 mod entry_points;
 pub(crate) mod explain;
 mod fetch;
@@ -18,6 +17,7 @@ pub(crate) mod log;
 mod node_local;
 mod observation;
 pub(crate) mod prepare;
+mod reply;
 mod reported_parameters;
 pub(crate) mod script;
 mod server_defaults;
@@ -28,8 +28,8 @@ pub(crate) mod verdict;
 
 pub use client::Session;
 pub use connect::ClientInfo;
-pub use embedded::Reply;
 pub use log::LOG_TARGET;
+pub use reply::Reply;
 pub use rotabase_raft::offload;
 
 pub use crate::state::panics::{catch_async_panic, catch_panic};

@@ -4,7 +4,7 @@ use futures::future::BoxFuture;
 use rotabase_queries::error::SqlError;
 
 use super::client::Session;
-use super::embedded::Reply;
+use super::reply::Reply;
 
 /// The outcome of several statements.
 #[derive(Debug)]

@@ -14,7 +14,7 @@ use rotabase_queries::types::text::{self, ReadContext};
 use rotabase_queries::types::{Datum, PgType};
 
 use super::client::Session;
-use super::embedded::Reply;
+use super::reply::Reply;
 use crate::state::session::api::{
     CopyOut, CopySource, CopyStep, ExecuteOptions, Execution, Notice, SessionApi,
 };
@@ -102,9 +102,7 @@ impl Session {
                 CopyDirection::From => "statement must be COPY … FROM STDIN",
                 CopyDirection::To => "statement must be COPY … TO STDOUT",
             };
-            return Err(
-                SqlError::unsupported(message).with_hint("Use run_sql for other statements.")
-            );
+            return Err(SqlError::unsupported(message));
         }
 
         self.execute(&prepared, Vec::new(), LAST).await

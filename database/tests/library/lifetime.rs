@@ -24,7 +24,7 @@ async fn dropping_the_last_handle_frees_the_directory() {
 async fn session_keeps_a_dropped_database_open() {
     let directory = tempfile::tempdir().unwrap();
     let mut session = Database::open(directory.path()).await.unwrap().session("rotabase").unwrap();
-    session.run_sql(&ADD_AIRPORT.replace("$1", "'FRA'"), Vec::new()).await.unwrap();
+    session.run_text(&ADD_AIRPORT.replace("$1", "'FRA'"), &[], usize::MAX).await.unwrap();
     drop(session);
     let conn = Database::open(directory.path()).await.unwrap().connect().unwrap();
     assert_eq!(airports(&conn).await, ["FRA"]);

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_database::cluster::PeerOptions;
+use rotabase_database::internal::cluster::PeerOptions;
 use rotabase_database::{Database, DatabaseConfig, Error, SqlState};
 use rotabase_raft::net::Plain;
 use tokio::time::timeout;
@@ -42,7 +42,7 @@ async fn poison_and_reopen(planted: &str, cause: &str, peer: Option<PeerOptions>
         }
         acknowledged
     };
-    let sleeping = session.run_sql("SELECT pg_sleep(1000)", Vec::new());
+    let sleeping = session.run_text("SELECT pg_sleep(1000)", &[], usize::MAX);
     let all = Box::pin(async { tokio::join!(writing, sleeping, listener.notification()) });
     let (acknowledged, slept, notified) = timeout(DEADLINE, all).await.unwrap();
     assert!(db.is_poisoned() && slept.is_err());

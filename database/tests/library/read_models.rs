@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rotabase_database::backup::{
+use rotabase_database::internal::backup::{
     Backup, Location, RestoreOptions, RestoreTarget, restore_with_shards, take_offline,
 };
 use rotabase_database::{Database, DatabaseConfig, Error, Event, ReadModel, SqlState};

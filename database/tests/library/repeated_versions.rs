@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use rotabase_database::backup::{
+use rotabase_database::internal::backup::{
     Backup, Location, RestoreOptions, RestoreTarget, restore, restore_with_shards, take_offline,
 };
 use rotabase_database::{Database, DatabaseConfig};

@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use rotabase_database::backup::{
-    Backup, Location, RestoreOptions, RestoreTarget, restore_with_shards, take_offline,
-};
-use rotabase_database::{Database, DatabaseConfig, SqlState};
+use rotabase_database::backup::{Backup, Location, RestoreOptions, restore_with_shards};
+use rotabase_database::internal::backup::take_offline;
+use rotabase_database::{Database, SqlState};
 use uuid::Uuid;
 
 use crate::{ADD_AIRPORT, airports};
@@ -16,9 +15,7 @@ async fn back_up(directory: &Path) -> (Backup, RestoreOptions) {
     let location = Location::open(backup.to_str().unwrap(), Vec::new()).unwrap();
     take_offline(&old, None, &location).await.unwrap();
 
-    let DatabaseConfig { clock, random, .. } = DatabaseConfig::new(&data);
-    let options = RestoreOptions { wanted: RestoreTarget::default(), data, clock, random };
-    (Backup::open(location, None).await.unwrap(), options)
+    (Backup::open(location, None).await.unwrap(), RestoreOptions::new(data))
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! A method of a `Session` that returns an error stores nothing.
 
-use rotabase_database::session::{CopyStep, SessionApi as _};
+use rotabase_database::internal::session::{CopyStep, SessionApi as _};
 use rotabase_database::{Database, SqlState};
 
 use crate::airports;
@@ -14,17 +14,17 @@ async fn late_error_fails_the_transaction() {
     let mut session = db.session("rotabase").unwrap();
     let begin = format!("BEGIN; {INSERT}");
 
-    session.run_sql(&begin, Vec::new()).await.unwrap();
-    session.run_sql(FAILS_LATE, Vec::new()).await.unwrap_err();
-    assert_eq!(session.run_sql("COMMIT", Vec::new()).await.unwrap()[0].tag, "ROLLBACK");
+    session.run_text(&begin, &[], usize::MAX).await.unwrap();
+    session.run_text(FAILS_LATE, &[], usize::MAX).await.unwrap_err();
+    assert_eq!(session.run_text("COMMIT", &[], usize::MAX).await.unwrap()[0].tag, "ROLLBACK");
 
-    session.run_sql(&begin, Vec::new()).await.unwrap();
+    session.run_text(&begin, &[], usize::MAX).await.unwrap();
     let mut output = session.copy_out(&format!("COPY ({FAILS_LATE}) TO STDOUT")).await.unwrap();
     while let Ok(step) = output.source.next().await {
         assert!(matches!(step, CopyStep::Rows(_)));
     }
     assert_eq!(session.transaction_status(), b'E');
-    assert_eq!(session.run_sql("COMMIT", Vec::new()).await.unwrap()[0].tag, "ROLLBACK");
+    assert_eq!(session.run_text("COMMIT", &[], usize::MAX).await.unwrap()[0].tag, "ROLLBACK");
 }
 
 #[tokio::test]
@@ -33,12 +33,12 @@ async fn late_error_spares_a_later_transaction() {
     let mut session = db.session("rotabase").unwrap();
     let mut output = session.copy_out(&format!("COPY ({FAILS_LATE}) TO STDOUT")).await.unwrap();
 
-    session.run_sql(&format!("BEGIN; {INSERT}"), Vec::new()).await.unwrap();
+    session.run_text(&format!("BEGIN; {INSERT}"), &[], usize::MAX).await.unwrap();
     while let Ok(step) = output.source.next().await {
         assert!(matches!(step, CopyStep::Rows(_)));
     }
 
-    assert_eq!(session.run_sql("COMMIT", Vec::new()).await.unwrap()[0].tag, "COMMIT");
+    assert_eq!(session.run_text("COMMIT", &[], usize::MAX).await.unwrap()[0].tag, "COMMIT");
 }
 
 #[tokio::test]
@@ -48,8 +48,8 @@ async fn wrong_method_rejects_a_write_before_it_runs() {
     let copy_to = format!("COPY ({INSERT} RETURNING code) TO STDOUT");
 
     let errors = [
-        session.copy_in(INSERT, b"").await.unwrap_err(),
-        session.copy_in(&copy_to, b"").await.unwrap_err(),
+        session.begin_copy(INSERT).await.unwrap_err(),
+        session.begin_copy(&copy_to).await.unwrap_err(),
         session.copy_out(INSERT).await.unwrap_err(),
         conn.copy_in(&copy_to, "".as_bytes()).await.unwrap_err(),
         conn.batch_execute(&copy_to).await.unwrap_err(),

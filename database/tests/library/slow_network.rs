@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use rotabase_database::cluster::PeerOptions;
+use rotabase_database::internal::cluster::PeerOptions;
 use rotabase_database::{Database, DatabaseConfig};
 use rotabase_raft::net::{Connection, Security};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};

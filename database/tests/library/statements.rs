@@ -74,7 +74,7 @@ async fn prepared_statement_belongs_to_its_connection() {
 }
 
 #[tokio::test]
-async fn several_statements_are_one_transaction_except_in_run_sql() {
+async fn several_statements_are_one_transaction() {
     let db = Database::temporary().await.unwrap();
     let conn = db.connect().unwrap();
     let insert = |code| ADD_AIRPORT.replace("$1", code);
@@ -87,10 +87,7 @@ async fn several_statements_are_one_transaction_except_in_run_sql() {
     let script = format!("{}; {}; SELECT count(*) FROM airports", insert("'FRA'"), insert("'MUC'"));
     assert_eq!(conn.query_one(&script, &[]).await.unwrap().get::<_, i64>(0), 2);
     assert_eq!(conn.execute(" ; ", &[]).await.unwrap(), 0);
-
-    let script = format!("{}; SELECT 1 / 0", insert("'HAM'"));
-    db.session("rotabase").unwrap().run_sql(&script, Vec::new()).await.unwrap_err();
-    assert_eq!(airports(&conn).await, ["FRA", "HAM", "MUC"]);
+    assert_eq!(airports(&conn).await, ["FRA", "MUC"]);
 }
 
 #[tokio::test]

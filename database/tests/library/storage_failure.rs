@@ -59,7 +59,7 @@ async fn embedded_database_is_poisoned() {
         tokio::time::timeout(DEADLINE, ended).await.unwrap(),
         conn.execute(ADD_AIRPORT, &[&"HAM"]).await.unwrap_err(),
         conn.query("SELECT * FROM airports", &[]).await.unwrap_err(),
-        session.run_sql("SELECT 1", Vec::new()).await.unwrap_err(),
+        session.run_text("SELECT 1", &[], usize::MAX).await.unwrap_err(),
         db.connect().unwrap_err(),
     ] {
         assert_eq!(error.state, SqlState::IO_ERROR);
@@ -78,7 +78,7 @@ fn server_process_aborts() {
         let output = run_in_child("server_process_aborts");
         return assert_eq!(output.status.signal(), Some(Signal::ABORT.as_raw()), "{output:?}");
     };
-    rotabase_database::database::new_runtime().unwrap().block_on(async {
+    rotabase_database::internal::database::new_runtime().unwrap().block_on(async {
         let db = Database::open_for_server(DatabaseConfig::new(directory)).await.unwrap();
         fail_a_write(&db.connect().unwrap()).await;
         // Another thread may still be about to abort.

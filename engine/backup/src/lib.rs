@@ -9,7 +9,7 @@
 //!
 //! # Stability
 //!
-//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
+//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` documents,
 //! such as `Location`. That crate's documentation states the promise for them.
 
 mod archive;

@@ -120,6 +120,7 @@ impl ChildRow {
     }
 
     /// Returns the event that adds the row.
+    #[doc(hidden)]
     pub fn added(self) -> Event {
         match self {
             Self::Period(period) => Event::MaintenancePeriodAdded(Box::new(period)),

@@ -91,6 +91,7 @@ pub enum Command {
     /// Sets the revision of an airport, an airplane or a rotation.
     Revise(i64),
     /// Records the legs that an SSIM file specifies for a flight.
+    #[doc(hidden)]
     FileFlight {
         /// The new filing.
         filing: Filing,
@@ -109,6 +110,7 @@ pub enum Command {
     /// Removes such a row.
     RemoveChild(ChildKey),
     /// Records an event of a scenario. Refused if it creates an existing scenario, or changes a missing one.
+    #[doc(hidden)]
     ChangeScenario(Box<Event>),
 }
 

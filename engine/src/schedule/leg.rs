@@ -52,20 +52,10 @@ impl fmt::Display for FlightDesignator {
 /// let day_of_origin = DayOfOrigin::from_calendar(2026, 3, 29).unwrap();
 /// let departure = UtcTime::at_minute(day_of_origin, 8 * 60 + 25).unwrap();
 /// let arrival = UtcTime::at_minute(day_of_origin, 17 * 60 + 5).unwrap();
-/// let leg = Leg {
-///     id: LegId(uuid::Uuid::from_u128(7)),
-///     designator: FlightDesignator { flight, departure_airport: "FRA".parse().unwrap(), day_of_origin },
-///     arrival_airport: "JFK".parse().unwrap(),
-///     block: BlockTime::new(departure, arrival).unwrap(),
-///     departure_utc_offset_minutes: 120,
-///     arrival_utc_offset_minutes: -240,
-///     leg_sequence: 1,
-///     itinerary_variation: 1,
-///     service_type: "J".parse().unwrap(),
-///     aircraft_type: Some("74H".parse().unwrap()),
-///     operating_carrier: None,
-///     revision: 1,
-/// };
+/// let designator = FlightDesignator { flight, departure_airport: "FRA".parse().unwrap(), day_of_origin };
+/// let block = BlockTime::new(departure, arrival).unwrap();
+/// let leg = Leg::new(LegId(uuid::Uuid::from_u128(7)), designator, "JFK".parse().unwrap(), block);
+/// assert_eq!((leg.service_type.as_str(), leg.leg_sequence, leg.revision), ("J", 1, 1));
 /// assert_eq!(leg.flight().to_string(), "LH400", "the aggregate that holds it while it is open");
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +88,32 @@ pub struct Leg {
 }
 
 impl Leg {
+    /// Returns the first leg of a scheduled passenger flight, with service type `J`, itinerary variation 1 and
+    /// revision 1. It has no aircraft type and no operating carrier.
+    ///
+    /// Both UTC offsets are 0. Unlike an INSERT, a command does not derive them from the airports' time zones.
+    pub fn new(
+        id: LegId,
+        designator: FlightDesignator,
+        arrival_airport: AirportCode,
+        block: BlockTime,
+    ) -> Self {
+        Self {
+            id,
+            designator,
+            arrival_airport,
+            block,
+            departure_utc_offset_minutes: 0,
+            arrival_utc_offset_minutes: 0,
+            leg_sequence: 1,
+            itinerary_variation: 1,
+            service_type: "J".parse().expect("a letter is a service type"),
+            aircraft_type: None,
+            operating_carrier: None,
+            revision: 1,
+        }
+    }
+
     /// Returns the designator's carrier.
     pub fn carrier(&self) -> Carrier {
         self.designator.flight.carrier

@@ -48,7 +48,7 @@
 //!
 //! # Stability
 //!
-//! This crate is public as `rotabase_database::ssim`, and that crate's compatibility promise covers all of it.
+//! This crate is public as `rotabase_database::ssim`, and that crate's section "Stability" applies.
 
 mod assembly;
 mod attributes;

@@ -8,8 +8,7 @@
 //!
 //! # Stability
 //!
-//! This crate is internal, and can change in any release. Name the types that `rotabase-database` exposes through
-//! `rotabase-queries`.
+//! This crate is internal, and can change in any release.
 
 pub mod as_of;
 pub mod budget;

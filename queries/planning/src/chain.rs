@@ -7,9 +7,9 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, FlightId, Leg, OnwardFlight};
+use rotabase_engine::schedule::{AircraftType, AirportCode, FlightId, Leg};
 
-use super::proposals::{ChainInput, FiledLinks, Proposal, onward_proposals, through_proposals};
+use super::proposals::{ChainInput, Proposal, onward_proposals, through_proposals};
 use super::ready_queue::{self, Event};
 
 /// The reason why a leg is not followed by the next leg of its flight, or by its onward flight.
@@ -211,10 +211,12 @@ impl Links {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use rotabase_engine::schedule::OnwardFlight;
     use rotabase_model::plain_leg;
     use rotabase_values::datetime::MINUTE;
 
     use super::*;
+    use crate::proposals::FiledLinks;
 
     const AIRPORTS: [&str; 3] = ["FRA", "JFK", "MUC"];
     const TYPES: [&str; 2] = ["320", "744"];

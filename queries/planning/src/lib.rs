@@ -7,8 +7,7 @@
 //!
 //! # Stability
 //!
-//! This crate is internal, and can change in any release. Name the types that `rotabase-database` exposes through
-//! `rotabase-queries`.
+//! This crate is internal, and can change in any release.
 
 mod assign;
 mod block_times;

@@ -28,8 +28,7 @@
 //!
 //! # Stability
 //!
-//! This crate is internal, and can change in any release. Name the types that `rotabase-database` exposes through
-//! `rotabase-queries`.
+//! This crate is internal, and can change in any release.
 
 // # Layers
 //
@@ -69,8 +68,11 @@ mod uncommitted;
 mod verify;
 
 // The storage layout and the building blocks of queries, for the other crates of the read side.
+#[doc(hidden)]
 pub mod history;
+#[doc(hidden)]
 pub mod verdict;
+#[doc(hidden)]
 pub mod violations;
 
 pub use fold::caches::FoldCaches;

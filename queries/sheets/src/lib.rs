@@ -21,8 +21,7 @@
 //!
 //! # Stability
 //!
-//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
-//! such as `Report`. That crate's documentation states the promise for them.
+//! This crate is internal, and can change in any release.
 
 mod complete;
 pub mod csv;

@@ -1,6 +1,6 @@
 //! COPY's text, CSV and binary formats. An input is a whole file, or one field of a type.
 
-use rotabase_database::check_copy_input;
+use rotabase_database::internal::check_copy_input;
 use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyOptions};
 use rotabase_queries::types::Encoding;
 

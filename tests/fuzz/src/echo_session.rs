@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
 
-use rotabase::scram::ScramVerifier;
-use rotabase::session::{
+use rotabase_database::internal::scram::ScramVerifier;
+use rotabase_database::internal::session::{
     Backend, CancelHandle, CopyInFormat, ExecuteOptions, Execution, Login, Notice, Notification,
     Portals, Prepared, ResultRows, RowsTag, SessionApi, SessionStart, Statements, Wakeup,
 };

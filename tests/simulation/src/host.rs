@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use rotabase_database::unstable::open_simulated;
+use rotabase_database::internal::open_simulated;
 use rotabase_database::{Database, DatabaseConfig};
 use rotabase_engine::db::{DbOptions, MemoryDisk};
 use rotabase_engine::env::{Clock, Timestamp};

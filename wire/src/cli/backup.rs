@@ -5,7 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use rotabase_database::unstable::{Reread, backup_error, restore_with_revision, take_and_reread};
+use rotabase_database::internal::backup::{
+    Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
+    ReshardProgress, RestoreOptions, RestoreTarget, RestoredDatabase, Source, describe_effect,
+    take_offline,
+};
+use rotabase_database::internal::env::{SystemClock, SystemRandom};
+use rotabase_database::internal::{Reread, backup_error, restore_with_revision};
 use rotabase_engine::env::Clock as _;
 use rotabase_engine::position::{SHARDS_MAX, catalog_revision};
 use rotabase_queries::types::wording::counted_plain;
@@ -14,12 +20,6 @@ use super::directory::TemporaryDirectory;
 use super::error::CliError;
 use super::signals::stop_signal;
 use super::{announce, directory, logging, maintain, print, runtime};
-use crate::backup::{
-    Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
-    ReshardProgress, RestoreOptions, RestoreTarget, RestoredDatabase, Source, describe_effect,
-    take_offline,
-};
-use crate::env::{SystemClock, SystemRandom};
 use crate::environment;
 use crate::units::{self, count, size};
 
@@ -151,7 +151,7 @@ async fn take(
     reread: Reread,
 ) -> Result<(), CliError> {
     let report = |saved: &BackupState| announce(&format!("backup: {}", described(saved)));
-    Ok(take_and_reread(source, place, follows, reread, report).await?)
+    Ok(rotabase_database::internal::backup::take(source, place, follows, reread, report).await?)
 }
 
 fn described(saved: &BackupState) -> String {

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use parking_lot::RwLock;
-use rotabase_database::unstable::{
+use rotabase_database::internal::cluster::TlsError;
+use rotabase_database::internal::replica::UpstreamTls;
+use rotabase_database::internal::{
     CertificateFiles, CertificateLoader, CertificateReport, Credentials, peer_security,
 };
 use rotabase_raft::net::{Connection, Plain, Security};
 use tokio::net::TcpStream;
 
-use crate::cluster::TlsError;
 use crate::config::Config;
-use crate::replica::UpstreamTls;
 
 /// The loaders of a server's certificates.
 #[derive(Default)]

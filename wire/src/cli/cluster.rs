@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use rotabase_database::health::NodeReport;
+use rotabase_database::internal::health::NodeReport;
 use rotabase_engine::position::ShardId;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ClusterStatus, ask, ask_within};
 use rotabase_raft::net::Security;
@@ -399,5 +399,5 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
 
 /// Returns whether the data directory belongs to a cluster member but no peer address is configured.
 pub(crate) fn needs_peer(data: &Path, config: &Config) -> bool {
-    crate::cluster::is_member(data) && config.peer.is_none()
+    rotabase_database::internal::cluster::is_member(data) && config.peer.is_none()
 }

@@ -1,6 +1,6 @@
 //! The warnings of `rotabase cluster status`, which name the cause of an outage and its remedy.
 
-use rotabase_database::health::NodeReport;
+use rotabase_database::internal::health::NodeReport;
 use rotabase_raft::ShardStatus;
 use rotabase_raft::cluster::ClusterStatus;
 use rotabase_raft::type_config::NodeId;

@@ -5,14 +5,16 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as 
 use std::path::{Path, PathBuf};
 
 use rotabase_database::Contents;
-use rotabase_database::unstable::{CREATION_MARKER, UNFINISHED_DIRECTORY};
+use rotabase_database::internal::database::{
+    DIRECTORY_MODE, Database, LOG_DIRECTORY, make_directory,
+};
+use rotabase_database::internal::{CREATION_MARKER, UNFINISHED_DIRECTORY};
 use rotabase_engine::db::Db;
 use rotabase_engine::env::Random;
 use rotabase_engine::sort::SharedSort as _;
 
 use super::error::CliError;
 use crate::config::{self, Config};
-use crate::database::{DIRECTORY_MODE, Database, LOG_DIRECTORY, make_directory};
 
 /// The extensions of files that an operator may put in a new data directory: certificates, keys and configuration.
 const FILES_OF_OPERATORS: [&str; 6] = ["crt", "key", "pem", "csr", "srl", "toml"];
@@ -189,7 +191,7 @@ fn is_within(path: &Path, directory: &Path) -> bool {
 
 /// Logs a summary of the opened database, so that an operator notices a wrong directory immediately.
 pub(crate) fn log_contents(data: &Path, was_there: bool, join: Option<&str>, database: &Database) {
-    let is_member = crate::cluster::is_member(data);
+    let is_member = rotabase_database::internal::cluster::is_member(data);
     let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
     let data = data.display();
 
@@ -198,7 +200,7 @@ pub(crate) fn log_contents(data: &Path, was_there: bool, join: Option<&str>, dat
     let contents = database.contents();
     let cluster = contents.cluster;
 
-    if database.node_type() == crate::cluster::NodeType::Write {
+    if database.node_type() == rotabase_database::internal::cluster::NodeType::Write {
         tracing::info!("opened the write node in \"{data}\", cluster {cluster}");
     } else if was_there {
         let Contents { events, legs, founded: since, .. } = contents;

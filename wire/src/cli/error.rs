@@ -1,10 +1,10 @@
 //! The error type of the subcommands.
 
-use rotabase_database::unstable::backup_error;
+use rotabase_database::internal::backup::{BackupError, LocationError};
+use rotabase_database::internal::backup_error;
 use rotabase_engine::db::StoreError;
 use rotabase_queries::error::{SqlError, SqlState};
 
-use crate::backup::{BackupError, LocationError};
 use crate::config::ConfigError;
 use crate::protocol::TlsError;
 

@@ -2,8 +2,9 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use rotabase_database::internal::database::Database;
+
 use crate::config::Config;
-use crate::database::Database;
 use crate::protocol::AuthMethod;
 
 /// Logs a warning for each insecure setting of a port that other hosts can reach.

@@ -3,11 +3,11 @@
 use std::panic;
 use std::sync::OnceLock;
 
+use rotabase_database::internal::session::without_password;
 use tracing_subscriber::EnvFilter;
 
 use crate::config::{Config, ConfigError, LogFormat};
 use crate::log_filter;
-use crate::session::without_password;
 
 /// A callback that replaces the log filter, and returns whether it succeeded.
 type Refilter = Box<dyn Fn(EnvFilter) -> bool + Send + Sync>;

@@ -3,7 +3,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_database::unstable::{check_whole_archive, unopened_log};
+use rotabase_database::internal::backup::{ArchiveOptions, attach_archive, check_archive_readable};
+use rotabase_database::internal::database::{
+    Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY,
+};
+use rotabase_database::internal::{check_whole_archive, unopened_log};
 use rotabase_engine::db::StoreError;
 use rotabase_engine::index::DAMAGE_HINT;
 use rotabase_engine::log::{LogOptions, LogStore};
@@ -14,9 +18,7 @@ use rotabase_raft::{NodeType, committed_end, recorded_node_type};
 
 use super::error::CliError;
 use super::{directory, password, print, runtime};
-use crate::backup::{ArchiveOptions, attach_archive, check_archive_readable};
 use crate::config::Config;
-use crate::database::{Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 
 /// Creates a new, empty database, or completes one that still lacks its password.
 pub(crate) fn init(data: &Path, shards: u16, password: Option<&str>) -> Result<(), CliError> {

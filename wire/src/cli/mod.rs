@@ -38,10 +38,10 @@ use clap::{Args, CommandFactory as _, Parser, Subcommand};
 use clap_complete::Shell;
 
 pub use error::CliError;
+use rotabase_database::internal::replica::ReplicaOptions;
 use rotabase_raft::net::Security;
 
 use crate::config::LISTEN_PORT;
-use crate::replica::ReplicaOptions;
 use crate::{address, descriptors};
 
 /// A flight schedule database that speaks the PostgreSQL protocol.
@@ -133,7 +133,7 @@ struct InitArguments {
     data: DataArguments,
     /// The number of shards, which only `restore --shards` can change later. Use 1 for up to three nodes, or 16 if the
     /// cluster may grow.
-    #[arg(long, value_name = "N", default_value_t = crate::database::SHARDS_OF_ONE_NODE,
+    #[arg(long, value_name = "N", default_value_t = rotabase_database::internal::database::SHARDS_OF_ONE_NODE,
           value_parser = clap::value_parser!(u16).range(1..=i64::from(rotabase_engine::position::SHARDS_MAX)))]
     shards: u16,
     /// A file whose first line becomes the password of the role `rotabase`.
@@ -191,7 +191,7 @@ struct ReplicaArguments {
     replica_of: Vec<String>,
     /// The role that a replica connects as. It needs REPLICATION on the nodes that it follows.
     #[arg(long, env = "ROTABASE_REPLICA_USER", value_name = "ROLE",
-          default_value = crate::roles::BOOTSTRAP_ROLE)]
+          default_value = rotabase_database::internal::roles::BOOTSTRAP_ROLE)]
     replica_user: String,
     /// The password of --replica-user. Prefer the environment variable to this flag.
     #[arg(

@@ -4,9 +4,10 @@
 use std::fs::File;
 use std::path::Path;
 
+use rotabase_database::internal::database::Database;
+use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
+
 use super::error::CliError;
-use crate::database::Database;
-use crate::roles::BOOTSTRAP_ROLE;
 
 /// The file that exists from the start of `rotabase init --password-file` until the password is stored.
 const PENDING_MARKER: &str = "INITIALIZING";
@@ -25,7 +26,7 @@ pub(super) fn read(file: &Path) -> Result<String, CliError> {
 pub(super) async fn set(database: &Database, password: &str) -> Result<(), CliError> {
     let quoted = password.replace('\'', "''");
     let statement = format!("ALTER ROLE {BOOTSTRAP_ROLE} PASSWORD '{quoted}'");
-    database.session(BOOTSTRAP_ROLE)?.run_sql(&statement, Vec::new()).await?;
+    database.session(BOOTSTRAP_ROLE)?.run_text(&statement, &[], usize::MAX).await?;
     Ok(())
 }
 

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use rotabase_database::internal::backup::{
+    ArchiveOptions, Survivor, SurvivorKind, check_archive, conversion_warnings,
+    convert_to_single_node, describe_effect, inspect_directory, planned_losses,
+};
+use rotabase_database::internal::env::{SystemClock, SystemRandom};
 
 use super::backup::open_existing;
 use super::error::CliError;
 use super::{DataArguments, maintain, print, runtime};
-use crate::backup::{
-    ArchiveOptions, Survivor, SurvivorKind, check_archive, conversion_warnings,
-    convert_with_archive, describe_effect, inspect_directory, planned_losses,
-};
-use crate::env::{SystemClock, SystemRandom};
 use crate::units;
 
 #[derive(Args, Debug)]
@@ -146,7 +146,7 @@ fn convert(
         return Err(CliError::Directory("add --yes to continue".to_owned()));
     }
     let random = SystemRandom::new();
-    runtime::new()?.block_on(convert_with_archive(
+    runtime::new()?.block_on(convert_to_single_node(
         data,
         archive,
         Arc::new(SystemClock),

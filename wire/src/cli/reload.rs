@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rotabase_console::Console;
-use rotabase_database::unstable::publish_certificates;
+use rotabase_database::internal::database::{Database, SessionDefaults};
+use rotabase_database::internal::publish_certificates;
 use rotabase_engine::env::Random;
 
 use super::certificates::{Certificates, Presented};
@@ -15,7 +16,6 @@ use super::error::CliError;
 use super::logging;
 use super::serve::{console_options, server_config};
 use crate::config::{Config, ConfigError};
-use crate::database::{Database, SessionDefaults};
 use crate::descriptors::DescriptorBudget;
 use crate::http::HttpTls;
 use crate::protocol::{ServerControl, Tls};

@@ -3,11 +3,11 @@
 use std::panic::resume_unwind;
 use std::thread;
 
+use rotabase_database::internal::database::{new_runtime, new_runtime_with_workers};
 use rotabase_queries::exec::EXEC_STACK_BYTES;
 use tokio::runtime::Runtime;
 
 use super::error::CliError;
-use crate::database::{new_runtime, new_runtime_with_workers};
 
 /// Tokio's environment variable for the number of workers.
 const WORKERS_VARIABLE: &str = "TOKIO_WORKER_THREADS";

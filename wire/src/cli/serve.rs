@@ -8,6 +8,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rotabase_console::{Console, ConsoleOptions, PasswordPolicy};
+use rotabase_database::internal::cluster::NodeType;
+use rotabase_database::internal::database::Database;
+use rotabase_database::internal::health::{DatabaseHealth, Health};
+use rotabase_database::internal::metrics::Metrics;
 use rotabase_engine::db::OpenDirectory;
 use rotabase_engine::env::Random;
 use tokio::net::TcpListener;
@@ -18,12 +22,8 @@ use super::endpoints::Endpoints;
 use super::error::CliError;
 use super::reload::{Reloader, Source};
 use super::{build_info, exposure, notify};
-use crate::cluster::NodeType;
 use crate::config::{Config, LISTEN_PORT};
-use crate::database::Database;
-use crate::health::{DatabaseHealth, Health};
 use crate::http::{HttpServer, HttpTls};
-use crate::metrics::Metrics;
 use crate::protocol::{
     AuthMethod, AuthPolicy, Listeners, LocalListener, Server, ServerConfig, Tls,
 };

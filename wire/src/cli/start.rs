@@ -9,6 +9,11 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rotabase_database::internal::cluster::PeerOptions;
+use rotabase_database::internal::database::{
+    Database, DatabaseConfig, LOG_DIRECTORY, SHARDS_OF_CLUSTER, needs_repair,
+};
+use rotabase_database::internal::env::{SystemClock, SystemRandom};
 use rotabase_engine::db::Db;
 
 use super::certificates::Certificates;
@@ -19,11 +24,8 @@ use super::serve::{Probes, Serving, check_ports, listen, listen_in};
 use super::signals::{hangups, stop_signal_or_end_of_input};
 use super::{StartArguments, announce, directory, logging, password, runtime};
 use crate::address;
-use crate::cluster::PeerOptions;
 use crate::config::{Config, PEER_PORT};
-use crate::database::{Database, DatabaseConfig, LOG_DIRECTORY, SHARDS_OF_CLUSTER, needs_repair};
 use crate::descriptors::DescriptorBudget;
-use crate::env::{SystemClock, SystemRandom};
 
 /// How often a starting server checks whether it has begun a repair.
 const REPAIR_POLL: Duration = Duration::from_millis(250);

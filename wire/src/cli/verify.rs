@@ -4,6 +4,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rotabase_database::internal::backup::{ArchiveOptions, name_transaction, torn_for_good};
+use rotabase_database::internal::cluster::{CLUSTER_DIRECTORY, is_member};
+use rotabase_database::internal::database::{
+    Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY,
+};
+use rotabase_database::internal::env::SystemRandom;
+use rotabase_database::internal::replica::ReplicaOptions;
 use rotabase_engine::db::{StoreError, WorkingCopy};
 use rotabase_engine::domain::Domain;
 use rotabase_engine::index::check_older_index;
@@ -21,11 +28,6 @@ use super::directory::TemporaryDirectory;
 use super::error::CliError;
 use super::maintain::{archive_of, existing, open_log, print_damage};
 use super::{logging, print, runtime};
-use crate::backup::{ArchiveOptions, name_transaction, torn_for_good};
-use crate::cluster::{CLUSTER_DIRECTORY, is_member};
-use crate::database::{Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
-use crate::env::SystemRandom;
-use crate::replica::ReplicaOptions;
 
 /// The maximum number of problems that `verify` prints per log. Further problems are only counted.
 const PROBLEMS_PRINTED_MAX: usize = 20;

@@ -5,15 +5,15 @@ use std::fmt;
 use pgwire::api::auth::sasl::scram::{ScramSecret, ScramServerAuth};
 use pgwire::error::PgWireError;
 use postgres_protocol::authentication::sasl::{SCRAM_SHA_256, SCRAM_SHA_256_PLUS};
+use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
+use rotabase_database::internal::scram::ScramVerifier;
+use rotabase_database::internal::session::Login;
 use rotabase_queries::error::{SqlError, SqlState, error};
 use serde::{Deserialize, Serialize};
 
 use super::failure::{Failure, Outcome};
 use super::input::Body;
 use super::link::Link;
-use crate::roles::BOOTSTRAP_ROLE;
-use crate::scram::ScramVerifier;
-use crate::session::Login;
 
 /// The method by which a client authenticates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,7 +8,10 @@
 use std::pin::pin;
 use std::sync::Arc;
 
-use rotabase_database::unstable::logged_reason;
+use rotabase_database::internal::logged_reason;
+use rotabase_database::internal::session::{
+    Formats, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup, catch_async_panic,
+};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::types::context::Meter;
 use rotabase_raft::offload;
@@ -21,9 +24,6 @@ use super::link::{Link, Wake};
 use super::metrics::ProtocolMetrics;
 use super::timeouts::Timeouts;
 use super::values::put_row;
-use crate::session::{
-    Formats, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup, catch_async_panic,
-};
 
 /// Whether the message loop continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,12 +2,14 @@
 
 use std::pin::pin;
 
+use rotabase_database::internal::session::{
+    CopyInFormat, CopyOut, CopyStep, ExecuteOptions, SessionApi,
+};
 use rotabase_queries::error::{Result, SqlError, error};
 
 use super::connection::Connection;
 use super::failure::{Failure, Outcome};
 use super::input::{Body, CopyInput, Frame};
-use crate::session::{CopyInFormat, CopyOut, CopyStep, ExecuteOptions, SessionApi};
 
 /// The message that ended the COPY input.
 enum Ended {

@@ -4,6 +4,12 @@ use std::cell::LazyCell;
 use std::pin::pin;
 use std::sync::Arc;
 
+use rotabase_database::internal::session::api::PLAN_CHANGED;
+use rotabase_database::internal::session::portals::{Taken, cannot_run, no_portal};
+use rotabase_database::internal::session::{
+    ExecuteOptions, Execution, Formats, Portal, PortalState, Prepared, RowCursor, RowsTag,
+    SessionApi,
+};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::types::context::Meter;
@@ -15,12 +21,6 @@ use super::connection::{Connection, send_rows};
 use super::failure::Outcome;
 use super::input::{Body, Frame};
 use super::values::read_parameter;
-use crate::session::api::PLAN_CHANGED;
-use crate::session::portals::{Taken, cannot_run, no_portal};
-use crate::session::{
-    ExecuteOptions, Execution, Formats, Portal, PortalState, Prepared, RowCursor, RowsTag,
-    SessionApi,
-};
 
 impl<S: SessionApi> Connection<S> {
     /// Handles Parse.

@@ -1,6 +1,7 @@
 //! Writes rows that take long to format. That work leaves the worker, draws on the node's memory, and can be
 //! cancelled.
 
+use rotabase_database::internal::session::{Formats, SessionApi};
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::types::Datum;
@@ -12,7 +13,6 @@ use rotabase_queries::types::functions::limit::LARGE_BYTES_MIN;
 use rotabase_queries::types::size::heap_bytes;
 
 use super::registry::Slot;
-use crate::session::{Formats, SessionApi};
 
 /// The length of a message is a signed 32-bit integer.
 const MESSAGE_BYTES_MAX: usize = (1 << 31) - 1;

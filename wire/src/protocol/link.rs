@@ -7,6 +7,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures::poll;
+use rotabase_database::internal::session::Wakeup;
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::types::Encoding;
 use tokio::time::Instant;
@@ -19,7 +20,6 @@ use super::metrics::ProtocolMetrics;
 use super::output::Output;
 use super::registry::{Registration, Slot};
 use super::stream::Stream;
-use crate::session::Wakeup;
 
 /// The timeout for the final write to a client whose session is ending.
 const LAST_WRITE: Duration = Duration::from_secs(2);

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use rotabase_database::internal::metrics::{Counter, Metrics};
+use rotabase_database::internal::session::{Execution, ResultRows, RowsTag};
 use rotabase_queries::error::{Result, SqlState};
-
-use crate::metrics::{Counter, Metrics};
-use crate::session::{Execution, ResultRows, RowsTag};
 
 /// The commands that have their own metric label. All others are counted as `other`.
 const COMMANDS: [&str; 12] = [

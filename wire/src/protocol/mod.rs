@@ -4,7 +4,7 @@
 //! # Stages of a message
 //!
 //! 1. `server` accepts a connection, `startup` negotiates TLS and the protocol version, and `auth` authenticates.
-//! 2. The [`Backend`](crate::session::Backend) opens a session.
+//! 2. The [`Backend`](rotabase_database::internal::session::Backend) opens a session.
 //! 3. `link` reads bytes into `input`, which splits them into messages without copying.
 //! 4. `connection` dispatches each message to `simple`, `extended` or `copy`. The session runs the statements.
 //! 5. Responses go into `output`, with rows encoded by `values`. They are sent when input runs out, or at 64 KB.
@@ -45,7 +45,6 @@ pub use auth::{AuthMethod, AuthPolicy};
 pub(crate) use limits::EXTRA_CONNECTIONS_MAX;
 pub use local::LocalListener;
 pub use registry::Registry;
+pub use rotabase_database::internal::cluster::TlsError;
 pub use server::{Listeners, Server, ServerConfig, ServerControl};
 pub use tls::Tls;
-
-pub use crate::cluster::TlsError;

@@ -2,6 +2,7 @@
 
 use std::sync::OnceLock;
 
+use rotabase_database::internal::session::{Notification, Severity};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Remedy, SqlError};
 use rotabase_queries::plan::OutputColumn;
@@ -9,7 +10,6 @@ use rotabase_queries::types::Encoding;
 
 use super::encoding::outgoing;
 use super::values::type_length;
-use crate::session::{Notification, Severity};
 
 /// The messages that wait to be sent to the client.
 #[derive(Debug, Default)]
@@ -383,7 +383,7 @@ mod tests {
                 panic!("a value cannot be encoded");
             });
         };
-        assert!(crate::session::catch_panic(write).is_err());
+        assert!(rotabase_database::internal::session::catch_panic(write).is_err());
         output.discard_incomplete_message();
         assert_eq!(output.bytes(), complete);
     }

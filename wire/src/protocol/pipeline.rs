@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::Arc;
 
+use rotabase_database::internal::session::{Execution, Prepared, SessionApi, catch_panic};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::{Datum, text::ReadContext};
 
@@ -16,7 +17,6 @@ use super::extended::{BindNames, find, is_timeless, read_bind};
 use super::failure::Outcome;
 use super::input::{Body, Frame};
 use super::limits::PIPELINE_DEPTH_MAX;
-use crate::session::{Execution, Prepared, SessionApi, catch_panic};
 
 /// One pipelined execution: Bind, an optional Describe, and Execute. Its Sync is not consumed yet.
 pub(super) struct PipelinedExecution {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::{Mutex, RwLock};
+use rotabase_database::internal::session::{CancelHandle, Wakeup};
 use rotabase_engine::env::Random;
 use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use tokio::sync::{Notify, oneshot};
@@ -15,7 +16,6 @@ use super::limits::{
     CANCEL_KEY_BYTES, CANCEL_TIMEOUT, CANCELS_WAITING_MAX, EXTRA_CONNECTIONS_MAX,
     REPLICATION_SESSIONS_MAX,
 };
-use crate::session::{CancelHandle, Wakeup};
 
 /// All connections of a server.
 #[derive(Debug)]
@@ -303,8 +303,9 @@ impl Slot {
 mod tests {
     use std::sync::atomic::AtomicUsize;
 
+    use rotabase_database::internal::env::SystemRandom;
+
     use super::*;
-    use crate::env::SystemRandom;
 
     fn registry() -> Arc<Registry> {
         Registry::new(3, 1, Arc::new(SystemRandom::new()))

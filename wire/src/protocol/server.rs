@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use pgwire::api::auth::sasl::scram::ScramServerAuth;
+use rotabase_database::internal::metrics::Metrics;
+use rotabase_database::internal::session::{Backend, SessionApi, SessionStart};
 use rotabase_engine::env::Random;
 use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::{SqlError, error};
@@ -29,8 +31,6 @@ use super::registry::{Registration, Registry};
 use super::startup::{StartedConnection, greet, put_negotiation};
 use super::stream::Stream;
 use super::tls::Tls;
-use crate::metrics::Metrics;
-use crate::session::{Backend, SessionApi, SessionStart};
 
 /// The pause after a failed accept, which usually means that file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
@@ -327,7 +327,7 @@ async fn begin<B: Backend>(
         }
         Err(failure) => {
             if let Failure::Fatal(error) | Failure::Statement(error) = failure {
-                rotabase_database::unstable::log_refused_login(&user, peer, None, &error);
+                rotabase_database::internal::log_refused_login(&user, peer, None, &error);
                 shared.metrics.connections_refused.increment();
                 shared.metrics.error(error.state);
                 link.output.fatal(&error);
@@ -353,7 +353,7 @@ async fn open<B: Backend>(
     let is_local = start.peer.is_none_or(|peer| peer.ip().to_canonical().is_loopback());
     // Traffic on the Unix socket never leaves the host.
     let is_private = start.tls || start.peer.is_none();
-    let bootstrap = shared.backend.login(crate::roles::BOOTSTRAP_ROLE);
+    let bootstrap = shared.backend.login(rotabase_database::internal::roles::BOOTSTRAP_ROLE);
     let claim = AuthRequest { user: &start.user, login, bootstrap, is_local, is_private, bound };
     let superuser = authenticate(link, &config.auth, claim).await?;
     if !(shared.backend.is_replication(&start) && link.registration.admit_replication()) {

@@ -3,10 +3,13 @@
 use std::pin::pin;
 use std::sync::Arc;
 
+use rotabase_database::internal::session::{
+    ExecuteOptions, Execution, Prepared, RowCursor, SessionApi,
+};
+
 use super::connection::{Connection, send_rows};
 use super::failure::Outcome;
 use super::input::{Body, Frame};
-use crate::session::{ExecuteOptions, Execution, Prepared, RowCursor, SessionApi};
 
 impl<S: SessionApi> Connection<S> {
     /// Handles Query. An error skips the remaining statements, and the caller reports it.

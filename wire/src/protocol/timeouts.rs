@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rotabase_database::internal::session::SessionApi;
 use rotabase_queries::error::SqlState;
 use rotabase_queries::exec::Settings;
 use tokio::time::Instant;
 
 use super::link::IdleLimit;
-use crate::session::SessionApi;
 
 /// The idle timeouts, and the settings from which they were parsed.
 #[derive(Debug, Default)]

@@ -4,14 +4,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use pgwire::api::auth::sasl::scram::ScramServerAuth;
-use rotabase_database::unstable::{CertificateFiles, Credentials, HandshakeLog};
+use rotabase_database::internal::cluster::{NODE_PROTOCOL, TlsError};
+use rotabase_database::internal::{CertificateFiles, Credentials, HandshakeLog};
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
-
-use crate::cluster::{NODE_PROTOCOL, TlsError};
 
 static CLIENTS: HandshakeLog = HandshakeLog::new("a client");
 static NODES: HandshakeLog = HandshakeLog::new("a read replica or backup");

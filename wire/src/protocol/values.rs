@@ -1,5 +1,6 @@
 //! Reads parameters and writes rows, using the text and binary value encodings of the queries crate.
 
+use rotabase_database::internal::session::Formats;
 use rotabase_queries::error::{Result, bail, error};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::plan::OutputColumn;
@@ -13,7 +14,6 @@ use rotabase_raft::offload;
 
 use super::input::utf8;
 use super::output::{Output, put_count};
-use crate::session::Formats;
 
 /// Returns the type's `pg_type.typlen`.
 pub(crate) fn type_length(ty: PgType) -> i16 {

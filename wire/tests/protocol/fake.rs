@@ -6,11 +6,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use rotabase::env::SystemRandom;
-use rotabase::metrics::Metrics;
 use rotabase::protocol::{AuthMethod, AuthPolicy, Server, ServerConfig, Tls};
-use rotabase::scram::ScramVerifier;
-use rotabase::session::*;
+use rotabase_database::internal::env::SystemRandom;
+use rotabase_database::internal::metrics::Metrics;
+use rotabase_database::internal::scram::ScramVerifier;
+use rotabase_database::internal::session::*;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{Batch, Settings};
 use rotabase_queries::plan::OutputColumn;

@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rotabase::env::{SystemClock, SystemRandom};
-use rotabase::metrics::Metrics;
 use rotabase::protocol::{AuthMethod, AuthPolicy, Server, ServerConfig};
-use rotabase::{Database, DatabaseConfig};
+use rotabase_database::internal::env::{SystemClock, SystemRandom};
+use rotabase_database::internal::metrics::Metrics;
+use rotabase_database::{Database, DatabaseConfig};
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::supervision::Supervisor;
 use tokio::runtime::{Builder, Runtime};
@@ -104,7 +104,7 @@ fn with_trap(setup: &str, test: impl AsyncFnOnce(&Trap, &mut Client)) {
     let opening = background.spawn(async move {
         let database = Database::open_for_server(config).await.expect("it opens");
         let mut session = database.session("rotabase").expect("a session");
-        session.run_sql(&setup, Vec::new()).await.expect("the setup succeeds");
+        session.run_text(&setup, &[], usize::MAX).await.expect("the setup succeeds");
         database
     });
     let database = background.block_on(opening).expect("it opens");

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_database::session::Session;
+use rotabase_database::internal::session::Session;
 use rotabase_engine::schedule::{
     BlockTime, ChildRow, RotationId, RowKey, RowState, ScenarioEntry, UtcTime,
 };

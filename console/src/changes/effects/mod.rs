@@ -12,8 +12,8 @@ pub(crate) mod series;
 pub(crate) mod summary;
 mod violations;
 
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::{Side, WrittenRows};
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::{Side, WrittenRows};
 use serde::Serialize;
 
 use self::counts::{Counts, RotationCounts};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::WrittenRows;
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::WrittenRows;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 use serde::Serialize;

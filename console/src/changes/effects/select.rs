@@ -1,7 +1,7 @@
 //! Reads rows by key from either state of an open transaction.
 
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::Side;
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::Side;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::{Side, WrittenRows};
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::{Side, WrittenRows};
 use serde::{Deserialize, Serialize};
 
 use super::counts::ViolationCounts;

@@ -4,7 +4,7 @@ use axum::Form;
 use axum::extract::Path;
 use axum::response::Response;
 use maud::{Markup, html};
-use rotabase_database::session::Cause;
+use rotabase_database::internal::session::Cause;
 use rotabase_queries::error::SqlState;
 use serde::Deserialize;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use maud::{Markup, html};
-use rotabase_database::health::{StreamReport, UpstreamState};
+use rotabase_database::internal::health::{StreamReport, UpstreamState};
 
 use super::problems::{Node, REPLICA_APPLICATION, votes_in_system_shard};
 use super::upkeep;

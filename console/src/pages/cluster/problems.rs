@@ -1,6 +1,6 @@
 //! Diagnoses cluster problems and suggests commands to fix them. The Cluster page shows them at the top.
 
-use rotabase_database::health::{NodeReport, UpstreamState};
+use rotabase_database::internal::health::{NodeReport, UpstreamState};
 use serde::Deserialize;
 
 use super::upkeep;

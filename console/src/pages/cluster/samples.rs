@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use maud::{Markup, html};
 use parking_lot::Mutex;
 use rotabase_database::Database;
-use rotabase_database::session::ClientInfo;
+use rotabase_database::internal::session::ClientInfo;
 use rotabase_queries::error::SqlError;
 
 use crate::sessions::{ConsoleState, fetch};

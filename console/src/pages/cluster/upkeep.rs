@@ -3,8 +3,8 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use maud::{Markup, html};
-use rotabase_database::health::NodeReport;
-use rotabase_database::unstable::CertificateReport;
+use rotabase_database::internal::CertificateReport;
+use rotabase_database::internal::health::NodeReport;
 
 use crate::format::counted;
 

@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
-use rotabase_database::health::{Connectivity, UpstreamState};
+use rotabase_database::internal::health::{Connectivity, UpstreamState};
 
 use crate::sessions::{AuthenticatedRequest, ConsoleState, peek_login};
 

@@ -3,7 +3,7 @@
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use maud::{DOCTYPE, Markup, html};
-use rotabase_database::session::{Severity, TypedNotice};
+use rotabase_database::internal::session::{Severity, TypedNotice};
 use rotabase_queries::error::{SqlError, SqlState};
 
 use super::reader::is_fragment_request;

@@ -1,6 +1,6 @@
 //! Rewords the database's errors for planners, who see forms and not SQL.
 
-use rotabase_database::session::Cause;
+use rotabase_database::internal::session::Cause;
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::tables::Target;
 

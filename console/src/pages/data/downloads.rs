@@ -5,7 +5,7 @@ use axum::extract::{Path, Query, RawQuery};
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use maud::{Markup, html};
-use rotabase_database::session::outcome::{ChangedFlight, Listed};
+use rotabase_database::internal::session::outcome::{ChangedFlight, Listed};
 use rotabase_queries::error::SqlState;
 use serde::Deserialize;
 

@@ -1,9 +1,9 @@
 //! Words the notices of imports and exports for planners. A notice without a typed cause keeps the database's text.
 
 use maud::{Markup, html};
-use rotabase_database::session::outcome::Listed;
-use rotabase_database::session::{Severity, TypedNotice};
-use rotabase_database::unstable::{ExportProblem, NoticeCause};
+use rotabase_database::internal::session::outcome::Listed;
+use rotabase_database::internal::session::{Severity, TypedNotice};
+use rotabase_database::internal::{ExportProblem, NoticeCause};
 use rotabase_engine::schedule::{AggregateId, AircraftType, UtcTime};
 use rotabase_queries::planning::merge::FlightList;
 use rotabase_queries::types::wording::{and_more, date, first_lines, listed, utc};

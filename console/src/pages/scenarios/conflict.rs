@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_database::session::Session;
+use rotabase_database::internal::session::Session;
 use rotabase_engine::schedule::LegField;
 use rotabase_queries::tables::Target;
 use serde_json::Value;

@@ -1,8 +1,8 @@
 //! Reads users from the catalog, and changes them with role statements. Each change is one transaction.
 
-use rotabase_database::roles::{BOOTSTRAP_ROLE, no_role};
-use rotabase_database::scram::ScramVerifier;
-use rotabase_database::session::Session;
+use rotabase_database::internal::roles::{BOOTSTRAP_ROLE, no_role};
+use rotabase_database::internal::scram::ScramVerifier;
+use rotabase_database::internal::session::Session;
 use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::functions::quote_ident;

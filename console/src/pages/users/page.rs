@@ -5,7 +5,7 @@ use axum::extract::Query;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use maud::{Markup, html};
-use rotabase_database::session::Backend as _;
+use rotabase_database::internal::session::Backend as _;
 use serde::Deserialize;
 
 use super::accounts::{self, Change, PASSWORD_LENGTH_MIN, PassedViews, User};

@@ -4,7 +4,7 @@ use axum::Form;
 use axum::extract::RawQuery;
 use axum::response::Response;
 use maud::{Markup, html};
-use rotabase_database::session::Backend as _;
+use rotabase_database::internal::session::Backend as _;
 use serde::Deserialize;
 
 use super::accounts::{self, PASSWORD_LENGTH_MIN};

@@ -4,7 +4,7 @@ use axum::extract::Query;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use maud::{Markup, html};
-use rotabase_database::session::offload;
+use rotabase_database::internal::session::offload;
 use rotabase_queries::types::wording::counted;
 use serde::Deserialize;
 

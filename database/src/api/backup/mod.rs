@@ -30,7 +30,7 @@ pub use conversion::{describe_effect, name_transaction, torn_for_good};
 pub use offline::take_offline;
 pub use promotion::{
     Survivor, SurvivorKind, check_archive, conversion_warnings, convert_to_single_node,
-    convert_with_archive, inspect_directory, planned_losses,
+    inspect_directory, planned_losses,
 };
 pub use reshard::ReshardProgress;
 pub use restore::{RestoreOptions, RestoredDatabase, restore, restore_with_shards};

@@ -156,17 +156,8 @@ pub(crate) async fn is_left_torn(store: &DirectoryStore) -> Result<bool> {
 
 /// Converts a directory into a single-node database with a new cluster ID. Every entry in its log counts as committed,
 /// except for the transactions of [`planned_losses`], which are logged as warnings. Members and replicas of the old
-/// database are rejected.
+/// database are rejected. The log's oldest entries may be in `archive`.
 pub async fn convert_to_single_node(
-    data: &Path,
-    clock: Arc<dyn Clock>,
-    random: &dyn Random,
-) -> Result<()> {
-    convert_with_archive(data, None, clock, random).await
-}
-
-/// Like [`convert_to_single_node`], for a log whose oldest entries may be in an archive.
-pub async fn convert_with_archive(
     data: &Path,
     archive: Option<&ArchiveOptions>,
     clock: Arc<dyn Clock>,

@@ -22,6 +22,7 @@ use super::error::{REPAIR_HINT, backup_error};
 use super::new_log::{NewLog, append};
 use super::repeated_versions::{Repair, add_corrected, enforce_rules, renumber};
 use super::reshard::{OnProgress, ReshardProgress, check_shard_count, reshard};
+use crate::state::env::{SystemClock, SystemRandom};
 use crate::state::node::{DatabaseConfig, LOG_DIRECTORY, make_directory};
 use crate::state::roles::{self, CATALOG_FILE, ObjectStore, Objects};
 use crate::state::sqlstate::utc;
@@ -37,9 +38,23 @@ pub struct RestoreOptions {
     /// The new data directory, which must be empty or absent.
     pub data: PathBuf,
     /// The wall clock.
+    #[doc(hidden)]
     pub clock: Arc<dyn Clock>,
     /// The source of randomness for the new cluster ID.
+    #[doc(hidden)]
     pub random: Arc<dyn Random>,
+}
+
+impl RestoreOptions {
+    /// Returns the options that restore the whole backup into the data directory `data`.
+    pub fn new(data: impl Into<PathBuf>) -> Self {
+        Self {
+            wanted: RestoreTarget::default(),
+            data: data.into(),
+            clock: Arc::new(SystemClock),
+            random: Arc::new(SystemRandom::default()),
+        }
+    }
 }
 
 /// The result of a restore.

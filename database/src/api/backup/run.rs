@@ -119,18 +119,8 @@ impl From<StreamError> for SqlError {
 }
 
 /// Appends the entries that the backup lacks, and replaces its damaged files. With `follows`, runs continuously and
-/// retries for as long as the node or the storage is unavailable.
+/// retries for as long as the node or the storage is unavailable. `reread` selects the files to verify first.
 pub async fn take(
-    source: &Source,
-    place: &Location,
-    follows: bool,
-    report: impl FnMut(&BackupState),
-) -> Result<()> {
-    take_and_reread(source, place, follows, Reread::Share, report).await
-}
-
-/// Like [`take`], with a choice of the files that are verified first.
-pub async fn take_and_reread(
     source: &Source,
     place: &Location,
     follows: bool,

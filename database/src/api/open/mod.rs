@@ -36,7 +36,7 @@ use tokio::task::JoinHandle;
 use uuid::Uuid;
 
 use super::open::repair::{Corruption, repair, wait_until_released};
-use crate::api::backup::promotion::{convert_with_archive, is_left_torn};
+use crate::api::backup::promotion::{convert_to_single_node, is_left_torn};
 use crate::state::env::are_on_one_disk;
 use crate::state::node::acknowledged::Acknowledged;
 use crate::state::node::channels::Channels;
@@ -357,7 +357,7 @@ impl Database {
 
             let archive = config.archive.as_ref();
             let clock = Arc::clone(&config.clock);
-            convert_with_archive(&config.path, archive, clock, &*config.random).await?;
+            convert_to_single_node(&config.path, archive, clock, &*config.random).await?;
             return Self::opening(config, failures).await;
         }
 

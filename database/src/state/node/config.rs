@@ -101,8 +101,7 @@ impl SessionDefaults {
 pub struct DatabaseConfig {
     /// The data directory. It is created if it does not exist.
     pub path: PathBuf,
-    /// The number of shards of a new database, 1 to 1024. Defaults to [`SHARDS_OF_CLUSTER`] if [`DatabaseConfig::peer`]
-    /// is set, and to [`SHARDS_OF_ONE_NODE`] otherwise.
+    /// The number of shards of a new database, 1 to 1024. Defaults to 1, or to 16 in a cluster.
     pub shards: Option<u16>,
     /// The memory budget in bytes for the storage engine's block caches and write buffers. With 0, the default, it is a
     /// thirty-second of the memory limit, and at most 128 MiB.
@@ -129,6 +128,7 @@ pub struct DatabaseConfig {
     /// disk if that is less.
     pub disk_reserve: Option<u64>,
     /// A custom source of free-space measurements. By default the file system is queried.
+    #[doc(hidden)]
     pub disk: Option<Arc<dyn Disk>>,
     /// The maximum tolerated clock offset. A clock that is further off is treated as wrong.
     pub clock_offset_max: Duration,
@@ -139,17 +139,22 @@ pub struct DatabaseConfig {
     /// The initial settings of every session, as name and value pairs.
     pub session_defaults: Vec<(String, String)>,
     /// The upstream nodes to replicate from, if this node is a read replica.
+    #[doc(hidden)]
     pub replica: Option<ReplicaOptions>,
     /// The archive to which old log entries move. With `None`, the whole log stays on the local disk.
     pub archive: Option<ArchiveOptions>,
     /// The peer settings, if this node is a cluster member.
+    #[doc(hidden)]
     pub peer: Option<PeerOptions>,
     /// The type with which a new node joins its cluster. `None` selects the recorded type of an existing node, and
     /// [`NodeType::Full`] for a new one.
+    #[doc(hidden)]
     pub node_type: Option<NodeType>,
     /// The wall clock.
+    #[doc(hidden)]
     pub clock: Arc<dyn Clock>,
     /// The source of random numbers.
+    #[doc(hidden)]
     pub random: Arc<dyn Random>,
 }
 

@@ -209,6 +209,7 @@ impl Database {
     }
 
     /// Subscribes to the events after `positions`: first the stored ones, then new ones as they commit.
+    #[doc(hidden)]
     pub fn subscribe(&self, positions: &Positions) -> Subscription {
         self.shared.node.subscribe(positions)
     }
@@ -328,6 +329,7 @@ impl Database {
 
     /// Waits until a read replica has the data that its upstream had at the first connection. Any other node has caught up
     /// when it is open.
+    #[doc(hidden)]
     pub async fn wait_until_caught_up(&self) {
         if let Some(replica) = self.replica() {
             tokio::select! { biased;
@@ -339,6 +341,7 @@ impl Database {
 
     /// Waits until the node can serve reads. A read replica can once it has caught up, or once all its upstreams have
     /// failed if it has data from an earlier run. A node that is joining a cluster can once it has the current roles.
+    #[doc(hidden)]
     pub async fn wait_until_readable(&self) {
         if let Some(membership) = self.shared.membership().cloned() {
             // The caller's executor may have no timers.

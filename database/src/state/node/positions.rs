@@ -19,6 +19,7 @@ const PLAUSIBLE_ORDINAL_MAX: usize = 1 << 12;
 impl Database {
     /// Converts internal positions to those of a position token. They differ only for log entries that were written
     /// after a restore, promotion or recovery.
+    #[doc(hidden)]
     pub fn public_positions(&self, positions: &Positions) -> Positions {
         let feed = self.node().feed();
         let (mut public, mut current) = (Positions::default(), None);

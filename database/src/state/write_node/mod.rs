@@ -26,6 +26,7 @@ use crate::state::node::Database;
 
 impl Database {
     /// Returns the type of this node. A single node and a read replica are full nodes.
+    #[doc(hidden)]
     pub fn node_type(&self) -> NodeType {
         self.node().node_type()
     }

@@ -15,6 +15,7 @@ pub(crate) mod log_check;
 pub(crate) mod new_violations;
 mod partial_transactions;
 mod resumed_transactions;
+#[doc(hidden)]
 pub mod waiting_entries;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -3,6 +3,7 @@
 pub(crate) mod changes;
 mod dated_legs;
 mod flight_changes;
+#[doc(hidden)]
 pub mod flights;
 pub(crate) mod leg_ids;
 mod nearby_rotations;

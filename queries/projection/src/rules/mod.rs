@@ -2,7 +2,9 @@
 //!
 //! [`turn_rules`] lists the rules about consecutive legs. The fold calls the rules, and `violations` reads the results.
 
+#[doc(hidden)]
 pub mod assignment;
+#[doc(hidden)]
 pub mod children;
 pub(crate) mod conflicts;
 pub(crate) mod maintenance;

@@ -12,10 +12,12 @@ pub(crate) mod batch;
 pub(crate) mod checked_overlay;
 pub(crate) mod overlay;
 pub(crate) mod packed_cache;
+#[doc(hidden)]
 pub mod packed_loader;
 #[cfg(test)]
 mod packed_loader_tests;
 mod row_cache;
+#[doc(hidden)]
 pub mod snapshot;
 mod snapshot_caches;
 pub(crate) mod sorted_changes;

@@ -12,12 +12,12 @@ pub const DEPTH_MAX: usize = 10_000;
 
 /// Fails with 54001 if a value is nested more than [`DEPTH_MAX`] levels deep.
 pub fn check_depth(value: &Jsonb) -> Result<()> {
-    if fits(value, DEPTH_MAX) { Ok(()) } else { Err(too_deep(DEPTH_MAX)) }
+    if fits(value, DEPTH_MAX) { Ok(()) } else { Err(too_deep()) }
 }
 
 /// Like [`check_depth`], for a value that becomes an element of an array or a field of an object.
 pub(crate) fn check_member_depth(value: &Jsonb) -> Result<()> {
-    if fits(value, DEPTH_MAX - 1) { Ok(()) } else { Err(too_deep(DEPTH_MAX)) }
+    if fits(value, DEPTH_MAX - 1) { Ok(()) } else { Err(too_deep()) }
 }
 
 fn fits(value: &Jsonb, levels: usize) -> bool {
@@ -28,8 +28,8 @@ fn fits(value: &Jsonb, levels: usize) -> bool {
     }
 }
 
-pub(super) fn too_deep(depth_max: usize) -> SqlError {
+pub(super) fn too_deep() -> SqlError {
     error!(STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
-        .with_detail(format!("JSON may be nested {depth_max} levels deep."))
+        .with_detail(format!("JSON may be nested {DEPTH_MAX} levels deep."))
         .with_hint("Use an array for a long sequence, instead of nesting its items.")
 }

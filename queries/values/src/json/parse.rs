@@ -168,7 +168,7 @@ impl Parser<'_> {
             let mut is_first = false;
             if let Event::Start { object, .. } = event {
                 if open.len() == DEPTH_MAX {
-                    return Err(too_deep(DEPTH_MAX));
+                    return Err(too_deep());
                 }
                 open.push(object);
                 is_first = true;

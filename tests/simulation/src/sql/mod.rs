@@ -12,7 +12,7 @@ mod strong_reads;
 use std::time::Duration;
 
 use futures::future::{join_all, join3};
-use rotabase_database::unstable::record_rehearsals;
+use rotabase_database::internal::record_rehearsals;
 use rotabase_raft::type_config::NodeId;
 use rotabase_tests::model::simulated::{
     Incident, Incidents, Round, Rounds, SessionKind, SessionResult, TextRows, Workload,

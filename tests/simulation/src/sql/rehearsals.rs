@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_database::unstable::take_rehearsals;
+use rotabase_database::internal::take_rehearsals;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::schedule::{AggregateId, Event, Schedule};

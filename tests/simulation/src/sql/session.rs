@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_database::session::{ClientInfo, Execution, Session, SessionApi as _};
+use rotabase_database::internal::session::{ClientInfo, Execution, Session, SessionApi as _};
 use rotabase_database::{Error, Result};
 use rotabase_queries::types::Datum;
 use rotabase_tests::model::simulated::{

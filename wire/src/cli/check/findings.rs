@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::check::ScheduleReport;
 use rotabase_engine::schedule::DayOfOrigin;
 use rotabase_queries::error::Result;
 use rotabase_queries::types::datetime::DAY;
@@ -10,8 +12,6 @@ use rotabase_sheets::Format;
 use serde::Serialize;
 
 use super::input::InputFile;
-use crate::session::Session;
-use crate::session::check::ScheduleReport;
 
 /// The number of names in a list that the text shows.
 const SHOWN_MAX: usize = 10;

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use rotabase_database::unstable::HouseRule;
+use rotabase_database::internal::HouseRule;
+use rotabase_database::internal::session::Session;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::plan::rule_boundary::name_rule;
 use rotabase_queries::sql::{self, ParsedStatement};
@@ -10,7 +11,6 @@ use serde::Serialize;
 
 use super::findings::rows;
 use crate::cli::error::CliError;
-use crate::session::Session;
 
 /// A file that defines only views and their comments.
 pub(super) struct RulesFile {

@@ -6,6 +6,8 @@ use std::io::{self, Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use rotabase_database::internal::session::Notice;
+use rotabase_database::internal::session::check::ImportTrace;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::types::functions::quote_literal;
@@ -13,8 +15,6 @@ use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Format, HEAD_BYTES, Input, Layout, Options, Question, Report};
 
 use crate::cli::error::CliError;
-use crate::session::Notice;
-use crate::session::check::ImportTrace;
 
 /// The flags that mirror the options of `COPY schedule`.
 #[derive(Args, Debug)]

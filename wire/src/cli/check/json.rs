@@ -1,5 +1,6 @@
 //! Formats the result of a check as JSON.
 
+use rotabase_database::internal::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
 use rotabase_sheets::Question;
 use serde_json::{Value, json};
 
@@ -8,7 +9,6 @@ use super::input::InputFile;
 use super::messages::{flag, hint, notices, warnings};
 use super::text::{FileNames, Style, breach};
 use crate::cli::error::CliError;
-use crate::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
 
 /// Returns the result as one JSON object.
 pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {

@@ -5,6 +5,9 @@ use std::io::{IsTerminal as _, Read as _, Seek as _};
 use std::time::Duration;
 
 use indicatif::{HumanCount, ProgressBar, ProgressFinish, ProgressStyle};
+use rotabase_database::internal::database::Database;
+use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
+use rotabase_database::internal::session::{Notice, Session, SessionApi as _, Severity};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::types::wording::counted;
 use rotabase_sheets::tables::Table;
@@ -14,9 +17,6 @@ use super::CheckArguments;
 use super::findings::{count, rows};
 use super::input::{InputFile, ReadArguments, read_error};
 use crate::cli::error::CliError;
-use crate::database::Database;
-use crate::roles::BOOTSTRAP_ROLE;
-use crate::session::{Notice, Session, SessionApi as _, Severity};
 
 const PIECE_BYTES: usize = 256 << 10;
 

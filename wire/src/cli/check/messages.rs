@@ -2,13 +2,13 @@
 
 use std::fmt::Write as _;
 
+use rotabase_database::internal::session::Severity;
 use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_sheets::layout::ZONE_PLACEHOLDER;
 use rotabase_sheets::{Answer, Format, Layout, Suggestion, Topic};
 
 use super::input::{InputFile, ReadArguments};
 use super::load::lacks_references;
-use crate::session::Severity;
 
 /// The options of `COPY schedule` that messages mention, with their flags.
 const FLAGS: [(&str, &str); 8] = [
@@ -80,9 +80,7 @@ pub(super) fn flag(answer: &Answer, file: &InputFile, files: &[InputFile]) -> St
         Answer::Zones(airports) => {
             let zones =
                 airports.iter().map(|code| (code.as_str().to_owned(), ZONE_PLACEHOLDER.to_owned()));
-            let mut example = Layout::default();
-            example.zones.extend(zones);
-            layout(&example)
+            layout(&Layout { zones: zones.collect(), ..Layout::default() })
         }
     }
 }

@@ -14,6 +14,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
+use rotabase_database::internal::database::Database;
+use rotabase_database::internal::env::SystemRandom;
+use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
+use rotabase_database::internal::session::catch_panic;
 use rotabase_queries::error::{SqlError, SqlState};
 
 use self::findings::Findings;
@@ -27,10 +31,6 @@ use super::signals::stop_signal_or_hangup;
 use super::start::database_config;
 use super::{logging, runtime};
 use crate::config::Config;
-use crate::database::Database;
-use crate::env::SystemRandom;
-use crate::roles::BOOTSTRAP_ROLE;
-use crate::session::catch_panic;
 
 /// The exit status if the schedule could not be checked.
 const FAILED: i32 = 2;
@@ -160,7 +160,7 @@ impl Check {
     ) -> Result<(), CliError> {
         let mut stop = std::pin::pin!(stop);
         let mut session = database.session(BOOTSTRAP_ROLE)?;
-        let cancel = crate::session::SessionApi::cancel_handle(&session);
+        let cancel = rotabase_database::internal::session::SessionApi::cancel_handle(&session);
         let checked = async {
             load::load_all(database, &mut session, &mut self.files, arguments).await?;
             let files = self.files.iter_mut();

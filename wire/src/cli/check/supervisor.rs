@@ -7,13 +7,13 @@ use std::io;
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
 
+use rotabase_database::internal::env::SystemRandom;
 use rustix::process::{Pid, Resource, Signal, getrlimit, kill_process};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{CheckArguments, FAILED};
 use crate::cli::error::CliError;
 use crate::cli::signals::stop_signal_or_hangup;
-use crate::env::SystemRandom;
 
 /// The variables that size the thread pools. The limits count each thread's whole stack, so one thread per core would
 /// exhaust them on a large host.

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use rotabase_database::internal::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
 use rotabase_queries::types::wording::{counted, grouped, listed};
 
 use super::findings::Findings;
 use super::house_rules::{BreachSeries, CheckedRule};
 use super::messages::{indented, notices, quoted, warnings};
 use super::{Check, CheckArguments};
-use crate::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
 
 /// The number of findings that fit on the first screen. Every kind gets a share.
 const FINDINGS_MAX: usize = 16;

@@ -6,6 +6,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rotabase_database::internal::backup::Client;
+use rotabase_database::internal::database::DatabaseConfig;
+use rotabase_database::internal::env::SystemRandom;
 use rotabase_queries::error::SqlError;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask};
 use tokio::signal::unix::Signal;
@@ -13,7 +16,6 @@ use tokio::time::{Instant, sleep};
 
 use super::child::{ChildServer, ClientAddresses, Transition, data_directory};
 use super::{DemoArguments, ROLES_AND_EXIT, open_with_schedule};
-use crate::backup::Client;
 use crate::cli::error::CliError;
 use crate::cli::serve::{free_port, reachable};
 use crate::cli::signals::{restart_requests, stop_signal_or_hangup};
@@ -21,8 +23,6 @@ use crate::cli::start::database_config;
 use crate::cli::workload::{VALIDATION_SCRIPT, script_argument, shell_word};
 use crate::cli::{announce, demo_schedule, directory, notify};
 use crate::config::Config;
-use crate::database::DatabaseConfig;
-use crate::env::SystemRandom;
 
 /// The address that selects a free port on loopback.
 const ANY_PORT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);

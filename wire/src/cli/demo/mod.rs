@@ -11,6 +11,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
+use rotabase_database::internal::database::{Database, DatabaseConfig};
+use rotabase_database::internal::env::SystemRandom;
+use rotabase_database::internal::session::Session;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::datetime::calendar;
 use rotabase_raft::cluster::control::MEMBERS_MAX;
@@ -24,10 +27,7 @@ use super::serve::{Serving, free_port, listen};
 use super::signals::stop_signal_or_hangup;
 use super::start::database_config;
 use super::{ServerArguments, announce, demo_schedule, directory, logging, runtime};
-use crate::database::{Database, DatabaseConfig};
 use crate::descriptors::DescriptorBudget;
-use crate::env::SystemRandom;
-use crate::session::Session;
 
 /// Suggested queries, printed below the console's address and the psql command.
 const SUGGESTIONS: &str = "\

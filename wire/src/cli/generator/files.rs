@@ -5,6 +5,7 @@ use std::fs::File;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
+use rotabase_database::ssim::{SsimAttributes, SsimExportError, SsimWriter, leg_id};
 use rotabase_engine::schedule::{
     BlockTime, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, Suffix, UtcTime,
 };
@@ -14,7 +15,6 @@ use super::schedule::{PlannedLeg, Schedule, date};
 use super::season::Season;
 use super::{rows, violations};
 use crate::cli::error::CliError;
-use crate::ssim::{SsimAttributes, SsimExportError, SsimWriter, leg_id};
 
 /// The stored form of the attributes of every leg: format version 1, no flags, and four booking classes at byte 76. The
 /// standard requires booking classes or an aircraft configuration.

@@ -3,10 +3,10 @@
 //! Every row has a key that follows from the season's parameters, and existing rows are skipped. A second load with the
 //! same parameters therefore completes an interrupted one, and otherwise changes nothing.
 
+use rotabase_database::internal::backup::Client;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 
 use super::scripts::{Extent, PLAN_PREFIX};
-use crate::backup::Client;
 use crate::cli::generator::season::Season;
 use crate::cli::generator::{rows, violations};
 

@@ -11,12 +11,13 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use rotabase_queries::error::SqlError;
 pub(super) use scripts::{VALIDATION_SCRIPT, script_argument, shell_word};
 
+use rotabase_database::internal::backup::Client;
+
 use super::build_info::RELEASE_HINT;
 use super::error::CliError;
 use super::generator::files;
 use super::generator::season::{LEGS_MAX, LEGS_MIN, Season};
 use super::{print, runtime};
-use crate::backup::Client;
 
 /// The default length of a rotation in days.
 const ROTATION_DAYS: u16 = 7;

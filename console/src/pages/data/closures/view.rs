@@ -1,6 +1,6 @@
 //! Reads the view `planning_closures`, and replaces it with one that has other rows.
 
-use rotabase_database::session::Session;
+use rotabase_database::internal::session::Session;
 use rotabase_engine::schedule::{AircraftType, AirportCode, Registration};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{SqlState, bail, error};

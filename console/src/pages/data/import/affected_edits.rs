@@ -1,7 +1,7 @@
 //! Lists the planners' edits and deletions whose flights an import changes without overruling them.
 
 use maud::{Markup, html};
-use rotabase_database::session::outcome::{EditOutcome, ImportOutcome};
+use rotabase_database::internal::session::outcome::{EditOutcome, ImportOutcome};
 
 use crate::format::counted;
 use crate::pages::common::listing;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::Side;
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::Side;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 

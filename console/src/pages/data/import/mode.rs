@@ -2,8 +2,8 @@
 //!
 //! No default may cancel a leg: a preview has no cancellation limit, and a sheet of one fleet looks like a next version.
 
-use rotabase_database::session::{Notice, Session, Severity, TypedNotice};
-use rotabase_database::unstable::NoticeCause;
+use rotabase_database::internal::NoticeCause;
+use rotabase_database::internal::session::{Notice, Session, Severity, TypedNotice};
 use rotabase_engine::schedule::Carrier;
 use rotabase_queries::error::error;
 use rotabase_sheets::tables::{ColumnId, TableId};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_database::session::Session;
-use rotabase_database::session::inspection::Side;
+use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::inspection::Side;
 
 use crate::error::SqlResult;
 use crate::sessions::{array, finds, inspected};

@@ -336,13 +336,15 @@ mod tests {
 
     #[test]
     fn import_notice_lists_the_counts() {
-        let mut counts = LegCounts::default();
-        counts.scheduled = 3;
-        counts.retimed = 18;
-        counts.same = 1183;
-        counts.appeared = 2;
-        counts.ended = 5;
-        counts.kept = 4;
+        let counts = LegCounts {
+            scheduled: 3,
+            retimed: 18,
+            same: 1183,
+            appeared: 2,
+            ended: 5,
+            kept: 4,
+            ..LegCounts::default()
+        };
         let outcome = ImportOutcome {
             legs: 1204,
             counts,

@@ -407,15 +407,21 @@ fn typed(
 mod tests {
     use std::fmt::Write as _;
 
-    use rotabase_queries::error::SqlState;
+    use rotabase_queries::error::{Result, SqlState};
 
     use crate::session::client::Session;
     use crate::state::node::Database;
 
     const COPY: &str = "COPY leg_rotations FROM STDIN (FORMAT csv)";
 
+    async fn copy_in(session: &mut Session, sql: &str, input: &[u8]) -> Result<String> {
+        session.begin_copy(sql).await?;
+        session.copy_piece(input).await?;
+        session.finish_copy().await
+    }
+
     async fn answer(session: &mut Session, sql: &str) -> String {
-        let reply = session.run_sql(sql, Vec::new()).await.unwrap().pop().unwrap();
+        let reply = session.run_text(sql, &[], usize::MAX).await.unwrap().pop().unwrap();
         let rows = reply.text_rows(session);
         rows.concat().into_iter().flatten().collect::<Vec<_>>().join(" ")
     }
@@ -445,18 +451,21 @@ mod tests {
         // The leg is open in the first round, and already in its rotation in the second.
         for _ in 0..2 {
             let contradicting = format!("{input}R3,LH,2,,FRA,2026-03-29\n");
-            let error = session.copy_in(COPY, contradicting.as_bytes()).await.unwrap_err();
+            let error = copy_in(&mut session, COPY, contradicting.as_bytes()).await.unwrap_err();
             assert_eq!(error.state, SqlState::CARDINALITY_VIOLATION, "{error:?}");
             assert!(error.message.ends_with("lines 2 and 301"), "{error:?}");
 
             let repeating = format!("{input}R2,LH,2,,FRA,2026-03-29\n");
-            assert_eq!(session.copy_in(COPY, repeating.as_bytes()).await.unwrap(), "COPY 301");
+            assert_eq!(
+                copy_in(&mut session, COPY, repeating.as_bytes()).await.unwrap(),
+                "COPY 301"
+            );
             assert_eq!(answer(&mut session, rotation).await, "R2");
         }
         let skipped = "rotation,carrier,flight_number,departure_airport,day_of_origin\n\
             N1,LH,2,FRA,2026-03-29\nN2,LH,2,FRA,2026-03-29\nN3,LH,999,FRA,2026-03-29\n";
         let copy = "COPY schedule FROM STDIN (ON_ERROR ignore)";
-        assert_eq!(session.copy_in(copy, skipped.as_bytes()).await.unwrap(), "COPY 1");
+        assert_eq!(copy_in(&mut session, copy, skipped.as_bytes()).await.unwrap(), "COPY 1");
         let created = "SELECT name FROM rotations WHERE name LIKE 'N%'";
         assert_eq!(answer(&mut session, created).await, "N1");
         drop(session);
@@ -475,7 +484,7 @@ mod tests {
             faulty.insert(line, "R1,LH,9999,,FRA,2026-03-29");
         }
         faulty.insert(200, "R1,LH,none,,FRA,2026-03-29");
-        let error = session.copy_in(COPY, faulty.join("\n").as_bytes()).await.unwrap_err();
+        let error = copy_in(&mut session, COPY, faulty.join("\n").as_bytes()).await.unwrap_err();
         let detail = error.detail.unwrap_or_default();
         let lines: Vec<usize> = detail
             .split("line ")
@@ -489,7 +498,7 @@ mod tests {
             "SELECT count(*), count(DISTINCT rotation_id) FROM legs WHERE rotation_id IS NOT NULL";
         assert_eq!(answer(&mut session, moved).await, "0 0");
 
-        assert_eq!(session.copy_in(COPY, input.as_bytes()).await.unwrap(), "COPY 300");
+        assert_eq!(copy_in(&mut session, COPY, input.as_bytes()).await.unwrap(), "COPY 300");
         assert_eq!(answer(&mut session, moved).await, "300 7");
         let numbers = "SELECT count(*) FROM legs l JOIN rotations r ON r.id = l.rotation_id
             WHERE r.name = 'R' || l.flight_number % 7";
@@ -505,7 +514,7 @@ mod tests {
         }
         binary.extend(b"\xff\xff");
         let copy = "COPY leg_rotations FROM STDIN (FORMAT binary)";
-        assert_eq!(session.copy_in(copy, &binary).await.unwrap(), "COPY 1");
+        assert_eq!(copy_in(&mut session, copy, &binary).await.unwrap(), "COPY 1");
         assert_eq!(answer(&mut session, numbers).await, "299");
         drop(session);
         database.close().await;

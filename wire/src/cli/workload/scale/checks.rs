@@ -1,9 +1,9 @@
 //! The checks around a measurement: that each replica has the primary's violations, and that writes are harmless.
 
-use rotabase_database::unstable::ClientStatement;
+use rotabase_database::internal::ClientStatement;
+use rotabase_database::internal::backup::Client;
 use rotabase_queries::error::{Result, error};
 
-use crate::backup::Client;
 use crate::cli::generator::season::REGISTRATION_PREFIX;
 use crate::cli::workload::connect;
 use crate::cli::workload::load::count_other_legs;

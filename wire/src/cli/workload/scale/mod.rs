@@ -16,7 +16,7 @@ mod writer;
 use std::time::Duration;
 
 use clap::{Args, value_parser};
-use rotabase_database::unstable::conninfo_at;
+use rotabase_database::internal::conninfo_at;
 use tokio::time::timeout;
 
 use self::checks::Expected;

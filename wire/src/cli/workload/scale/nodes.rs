@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use rotabase_database::unstable::ClientStatement;
+use rotabase_database::internal::ClientStatement;
+use rotabase_database::internal::backup::Client;
 use rotabase_queries::error::{Result, error};
 
 use super::checks::season_legs;
 use super::planner::Planner;
 use super::report::WriteResult;
 use super::run::{Run, number};
-use crate::backup::Client;
 use crate::cli::workload::connect;
 
 /// Identifies a cluster by its members, and any other server by its start.

@@ -1,16 +1,16 @@
 //! A connection that repeats the scenario of `plan.sql`: a rotation, its legs one by one, an airplane and its assignment.
 
-use rotabase_database::unstable::ClientStatement;
+use rotabase_database::internal::ClientStatement;
+use rotabase_database::internal::backup::Client;
+use rotabase_database::internal::env::SystemRandom;
 use rotabase_engine::env::Random as _;
 use rotabase_queries::error::Result;
 
 use super::run::Requester;
-use crate::backup::Client;
 use crate::cli::generator::schedule::{date, timestamp};
 use crate::cli::generator::season::Season;
 use crate::cli::workload::connect;
 use crate::cli::workload::scripts::PLAN_PREFIX;
-use crate::env::SystemRandom;
 
 /// Each day, one flight visits these airports and returns to the first.
 const AIRPORTS: [&str; 6] = ["FRA", "MUC", "VIE", "PRG", "BER", "HAM"];

@@ -4,7 +4,8 @@ use std::ops::Range;
 use std::time::{Duration, UNIX_EPOCH};
 
 use futures::future::join_all;
-use rotabase_database::unstable::ClientStatement;
+use rotabase_database::internal::ClientStatement;
+use rotabase_database::internal::backup::Client;
 use rotabase_queries::error::Result;
 use tokio::time::Instant;
 
@@ -12,7 +13,6 @@ use super::checks::VIEWS;
 use super::report::RunResult;
 use super::run::{Requester, Run, number};
 use super::writer::Writer;
-use crate::backup::Client;
 use crate::cli::workload::connect;
 
 /// The settings of all runs.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
+use rotabase_database::internal::backup::Client;
 use rotabase_queries::error::{Result, SqlError};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
@@ -16,7 +17,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::latencies::Latencies;
-use crate::backup::Client;
 
 /// The warm-up before a run, as a share of its duration.
 const WARM_UP_SHARE: f64 = 0.2;

@@ -3,13 +3,13 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use rotabase_database::unstable::ClientStatement;
+use rotabase_database::internal::ClientStatement;
+use rotabase_database::internal::backup::Client;
 use rotabase_queries::error::Result;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, interval};
 
 use super::checks::season_legs;
-use crate::backup::Client;
 
 const UPDATE: &str =
     "UPDATE legs SET arrival_time = arrival_time + $2::text::interval WHERE id = $1::text::uuid";

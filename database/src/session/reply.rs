@@ -1,8 +1,7 @@
-//! Convenience methods for programs that embed the library: they run SQL text and collect its results in memory.
+//! Collects the result of a statement in memory.
 
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::UNPOOLED_BYTES;
 use rotabase_queries::memory_pool::PoolShare;
@@ -12,7 +11,7 @@ use rotabase_queries::types::{Datum, text};
 use rotabase_raft::offload;
 
 use super::client::Session;
-use crate::state::session::api::{CopyStep, ExecuteOptions, Execution, RowsTag, SessionApi};
+use crate::state::session::api::{CopyStep, Execution, RowsTag, SessionApi};
 
 /// The memory that a server needs for each byte of a result, which it converts to text and then to a response.
 const MEMORY_PER_RESULT_BYTE: usize = 4;
@@ -31,25 +30,6 @@ pub struct Reply {
 }
 
 impl Session {
-    /// Runs the statements in `sql` in order and collects their results. Each parameter must have the type that the
-    /// statement infers for it. With parameters, `sql` must be a single statement.
-    pub async fn run_sql(&mut self, sql: &str, parameters: Vec<Datum>) -> Result<Vec<Reply>> {
-        self.running_sql(sql, parameters).await
-    }
-
-    /// Boxes the future, because the calling crate would otherwise compile the whole session again.
-    #[inline(never)]
-    fn running_sql<'s>(
-        &'s mut self,
-        sql: &'s str,
-        parameters: Vec<Datum>,
-    ) -> BoxFuture<'s, Result<Vec<Reply>>> {
-        Box::pin(async move {
-            let replies = self.run_statements(sql, parameters).await;
-            self.end_request(replies).await
-        })
-    }
-
     /// Ends the implicit transaction. An error rolls it back, and fails an explicit transaction.
     pub(crate) async fn end_request<T>(&mut self, result: Result<T>) -> Result<T> {
         if result.is_err() {
@@ -57,29 +37,6 @@ impl Session {
         }
         let synced = self.sync().await;
         result.and_then(|value| synced.map(|()| value))
-    }
-
-    async fn run_statements(&mut self, sql: &str, parameters: Vec<Datum>) -> Result<Vec<Reply>> {
-        let statements = if parameters.is_empty() {
-            self.parse(sql).await?
-        } else {
-            vec![self.prepare(sql, &[]).await?]
-        };
-        let mut replies = Vec::with_capacity(statements.len());
-        for statement in statements {
-            let options = ExecuteOptions { row_limit: 0, ends_transaction: true };
-            let execution = self.execute(&statement, parameters.clone(), options).await?;
-            replies.push(self.reply(execution, usize::MAX, None).await?);
-            self.sync().await?;
-        }
-        Ok(replies)
-    }
-
-    /// Runs one `COPY … FROM STDIN` with `input` and returns the command tag.
-    pub async fn copy_in(&mut self, sql: &str, input: &[u8]) -> Result<String> {
-        self.begin_copy(sql).await?;
-        self.copy_piece(input).await?;
-        self.finish_copy().await
     }
 
     /// Collects the result of an execution, up to `rows_max` rows. Fails with 53200 if `memory` cannot cover them.

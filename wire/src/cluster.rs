@@ -1,3 +1,0 @@
-//! Re-exports the library's cluster API.
-
-pub use rotabase_database::cluster::*;
