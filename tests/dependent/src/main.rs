@@ -5,6 +5,8 @@
 use std::fs::File;
 
 use rotabase_database::types::JsonValue;
+#[expect(unused_imports, reason = "these re-exports only have to resolve")]
+use rotabase_database::types::{FromSql, FromSqlOwned, IsNull, Json, ToSql, Type, Uuid as _};
 use rotabase_database::{Connection, Database, Result, SqlState, Uuid};
 
 #[cfg(feature = "dates")]
