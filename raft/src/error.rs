@@ -82,9 +82,6 @@ pub enum KeyError {
         /// The timestamp of the earlier transaction.
         timestamp: Timestamp,
     },
-    /// Some member of the cluster cannot read idempotency keys.
-    #[error("idempotency keys require a newer version on all nodes of the cluster")]
-    Unsupported,
     /// A write node got no response from any full node.
     #[error("write node cannot reach a full node to look up the idempotency key")]
     NoFullNode,

@@ -38,8 +38,7 @@
 //!
 //! # Stability
 //!
-//! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
-//! such as `Request`, `Outcome` and `Subscription`. That crate's documentation states the promise for them.
+//! This crate is internal, and can change in any release.
 
 mod announcements;
 mod cancellation;
@@ -77,7 +76,6 @@ pub use error::{KeyError, NodeError, WriteError};
 pub use feed::row_subscription::RowSubscription;
 pub use feed::subscription::Subscription;
 pub use metrics::{COMMIT_BOUNDS_MICROSECONDS, NodeMetrics};
-pub use net::feature::Feature;
 pub use node::computed::{AttemptError, Computed};
 pub use node::read_replica::is_read_replica;
 pub use node::rebootstrap::{origins, rebootstrap};

@@ -14,8 +14,6 @@ use rotabase_engine::domain::{DecodeError, Domain};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::varint::{Reader, write_bytes};
 
-use crate::Feature;
-use crate::node::Node;
 use crate::remote::codec::Codec;
 use crate::request::Request;
 
@@ -54,11 +52,6 @@ impl<D: Domain> ReadValues<D> {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_none()
-    }
-
-    /// Drops the values if some member could not decode them.
-    pub(crate) fn if_supported_by(self, node: &Node<D>) -> Self {
-        Self(self.0.filter(|_| node.supports(Feature::ReadValues)))
     }
 
     /// Returns only the values for the aggregates of `requests`.

@@ -47,10 +47,10 @@ impl AuthenticatedRequest {
         self.submission.as_ref().map(|it| it.key.as_str())
     }
 
-    /// Adds the request's key to the settings of a write. Omits it while an old node of the cluster rejects keys.
+    /// Adds the request's key to the settings of a write.
     pub(crate) fn keyed(&self, mut settings: Settings) -> Settings {
-        let key = self.key().filter(|_| self.console.database.node().supports_idempotency_keys());
-        settings.extend(key.map(|key| ("rotabase.idempotency_key".to_owned(), key.to_owned())));
+        settings
+            .extend(self.key().map(|key| ("rotabase.idempotency_key".to_owned(), key.to_owned())));
         settings
     }
 

@@ -36,8 +36,7 @@ impl Session {
         self.context.settings.enter_transaction();
         self.portals.begin_transaction();
         let memory = &self.context.resources.memory_pool;
-        let mut txn = OpenTransaction::new(self.context.now(), modes, implicit, memory);
-        txn.cluster_supports_planning = self.context.cluster_supports_planning();
+        let txn = OpenTransaction::new(self.context.now(), modes, implicit, memory);
         self.context.transaction.begin(txn);
     }
 

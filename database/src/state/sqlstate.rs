@@ -102,11 +102,6 @@ fn key_error(error: KeyError) -> SqlError {
                 );
             with_names(error, "changes", IDEMPOTENCY_CONSTRAINT)
         }
-        KeyError::Unsupported => {
-            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, error.to_string())
-                .with_detail("Nothing was stored.")
-                .with_hint("Finish the rolling upgrade, and retry when all nodes are connected.")
-        }
         KeyError::NoFullNode => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
             .with_detail("Nothing was stored.")
             .with_hint(

@@ -14,7 +14,6 @@ use rotabase_queries::exec::explain::Measured;
 use rotabase_queries::exec::{ExecContext, RequestedSetting, Resources, Settings};
 use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::undo::{self, Limits};
-use rotabase_raft::Feature;
 use uuid::Uuid;
 
 use super::current::Transaction;
@@ -144,7 +143,7 @@ impl StatementContext {
             application: application.unwrap_or_else(|| settings.application_name.clone()),
             correlation: correlation.or_else(|| self.settings.correlation().map(str::to_owned)),
             transaction: self.transaction.name(),
-            note: if self.cluster_supports_planning() { self.note() } else { None },
+            note: self.note(),
             undoes: Box::default(),
             idempotency_key: self.settings.idempotency_key(),
         }
@@ -154,28 +153,6 @@ impl StatementContext {
     pub(crate) fn note(&self) -> Option<String> {
         let requested = self.settings.shared().requested.value("rotabase.note");
         requested.filter(|it| !it.is_empty()).or_else(|| self.settings.note().map(str::to_owned))
-    }
-
-    /// Returns whether every node of the cluster can read the data of the planning features: notes, undo records, time
-    /// zones and airplanes with several rotations.
-    pub(crate) fn cluster_supports_planning(&self) -> bool {
-        self.database.node().supports(Feature::Planning)
-    }
-
-    /// Fails with 55000 during a rolling upgrade while some node cannot read the data of the planning feature named by
-    /// `what`.
-    pub(crate) fn require_planning(&self, what: &str) -> Result<()> {
-        self.require(Feature::Planning, what)
-    }
-
-    /// Fails with 55000 during a rolling upgrade while some node lacks `feature`, which `what` needs.
-    pub(crate) fn require(&self, feature: Feature, what: &str) -> Result<()> {
-        if self.database.node().supports(feature) {
-            return Ok(());
-        }
-        let message = format!("{what} requires a newer version on all nodes of the cluster");
-        Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-            .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."))
     }
 
     /// Switches privilege checks to the role and the scenario that the settings currently select, and notices to their
@@ -280,10 +257,9 @@ impl StatementContext {
         }
     }
 
-    /// Returns the identity for a new role or view, or `None` while an older node of the cluster would discard it.
-    pub(crate) fn new_identity(&self) -> Option<u64> {
-        let is_stored = self.database.node().supports(Feature::AccessLists);
-        is_stored.then(|| self.database.shared().config.random.next_u64())
+    /// Returns the identity for a new role or view.
+    pub(crate) fn new_identity(&self) -> u64 {
+        self.database.shared().config.random.next_u64()
     }
 
     /// Makes a transaction that has changed roles, grants or views see the changes of other sessions too.

@@ -7,7 +7,7 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_raft::{Feature, Request, WriteError};
+use rotabase_raft::{Request, WriteError};
 use tokio::sync::watch;
 use uuid::Uuid;
 
@@ -45,17 +45,15 @@ pub(crate) async fn resolve_pending(database: &Database, at_once: bool) -> Resul
 }
 
 /// Returns the request that the commit of a transaction with a pending change must include. It fails once the change
-/// counts as abandoned. Returns `None` while a member cannot read the request.
-pub(crate) fn commit_check(database: &Database, transaction: Uuid) -> Option<Request<Schedule>> {
-    let check = Request::check(AggregateId::IdempotencyKey(transaction), Version(0));
-    database.node().supports(Feature::RecordedKeys).then_some(check)
+/// counts as abandoned.
+pub(crate) fn commit_check(transaction: Uuid) -> Request<Schedule> {
+    Request::check(AggregateId::IdempotencyKey(transaction), Version(0))
 }
 
 /// Makes the transaction's [`commit_check`] fail, because its session may only be paused or waiting for a lock.
 async fn prevent_commit(database: &Database, pending: &Pending) -> Result<()> {
-    let transaction = Uuid::parse_str(&pending.transaction).ok();
-    let Some(check) = transaction.and_then(|it| commit_check(database, it)) else { return Ok(()) };
-    let requests = vec![Request { command: Some(Command::RecordKey), ..check }];
+    let Ok(transaction) = Uuid::parse_str(&pending.transaction) else { return Ok(()) };
+    let requests = vec![Request { command: Some(Command::RecordKey), ..commit_check(transaction) }];
     match database.node().execute(requests, Metadata::default(), COMMAND_DEADLINE).await {
         // After a mismatch, another node has stored the event.
         Ok(_) | Err(WriteError::VersionMismatch { .. }) => Ok(()),

@@ -7,7 +7,7 @@ use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::Part;
-use rotabase_raft::{Feature, HeldRows, IfBusy, LockError, Row, RowLock, WritesInFlight};
+use rotabase_raft::{HeldRows, IfBusy, LockError, Row, RowLock, WritesInFlight};
 
 use super::commit::conflict_error;
 use super::concurrency::is_locking;
@@ -80,7 +80,7 @@ pub(crate) async fn lock_if_possible(
     statement: &running::StatementGuard,
 ) -> Result<()> {
     let node = context.database.node().clone();
-    if !node.supports(Feature::LockQueue) || context.transaction.settled_rows.contains(&row) {
+    if context.transaction.settled_rows.contains(&row) {
         return Ok(());
     }
 

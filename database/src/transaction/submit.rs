@@ -8,10 +8,9 @@
 
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::schedule::{AggregateId, Command, Schedule};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::tables::Target;
-use rotabase_raft::{Decided, Feature, Outcome, Request, WaitLimits, WriteError, offload};
+use rotabase_raft::{Decided, Outcome, Request, WaitLimits, WriteError, offload};
 
 use super::locked_writes::note_written;
 use super::open_write::{self, Attempt, AttemptResult};
@@ -242,17 +241,12 @@ impl Pipeline {
 fn admit(context: &mut StatementContext, requests: &[Request<Schedule>]) -> Result<bool> {
     let commands = || requests.iter().filter_map(|request| request.command.as_ref());
     commands().try_for_each(check_rotation_name)?;
-    if let Some(key) = commands().find_map(Command::child_key) {
-        context
-            .require(Feature::Routing, &format!("writing to {}", Target::of_child(key).table()))?;
-    }
     if !commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
         return Ok(time_zones::are_changed_by(requests));
     }
     if context.database.is_write_node() {
         return Err(refusal("Only full nodes can distribute an airport's time zone."));
     }
-    context.require_planning("setting an airport's time zone")?;
     warn_if_ambiguous(commands(), &mut context.notices);
     Ok(true)
 }
@@ -303,10 +297,6 @@ pub(super) fn note_stored(context: &mut StatementContext, outcome: &Outcome) {
     context.visibility.note_written(&outcome.positions);
     context.transaction.has_stored = true;
     context.key.is_spent |= outcome.stored_key;
-    if !context.cluster_supports_planning() && context.note().is_some() {
-        let message = "the note was not stored, because it requires a newer version on all nodes of the cluster";
-        context.notices.warn(SqlState::WARNING, message);
-    }
     // An empty `emitted` does not mean that nothing was stored: the outcome of a `Write` has no event counts, and
     // only the log shows whether it stored a change.
     let emitted = &outcome.emitted;

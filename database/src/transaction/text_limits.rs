@@ -4,8 +4,7 @@ use rotabase_engine::entry::{EntryBuilder, EntryError, METADATA_BYTES_MAX, Metad
 use rotabase_engine::schedule::Command;
 use rotabase_queries::error::{Result, error};
 
-/// The maximum length of a rotation's name, in bytes. Its index key then has 65,535 bytes, and nodes of earlier releases
-/// cannot apply a longer one.
+/// The maximum length of a rotation's name, in bytes. Its index key then has 65,535 bytes.
 const ROTATION_NAME_BYTES_MAX: usize = 65_516;
 
 /// The number of characters that an error shows of a name.

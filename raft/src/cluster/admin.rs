@@ -17,7 +17,6 @@ use super::control::{Command, Member, Refusal};
 use super::fitness::HealthReport;
 use super::voter_placement::{Placement, Voters};
 use super::{DEADLINE, Inner, KnownMembers, LoggedRows};
-use crate::net::feature::Feature;
 use crate::net::{AdminHandler, Exclusion, Security, ask_as_guest};
 use crate::node_type::NodeType;
 use crate::remote::codec::{Codec, pack, unpack};
@@ -27,28 +26,11 @@ use crate::shard::ShardStatus;
 /// The network time allowed for a response, in addition to the request's execution timeout.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// How long the admission of a write node waits for all members to report support for it. A member that has just
-/// joined reports its version once it is connected.
-const VERSION_TIMEOUT: Duration = Duration::from_secs(4);
-
-/// The interval at which that admission checks the members' versions.
-const VERSION_RETRY: Duration = Duration::from_millis(50);
-
-/// The end of the error with which releases without node types reject an unknown request.
-const UNKNOWN_REQUEST: &str = "is nothing that can be asked";
-
 /// An admin request to a cluster member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AdminRequest {
-    /// Admit a full node whose release does not support write nodes.
+    /// Admit a node of the given type.
     Join {
-        /// The new node's advertised address.
-        address: String,
-        /// A random token that identifies the node until it has an id.
-        token: u64,
-    },
-    /// Admit a node of the given type. Older nodes reject this request.
-    JoinAs {
         /// The new node's advertised address.
         address: String,
         /// A random token that identifies the node until it has an id.
@@ -77,9 +59,9 @@ pub enum AdminRequest {
         /// The new voter.
         to: NodeId,
     },
-    /// Return the node's clock reading and whether its disk is full. Older nodes reject this request.
+    /// Return the node's clock reading and whether its disk is full.
     Condition,
-    /// Write and sync a record in each store, for a member whose own disk hangs. Older nodes reject this request.
+    /// Write and sync a record in each store, for a member whose own disk hangs.
     TestSync,
     /// Return entries of a shard's log, for a member that is repairing its own.
     Rows {
@@ -88,9 +70,9 @@ pub enum AdminRequest {
         /// The index of the first entry.
         from: LogIndex,
     },
-    /// Return the node's monitoring report. Older nodes reject this request.
+    /// Return the node's monitoring report.
     Report,
-    /// Take the sender's knowledge of the members, and return this node's. Older nodes reject this request.
+    /// Take the sender's knowledge of the members, and return this node's.
     ExchangeMembers(KnownMembers),
 }
 
@@ -101,6 +83,8 @@ pub enum AdminResponse {
     Done,
     /// The node was admitted.
     Admitted(Admission),
+    /// The member admits no node yet, because it is still starting.
+    Starting,
     /// The cluster status.
     Status(ClusterStatus),
     /// The node's clock reading and disk state.
@@ -124,7 +108,7 @@ pub struct Admission {
     pub node_id: NodeId,
     /// The ids and addresses of all members, including the new one.
     pub members: Vec<(NodeId, String)>,
-    /// The cluster's protocol level, or 0 if it is below [`Feature::StoredLevel`].
+    /// The cluster's protocol level.
     pub level: u16,
 }
 
@@ -229,49 +213,26 @@ pub async fn ask_within(
     unpack(&response).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 
-/// Asks the member at `seed` to admit this node to its cluster as a full node.
+/// Asks the member at `seed` to admit this node to its cluster with the given type. A rejection is
+/// [`io::ErrorKind::Other`], and all other errors can be retried.
 pub async fn join(
-    seed: &str,
-    security: &dyn Security,
-    address: String,
-    token: u64,
-) -> io::Result<Admission> {
-    join_as(seed, security, address, token, NodeType::Full).await
-}
-
-/// Asks the member at `seed` to admit this node to its cluster with the given type.
-pub async fn join_as(
     seed: &str,
     security: &dyn Security,
     address: String,
     token: u64,
     node_type: NodeType,
 ) -> io::Result<Admission> {
-    let request = AdminRequest::JoinAs { address: address.clone(), token, node_type };
-    let mut response = ask(seed, security, &request).await?;
-    if response.as_ref().is_err_and(|error| error.contains(UNKNOWN_REQUEST)) {
-        response = match node_type {
-            NodeType::Full => ask(seed, security, &AdminRequest::Join { address, token }).await?,
-            NodeType::Write => Err(older_member()),
-        };
-    }
-    match response {
+    match ask(seed, security, &AdminRequest::Join { address, token, node_type }).await? {
         Ok(AdminResponse::Admitted(admission)) => Ok(admission),
+        Ok(AdminResponse::Starting) => {
+            Err(io::Error::new(io::ErrorKind::ResourceBusy, "the node is starting"))
+        }
         Ok(_) => Err(io::Error::other("unexpected response from the other node")),
         Err(refusal) => Err(io::Error::other(refusal)),
     }
 }
 
-/// Returns the reason for rejecting a write node while a member does not support it.
-fn older_member() -> String {
-    let version = Feature::WriteNodes.version();
-    format!(
-        "write nodes require version {version} of the peer protocol, but a member speaks an older protocol or has never connected: upgrade and start all nodes first"
-    )
-}
-
-/// Returns a node's clock reading in microseconds since 2000, or `None` if the node rejects the request, as older
-/// releases do.
+/// Returns a node's clock reading in microseconds since 2000, or `None` if the node is out of service.
 pub async fn ask_time(address: &str, security: &dyn Security) -> io::Result<Option<i64>> {
     Ok(match ask(address, security, &AdminRequest::Condition).await? {
         Ok(AdminResponse::Condition(condition)) => Some(condition.now_microseconds),
@@ -315,10 +276,7 @@ impl Inner {
         }
 
         match request {
-            AdminRequest::Join { address, token } => {
-                self.admit(Member { address, token }, NodeType::Full, version).await
-            }
-            AdminRequest::JoinAs { address, token, node_type } => {
+            AdminRequest::Join { address, token, node_type } => {
                 self.admit(Member { address, token }, node_type, version).await
             }
             AdminRequest::Status => Ok(AdminResponse::Status(self.status())),
@@ -367,20 +325,6 @@ impl Inner {
         self.execute(command).await.map(|()| AdminResponse::Done).map_err(|error| error.to_string())
     }
 
-    /// Waits until all members are known to support write nodes. They do if the cluster already has one.
-    async fn require_write_node_support(&self) -> Result<(), String> {
-        let until = tokio::time::Instant::now() + VERSION_TIMEOUT;
-        while !self.control.supports(Feature::WriteNodes)
-            && self.view.state().write_nodes.is_empty()
-        {
-            if tokio::time::Instant::now() >= until {
-                return Err(older_member());
-            }
-            tokio::time::sleep(VERSION_RETRY).await;
-        }
-        Ok(())
-    }
-
     fn check_member(&self, node_id: NodeId) -> Result<(), String> {
         let is_member = self.view.state().members.contains_key(&node_id);
         if is_member { Ok(()) } else { Err(Refusal::NoMember(node_id).to_string()) }
@@ -388,10 +332,7 @@ impl Inner {
 
     /// Returns the cluster's protocol level, or fails if it is above a new node's `version`.
     fn check_version(&self, version: u16) -> Result<u16, String> {
-        let state = self.view.state();
-        let has_write_nodes = !state.write_nodes.is_empty();
-        let needed = if has_write_nodes { Feature::WriteNodes.version() } else { 0 };
-        let level = self.control.protocol_level().max(state.level).max(needed);
+        let level = self.control.protocol_level().max(self.view.state().level);
         if version < level {
             return Err(format!(
                 "the cluster uses version {level} of the peer protocol, but the release of the new node supports only version {version}: upgrade it first"
@@ -407,13 +348,15 @@ impl Inner {
         node_type: NodeType,
         version: u16,
     ) -> Result<AdminResponse, String> {
+        // The founder logs its roles before it manages its data node. A node that joined earlier would use the default roles.
+        if self.data.lock().is_none() && self.view.state().catalog_revision == 0 {
+            return Ok(AdminResponse::Starting);
+        }
+
         let token = member.token;
         let command = match node_type {
             NodeType::Full => Command::Admit(member),
-            NodeType::Write => {
-                self.require_write_node_support().await?;
-                Command::AdmitWriteNode(member)
-            }
+            NodeType::Write => Command::AdmitWriteNode(member),
         };
         let level = self.execute_checked(command, || self.check_version(version)).await?;
         let find = || {
@@ -456,12 +399,7 @@ impl Inner {
 impl Codec for AdminRequest {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Join { address, token } => {
-                out.push(1);
-                address.put(out);
-                token.put(out);
-            }
-            Self::JoinAs { address, token, node_type } => {
+            Self::Join { address, token, node_type } => {
                 out.push(19);
                 address.put(out);
                 token.put(out);
@@ -509,7 +447,6 @@ impl Codec for AdminRequest {
 
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(match from.byte()? {
-            1 => Self::Join { address: Codec::get(from)?, token: Codec::get(from)? },
             2 => Self::Status,
             3 => Self::Remove(Codec::get(from)?),
             4 => Self::Transfer(Codec::get(from)?, Codec::get(from)?),
@@ -523,7 +460,7 @@ impl Codec for AdminRequest {
             },
             9 => Self::Condition,
             10 => Self::Rows { shard: Codec::get(from)?, from: LogIndex::get(from)? },
-            19 => Self::JoinAs {
+            19 => Self::Join {
                 address: Codec::get(from)?,
                 token: Codec::get(from)?,
                 node_type: Codec::get(from)?,
@@ -540,6 +477,7 @@ impl Codec for AdminResponse {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Done => out.push(1),
+            Self::Starting => out.push(8),
             Self::Admitted(admission) => {
                 out.push(2);
                 admission.put(out);
@@ -570,6 +508,7 @@ impl Codec for AdminResponse {
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(match from.byte()? {
             1 => Self::Done,
+            8 => Self::Starting,
             2 => Self::Admitted(Codec::get(from)?),
             3 => Self::Status(Codec::get(from)?),
             4 => Self::Condition(Codec::get(from)?),
@@ -598,10 +537,7 @@ impl Codec for Admission {
         self.shards.put(out);
         self.node_id.put(out);
         self.members.put(out);
-        // A lower level admits releases that do not expect this field.
-        if self.level >= Feature::StoredLevel.version() {
-            self.level.put(out);
-        }
+        self.level.put(out);
     }
 
     fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -610,7 +546,7 @@ impl Codec for Admission {
             shards: Codec::get(from)?,
             node_id: Codec::get(from)?,
             members: Codec::get(from)?,
-            level: if from.remaining() > 0 { Codec::get(from)? } else { 0 },
+            level: Codec::get(from)?,
         })
     }
 }

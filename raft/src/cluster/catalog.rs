@@ -23,9 +23,9 @@ const PART_BYTES_MAX: Threshold = Threshold::new(256 << 10, 16);
 /// One atomic change of the catalog.
 #[derive(Clone, Debug)]
 pub enum CatalogRecord {
-    /// The whole catalog, which must fit in one event.
+    /// The whole catalog. Only the logs of peer protocols up to 7 have such records.
     Replacement(Bytes),
-    /// The changed objects, of any size. All members must support [`crate::Feature::CatalogAmendments`].
+    /// The changed objects, of any size.
     Amendment(Bytes),
 }
 
@@ -101,29 +101,18 @@ pub fn replay_catalog<E: From<StoreError>>(
 pub struct CatalogReservation(Write<Control>);
 
 impl CatalogReservation {
-    /// Stores `record`, provided that the log has exactly `revision` records. The record may reach this node later.
+    /// Stores an amendment, provided that the log has exactly `revision` records. The record may reach this node later.
     pub async fn store(
         mut self,
         revision: u64,
-        record: CatalogRecord,
+        mut amendment: Bytes,
     ) -> Result<Positions, WriteError<Control>> {
-        match record {
-            CatalogRecord::Replacement(catalog) => {
-                self.decide(Command::ReplaceCatalog(revision, catalog)).await?;
-            }
-            CatalogRecord::Amendment(mut rest) => {
-                while !rest.is_empty() {
-                    let part = rest.split_to(rest.len().min(PART_BYTES_MAX.get()));
-                    let is_last = rest.is_empty();
-                    self.decide(Command::AmendCatalog { revision, part, is_last }).await?;
-                }
-            }
+        while !amendment.is_empty() {
+            let part = amendment.split_to(amendment.len().min(PART_BYTES_MAX.get()));
+            let command = Command::AmendCatalog { revision, part, is_last: amendment.is_empty() };
+            self.0.decide(vec![Request::new(ClusterId, command)], DEADLINE).await?;
         }
         Ok(self.0.commit(DEADLINE).await?.positions)
-    }
-
-    async fn decide(&mut self, command: Command) -> Result<(), WriteError<Control>> {
-        self.0.decide(vec![Request::new(ClusterId, command)], DEADLINE).await.map(drop)
     }
 }
 

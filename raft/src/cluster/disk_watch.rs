@@ -5,8 +5,7 @@
 //! other members treat it as failed.
 //!
 //! That helps only if another disk works. If shared storage stalls all of them, the members keep their links and leaders,
-//! and can still serve reads. A member thus first needs a peer that completes a test sync. A peer of an older release
-//! rejects the request, which counts like a stalled disk.
+//! and can still serve reads. A member thus first needs a peer that completes a test sync.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};

@@ -98,7 +98,7 @@ impl Inner {
     }
 
     /// Polls one peer for its clock reading and disk state. Returns `None` if the peer does not respond. The inner value
-    /// is `None` if it rejects the request, as older releases do.
+    /// is `None` if it is out of service, and rejects the request.
     async fn ask(&self, node_id: NodeId) -> Option<(NodeId, Option<(Anchor, bool)>)> {
         let before = tokio::time::Instant::now();
         let asked = self.network.ask(self.address_of(node_id)?, pack(&AdminRequest::Condition));

@@ -61,7 +61,7 @@ use tokio::task::JoinHandle;
 use self::address_book::{AddressBook, MemberList};
 pub use self::admin::{
     AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, ask_within,
-    join, join_as,
+    join,
 };
 pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation, replay_catalog};
 use self::control::{ClusterId, ClusterState, Command, Control, Member};
@@ -76,7 +76,6 @@ pub use self::network::ClusterNetwork;
 use self::view::View;
 use self::voter_placement::{Placement, Voters};
 use crate::error::{NodeError, WriteError};
-use crate::net::feature::Feature;
 use crate::net::{AddressConflict, AdminHandler, Members, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
@@ -249,7 +248,8 @@ impl Cluster {
         &self.inner.fitness
     }
 
-    /// Starts managing the membership and leadership of the data node's shards.
+    /// Starts managing the membership and leadership of the data node's shards. A founder without a catalog admits no
+    /// node before this call.
     pub fn reconcile<D: Domain>(&self, node: &Node<D>) {
         *self.inner.data.lock() = Some(Arc::new(node.clone()));
         if self.address_conflict().is_some() {
@@ -299,11 +299,6 @@ impl Cluster {
     /// out, the call still succeeds, and [`Cluster::state`] shows the change later.
     pub async fn execute(&self, command: Command) -> Result<(), WriteError<Control>> {
         self.inner.execute(command).await
-    }
-
-    /// Returns whether a peer is known to lack a feature. It is `false` for a peer that never connected.
-    pub fn peer_lacks(&self, node_id: NodeId, feature: crate::Feature) -> bool {
-        self.inner.network.version_of(node_id).is_some_and(|version| version < feature.version())
     }
 
     /// Returns the members and the status of every shard.
@@ -428,7 +423,7 @@ impl Inner {
     }
 
     /// Makes the protocol version that all members support permanent, if it exceeds `raised`. The leader of the system
-    /// shard stores it in the cluster state. While some member cannot read that, only this node remembers it.
+    /// shard stores it in the cluster state.
     async fn raise_level(&self, raised: &mut u16) {
         let Some(system) = self.control.status().pop() else { return };
         let level = self.control.protocol_level();
@@ -447,7 +442,6 @@ impl Inner {
 
         let state = self.view.state();
         if *raised > state.level
-            && *raised >= Feature::StoredLevel.version()
             && system.leading
             && let Err(error) = self.execute(Command::RaiseLevel(*raised, state.last)).await
         {

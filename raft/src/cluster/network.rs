@@ -30,11 +30,6 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// Records that the cluster has reached a protocol level. A network whose nodes all run one build ignores it.
     fn raise_level(&self, _level: u16) {}
 
-    /// Returns the protocol version of a peer, if it is known.
-    fn version_of(&self, _node_id: NodeId) -> Option<u16> {
-        None
-    }
-
     /// Returns a watch that becomes `true` when a peer reports that this node was removed.
     fn removal_notice(&self) -> watch::Receiver<bool>;
 
@@ -99,10 +94,6 @@ impl ClusterNetwork for Network {
 
     fn raise_level(&self, level: u16) {
         Self::raise_level(self, level);
-    }
-
-    fn version_of(&self, node_id: NodeId) -> Option<u16> {
-        Self::version_of(self, node_id)
     }
 
     fn removal_notice(&self) -> watch::Receiver<bool> {

@@ -27,7 +27,7 @@ impl Cluster {
     }
 
     /// Returns a member's report, or `None` if the member is unreachable, does not respond in time or rejects the
-    /// request, as older releases do.
+    /// request.
     pub async fn report_of(&self, node_id: NodeId) -> Option<String> {
         if !self.reaches(node_id) {
             return None;

@@ -134,8 +134,7 @@ impl<D: Domain> LeaderTask<D> {
         continues: bool,
         requests: &[Request<D>],
     ) -> Result<StatementPart<D>, WriteError<D>> {
-        // An abort or a recovered prepare may have taken the reservations. Releases up to 0.1.2 also send their first
-        // requests before the grant, and repeat them after this error.
+        // An abort or a recovered prepare may have taken the reservations.
         if !self.shard.reservations.covers(write, requests) {
             return Err(WriteError::Conflict);
         }

@@ -217,7 +217,7 @@ impl<D: Domain> Shard<D> {
         LeaderState::new(applied.log_id.filter(|it| it.index == last.0)?, &applied.membership)
     }
 
-    /// Uses openraft's `ReadIndex`, which all protocol versions support. It also makes a deposed leader step down.
+    /// Uses openraft's `ReadIndex`, which also makes a deposed leader step down.
     async fn prove_by_heartbeats(&self, replica: &Replica) -> Result<Proof, WriteError<D>> {
         match self.pending_reads.track(replica.get_read_log_id(ReadPolicy::ReadIndex)).await {
             Ok((read, _)) => Ok(Proof::at(*read.log_id())),

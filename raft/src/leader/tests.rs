@@ -1,4 +1,4 @@
-//! Sends a leader task sequences of requests that the simulation does not produce, such as those of older peers.
+//! Sends a leader task sequences of requests that the simulation does not produce.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -132,7 +132,7 @@ async fn statement_waits_for_a_reservation_that_is_granted_within_its_batch() {
     let first = leader.queue_statement(rename(B, "first"));
     tokio::time::sleep(Duration::from_secs(1)).await;
 
-    // An older peer sends its requests without waiting for the grant. The three jobs then form one batch.
+    // The part does not wait for its grant, so the three jobs form one batch.
     let _grant = leader.shard.reserve(WRITE, vec![A, B], true);
     let part = leader.queue_part(WRITE, vec![rename(A, "part"), rename(B, "part")]);
     let last = leader.queue_statement(rename(A, "last"));

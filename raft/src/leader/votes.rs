@@ -12,7 +12,6 @@ use rotabase_engine::threshold::Threshold;
 use rotabase_engine::varint::Reader;
 use tokio::sync::oneshot;
 
-use crate::Feature;
 use crate::node::NodeInner;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::remote::message::LeaderRequest;
@@ -129,8 +128,7 @@ impl VoteRequests {
     }
 
     async fn send<D: Domain>(&self, peer: NodeId) -> Option<Votes> {
-        if self.transport.level() < Feature::VoteReports.version() || !self.transport.reaches(peer)
-        {
+        if !self.transport.reaches(peer) {
             return None;
         }
         let request = pack(&LeaderRequest::<D>::Votes);

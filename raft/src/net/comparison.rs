@@ -25,7 +25,6 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use super::divergence::{Difference, Divergence, LogName};
-use super::feature::Feature;
 use super::handshake::in_time;
 use super::moves::MoveCounts;
 use super::tails::{LastEntries, Uncompared};
@@ -85,10 +84,10 @@ impl Mark {
 }
 
 /// The result of a comparison that has found no difference.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Compared {
-    /// The peer's count of moves, if its release sends one.
-    pub(super) moves: Option<u64>,
+    /// The peer's count of moves.
+    pub(super) moves: u64,
     pub(super) uncompared: Uncompared,
 }
 
@@ -294,34 +293,28 @@ pub(super) async fn exchange<T: Codec + Sync>(
 }
 
 impl NetworkState {
-    /// Fails unless this node and `peer` may use a connection whose handshake has agreed on `version`. The side that
-    /// receives appends passes the entries that it [held](ComparedLogs::held) before the handshake.
+    /// Fails unless this node and `peer` may use a connection whose handshake has succeeded. The side that receives
+    /// appends passes the entries that it [held](ComparedLogs::held) before the handshake.
     pub(super) async fn compare_directories(
         self: &Arc<Self>,
         peer: NodeId,
-        version: u16,
         held: LastEntries,
         connection: &mut Connection,
     ) -> io::Result<Compared> {
-        let mut compared = Compared::default();
-        if version >= Feature::DirectoryComparison.version() {
-            let other = self.exchange_and_compare(peer, connection).await?;
-            compared =
-                Compared { moves: Some(other.moves.sender), uncompared: uncompared(held, &other) };
-        }
-        self.check_peer(peer, compared.moves)?;
-        Ok(compared)
+        let other = self.exchange_and_compare(peer, connection).await?;
+        self.check_peer(peer, other.moves.sender)?;
+        Ok(Compared { moves: other.moves.sender, uncompared: uncompared(held, &other) })
     }
 
     /// Fails if a connection must close because of a finding about this node, or about the peer with this count of moves.
-    pub(super) fn check_peer(&self, peer: NodeId, moves: Option<u64>) -> io::Result<()> {
+    pub(super) fn check_peer(&self, peer: NodeId, moves: u64) -> io::Result<()> {
         if let Some(exclusion) = self.exclusion() {
             return Err(io::Error::other(exclusion.to_string()));
         }
         if let Some(divergence) = self.divergence(peer) {
             return Err(io::Error::other(divergence));
         }
-        if moves.is_some_and(|moves| moves < self.moves.counts(peer).receiver) {
+        if moves < self.moves.counts(peer).receiver {
             return Err(io::Error::other(format!("node {peer} has an outdated data directory")));
         }
         Ok(())

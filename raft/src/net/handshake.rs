@@ -1,8 +1,9 @@
 //! The connection handshake, which checks the protocol version, the cluster ID and both node ids.
 //!
 //! During a rolling upgrade, nodes of two versions communicate. The client offers its newest version. A server that
-//! does not support it names its own and disconnects, as version 4 always did. The client then reconnects with that
-//! version, if it supports it.
+//! does not support it names its own and disconnects. The client then reconnects with that version, if it supports it.
+//!
+//! All releases share the bytes of the handshake, so that each can report why it cannot connect to another.
 
 use std::io;
 use std::time::Duration;
@@ -17,11 +18,14 @@ use super::frame;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::NodeId;
 
-/// The newest supported version of the peer protocol. [`super::feature`] lists the features of each version.
-pub const PROTOCOL_VERSION: u16 = 13;
+/// The newest supported version of the peer protocol.
+///
+/// Raise it for a change to a message, or for a new kind of event, after a release. To allow a rolling upgrade, keep
+/// the former version supported, and use the change only once [`crate::Node::protocol_level`] has risen.
+pub const PROTOCOL_VERSION: u16 = 14;
 
-/// The oldest supported version. It is that of the first release, which allows rolling upgrades from all.
-pub const PROTOCOL_VERSION_OLDEST: u16 = 4;
+/// The oldest supported version. A cluster with an earlier one must stop for its upgrade.
+pub const PROTOCOL_VERSION_OLDEST: u16 = 14;
 
 /// An inclusive range of supported protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -94,7 +94,7 @@ async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> 
     if hello.purpose == Purpose::Guest {
         return serve_guest(shared, connection, version).await;
     }
-    let compared = shared.compare_directories(hello.from, version, held, &mut connection).await?;
+    let compared = shared.compare_directories(hello.from, held, &mut connection).await?;
 
     let (reading, mut writing) = tokio::io::split(connection);
     let mut reading = BufReader::with_capacity(frame::READ_BUFFER_BYTES, reading);

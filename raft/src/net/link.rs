@@ -242,7 +242,7 @@ impl Link {
             }
 
             let (mut connection, version) = greeted?;
-            shared.compare_directories(hello.to, version, BTreeMap::new(), &mut connection).await?;
+            shared.compare_directories(hello.to, BTreeMap::new(), &mut connection).await?;
             Ok((connection, version))
         }
     }

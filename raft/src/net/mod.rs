@@ -22,7 +22,6 @@ mod comparison;
 mod connect_failures;
 mod divergence;
 mod exclusion;
-pub mod feature;
 pub mod frame;
 #[cfg(any(fuzzing, clippy))]
 pub mod fuzzing;
@@ -314,17 +313,11 @@ impl Network {
         ask_through(&self.shared.resolver, address, security, request, HANDSHAKE_TIMEOUT).await.ok()
     }
 
-    /// Returns the highest protocol version that all members support. Features of later versions must not be sent or
-    /// logged yet. It is at least the level of [`Network::raise_level`]. Beyond that, a disconnected member counts with
+    /// Returns the highest protocol version that all members support. Messages and events of later versions must not
+    /// be used yet. It is at least the level of [`Network::raise_level`]. Beyond that, a disconnected member counts with
     /// its last version, and one that never connected with the oldest.
     pub fn level(&self) -> u16 {
         self.shared.level()
-    }
-
-    /// Returns a peer's protocol version, or `None` if it never connected.
-    pub(crate) fn version_of(&self, node_id: NodeId) -> Option<u16> {
-        let versions = &self.shared.peer_versions;
-        versions.by(node_id).map(|version| version.max(versions.level()))
     }
 
     /// Records that the cluster has reached a protocol level, which never falls again.

@@ -120,7 +120,7 @@ pub(super) type LastEntries = BTreeMap<LogName, (LogIndex, LeaderId)>;
 
 /// The entries that this node held before a connection began, and that the peer lacked afterwards. Each range has the
 /// leader of its last entry.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Uncompared(pub(super) BTreeMap<LogName, (RangeInclusive<LogIndex>, LeaderId)>);
 
 impl Uncompared {

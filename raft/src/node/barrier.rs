@@ -13,7 +13,6 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use crate::Feature;
 use crate::error::WriteError;
 use crate::leader::proof::prove_leaderships;
 use crate::leader::reply::QueuedBarrier;
@@ -74,17 +73,17 @@ impl<D: Domain> Barrier<D> {
 
     /// Returns a statement without commands. A leader responds to it once the fences are free and all earlier
     /// proposals have committed.
-    pub(crate) fn statement(&self, shard: ShardId) -> StatementInput<D> {
+    fn statement(&self, shard: ShardId) -> StatementInput<D> {
         let fences = if self.own_shards.contains(&shard) { &[][..] } else { &self.fences };
         statement_without_commands(fences.to_vec())
     }
 
-    pub(crate) fn timeouts(&self) -> Timeouts {
+    fn timeouts(&self) -> Timeouts {
         Timeouts::from(if self.fences.is_empty() { LEADER_WAIT_TIMEOUT } else { FENCE_TIMEOUT })
     }
 
     /// Returns the index in the response to [`Self::statement`].
-    pub(crate) fn index_of(
+    fn index_of(
         shard: ShardId,
         response: Result<Option<Outcome>, WriteError<D>>,
     ) -> Result<LogIndex, WriteError<D>> {
@@ -129,15 +128,6 @@ impl<D: Domain> Node<D> {
         self.barrier(Barrier::settled(), None, deadline).await
     }
 
-    /// Like [`Self::settled_barrier`] in `shards`, and like [`Self::read_barrier`] in the others.
-    pub async fn settled_barrier_in(
-        &self,
-        shards: &BTreeSet<ShardId>,
-        deadline: Duration,
-    ) -> Result<Positions, WriteError<D>> {
-        self.barrier(Barrier::settled(), Some(shards), deadline).await
-    }
-
     /// Like [`Self::read_barrier`], and also covers the proposed changes of the aggregates `ids`, in which the caller has
     /// locked rows. It waits for no sync of other aggregates.
     pub async fn barrier_after_locking(
@@ -146,10 +136,6 @@ impl<D: Domain> Node<D> {
         deadline: Duration,
     ) -> Result<Positions, WriteError<D>> {
         let shards = ids.iter().map(|id| self.shard_of(id)).collect();
-        if !self.supports(Feature::LockQueue) {
-            return self.settled_barrier_in(&shards, deadline).await;
-        }
-
         let started = tokio::time::Instant::now();
         let passed = self.barrier(Barrier::after_locking(ids), Some(&shards), deadline).await;
         self.inner.affinity.note_locking(started);

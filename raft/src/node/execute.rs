@@ -153,7 +153,6 @@ impl<D: Domain> Node<D> {
         mut metadata: Metadata,
     ) -> StatementInput<D> {
         let transaction = self.transaction_of(&mut metadata);
-        let read_values = read_values.if_supported_by(self);
         StatementInput { requests, read_values, metadata, transaction, keys: None }
     }
 

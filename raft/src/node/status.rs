@@ -59,15 +59,10 @@ impl<D: Domain> Node<D> {
         positions
     }
 
-    /// Returns the highest peer protocol version that all members support. Features of later versions must not be
-    /// written to a log.
+    /// Returns the highest peer protocol version that all members support. Messages and events of later versions must
+    /// not be used yet.
     pub fn protocol_level(&self) -> u16 {
         self.inner.transport.level()
-    }
-
-    /// Returns whether every member of the cluster supports a feature.
-    pub fn supports(&self, feature: crate::Feature) -> bool {
-        self.protocol_level() >= feature.version()
     }
 
     /// Whether every shard has a leader and no error, and the storage accepts writes. Always `false` on a read replica,

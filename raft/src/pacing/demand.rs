@@ -10,7 +10,6 @@ use rotabase_engine::position::ShardId;
 use tokio::sync::Notify;
 
 use crate::metrics::add;
-use crate::net::feature::Feature;
 use crate::node::NodeInner;
 use crate::remote::codec::pack;
 use crate::remote::message::LeaderRequest;
@@ -109,7 +108,7 @@ pub(crate) async fn manage_leases<D: Domain>(node: Weak<NodeInner<D>>, demand: A
             }
         } else if has_ended {
             unread_intervals = (unread_intervals + 1) % INTERVALS_PER_GRANT;
-            if unread_intervals == 0 && node.transport.level() >= Feature::Pacing.version() {
+            if unread_intervals == 0 {
                 for leader in remote_leaders(&node) {
                     send_lease(&node, leader, true);
                     granted.insert(leader);

@@ -10,7 +10,7 @@
 //! | Learner | One append with entries in flight | One append every [`ROUND`] |
 //!
 //! Pacing only delays requests, as a slow network would, and never delays an entry that counts toward a quorum. A lost
-//! message, a restart or an older node leaves the stream without a lease, at the latest when the lease expires.
+//! message or a restart leaves the stream without a lease, at the latest when the lease expires.
 
 pub(crate) mod demand;
 pub(crate) mod stream;

@@ -12,7 +12,6 @@ use uuid::Uuid;
 use super::codec::{Codec, pack};
 use super::message::LeaderRequest;
 use super::{LeaderHandle, RemoteLeader};
-use crate::Feature;
 use crate::error::WriteError;
 use crate::leader::votes::Votes;
 use crate::node::Node;
@@ -69,16 +68,8 @@ impl RemoteLeader {
         votes: Option<Votes>,
     ) -> LockResult<D> {
         let shard = self.shard;
-        if self.transport.level() >= Feature::LockQueue.version() {
-            let asked = self.ask::<D, _>(&LeaderRequest::Lock { shard, request, votes });
-            return asked.await.unwrap_or_else(|_| Err(unavailable(shard)));
-        }
-
-        let LockRequest { transaction, rows, if_busy, .. } = request;
-        let waits = if_busy != IfBusy::Fail;
-        let asked =
-            self.ask::<D, _>(&LeaderRequest::LegacyLock { shard, transaction, waits, rows });
-        asked.await.unwrap_or_else(|_| Err(unavailable(shard))).map(|()| LockResponse::Reserved)
+        let asked = self.ask::<D, _>(&LeaderRequest::Lock { shard, request, votes });
+        asked.await.unwrap_or_else(|_| Err(unavailable(shard)))
     }
 }
 
@@ -140,7 +131,6 @@ impl<D: Domain> Codec for LockRequest<D> {
             Queueing::Home => 1,
             Queueing::Stored => 2,
             Queueing::Relock => 3,
-            Queueing::Legacy => 4,
         });
     }
 
@@ -156,7 +146,6 @@ impl<D: Domain> Codec for LockRequest<D> {
             1 => Queueing::Home,
             2 => Queueing::Stored,
             3 => Queueing::Relock,
-            4 => Queueing::Legacy,
             kind => return Err(from.error(format!("unknown type of lock request {kind}"))),
         };
         Ok(Self { transaction, rows, if_busy, queueing })

@@ -18,7 +18,6 @@ use uuid::Uuid;
 use super::message::LeaderRequest;
 use super::{LEADER_WAIT_TIMEOUT, LeaderHandle};
 use crate::error::WriteError;
-use crate::net::feature::Feature;
 use crate::node::NodeInner;
 use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request};
@@ -32,9 +31,9 @@ const SEARCH_RETRY: Duration = Duration::from_millis(20);
 
 impl<D: Domain> NodeInner<D> {
     /// Binds a write to the latest known leadership of a shard. Call it before sending the write. Returns `None` on a
-    /// single node, and while a member runs a release that knows no bindings.
+    /// single node, and if no leadership is known.
     pub(crate) fn bind(&self, shard: ShardId) -> Option<Binding> {
-        if !self.config.networked || self.transport.level() < Feature::BoundWrites.version() {
+        if !self.config.networked {
             return None;
         }
         Some(Binding {

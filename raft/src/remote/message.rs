@@ -18,7 +18,7 @@ use crate::node::barrier::Barrier;
 use crate::read_values::ReadValues;
 use crate::replica::type_config::{LeaderId, NodeId};
 use crate::request::Request;
-use crate::row_locks::{LockRequest, RowLock};
+use crate::row_locks::LockRequest;
 use crate::shard::write_search::{Binding, SearchResult, WriteSearch};
 use crate::transactions::orders::{CommitDecision, IfUndecided, PartFailure};
 use crate::transactions::reservation::{Wanted, WriteId};
@@ -53,14 +53,10 @@ pub(crate) enum LeaderRequest<D: Domain> {
     Order { shard: ShardId, order: OrderMessage },
     /// Discard a write's part and reservations. The response is empty.
     Abort { shard: ShardId, write: WriteId },
-    /// Return read indexes that cover all acknowledged writes or, if `instant` is given, all events up to that time.
-    ReadIndex { shards: Vec<ShardId>, instant: Option<Timestamp> },
     /// Transfer the shard's leadership.
     Transfer { shard: ShardId, to: NodeId },
     /// Lock rows for a transaction. With the sender's `votes`, also pass the shard's barrier if the rows are free.
     Lock { shard: ShardId, request: LockRequest<D>, votes: Option<Votes> },
-    /// The `Lock` of protocol versions up to 11, whose grant is empty.
-    LegacyLock { shard: ShardId, transaction: Uuid, waits: bool, rows: Vec<RowLock<D>> },
     /// Cancel a transaction's lock requests and, unless `only_waits` is set, release its locks. The response is empty.
     Unlock { shard: ShardId, transaction: Uuid, only_waits: bool },
     /// Return the edges of the row lock wait-for graph.
@@ -69,7 +65,7 @@ pub(crate) enum LeaderRequest<D: Domain> {
     Lease { from: NodeId, granted: bool },
     /// Return the receiver's [`Votes`].
     Votes,
-    /// Pass a barrier in `shards`, counting the sender's `votes`. Replaces `ReadIndex` from protocol version 8 on.
+    /// Pass a barrier in `shards`, counting the sender's `votes`.
     Barrier { shards: Vec<ShardId>, barrier: Barrier<D>, votes: Votes },
     /// Return the [`SearchResult`] for a write without a response, or `None` if the node does not store the shard.
     Search { shard: ShardId, search: WriteSearch<D> },
@@ -207,11 +203,6 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 out.push(5);
                 (*shard, *write).put(out);
             }
-            Self::ReadIndex { shards, instant } => {
-                out.push(6);
-                shards.put(out);
-                instant.put(out);
-            }
             Self::Transfer { shard, to } => {
                 out.push(7);
                 (*shard, *to).put(out);
@@ -221,13 +212,6 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 shard.put(out);
                 request.put(out);
                 votes.put(out);
-            }
-            Self::LegacyLock { shard, transaction, waits, rows } => {
-                out.push(9);
-                shard.put(out);
-                transaction.put(out);
-                waits.put(out);
-                rows.put(out);
             }
             Self::Unlock { shard, transaction, only_waits } => {
                 out.push(10);
@@ -288,14 +272,7 @@ impl<D: Domain> Codec for LeaderRequest<D> {
             3 => Self::Decide { shard: Codec::get(from)?, part: Codec::get(from)? },
             4 => Self::Order { shard: Codec::get(from)?, order: Codec::get(from)? },
             5 => Self::Abort { shard: Codec::get(from)?, write: Codec::get(from)? },
-            6 => Self::ReadIndex { shards: Codec::get(from)?, instant: Codec::get(from)? },
             7 => Self::Transfer { shard: Codec::get(from)?, to: Codec::get(from)? },
-            9 => Self::LegacyLock {
-                shard: Codec::get(from)?,
-                transaction: Codec::get(from)?,
-                waits: Codec::get(from)?,
-                rows: Codec::get(from)?,
-            },
             10 => Self::Unlock {
                 shard: Codec::get(from)?,
                 transaction: Codec::get(from)?,
@@ -611,7 +588,7 @@ mod tests {
             after: Some(Timestamp(7)),
         });
         check(SearchResult::Failed);
-        check(LeaderRequest::<Schedule>::ReadIndex { shards: vec![ShardId(3)], instant: None });
+        check(LeaderRequest::<Schedule>::Waits);
     }
 
     #[test]

@@ -188,10 +188,8 @@ impl RemoteLeader {
 
     /// Asks the leader to withdraw a queued statement. If the request is lost or late, the statement continues.
     fn withdraw<D: Domain>(&self, transaction: Uuid) {
-        if self.transport.level() >= crate::Feature::Withdrawals.version() {
-            let ask = LeaderRequest::<D>::Withdraw { transaction };
-            drop(self.transport.call(self.node_id, pack(&ask)));
-        }
+        let ask = LeaderRequest::<D>::Withdraw { transaction };
+        drop(self.transport.call(self.node_id, pack(&ask)));
     }
 
     /// Returns the remote node's row lock wait-for edges, or an empty list if the request fails.

@@ -1,5 +1,4 @@
-//! The requests that came with write nodes: announcements, the progress of a commit, and the caller's own messages. They
-//! may be sent only if every member supports write nodes.
+//! The requests that any member handles: announcements, the progress of a commit, and the caller's own messages.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -102,9 +101,8 @@ impl<D: Domain> Node<D> {
         self.inner.peer_handler.0.get_or_init(|| handler);
     }
 
-    /// Sends a message to another member's [`PeerHandler`] and returns the response. All members must support write nodes.
-    /// The call has no timeout, but fails when the connection closes. It is [`CallFailure::Unsent`] if the member has no
-    /// handler yet.
+    /// Sends a message to another member's [`PeerHandler`] and returns the response. The call has no timeout, but fails
+    /// when the connection closes. It is [`CallFailure::Unsent`] if the member has no handler yet.
     pub async fn call_peer(&self, to: NodeId, message: Bytes) -> Result<Bytes, CallFailure> {
         let response = self.inner.transport.call(to, pack(&PeerRequest::Message(message))).await?;
         let response: Option<Bytes> = unpack(&response).map_err(|_| CallFailure::Lost)?;

@@ -26,12 +26,11 @@ use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
 use crate::error::WriteError;
 use crate::leader::votes::Votes;
-use crate::node::barrier::Barrier;
 use crate::node::execute::{QueueOptions, StatementInput};
 use crate::node::{Node, NodeInner};
 use crate::replica::type_config::NodeId;
 use crate::request::Timeouts;
-use crate::row_locks::{IfBusy, LockError, LockRequest, Queueing};
+use crate::row_locks::{LockError, LockRequest};
 use crate::transactions::orders::{DecisionResponse, Order, PartDecided, PartFailure};
 use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{Service, Session};
@@ -154,10 +153,9 @@ impl<D: Domain> LeaderRequest<D> {
             | Self::Transfer { shard, .. }
             | Self::Search { shard, .. }
             | Self::Lock { shard, .. }
-            | Self::LegacyLock { shard, .. }
             | Self::Unlock { shard, .. } => vec![*shard],
             Self::Withdraw { .. } | Self::Waits | Self::Votes | Self::Lease { .. } => Vec::new(),
-            Self::ReadIndex { shards, .. } | Self::Barrier { shards, .. } => shards.clone(),
+            Self::Barrier { shards, .. } => shards.clone(),
         }
     }
 }
@@ -182,12 +180,6 @@ impl<D: Domain> NodeSession<D> {
         match ask {
             LeaderRequest::Lock { shard, request, votes } => {
                 self.lock(node, shard, request, votes).map(|locked| pack(&locked)).boxed()
-            }
-            LeaderRequest::LegacyLock { shard, transaction, waits, rows } => {
-                let if_busy = if waits { IfBusy::Wait } else { IfBusy::Fail };
-                let request =
-                    LockRequest { transaction, rows, if_busy, queueing: Queueing::Legacy };
-                self.lock(node, shard, request, None).map(|locked| pack(&locked.map(drop))).boxed()
             }
 
             LeaderRequest::Unlock { shard, transaction, only_waits } => {
@@ -253,17 +245,9 @@ impl<D: Domain> NodeSession<D> {
             }
 
             ask @ (LeaderRequest::Lock { .. }
-            | LeaderRequest::LegacyLock { .. }
             | LeaderRequest::Unlock { .. }
             | LeaderRequest::Waits) => self.handle_row_locks(node, ask),
 
-            LeaderRequest::ReadIndex { shards, instant } => {
-                let node = node.clone();
-                let barrier = Barrier::at(instant);
-                let votes = Votes::default();
-                async move { pack(&node.pass_locally(&shards, &barrier, None, &votes).await) }
-                    .boxed()
-            }
             LeaderRequest::Barrier { shards, barrier, votes } => {
                 let node = node.clone();
                 async move {

@@ -12,9 +12,6 @@ pub enum Timing {
     /// For disks whose syncs take well under 100 ms: a lost leader is replaced within a second.
     #[default]
     Fast,
-    /// For disks that stall for up to a second: a lost leader is replaced within about three.
-    #[deprecated(note = "no setting selects this profile; use `RoundTrip` for longer timeouts")]
-    Patient,
     /// The timeouts of [`Self::Fast`], scaled for a network with this round-trip time in milliseconds.
     RoundTrip(u16),
 }
@@ -41,10 +38,9 @@ impl Timing {
         Duration::from_millis(self.extra_round_trip_ms())
     }
 
-    #[expect(deprecated, reason = "released programs can select `Patient`")]
     fn extra_round_trip_ms(self) -> u64 {
         match self {
-            Self::Fast | Self::Patient => 0,
+            Self::Fast => 0,
             Self::RoundTrip(milliseconds) => {
                 u64::from(milliseconds.saturating_sub(ROUND_TRIP_DEFAULT_MS))
             }
@@ -52,49 +48,22 @@ impl Timing {
     }
 }
 
-struct Milliseconds {
-    heartbeat: u64,
-    heartbeat_min: u64,
-    election_min: u64,
-    election_max: u64,
-    quorum_loss_probe: u64,
-}
-
 /// Builds openraft's configuration.
 ///
 /// Leader restore stays off, so a restarted leader starts as a follower
 /// ("Elections" in `docs/internals/replication.md`).
-#[expect(deprecated, reason = "released programs can select `Patient`")]
 pub fn raft_config(timing: Timing) -> Arc<Config> {
-    let timing = match timing {
-        Timing::Fast | Timing::RoundTrip(_) => {
-            // openraft keeps one heartbeat in flight, so the interval covers a round trip and the batching delay in both
-            // directions.
-            let heartbeat = 100 + 2 * timing.extra_round_trip_ms();
-            Milliseconds {
-                heartbeat,
-                heartbeat_min: heartbeat * 3 / 2,
-                election_min: heartbeat * 3,
-                election_max: heartbeat * 9 / 2,
-                quorum_loss_probe: heartbeat * 10,
-            }
-        }
-        Timing::Patient => Milliseconds {
-            heartbeat: 250,
-            heartbeat_min: 400,
-            election_min: 1000,
-            election_max: 1500,
-            quorum_loss_probe: 3000,
-        },
-    };
+    // openraft keeps one heartbeat in flight, so the interval covers a round trip and the batching delay in both
+    // directions.
+    let heartbeat = 100 + 2 * timing.extra_round_trip_ms();
 
     let config = Config {
         cluster_name: "rotabase".to_owned(),
-        heartbeat_interval: timing.heartbeat,
-        heartbeat_min_interval: Some(timing.heartbeat_min),
-        election_timeout_min: timing.election_min,
-        election_timeout_max: timing.election_max,
-        quorum_loss_probe_interval: Some(timing.quorum_loss_probe),
+        heartbeat_interval: heartbeat,
+        heartbeat_min_interval: Some(heartbeat * 3 / 2),
+        election_timeout_min: heartbeat * 3,
+        election_timeout_max: heartbeat * 9 / 2,
+        quorum_loss_probe_interval: Some(heartbeat * 10),
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
         allow_log_reversion: None,
@@ -124,11 +93,8 @@ mod tests {
     use super::*;
 
     #[test]
-    #[expect(deprecated, reason = "released programs can select `Patient`")]
     fn every_timing_is_valid_and_never_restores_a_leader() {
-        for timing in
-            (0..=ROUND_TRIP_MAX_MS).map(Timing::RoundTrip).chain([Timing::Fast, Timing::Patient])
-        {
+        for timing in (0..=ROUND_TRIP_MAX_MS).map(Timing::RoundTrip).chain([Timing::Fast]) {
             let config = raft_config(timing);
             assert_eq!(config.enable_leader_restore, Some(false));
             assert_eq!(config.enable_pre_vote, Some(true));

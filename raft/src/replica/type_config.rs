@@ -32,14 +32,6 @@ impl fmt::Display for ReplicaId {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u32);
 
-// A re-export, unlike a type alias, also works as the constructor and in patterns. The compiler does not warn of it.
-/// The deprecated former name of [`NodeId`].
-pub use NodeId as MachineId;
-
-/// The former name of [`NodeAddress`].
-#[deprecated(note = "use `NodeAddress`")]
-pub type Machine = NodeAddress;
-
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)

@@ -29,7 +29,6 @@ use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use crate::Feature;
 use crate::leader::votes::Votes;
 use crate::node::Node;
 use crate::remote::locks::LockResponse;
@@ -55,7 +54,6 @@ type ShardLocks<D> = BTreeMap<ShardId, (Vec<usize>, Vec<RowLock<D>>)>;
 
 /// The writes that leaders had decided before they granted locks, and that can therefore still change the locked rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WritesInFlight {
     /// Some may only have reserved their aggregates. Call [`Node::wait_for_writers`] before the barrier.
     Reserved,
@@ -69,19 +67,8 @@ pub enum WritesInFlight {
 #[derive(Clone, Copy, Debug)]
 struct LockOptions {
     if_busy: IfBusy,
-    has_queue: bool,
     /// Whether a remote leader that grants the request at once also passes the barrier.
     with_barrier: bool,
-}
-
-impl LockOptions {
-    fn queueing(self, shard: ShardId) -> Queueing {
-        match shard {
-            _ if !self.has_queue => Queueing::Legacy,
-            HOME_SHARD => Queueing::Home,
-            _ => Queueing::Stored,
-        }
-    }
 }
 
 /// A guard for a transaction's row locks. Dropping it releases them.
@@ -92,8 +79,6 @@ pub struct HeldRows<D: Domain> {
     follows_leaders: bool,
     /// The number of rows that the transaction has asked for.
     requested: usize,
-    /// Whether all members supported [`Feature::LockQueue`] at its first lock. Mixing both kinds of locks could deadlock.
-    has_queue: bool,
 }
 
 /// A transaction's locks, shared with the task that follows leader changes.
@@ -123,12 +108,7 @@ impl<D: Domain> Node<D> {
     /// these locks.
     pub fn lock_rows_for(&self, transaction: Uuid) -> HeldRows<D> {
         let holder = LockHolder { node: self.clone(), transaction, leaders: Mutex::default() };
-        HeldRows {
-            holder: Arc::new(holder),
-            follows_leaders: false,
-            requested: 0,
-            has_queue: self.supports(Feature::LockQueue),
-        }
+        HeldRows { holder: Arc::new(holder), follows_leaders: false, requested: 0 }
     }
 }
 
@@ -168,7 +148,7 @@ impl<D: Domain> HeldRows<D> {
         with_barrier: bool,
     ) -> Result<WritesInFlight, LockError<D>> {
         self.requested += rows.len();
-        let options = LockOptions { if_busy, has_queue: self.has_queue, with_barrier };
+        let options = LockOptions { if_busy, with_barrier };
 
         let mut writes = WritesInFlight::Proposed;
         let mut busy = BTreeSet::new();
@@ -199,8 +179,6 @@ impl<D: Domain> HeldRows<D> {
         };
 
         for (number, lock) in locks.into_iter().enumerate() {
-            // An older leader checks only the owner's lock before it changes a child row.
-            let lock = if self.has_queue { lock } else { lock.widened() };
             let (id, part) = &lock.row;
             let shard = self.holder.node.shard_of(id);
 
@@ -215,7 +193,7 @@ impl<D: Domain> HeldRows<D> {
     /// Returns the aggregate ids under which the home shard locks a row that is stored in `shard`.
     fn homes(&self, (id, part): &Row<D>, shard: ShardId) -> [Option<D::Id>; 2] {
         let is_within_limit = self.requested <= HOME_LOCKS_MAX.get();
-        let own_id = (self.has_queue && shard != HOME_SHARD).then(|| id.clone());
+        let own_id = (shard != HOME_SHARD).then(|| id.clone());
 
         if D::has_child_rows(id) {
             // Under its own id, a child meets its owner's lock. Under the other, its waiters keep their turn if it moves.
@@ -305,7 +283,7 @@ impl<D: Domain> LockHolder<D> {
                 transaction: self.transaction,
                 rows: rows.to_vec(),
                 if_busy: options.if_busy,
-                queueing: options.queueing(shard),
+                queueing: if shard == HOME_SHARD { Queueing::Home } else { Queueing::Stored },
             };
             let is_remote = leader.node_id().is_some();
             let votes = (options.with_barrier && is_remote).then(|| self.node.inner.votes());

@@ -96,9 +96,6 @@ pub(crate) enum Queueing {
     Stored,
     /// It restores locks that ended with a leadership or a connection, and yields only to holders of the same rows.
     Relock,
-    /// Like [`Self::Stored`], in a cluster without [`crate::Feature::LockQueue`]. A new leader cannot recognise the former
-    /// holders there, so it delays no request.
-    Legacy,
 }
 
 /// A request to one shard for locks, which are granted together.
@@ -167,7 +164,7 @@ impl<D: Domain> RowLocks<D> {
     pub(crate) fn lock(&self, request: LockRequest<D>) -> Locked {
         let leading_for = self.took_over_at.lock().map_or(TAKEOVER_TIME, |start| start.elapsed());
         let delay = TAKEOVER_TIME.saturating_sub(leading_for);
-        if !delay.is_zero() && matches!(request.queueing, Queueing::Home | Queueing::Stored) {
+        if !delay.is_zero() && request.queueing != Queueing::Relock {
             return Locked::Postponed(delay);
         }
 

@@ -112,9 +112,7 @@ impl<D: Domain> Table<D> {
         };
         let is_held = |wanted: &RowLock<D>| match request.queueing {
             Queueing::Home => self.is_taken(transaction, wanted),
-            Queueing::Stored | Queueing::Legacy => {
-                self.holders(transaction, wanted).next().is_some()
-            }
+            Queueing::Stored => self.holders(transaction, wanted).next().is_some(),
             Queueing::Relock => {
                 rivals(self.rows.get(&wanted.row), transaction, wanted.shared).next().is_some()
             }
@@ -219,7 +217,7 @@ impl<D: Domain> Table<D> {
     fn keeps_order(&self, request: &LockRequest<D>) -> bool {
         match request.queueing {
             Queueing::Home => true,
-            Queueing::Stored | Queueing::Legacy => !self.is_holder(request.transaction),
+            Queueing::Stored => !self.is_holder(request.transaction),
             Queueing::Relock => false,
         }
     }

@@ -7,8 +7,8 @@
 //! an ordinary change then makes the later leg open. Rewriting its insert instead would falsify the history, and move
 //! the event to another shard's log.
 //!
-//! Until the repair, leaders reject the aggregate's commands. An older node treats that error as a lost response.
-//! Leaders still log the outcome of a committed prepare, because its decision is final.
+//! Until the repair, leaders reject the aggregate's commands. They still log the outcome of a committed prepare,
+//! because its decision is final.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,6 @@ pub type ResolveConflict<D> =
 
 /// An event that contradicted the events before it.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct ReplacedEvent<D: Domain> {
     /// The event's aggregate.
     pub aggregate: D::Id,

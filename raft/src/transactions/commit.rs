@@ -35,7 +35,6 @@ use uuid::Uuid;
 
 use crate::error::WriteError;
 use crate::metrics::add;
-use crate::net::feature::Feature;
 use crate::node::Node;
 use crate::node_type::NodeType;
 use crate::remote::LeaderHandle;
@@ -155,8 +154,7 @@ impl<D: Domain> Commit<D> {
         let prepared = self.prepare(&readers, attempt, shard).await;
         let result = match prepared {
             Ok((confirmed, confirmed_at)) => {
-                let is_ordered = self.node.supports(Feature::OrderedCommits)
-                    && !planted::has(Bug::SerializableWritersUnordered);
+                let is_ordered = !planted::has(Bug::SerializableWritersUnordered);
                 let mut stored = self.store_in(shard, is_ordered.then_some(confirmed_at)).await;
                 if let Ok(outcome) = &mut stored {
                     outcome.positions.merge(&confirmed);

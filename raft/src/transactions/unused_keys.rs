@@ -17,7 +17,6 @@ use rotabase_engine::entry::{Metadata, idempotency_key_hash};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 
 use super::key_locks::KeyLocks;
-use crate::Feature;
 use crate::cancellation::WaitLimits;
 use crate::error::WriteError;
 use crate::node::Node;
@@ -49,7 +48,7 @@ impl<D: Domain> UnusedKeys<D> {
 impl<D: Domain> Node<D> {
     /// Returns whether [`Node::execute_if_unused`] can store anything.
     pub fn leader_checks_keys(&self) -> bool {
-        self.shards() == 1 && self.supports(Feature::UnusedKeys)
+        self.shards() == 1
     }
 
     /// Like [`Node::execute_with_read_values`], for a statement that introduces `keys`. They must include its idempotency

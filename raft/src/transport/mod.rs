@@ -65,10 +65,6 @@ pub type CallError = RPCError<TypeConfig>;
 /// The responses to a stream of append requests, in order. There may be fewer responses than requests.
 pub type AppendResponses<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, CallError>>;
 
-/// The former name of [`AppendResponses`].
-#[deprecated(note = "use `AppendResponses`")]
-pub type AppendAnswers<'s> = AppendResponses<'s>;
-
 /// The reason why a request to another node got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallFailure {

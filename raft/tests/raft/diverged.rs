@@ -1,13 +1,17 @@
-//! The check of appends between members with different histories. The nodes use version 11 of the protocol, which
-//! compares no logs when they connect.
+//! The check of appends between members with different histories. The networks compare equal stand-ins for the logs
+//! when they connect, so only that check can find the difference.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::future::join_all;
-use rotabase_raft::net::handshake::Versions;
+use rotabase_engine::log::{Leader, LogRow, RowKind};
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::writer::WriteTask;
 use rotabase_raft::net::{Identity, Members, Network, Plain};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::shard_log::ShardLog;
 use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Environment, Node, NodeConfig};
 use tokio::net::TcpListener;
@@ -23,6 +27,8 @@ type Logs = [Arc<MemoryLog>; 3];
 
 struct Cluster {
     logs: Logs,
+    /// The networks keep only weak references to their logs.
+    _compared: [Arc<dyn ShardLog>; 3],
     networks: Vec<Network>,
     nodes: Vec<Node<Accounts>>,
 }
@@ -30,17 +36,14 @@ struct Cluster {
 impl Cluster {
     async fn start(logs: Logs) -> Self {
         let (mut networks, mut members) = (Vec::new(), Members::new());
-        for node_id in (1..=3).map(NodeId) {
+        let compared = [(); 3].map(|()| uncommitted_log());
+        for (node_id, log) in (1..=3).map(NodeId).zip(&compared) {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             members.insert(node_id, listener.local_addr().unwrap().to_string());
             let identity = Identity { cluster: Uuid::from_u128(1), shards: 1, node_id };
-            let versions = Versions { newest: 11, ..Versions::SUPPORTED };
-            networks.push(Network::start_with_versions(
-                versions,
-                &identity,
-                listener,
-                Arc::new(Plain),
-            ));
+            networks.push(
+                Network::start_member(&identity, listener, Arc::new(Plain), log, log).unwrap(),
+            );
         }
 
         let mut nodes = Vec::new();
@@ -59,7 +62,7 @@ impl Cluster {
             };
             nodes.push(Node::open(config, environment).await.unwrap());
         }
-        Self { logs, networks, nodes }
+        Self { logs, _compared: compared, networks, nodes }
     }
 
     /// Writes through the first node, and waits until the first `nodes` have applied the entry.
@@ -83,6 +86,19 @@ impl Cluster {
         join_all(self.networks.iter().map(Network::stop)).await;
         self.logs.map(|log| log.crash())
     }
+}
+
+/// Returns a log that is longer than any history, but has no committed entry that could refute a finding.
+fn uncommitted_log() -> Arc<dyn ShardLog> {
+    let row = |index| LogRow {
+        index: LogIndex(index),
+        leader: Leader::default(),
+        kind: RowKind::Blank,
+        payload: Bytes::new(),
+    };
+    let (log, rows) = (MemoryLog::new(1).shard_log(), (0..100).map(row).collect());
+    log.try_submit(WriteTask::Append { shard: ShardId(0), rows, done: Box::new(|_| ()) }).unwrap();
+    log
 }
 
 async fn eventually(what: &str, holds: impl Fn() -> bool) {

@@ -52,7 +52,8 @@ impl Member {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let token = u64::from(listener.local_addr().unwrap().port());
-        let admission = join(seed, &Plain, address, token).await.unwrap();
+        let admission =
+            join(seed, &Plain, address, token, rotabase_raft::NodeType::Full).await.unwrap();
         (listener, admission)
     }
 

@@ -87,8 +87,11 @@ impl TestCluster {
         let mut all = Self { links, clusters: Vec::new(), nodes: Vec::new() };
         all.open(&network, 1, Members::new()).await;
         for id in 2..=3 + u32::from(has_learner) {
-            let join =
-                AdminRequest::Join { address: node_address(id).address, token: u64::from(id) };
+            let join = AdminRequest::Join {
+                address: node_address(id).address,
+                token: u64::from(id),
+                node_type: rotabase_raft::NodeType::Full,
+            };
             let admission = loop {
                 match network.ask_as_guest(NodeId(1), &join).await {
                     Ok(AdminResponse::Admitted(admission)) => break admission,

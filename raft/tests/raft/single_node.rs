@@ -475,26 +475,3 @@ async fn barrier_after_locking_waits_only_for_the_entries_of_its_aggregates() {
     assert!(settled.covers(&outcome.unwrap().positions));
     node.shutdown().await;
 }
-
-#[tokio::test(start_paused = true)]
-async fn barrier_waits_only_for_the_entries_of_its_shards() {
-    let log = MemoryLog::new(2);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
-    let accounts = one_in_each_shard(&node, 2);
-    let [busy, idle] = [0, 1].map(|index| [node.shard_of(&accounts[index])].into());
-    node.settled_barrier(DEADLINE).await.unwrap();
-    log.hold();
-    // With these statements in flight, a single further one would wait for its batch.
-    let writes = join_all((0..4).map(|tag| execute(&node, vec![deposit(accounts[0], 1, tag)])));
-    let barriers = async {
-        let pause = Duration::from_millis(100);
-        tokio::time::sleep(pause).await;
-        node.settled_barrier_in(&idle, pause).await.unwrap();
-        assert!(matches!(node.settled_barrier_in(&busy, pause).await, Err(WriteError::Deadline)));
-        log.release();
-        node.settled_barrier_in(&busy, DEADLINE).await.unwrap()
-    };
-    let (outcomes, settled) = tokio::join!(writes, barriers);
-    assert!(outcomes.into_iter().all(|outcome| settled.covers(&outcome.unwrap().positions)));
-    node.shutdown().await;
-}

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use futures::future::join_all;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::{Positions, ShardId};
-use rotabase_raft::net::handshake::Versions;
 use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
 use rotabase_raft::transport::{Service, Session};
@@ -39,10 +38,6 @@ fn identity(cluster: u128, id: u32) -> Identity {
 
 impl Cluster {
     async fn start() -> Self {
-        Self::start_with(Versions::SUPPORTED).await
-    }
-
-    async fn start_with(versions: Versions) -> Self {
         let mut listeners = Vec::new();
         let mut addresses = BTreeMap::new();
         for id in 1..=3 {
@@ -52,8 +47,7 @@ impl Cluster {
         }
         let (mut networks, mut nodes) = (Vec::new(), Vec::new());
         for (id, listener) in (1..).zip(listeners) {
-            let network =
-                Network::start_with_versions(versions, &identity(1, id), listener, Arc::new(Plain));
+            let network = Network::start(&identity(1, id), listener, Arc::new(Plain));
             network.set_members(addresses.clone());
             network.admitted_up_to(NodeId(3));
             let config = NodeConfig {
@@ -148,28 +142,19 @@ async fn open_stream_ends_when_its_replica_leaves_the_network() {
 #[tokio::test]
 async fn a_barrier_needs_one_request_per_peer() {
     // Each of the three barriers has two requests and two responses. The key queue can add as many.
-    let messages = messages_of_barriers(Versions::SUPPORTED).await;
+    let messages = messages_of_barriers().await;
     assert!(messages <= 16, "{messages} messages");
-}
-
-#[tokio::test]
-async fn an_older_protocol_confirms_leaderships_without_a_batching_delay() {
-    let messages = messages_of_barriers(Versions { newest: 7, ..Versions::SUPPORTED }).await;
-    assert!(messages > 16, "only {messages} messages, so some shard sent no heartbeat");
 }
 
 /// Returns the median number of messages for a read barrier, a settled barrier and a key probe together.
 ///
 /// The clock is paused during the reads, so they would never end if a heartbeat or its response waited for a timer.
-async fn messages_of_barriers(versions: Versions) -> u64 {
-    let cluster = Cluster::start_with(versions).await;
+async fn messages_of_barriers() -> u64 {
+    let cluster = Cluster::start().await;
     let mut written = Positions::default();
     for (tag, account) in (1..).zip(one_in_each_shard(&cluster.nodes[0], SHARDS)) {
         let outcome = execute(&cluster.nodes[0], vec![deposit(account, 1, tag)]).await.unwrap();
         written.merge(&outcome.positions);
-    }
-    while cluster.networks.iter().any(|network| network.level() < versions.newest) {
-        tokio::time::sleep(Duration::from_millis(10)).await;
     }
     let sent = || -> u64 {
         cluster.networks.iter().map(|it| it.traffic().messages.load(Ordering::Relaxed)).sum()

@@ -12,10 +12,9 @@ use rotabase_engine::log::{self, LogOptions};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::repair::EntrySource as _;
 use rotabase_engine::verify::verify;
-use rotabase_raft::Feature;
 use rotabase_raft::cluster::control::{self, ClusterId, ClusterState, Command, Control, Refusal};
 use rotabase_raft::cluster::{
-    AdminRequest, AdminResponse, Admission, Cluster, ClusterOptions, RepairSource, ask, join_as,
+    AdminRequest, AdminResponse, Admission, Cluster, ClusterOptions, RepairSource, ask, join,
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::handshake::{PROTOCOL_VERSION, Versions};
@@ -25,7 +24,6 @@ use rotabase_raft::transport::CallFailure;
 use rotabase_raft::type_config::{NodeAddress, NodeId};
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeType, stores_shard};
 use tempfile::TempDir;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use uuid::Uuid;
 
@@ -70,7 +68,7 @@ impl Member {
     async fn join(seed: &Self, node_type: NodeType) -> Self {
         let (listener, address) = listen().await;
         let token = 100 + u64::from(seed.cluster.state().last.0);
-        let admission = join_as(seed.address(), &Plain, address, token, node_type).await.unwrap();
+        let admission = join(seed.address(), &Plain, address, token, node_type).await.unwrap();
         Self::open(listener, admission, node_type, Versions::SUPPORTED).await
     }
 
@@ -295,21 +293,8 @@ async fn write_node_coordinates_and_repairs_without_the_shards_that_it_lacks() {
     close_all(members).await;
 }
 
-/// Sends an admin request as a release with an older protocol would, and returns the refusal.
-async fn ask_with_version(address: &str, version: u16, request: &AdminRequest) -> String {
-    let listener = listen().await;
-    let relay = async {
-        let (mut guest, _) = listener.0.accept().await.unwrap();
-        let mut member = tokio::net::TcpStream::connect(address).await.unwrap();
-        guest.read_exact(&mut [0; 10]).await.unwrap();
-        member.write_all(&[b"rotabase", version.to_be_bytes().as_slice()].concat()).await.unwrap();
-        let _ = tokio::io::copy_bidirectional(&mut guest, &mut member).await;
-    };
-    tokio::join!(ask(&listener.1, &Plain, request), relay).0.unwrap().unwrap_err()
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn peers_exchange_messages_and_older_releases_cannot_join() {
+async fn peers_exchange_messages() {
     let full = Member::bootstrap(Versions::SUPPORTED).await;
     let write = Member::join(&full, NodeType::Write).await;
     eventually("the write node knows all leaders", || write.node.reaches_leaders()).await;
@@ -323,28 +308,24 @@ async fn peers_exchange_messages_and_older_releases_cannot_join() {
         assert!(tokio::time::Instant::now() < until, "the handler does not respond");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    eventually("the level is stored", || full.cluster.state().level == PROTOCOL_VERSION).await;
-    let join = AdminRequest::Join { address: listen().await.1, token: 9 };
-    let refused = ask_with_version(full.address(), PROTOCOL_VERSION - 1, &join).await;
-    assert!(refused.contains("upgrade it first"), "{refused}");
-    // An admitted node that never connects does not lower the level.
-    ask(full.address(), &Plain, &join).await.unwrap().unwrap();
-    eventually("all know the new member", || write.cluster.state().members.len() == 3).await;
-    tokio::time::sleep(Duration::from_millis(100)).await;
-    assert_eq!([&full, &write].map(|it| it.node.protocol_level()), [PROTOCOL_VERSION; 2]);
     close_all(vec![write, full]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn write_node_is_refused_while_a_member_speaks_an_older_protocol() {
-    let older = Versions { newest: Feature::WriteNodes.version() - 1, ..Versions::SUPPORTED };
-    let first = Member::bootstrap(older).await;
-    let second = Member::join(&first, NodeType::Full).await;
-    eventually("the second node has the members", || second.cluster.state().members.len() == 2)
-        .await;
-    let refused = join_as(second.address(), &Plain, listen().await.1, 9, NodeType::Write).await;
-    assert!(refused.unwrap_err().to_string().contains("older protocol"));
-    close_all(vec![second, first]).await;
+async fn node_below_the_stored_level_cannot_join() {
+    let next = PROTOCOL_VERSION + 1;
+    let member = Member::bootstrap(Versions { newest: next, ..Versions::SUPPORTED }).await;
+    eventually("the level is stored", || member.cluster.state().level == next).await;
+
+    let refused = join(member.address(), &Plain, listen().await.1, 9, NodeType::Full).await;
+    assert!(refused.unwrap_err().to_string().contains("upgrade it first"));
+
+    // An admitted node that never connects does not lower the level.
+    let absent = control::Member { address: listen().await.1, token: 9 };
+    member.cluster.execute(Command::Admit(absent)).await.unwrap();
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    assert_eq!(member.node.protocol_level(), next);
+    close_all(vec![member]).await;
 }
 
 #[test]

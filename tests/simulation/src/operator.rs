@@ -272,8 +272,7 @@ impl Operator {
     /// Adds a member, retrying until it is admitted.
     async fn join_at(&self, role: Role, address: String) -> Arc<Host> {
         let node_type = if role == Role::WriteNode { NodeType::Write } else { NodeType::Full };
-        let request =
-            AdminRequest::JoinAs { address, token: self.random.below(u64::MAX), node_type };
+        let request = AdminRequest::Join { address, token: self.random.below(u64::MAX), node_type };
         let host = loop {
             match self.ask(&request).await {
                 Some(Ok(AdminResponse::Admitted(admission))) => {

@@ -160,6 +160,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         }
         AdminResponse::Done
         | AdminResponse::Admitted(_)
+        | AdminResponse::Starting
         | AdminResponse::Condition(_)
         | AdminResponse::Report(_)
         | AdminResponse::Members(_)

@@ -529,8 +529,9 @@ impl Database {
 
     /// Starts managing the shards together with the other members, and replicating roles and views.
     async fn start_cluster_tasks(&self, membership: Cluster) -> Result<()> {
-        schedule_node::reconcile(&membership, &self.shared.node);
+        // A founder admits other nodes from the second call on, and must have logged its catalog by then.
         crate::state::cluster::open_catalog(self, &membership).await?;
+        schedule_node::reconcile(&membership, &self.shared.node);
         self.spawn_task(crate::state::cluster::exchange_catalog);
         time_zones::start(self);
         self.spawn_task(crate::state::node::time_zones::store_baseline);

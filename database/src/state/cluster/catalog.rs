@@ -8,12 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use rotabase_engine::entry::EVENT_BYTES_MAX;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::cluster::control::{Control, Refusal};
-use rotabase_raft::cluster::{BOOTSTRAP_NODE, CatalogRecord, Cluster};
+use rotabase_raft::cluster::{BOOTSTRAP_NODE, Cluster};
 use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
-use rotabase_raft::{Feature, WriteError, offload};
+use rotabase_raft::{WriteError, offload};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep};
 
@@ -83,14 +82,6 @@ pub(crate) async fn catch_up(database: &Database, cluster: &Cluster) -> Result<(
 
 async fn install_current(database: &Database, cluster: &Cluster) -> Result<LoggedCatalog> {
     let latest = install(database, cluster, true).await?;
-    // A founder of an earlier release publishes nothing once another node has joined.
-    let awaits_founder = latest.records == 0
-        && cluster.node_address().id != BOOTSTRAP_NODE
-        && cluster.state().members.contains_key(&BOOTSTRAP_NODE)
-        && !cluster.peer_lacks(BOOTSTRAP_NODE, Feature::CatalogAmendments);
-    if awaits_founder {
-        return Err(sqlstate::unconfirmed_catalog("Node 1 has not published them yet."));
-    }
     database.shared().member_catalog.has_caught_up.store(true, Ordering::Release);
     Ok(latest)
 }
@@ -106,10 +97,10 @@ pub(crate) async fn replicate_change<T>(
         let error = match cluster.reserve_catalog().await {
             Ok(reservation) => {
                 let before = install_current(database, cluster).await?;
-                let (value, record) = offload::run(|| compute(database, &before, &change))?;
-                let Some(record) = record else { return Ok(value) };
+                let (value, amendment) = offload::run(|| compute(database, &before, &change))?;
+                let Some(amendment) = amendment else { return Ok(value) };
 
-                match reservation.store(before.records, record).await {
+                match reservation.store(before.records, amendment).await {
                     Ok(positions) => break (value, positions),
                     Err(error) => error,
                 }
@@ -137,12 +128,12 @@ pub(crate) async fn replicate_change<T>(
     Ok(value)
 }
 
-/// Returns the result of `change`, and the record to log unless it changes nothing.
+/// Returns the result of `change`, and the amendment to log unless it changes nothing.
 fn compute<T>(
     database: &Database,
     before: &LoggedCatalog,
     change: impl Fn(&mut Objects) -> Result<T>,
-) -> Result<(T, Option<CatalogRecord>)> {
+) -> Result<(T, Option<Bytes>)> {
     let mut objects = match before.records {
         0 => Objects::clone(&database.shared().objects.current()),
         _ => Objects::clone(&before.objects),
@@ -153,16 +144,10 @@ fn compute<T>(
     }
     objects.check_count()?;
     objects.revision += 1;
-    if database.node().supports(Feature::CatalogAmendments) {
-        let amendment = serialize(&Amendment::between(&before.objects, &objects))?;
-        return Ok((value, Some(CatalogRecord::Amendment(amendment))));
-    }
-    Ok((value, Some(CatalogRecord::Replacement(serialize(&objects)?))))
-}
 
-fn serialize(value: &impl serde::Serialize) -> Result<Bytes> {
-    let text = serde_json::to_vec(value);
-    text.map(Bytes::from).map_err(|error| SqlError::internal(error.to_string()))
+    let amendment = serde_json::to_vec(&Amendment::between(&before.objects, &objects));
+    let amendment = amendment.map_err(|error| SqlError::internal(error.to_string()))?;
+    Ok((value, Some(amendment.into())))
 }
 
 fn replication_error(error: &WriteError<Control>) -> SqlError {
@@ -172,13 +157,9 @@ fn replication_error(error: &WriteError<Control>) -> SqlError {
             "the outcome of the statement is unknown: leadership was lost before it was confirmed"
         )
         .with_hint("Check whether the change was stored before you retry."),
-        WriteError::TooLarge => error!(PROGRAM_LIMIT_EXCEEDED, "roles and views are too large")
-            .with_detail(format!(
-                "While a node runs an earlier release, all of them together can have at \
-                 most {} MiB.",
-                EVENT_BYTES_MAX >> 20
-            ))
-            .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."),
+        WriteError::TooLarge => {
+            error!(PROGRAM_LIMIT_EXCEEDED, "the change of roles and views is too large")
+        }
         error => error!(CANNOT_CONNECT_NOW, "could not store the change of roles and views")
             .with_detail(format!("Nothing was stored. {}", reason(error)))
             .with_hint("Check that a majority of the cluster's voters is reachable, and retry."),
@@ -215,8 +196,8 @@ pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch
     }
 }
 
-/// Installs the catalog of a starting node's log. A founder first publishes its own, because a large one would delay the
-/// admission of other nodes.
+/// Installs the catalog of a starting node's log. A founder first publishes its own, and must admit no node before that.
+/// A member that finds no catalog in a current log can therefore use the default one, as clusters of 0.1.1 did.
 pub(crate) async fn open_catalog(database: &Database, cluster: &Cluster) -> Result<()> {
     if cluster.state().members.len() == 1 {
         publish_initial_catalog(database, cluster).await?;

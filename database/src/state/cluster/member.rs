@@ -10,7 +10,7 @@ use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_raft::cluster::{
     AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ClusterStatus,
-    ask, ask_time, join_as, known_members,
+    ask, ask_time, join, known_members,
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{self, Members, Network};
@@ -211,7 +211,7 @@ async fn ask_to_join(
                 check_replacement(peer, seed, address).await?;
                 may_join = true;
             }
-            join_as(seed, &*peer.security, address.to_owned(), token, node_type).await
+            join(seed, &*peer.security, address.to_owned(), token, node_type).await
         };
         match asked.await {
             Ok(admission) => {

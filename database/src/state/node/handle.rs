@@ -386,15 +386,10 @@ impl Database {
         (saved > 0).then(|| Duration::from_micros(u64::try_from(age).unwrap_or(0)))
     }
 
-    /// Returns whether this node writes the log archive: the connected full node with the lowest number does. During an
-    /// upgrade from a release without write nodes, the leader of the first shard does, as those nodes expect.
+    /// Returns whether this node writes the log archive: the connected full node with the lowest number does.
     pub(crate) fn writes_archive(&self) -> bool {
         let node = &self.shared.node;
-        let is_upgraded = |membership: &&Cluster| {
-            node.supports(rotabase_raft::Feature::WriteNodes)
-                || !membership.state().write_nodes.is_empty()
-        };
-        match self.shared.membership().filter(is_upgraded) {
+        match self.shared.membership() {
             Some(membership) => {
                 let (state, this_node) = (membership.state(), membership.node_address().id);
                 let mut full_nodes = state.full_nodes().map(|(id, _)| id);

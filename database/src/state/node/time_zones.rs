@@ -25,10 +25,10 @@ use parking_lot::RwLock;
 use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_raft::Request;
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::cluster::control::{self, ClusterState};
 use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
-use rotabase_raft::{Feature, Request};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -115,14 +115,12 @@ fn has_baseline(cluster: &Cluster) -> bool {
     cluster.state().required.iter().next().is_some()
 }
 
-/// Stores the [baseline](has_baseline) once all members can read it, so that a starting node needs no data shard for its
-/// lease.
+/// Stores the [baseline](has_baseline), so that a starting node needs no data shard for its lease.
 pub(crate) async fn store_baseline(database: Database, mut stop: watch::Receiver<bool>) {
     let Some(cluster) = database.shared().membership() else { return };
     let storing = async {
         while !database.is_write_node() && !has_baseline(cluster) {
-            if database.node().supports(Feature::RequiredPositions)
-                && cluster.catch_up().await.is_ok()
+            if cluster.catch_up().await.is_ok()
                 && !has_baseline(cluster)
                 && let Err(error) = announce_all(&database).await
             {
@@ -150,19 +148,15 @@ fn unconfirmed(database: &Database, mut error: SqlError) -> SqlError {
 /// Makes the later statements of all members use a committed change. It must not be acknowledged unless this succeeds.
 pub(crate) async fn announce(database: &Database, positions: &Positions) -> Result<()> {
     let Some(cluster) = database.shared().membership() else { return Ok(()) };
-    let is_supported = database.node().supports(Feature::RequiredPositions);
     // The write may also have found a zone already set, by a change whose node failed before announcing it.
     let mut covered = database.node().applied();
     covered.merge(positions);
-    if is_supported && !has_baseline(cluster) {
+    if !has_baseline(cluster) {
         covered.merge(&database.read_barrier().await.map_err(|_| unannounced())?);
     }
     database.shared().time_zones.positions.merge(&covered);
     // The copies go first, so that the write nodes can continue if this node fails in between.
     write_node::time_zones::send_change(database).await;
-    if !is_supported {
-        return Ok(());
-    }
     let state = store(cluster, &covered).await?;
     let leases_end = Instant::now() + CONFIRMATION_TIMEOUT;
     let notice = Notice::TimeZonesChanged { positions: covered.to_string() };

@@ -123,10 +123,7 @@ impl Visibility {
 
     /// Records a change of roles or views, which the node has already installed.
     pub(crate) fn note_defined(&mut self) {
-        // A member of an earlier release would reject a token with a revision.
-        if self.database.node().supports(rotabase_raft::Feature::CatalogAmendments) {
-            self.defined = self.database.catalog_revision();
-        }
+        self.defined = self.database.catalog_revision();
     }
 
     /// Records a write up to `positions`, which this session and all others on the node must then see.

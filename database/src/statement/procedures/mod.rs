@@ -19,12 +19,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_engine::schedule::{RotationId, ValueError};
-use rotabase_queries::catalog::{PUBLIC, ProcedureDefinition, ProcedureId, Upgrade};
+use rotabase_queries::catalog::{PUBLIC, ProcedureDefinition, ProcedureId};
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Evaluator;
 use rotabase_queries::sql::CallProcedure;
 use rotabase_queries::types::Datum;
-use rotabase_raft::Feature;
 use uuid::Uuid;
 
 pub(crate) use self::scenarios::replay;
@@ -54,7 +53,7 @@ pub(crate) async fn call(
     Evaluator::new(&call.arguments, &exec)?.evaluate(&[], &mut arguments)?;
     drop(exec);
     context.transaction.note_unconditional_reads(call.procedure.reads);
-    check_conditions(context, call.procedure)?;
+    check_privileges(context, call.procedure)?;
     let name = call.procedure.signature.name;
     let change = match call.procedure.id {
         ProcedureId::Undo => undo::undo(context, &arguments)?,
@@ -85,18 +84,14 @@ pub(crate) async fn call(
     Ok(Execution::Done("CALL".to_owned()))
 }
 
-/// Fails with 42501 if the role lacks a privilege of a procedure, and with 55000 if a node lacks its feature.
-fn check_conditions(context: &StatementContext, procedure: &ProcedureDefinition) -> Result<()> {
+/// Fails with 42501 if the role lacks a privilege of a procedure.
+fn check_privileges(context: &StatementContext, procedure: &ProcedureDefinition) -> Result<()> {
     for (privilege, table) in procedure.privileges {
         if let Some(privilege) = Privilege::from_sql(*privilege) {
             context.names.check_privilege(privilege, PUBLIC, table)?;
         }
     }
-    match procedure.upgrade {
-        Some(Upgrade::Planning(operation)) => context.require(Feature::Planning, operation),
-        Some(Upgrade::Scenarios(operation)) => context.require(Feature::Scenarios, operation),
-        None => Ok(()),
-    }
+    Ok(())
 }
 
 /// Returns a generator of ascending ids for new rotations. Later procedures break ties by id, so ids in random order

@@ -46,7 +46,7 @@ pub(super) async fn create_role(
     let name = name.to_owned();
     let options = given(context, &mut authority, options)?;
     let subjects = Subjects::of_roles([&in_roles[..], &members[..], &admins[..]].concat());
-    let identity = context.new_identity();
+    let identity = Some(context.new_identity());
 
     let change = move |objects: &mut Objects| {
         if objects.roles.contains_key(&name) {
@@ -136,7 +136,7 @@ pub(super) async fn rename_role(
         return Err(SqlError::unsupported("the bootstrap role cannot be renamed"));
     }
     let subjects = Subjects::of_roles(vec![name.clone()]);
-    let identity = context.new_identity();
+    let identity = Some(context.new_identity());
     let change = move |objects: &mut Objects| {
         objects.rename_role(&name, &new)?;
         let role = objects.role_mut(&new)?;

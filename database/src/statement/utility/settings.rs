@@ -10,7 +10,6 @@ use rotabase_queries::exec::{Batch, RequestedSetting};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::{Set, Utility, no_effect, show_hint};
 use rotabase_queries::types::{Datum, PgType};
-use rotabase_raft::Feature;
 
 use crate::state::replica::{
     BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, REPLICA_APPLICATION,
@@ -153,12 +152,9 @@ pub(crate) async fn show_barrier(
     let database = &context.database;
     let token = database.public_positions(&positions).to_string();
 
-    // Replicas and members of earlier releases reject a token with a revision.
+    // A replica confirms the roles and views with a request of its own.
     let is_for_replica = context.settings.shared().application_name == REPLICA_APPLICATION;
-    if is_for_replica
-        || positions.iter().next().is_none()
-        || !database.node().supports(Feature::CatalogAmendments)
-    {
+    if is_for_replica || positions.iter().next().is_none() {
         return Ok(shown(BARRIER, token));
     }
 

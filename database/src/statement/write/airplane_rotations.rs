@@ -21,9 +21,6 @@ use crate::transaction::open::OpenTransaction;
 use crate::transaction::stalled::StalledSnapshot;
 use crate::transaction::{StatementContext, exists};
 
-/// The feature name in the error that a cluster returns until all of its nodes support the feature.
-pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations to an airplane";
-
 /// Builds the commands that assign rotations to airplanes. An existing assignment is omitted if `skips` is set, and is
 /// an error otherwise.
 pub(super) fn assignment_changes(
@@ -164,24 +161,13 @@ fn guard(
     let is_autocommit = context.transaction.open().is_none();
     changes.computed = is_autocommit;
     changes.source = Some(snapshot.clone());
-    let mut given = BTreeSet::new();
+    if !is_autocommit {
+        return Ok(());
+    }
+
     for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
-        let AggregateId::Airplane(registration) = request.id else { continue };
-        if is_autocommit {
+        if matches!(request.id, AggregateId::Airplane(_)) {
             request.expected_version = Some(snapshot.version(&request.id)?);
-        }
-        if context.cluster_supports_planning() {
-            continue;
-        }
-        // Nodes of the previous release accept only an airplane's first rotation, and only as `AssignRotation`.
-        let stored = snapshot.rotations_of_airplane(registration)?;
-        let has_others =
-            stored.iter().any(|it| request.command != Command::AddRotation(it.rotation));
-        if has_others || !given.insert(registration) {
-            context.require_planning(SEVERAL_ROTATIONS_FEATURE)?;
-        }
-        if let Command::AddRotation(rotation) = request.command {
-            request.command = Command::AssignRotation(rotation);
         }
     }
     Ok(())

@@ -20,7 +20,7 @@ mod truncate;
 mod update_delete;
 mod with;
 
-pub(crate) use airplane_rotations::{SEVERAL_ROTATIONS_FEATURE, keep_existing_assignment};
+pub(crate) use airplane_rotations::keep_existing_assignment;
 pub(crate) use insert::insert;
 pub(crate) use pipeline::{can_pipeline, insert_pipelined};
 pub(crate) use recompute::{in_one_write, needs_row_locks, recompute_if_stale, with_row_locks};

@@ -229,5 +229,5 @@ impl CommitAttempt<'_> {
 
 /// Returns the request that fails the commit if its change of roles and views has been discarded.
 pub(crate) fn pending_check(context: &StatementContext) -> Option<Request<Schedule>> {
-    commit_check(&context.database, context.transaction.stored_as()?)
+    context.transaction.stored_as().map(commit_check)
 }

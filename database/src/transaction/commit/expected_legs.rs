@@ -23,7 +23,7 @@ use rotabase_engine::schedule::{AggregateId, Command, Leg, LegId, Schedule, enco
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Part;
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{Feature, Node, ReadValues, Request};
+use rotabase_raft::{ReadValues, Request};
 
 use crate::transaction::open::CommitRequest;
 
@@ -43,7 +43,6 @@ impl CommitRequest {
     /// the values of the unchanged legs, whose aggregates each need a version check before their commands.
     pub(super) fn expect_legs(
         &self,
-        node: &Node<Schedule>,
         commands: &mut [Request<Schedule>],
         validated: &Snapshot,
     ) -> Result<ReadValues<Schedule>> {
@@ -52,8 +51,7 @@ impl CommitRequest {
             return Ok(ReadValues::default());
         }
 
-        let legs_max = if node.supports(Feature::ReadValues) { READ_LEGS_MAX } else { 0 };
-        let (versioned, values) = self.dependencies(legs_max).look_up(validated)?;
+        let (versioned, values) = self.dependencies().look_up(validated)?;
 
         let mut written: BTreeMap<(AggregateId, LegId), Option<Leg>> = BTreeMap::new();
         for (request, (id, _, event)) in commands.iter_mut().zip(&self.events) {
@@ -73,8 +71,8 @@ impl CommitRequest {
         Ok(values)
     }
 
-    /// Returns the transaction's dependencies. With more than `legs_max` legs, it depends on their versions instead.
-    fn dependencies(&self, legs_max: usize) -> Dependencies {
+    /// Returns the transaction's dependencies. With more than [`READ_LEGS_MAX`] legs, it depends on their versions instead.
+    fn dependencies(&self) -> Dependencies {
         let mut versioned = self.pinned.clone();
         let mut changed = BTreeSet::new();
         for (id, _, event) in &self.events {
@@ -93,7 +91,7 @@ impl CommitRequest {
             let holds_legs = matches!(id, AggregateId::Rotation(_) | AggregateId::Flight(_));
             match part {
                 Part::Leg(leg) if changed.contains(&(id, leg)) => {}
-                Part::Leg(leg) if holds_legs && legs.len() <= legs_max => {
+                Part::Leg(leg) if holds_legs && legs.len() <= READ_LEGS_MAX => {
                     legs.insert((id, leg));
                 }
                 _ => {
@@ -102,7 +100,7 @@ impl CommitRequest {
             }
         }
 
-        if legs.len() > legs_max {
+        if legs.len() > READ_LEGS_MAX {
             versioned.extend(std::mem::take(&mut legs).into_iter().map(|(id, _)| id));
         }
         Dependencies { versioned, legs }

@@ -104,11 +104,10 @@ pub(crate) async fn commit_transaction(
     let started = txn.started;
     // The client of an implicit transaction rarely reads a result before the commit.
     let are_ids_shown = txn.may_have_shown_ids && !txn.implicit;
-    let Some(mut request) = finish(context, txn, statement).await? else { return Ok(()) };
+    let Some(request) = finish(context, txn, statement).await? else { return Ok(()) };
     if request.events.is_empty() {
         return Box::pin(validate_without_events(context, &request, statement)).await;
     }
-    request.adds_rotations &= context.cluster_supports_planning();
     super::text_limits::check_metadata(&request.metadata(context))?;
 
     if new_leg_ids::may_have_lost_generated_id(context, &request, started, are_ids_shown) {

@@ -133,7 +133,7 @@ impl CommitRequest {
         validated: &Snapshot,
     ) -> Result<(Vec<Request<Schedule>>, ReadValues<Schedule>)> {
         let mut commands = self.commands(self.indexes(), validated)?;
-        let values = self.expect_legs(node, &mut commands, validated)?;
+        let values = self.expect_legs(&mut commands, validated)?;
 
         let mut requests = Vec::new();
         for id in self.seen_versions().into_keys() {

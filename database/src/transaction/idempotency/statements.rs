@@ -10,7 +10,7 @@ use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::IdempotencyKey;
 use rotabase_queries::sql::Bound;
-use rotabase_raft::{Feature, KeyError, Request, WriteError};
+use rotabase_raft::{KeyError, Request, WriteError};
 use uuid::Uuid;
 
 use super::lookup::{check_locally, check_unused};
@@ -83,14 +83,8 @@ pub(crate) async fn record_key(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    let Some(key) = session_key(context)? else { return Ok(()) };
+    let Some(key) = session_key(context) else { return Ok(()) };
     let database = &context.database;
-    if !database.node().supports(Feature::RecordedKeys) {
-        confirm_unused(context, statement).await?;
-        let message = "the idempotency key was not recorded, because for a write that changes nothing this requires a newer version on all nodes of the cluster";
-        context.notices.warn(SqlState::WARNING, message);
-        return Ok(());
-    }
     let id = AggregateId::IdempotencyKey(Uuid::from_u128(key.lock_hash()));
     let requests = (vec![Request::new(id, Command::RecordKey)], LegIdSource::Generated);
     let metadata = context.metadata();
@@ -145,7 +139,7 @@ pub(crate) async fn confirm_unused(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    let Some(key) = session_key(context)? else { return Ok(()) };
+    let Some(key) = session_key(context) else { return Ok(()) };
     let database = &context.database;
     let checking = tokio::time::timeout(COMMAND_DEADLINE, async {
         let positions = unique_keys::settle(database.node(), &key).await?;
@@ -171,7 +165,7 @@ async fn lookup_failed(
 
 /// Fails if this node has applied a change with the session's key.
 fn check_known_uses(context: &mut StatementContext) -> Result<()> {
-    let Some(key) = session_key(context)? else { return Ok(()) };
+    let Some(key) = session_key(context) else { return Ok(()) };
     let Err(error) = check_locally(&context.database, &key) else { return Ok(()) };
     if is_used(&error) {
         note_applied_duplicate(context);
@@ -179,13 +173,10 @@ fn check_known_uses(context: &mut StatementContext) -> Result<()> {
     Err(sqlstate::write_error(error))
 }
 
-/// Returns the session's key, if it is set. Fails during a rolling upgrade while some node cannot read keys.
-fn session_key(context: &StatementContext) -> Result<Option<IdempotencyKey>> {
-    let Some(key) = context.settings.idempotency_key() else { return Ok(None) };
-    if !context.database.node().supports_idempotency_keys() {
-        return Err(sqlstate::write_error(WriteError::Key(KeyError::Unsupported)));
-    }
-    Ok(Some(IdempotencyKey { role: context.names.user().to_owned(), key }))
+/// Returns the session's key, if it is set.
+fn session_key(context: &StatementContext) -> Option<IdempotencyKey> {
+    let key = context.settings.idempotency_key()?;
+    Some(IdempotencyKey { role: context.names.user().to_owned(), key })
 }
 
 fn is_used(error: &WriteError<Schedule>) -> bool {

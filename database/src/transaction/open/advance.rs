@@ -37,10 +37,8 @@ impl OpenTransaction {
     pub(crate) fn advance_since(&mut self, mark: WriteMark, newest: &Snapshot) -> Result<()> {
         let fixed = self.is_fixed() || self.inspected.is_some() || self.has_unlocked_writes;
         let stays = fixed || (self.may_stall() && mark.events > EVENTS_MOVED_MAX);
-        let rules = RebaseRules {
-            adds_rotations: self.adds_rotations() && self.cluster_supports_planning,
-            is_locking: self.is_locking(),
-        };
+        let rules =
+            RebaseRules { adds_rotations: self.adds_rotations(), is_locking: self.is_locking() };
 
         match self.view.advance(newest, stays, &mut self.draft, rules)? {
             Ok(moved) => {

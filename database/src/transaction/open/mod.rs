@@ -89,8 +89,6 @@ pub(crate) struct OpenTransaction {
     pub(crate) implicit: bool,
     /// Whether a statement has read or written data, after which the modes are fixed.
     pub(crate) queried: bool,
-    /// Whether all members accepted several rotations for an airplane when it began.
-    pub(crate) cluster_supports_planning: bool,
     /// Where the ids of the legs that it inserts come from.
     leg_ids: LegIdSource,
     /// Whether the client can have learned an id that the server has generated for one of those legs.
@@ -233,7 +231,6 @@ impl OpenTransaction {
             started,
             implicit,
             queried: false,
-            cluster_supports_planning: false,
             leg_ids: LegIdSource::Generated,
             may_have_shown_ids: false,
             scope: None,

@@ -239,11 +239,6 @@ impl Instruction {
         self.group == other.group
     }
 
-    /// Returns whether the instruction is part of an ASM.
-    pub fn is_ad_hoc(&self) -> bool {
-        self.kind == Kind::Asm
-    }
-
     /// Returns whether the message's times are in UTC instead of local time.
     #[doc(hidden)]
     pub fn is_in_utc(&self) -> bool {

@@ -33,15 +33,6 @@ impl ProcedureId {
     }
 }
 
-/// A feature that all nodes of a cluster must have, and the operation that the error names if one lacks it.
-#[derive(Clone, Copy, Debug)]
-pub enum Upgrade {
-    /// Undo, notes and several rotations per airplane.
-    Planning(&'static str),
-    /// Scenarios.
-    Scenarios(&'static str),
-}
-
 /// A procedure's signature, and the conditions that `CALL` checks before it runs the procedure.
 #[derive(Debug)]
 pub struct ProcedureDefinition {
@@ -54,8 +45,6 @@ pub struct ProcedureDefinition {
     pub defaults: &'static [(&'static str, &'static str)],
     /// The privileges on tables that every call requires. The commands of a call may require more.
     pub privileges: &'static [(Privilege, &'static str)],
-    /// The feature that a rolling upgrade must have brought to all nodes.
-    pub upgrade: Option<Upgrade>,
     /// The kinds of aggregates that a call counts as having read in full. It records its other reads one by one.
     pub reads: &'static [AggregateKind],
     /// Whether the procedure can run in a scenario.
@@ -102,7 +91,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[],
-        upgrade: Some(Upgrade::Planning("undo")),
         reads: WHOLE_PLAN,
         runs_in_scenario: false,
     },
@@ -119,7 +107,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[("propagate", "true")],
         privileges: &[(Select, "legs"), (Update, "legs")],
-        upgrade: None,
         reads: &[Airport, Airplane],
         runs_in_scenario: true,
     },
@@ -136,7 +123,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[(Select, "legs"), (Update, "legs"), (Insert, "rotations")],
-        upgrade: None,
         reads: WHOLE_PLAN,
         runs_in_scenario: true,
     },
@@ -153,7 +139,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[(Select, "legs"), (Insert, "airplane_rotations")],
-        upgrade: Some(Upgrade::Planning("assigning several rotations to an airplane")),
         reads: &[Airport, Airplane, Rotation],
         runs_in_scenario: true,
     },
@@ -170,7 +155,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[(Select, "legs"), (Update, "legs")],
-        upgrade: Some(Upgrade::Planning("applying a fix")),
         reads: &[],
         runs_in_scenario: true,
     },
@@ -196,7 +180,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[("max_delay", "'00:00:00'::interval"), ("ferry_cost", "10000")],
         privileges: &[(Select, "legs"), (Update, "legs")],
-        upgrade: Some(Upgrade::Planning("repairing a routing")),
         reads: WHOLE_PLAN,
         runs_in_scenario: true,
     },
@@ -213,7 +196,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[(Select, "legs"), (Update, "legs")],
-        upgrade: Some(Upgrade::Planning("fitting open legs")),
         reads: WHOLE_PLAN,
         runs_in_scenario: true,
     },
@@ -237,7 +219,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[("replan", "false")],
         privileges: &[(Select, "legs"), (Update, "legs")],
-        upgrade: Some(Upgrade::Planning("planning a season")),
         reads: WHOLE_PLAN,
         runs_in_scenario: true,
     },
@@ -254,7 +235,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[(Insert, "scenarios")],
-        upgrade: Some(Upgrade::Scenarios("creating a scenario")),
         reads: &[],
         runs_in_scenario: false,
     },
@@ -271,7 +251,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[(Delete, "scenarios")],
-        upgrade: None,
         reads: &[],
         runs_in_scenario: false,
     },
@@ -288,7 +267,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[(Update, "scenarios")],
-        upgrade: None,
         reads: &[],
         runs_in_scenario: false,
     },
@@ -305,7 +283,6 @@ pub(crate) static PROCEDURES: &[ProcedureDefinition] = &[
         },
         defaults: &[],
         privileges: &[(Update, "scenarios")],
-        upgrade: None,
         reads: WHOLE_PLAN,
         runs_in_scenario: false,
     },

@@ -19,9 +19,6 @@
 //! | 13 | Catalog amended | whether this is the last part u8, part of an amendment |
 //! | 14 | Positions required, after a change of time zones | count, then each shard and its position |
 //!
-//! Type 11 needs protocol version 6 on all members, type 12 version 7, and types 13 and 14 version 8. Older releases
-//! cannot open a system shard that contains them.
-//!
 //! The concatenated parts of an amendment form a JSON object. It has the new `revision`, the changed `roles` and
 //! `views` by name (null if dropped), the `prepared` and `concluded` changes of committing transactions, and the
 //! `origins` if they changed. On a cluster node, `catalog.json` caches the result of all events of types 5 and 13.
@@ -161,11 +158,6 @@ pub(super) fn encode_command(command: &Command, out: &mut Vec<u8>) {
             node_id.put(out);
         }
         Command::WantVoters(voters) => out.extend_from_slice(&[4, *voters]),
-        Command::ReplaceCatalog(revision, catalog) => {
-            out.push(5);
-            revision.put(out);
-            out.extend_from_slice(catalog);
-        }
         Command::AmendCatalog { revision, part, is_last } => {
             out.push(12);
             revision.put(out);
@@ -200,11 +192,6 @@ pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
         2 => Command::Move(Codec::get(&mut from)?, Codec::get(&mut from)?),
         3 => Command::Remove(Codec::get(&mut from)?),
         4 => Command::WantVoters(from.byte()?),
-        5 => {
-            let revision = Codec::get(&mut from)?;
-            let catalog = from.take(from.remaining())?;
-            Command::ReplaceCatalog(revision, Bytes::copy_from_slice(catalog))
-        }
         6 => Command::CountShards(Codec::get(&mut from)?),
         7 => Command::Drain(Codec::get(&mut from)?),
         8 => Command::Restore(Codec::get(&mut from)?),
@@ -293,22 +280,15 @@ pub(super) fn encode_state(state: &ClusterState, out: &mut Vec<u8>) {
     state.last.put(out);
     out.push(state.voters);
     state.catalog_revision.put(out);
-    state.catalog.is_some().put(out);
-    write_bytes(state.catalog.as_deref().unwrap_or_default(), out);
+    // The place of a whole catalog, which the snapshots of peer protocols up to 7 have.
+    false.put(out);
+    write_bytes(&[], out);
     state.draining.iter().copied().collect::<Vec<_>>().put(out);
     state.shards.put(out);
     state.placement.put(out);
-    // Without write nodes and a level, the encoding stays readable for releases that do not support them.
-    let has_required = state.required.iter().next().is_some();
-    if !state.write_nodes.is_empty() || state.level > 0 || has_required {
-        state.write_nodes.iter().copied().collect::<Vec<_>>().put(out);
-    }
-    if state.level > 0 || has_required {
-        state.level.put(out);
-    }
-    if has_required {
-        state.required.put(out);
-    }
+    state.write_nodes.iter().copied().collect::<Vec<_>>().put(out);
+    state.level.put(out);
+    state.required.put(out);
 }
 
 pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
@@ -317,12 +297,11 @@ pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
     let last = Codec::get(&mut from)?;
     let voters = from.byte()?;
     let catalog_revision = Codec::get(&mut from)?;
-    let there = bool::get(&mut from)?;
-    let catalog = Bytes::copy_from_slice(from.bytes()?);
-    let catalog = there.then_some(catalog);
-    let mut state =
-        ClusterState { members, last, voters, catalog, catalog_revision, ..Default::default() };
-    // States stored before voter placement existed end here.
+    // The catalog is read from the log.
+    let _whole_catalog = (bool::get(&mut from)?, from.bytes()?);
+    let mut state = ClusterState { members, last, voters, catalog_revision, ..Default::default() };
+
+    // The snapshots of earlier releases can end before each of these groups.
     if from.remaining() > 0 {
         state.draining = Vec::<NodeId>::get(&mut from)?.into_iter().collect();
         state.shards = Codec::get(&mut from)?;

@@ -67,8 +67,6 @@ pub struct ClusterState {
     pub shards: u16,
     /// The target voters of each shard.
     pub placement: Placement,
-    /// The roles, grants and views, as encoded by the database layer, if their last change replaced all of them.
-    pub catalog: Option<Bytes>,
     /// The number of times that the catalog was replaced or amended.
     pub catalog_revision: u64,
     /// The protocol version that every present and future member supports, or 0 until it is recorded. It never falls.
@@ -87,7 +85,6 @@ impl Default for ClusterState {
             write_nodes: BTreeSet::new(),
             shards: 0,
             placement: Placement::default(),
-            catalog: None,
             catalog_revision: 0,
             level: 0,
             required: Positions::default(),
@@ -150,7 +147,7 @@ impl ClusterState {
 pub enum Command {
     /// Admit a node. Has no effect if a member already has this token.
     Admit(Member),
-    /// Like [`Command::Admit`], for a write node. All members must support write nodes.
+    /// Like [`Command::Admit`], for a write node.
     AdmitWriteNode(Member),
     /// Change a member's address.
     Move(NodeId, String),
@@ -173,8 +170,6 @@ pub enum Command {
         /// The new voter.
         to: NodeId,
     },
-    /// Replace the catalog, provided that it has the given revision.
-    ReplaceCatalog(u64, Bytes),
     /// Log one part of an amendment of the catalog. All parts must belong to one write.
     AmendCatalog {
         /// The revision that the catalog must have.
@@ -203,7 +198,7 @@ pub enum Event {
     MemberRemoved(NodeId),
     /// The number of voters per shard was set.
     VotersWanted(u8),
-    /// The catalog was replaced.
+    /// The catalog was replaced. Only the logs of peer protocols up to 7 have this event.
     CatalogReplaced(Bytes),
     /// One part of an amendment of the catalog was logged.
     CatalogAmended {
@@ -320,17 +315,12 @@ impl Domain for Control {
                 let voters = moved(state, *shard, *from, *to)?;
                 return Ok([Event::ShardPlaced(*shard, voters)].into_iter().collect());
             }
-            Command::ReplaceCatalog(revision, _) | Command::AmendCatalog { revision, .. }
-                if *revision != state.catalog_revision =>
-            {
+            Command::AmendCatalog { revision, .. } if *revision != state.catalog_revision => {
                 return Err(Refusal::CatalogChanged);
             }
             Command::AmendCatalog { part, is_last, .. } => {
                 let event = Event::CatalogAmended { part: part.clone(), is_last: *is_last };
                 return Ok([event].into_iter().collect());
-            }
-            Command::ReplaceCatalog(_, catalog) => {
-                return Ok([Event::CatalogReplaced(catalog.clone())].into_iter().collect());
             }
         };
         let Some(event) = event else { return Ok(Events::<Self>::default()) };
@@ -379,14 +369,8 @@ impl Domain for Control {
                     place.clone_from(voters);
                 }
             }
-            Event::CatalogAmended { is_last, .. } => {
-                state.catalog = None;
-                state.catalog_revision += u64::from(*is_last);
-            }
-            Event::CatalogReplaced(catalog) => {
-                state.catalog = Some(catalog.clone());
-                state.catalog_revision += 1;
-            }
+            Event::CatalogAmended { is_last, .. } => state.catalog_revision += u64::from(*is_last),
+            Event::CatalogReplaced(_) => state.catalog_revision += 1,
         }
     }
 
@@ -434,8 +418,8 @@ impl Domain for Control {
         codec::decode_state(bytes)
     }
 
-    fn state_bytes(state: &ClusterState) -> usize {
-        size_of::<ClusterState>() + state.catalog.as_ref().map_or(0, Bytes::len)
+    fn state_bytes(_: &ClusterState) -> usize {
+        size_of::<ClusterState>()
     }
 }
 

@@ -1,10 +1,13 @@
 //! Tests of the cluster state's rules and encodings.
 
 use super::*;
-use crate::remote::codec::Codec as _;
 
 fn member(token: u64) -> Member {
     Member { address: format!("host{token}:7433"), token }
+}
+
+fn amend_catalog(revision: u64) -> Command {
+    Command::AmendCatalog { revision, part: Bytes::from_static(b"roles"), is_last: true }
 }
 
 fn run(commands: impl IntoIterator<Item = Command>) -> ClusterState {
@@ -41,7 +44,7 @@ fn node_ids_are_not_reused_and_admission_is_idempotent() {
         Command::RaiseLevel(8, NodeId(3)),
         Command::RaiseLevel(7, NodeId(3)),
         Command::RaiseLevel(9, NodeId(2)),
-        Command::ReplaceCatalog(0, Bytes::from_static(b"roles")),
+        amend_catalog(0),
     ]);
     assert_eq!((state.shards, state.placement.shards.len()), (4, 4));
     assert_eq!(state.members.keys().copied().collect::<Vec<_>>(), [NodeId(1), NodeId(3)]);
@@ -87,17 +90,12 @@ fn moving_a_vote_changes_only_that_shard() {
 }
 
 #[test]
-fn old_state_without_a_placement_decodes() {
-    let state = run([Command::Admit(member(1)), Command::WantVoters(1)]);
-    let mut bytes = Vec::new();
-    Control::encode_state(&state, &mut bytes);
-    let mut added = Vec::new();
-    Vec::<NodeId>::new().put(&mut added);
-    state.shards.put(&mut added);
-    state.placement.put(&mut added);
-    bytes.truncate(bytes.len() - added.len());
-    let read = Control::decode_state(&ClusterId, &bytes).expect("readable");
-    assert_eq!((read.members, read.voters), (state.members, 1));
+fn snapshot_with_a_whole_catalog_and_no_placement_decodes() {
+    let stored = b"\x01\x01\x0ahost1:7433\x01\x01\x05\x07\x01\x02{}";
+    let read = Control::decode_state(&ClusterId, stored).expect("readable");
+
+    assert_eq!(read.members, BTreeMap::from([(NodeId(1), member(1))]));
+    assert_eq!((read.last, read.voters, read.catalog_revision), (NodeId(1), 5, 7));
 }
 
 #[test]
@@ -118,7 +116,7 @@ fn invalid_commands_are_refused() {
         (Command::Remove(NodeId(1)), Refusal::LastMember),
         (Command::Remove(NodeId(7)), Refusal::NoMember(NodeId(7))),
         (Command::WantVoters(2), Refusal::Voters(2)),
-        (Command::ReplaceCatalog(3, Bytes::new()), Refusal::CatalogChanged),
+        (amend_catalog(3), Refusal::CatalogChanged),
     ] {
         let refused = Control::decide(&ClusterId, &state, &command);
         assert_eq!(refused.as_ref().map(|_| ()), Err(&refusal));

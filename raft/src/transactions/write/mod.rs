@@ -19,7 +19,7 @@ use rotabase_engine::position::{ShardId, Version};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use crate::error::{KeyError, WriteError};
+use crate::error::WriteError;
 use crate::node::Node;
 use crate::read_values::ReadValues;
 use crate::remote::message::PartRequest;
@@ -105,11 +105,6 @@ impl<D: Domain> Node<D> {
         let transaction = self.transaction_of(&mut metadata);
         Write::new(self.clone(), self.next_write(), metadata, transaction)
     }
-
-    /// Returns whether every member of the cluster can read idempotency keys.
-    pub fn supports_idempotency_keys(&self) -> bool {
-        self.supports(crate::Feature::IdempotencyKeys)
-    }
 }
 
 impl<D: Domain> Write<D> {
@@ -147,7 +142,7 @@ impl<D: Domain> Write<D> {
     /// commands for its aggregate.
     #[must_use]
     pub fn with_read_values(mut self, values: ReadValues<D>) -> Self {
-        self.read_values = values.if_supported_by(&self.node);
+        self.read_values = values;
         self
     }
 
@@ -211,10 +206,6 @@ impl<D: Domain> Write<D> {
     ) -> Result<Decided, WriteError<D>> {
         if self.stage == Stage::Ended || self.node.inner.follower.is_some() {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
-        }
-        if self.metadata.idempotency_key.is_some() && !self.node.supports_idempotency_keys() {
-            self.abort();
-            return Err(WriteError::Key(KeyError::Unsupported));
         }
         if self.node.inner.config.networked {
             let references =

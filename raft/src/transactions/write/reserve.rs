@@ -13,7 +13,6 @@ use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{Positions, ShardId};
 
 use super::{PIECE_REQUESTS_MAX, ShardRequests, Stage, Write};
-use crate::Feature;
 use crate::error::WriteError;
 use crate::node::Node;
 use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle};
@@ -82,13 +81,11 @@ impl<D: Domain> Node<D> {
 
 impl<D: Domain> Write<D> {
     /// Names the aggregates of which a new write will only check the versions. It shares their reservations with other such
-    /// writes, if all members support that. It must send them no command.
+    /// writes. It must send them no command.
     #[must_use]
     pub fn only_reading(mut self, ids: BTreeSet<D::Id>) -> Self {
         assert_eq!(self.stage, Stage::New, "a reservation keeps its mode");
-        if self.node.supports(Feature::SharedReservations) {
-            self.shared = ids;
-        }
+        self.shared = ids;
         self
     }
 

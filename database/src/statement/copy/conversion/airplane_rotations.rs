@@ -156,10 +156,9 @@ impl AirplaneRotations {
                 converter.send(line, [Request::new(id, Command::UnassignRotation(Some(old)))])?;
                 replaced.push((registration, rotation, old));
             }
-            let is_only = airplane.older.is_empty() && airplane.assigned.len() == 1;
             let requests = [
                 Request::new(AggregateId::Rotation(rotation), Command::RequireRotation),
-                Request::new(id, add(converter, rotation, is_only)?),
+                Request::new(id, Command::AddRotation(rotation)),
             ];
             converter.send(line, requests)?;
             // The dumped revision of the airplane already counts its assignments.
@@ -208,20 +207,6 @@ impl ExistingRotation {
         };
         let both = to.0.min(newer_to.0).saturating_sub(from.0.max(newer_from.0));
         both > 0 && both >= to.0.saturating_sub(from.0).saturating_sub(both)
-    }
-}
-
-/// Returns the command that assigns a rotation. During a rolling upgrade, it uses `AssignRotation`, which the previous
-/// release supports, and fails unless the rotation is the airplane's only one (`is_only`).
-pub(super) fn add(
-    converter: &CopyConverter,
-    rotation: RotationId,
-    is_only: bool,
-) -> Result<Command> {
-    match &converter.several_rotations {
-        Ok(()) => Ok(Command::AddRotation(rotation)),
-        Err(_) if is_only => Ok(Command::AssignRotation(rotation)),
-        Err(error) => Err(error.clone()),
     }
 }
 

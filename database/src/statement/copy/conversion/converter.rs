@@ -25,7 +25,6 @@ use crate::statement::copy::commands::sink::CommandSink;
 use crate::statement::copy::commands::warnings::SuspiciousValues;
 use crate::statement::copy::formats::record::Record;
 use crate::statement::read::exec_context;
-use crate::statement::write::SEVERAL_ROTATIONS_FEATURE;
 use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
 
@@ -53,10 +52,6 @@ pub(crate) struct CopyConverter {
     filter: Option<(Evaluator, Vec<Datum>)>,
     /// The context for looking up existing rows, if the statement has `ON_CONFLICT`, and whether it runs in a transaction.
     pub(crate) existing: Option<(ExecContext, bool)>,
-    /// `Ok` if all nodes support airplanes with several rotations, and otherwise the error to report.
-    pub(crate) several_rotations: Result<()>,
-    /// `Ok` if all nodes can read the ad hoc layer of filings, and otherwise the error to report.
-    pub(super) ad_hoc_layer: Result<()>,
     /// Ambiguous dates that were read month first.
     pub(super) dates: RefCell<SuspiciousValues>,
     pub(super) cancel: Cancel,
@@ -104,8 +99,6 @@ impl CopyConverter {
             random: Arc::clone(&shared.config.random),
             filter,
             existing: existing.map(|exec| (exec, context.transaction.open().is_some())),
-            several_rotations: context.require_planning(SEVERAL_ROTATIONS_FEATURE),
-            ad_hoc_layer: context.require(rotabase_raft::Feature::AdHocFilings, "applying an ASM"),
             dates: RefCell::default(),
             cancel: statement.cancel(),
         })

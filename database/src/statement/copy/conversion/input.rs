@@ -9,7 +9,7 @@ use rotabase_queries::exec::Cancel;
 use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyTarget, LEG_ROTATIONS_COLUMNS, SsimLoad};
 use rotabase_queries::types::{Datum, Encoding, PgType};
 use rotabase_sheets::Counts;
-use rotabase_ssim::{Instruction, MessageOptions, SsimOptions};
+use rotabase_ssim::{MessageOptions, SsimOptions};
 
 use super::converter::{CopyConverter, ReadRows, located};
 use super::leg_rotations::{self, LegRotations};
@@ -126,9 +126,6 @@ impl CopyConverter {
             options,
             skips_errors,
         )?;
-        if messages.instructions.iter().any(Instruction::is_ad_hoc) {
-            self.ad_hoc_layer.clone()?;
-        }
         if let Some(trace) = &mut self.output.trace {
             trace.note_time_modes(
                 messages.instructions.iter().map(rotabase_ssim::Instruction::is_in_utc),

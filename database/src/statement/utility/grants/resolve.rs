@@ -7,7 +7,6 @@ use rotabase_queries::catalog::{
 };
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{self, Grant, GrantObjects, pgbench_hint};
-use rotabase_raft::Feature;
 
 use super::change::{Action, GrantChange};
 use crate::state::node::{DATABASE_NAME, is_database_name};
@@ -25,9 +24,6 @@ pub(super) fn resolve(
 ) -> Result<(GrantChange, Vec<SqlError>)> {
     let mut resolver = Resolver { context, grant, warnings: Vec::new() };
     let (targets, privileges) = (resolver.targets()?, resolver.privileges()?);
-    if grant.grant && privileges.contains(&Truncate) {
-        context.require(Feature::TruncatePrivilege, "GRANT TRUNCATE")?;
-    }
     let grantees: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
     let built_in = &context.database.shared().base;
     let is_built_in = |target: &&AclObject| match target {
@@ -64,19 +60,6 @@ impl Resolver<'_> {
         self.warnings.push(SqlError::new(SqlState::WARNING, message).with_detail(reason));
     }
 
-    /// Reports as a warning the `error` for which a part of the statement is skipped.
-    fn skip(&mut self, error: SqlError) {
-        let detail = format!("This part of the {} has no effect.", self.verb());
-        self.warnings.push(error.with_detail(detail));
-    }
-
-    /// Returns whether all nodes can store `part`, and warns otherwise.
-    fn is_storable(&mut self, part: &str) -> bool {
-        let required =
-            self.context.require(Feature::AccessLists, &format!("{} {part}", self.verb()));
-        required.map_err(|error| self.skip(error)).is_ok()
-    }
-
     fn action(&mut self, grantees: &[String]) -> Result<Action> {
         let Grant { grant, grant_option, cascade, .. } = *self.grant;
         if !grant {
@@ -85,7 +68,7 @@ impl Resolver<'_> {
         if grant_option && grantees.iter().any(|it| it == PUBLIC_ROLE) {
             bail!(INVALID_GRANT_OPERATION, "grant options can only be granted to roles");
         }
-        Ok(Action::Grant { with_option: grant_option && self.is_storable("WITH GRANT OPTION") })
+        Ok(Action::Grant { with_option: grant_option })
     }
 
     fn privileges(&mut self) -> Result<BTreeSet<Privilege>> {
@@ -138,14 +121,14 @@ impl Resolver<'_> {
             }
             GrantObjects::Schemas(schemas) => {
                 for schema in schemas {
-                    if self.is_public_schema(schema, "on")? && self.is_storable("ON SCHEMA") {
+                    if self.is_public_schema(schema, "on")? {
                         targets.insert(AclObject::Schema);
                     }
                 }
             }
             GrantObjects::Databases(names) => {
                 for name in names {
-                    if self.is_the_database(name)? && self.is_storable("ON DATABASE") {
+                    if self.is_the_database(name)? {
                         targets.insert(AclObject::Database);
                     }
                 }

@@ -38,7 +38,7 @@ pub(crate) async fn create_view(
         sql::resolve_view_query(&catalog, &settings, context.now(), &create.view.query)?;
     let view = StoredView {
         query: text,
-        identity: context.new_identity(),
+        identity: Some(context.new_identity()),
         ..StoredView::of(&create.view, context.names.user())
     };
     let subjects = Subjects::of_views(vec![view.name.clone()]);
@@ -142,7 +142,7 @@ pub(super) async fn alter_view(
     match change.clone() {
         ViewChange::Rename(new) => {
             let readers = readers_after_rename(context, &name, &new)?;
-            let identity = context.new_identity();
+            let identity = Some(context.new_identity());
             edit(context, statement, subjects, move |editor| editor.rename(&name, &new, identity))
                 .await?;
             for view in readers {

@@ -17,7 +17,6 @@ use rotabase_sheets::{Rows, Topic};
 
 use super::row::{SheetRow, each_row};
 use crate::state::session::api::Severity;
-use crate::statement::copy::conversion::airplane_rotations::add;
 use crate::statement::copy::conversion::converter::CopyConverter;
 use crate::statement::copy::conversion::rotation_names::NamedRotations;
 
@@ -258,7 +257,7 @@ fn assign(
     if rotations.contains_key(&id) {
         return Ok(());
     }
-    let (line, addition) = (*line, add(converter, id, rotations.is_empty())?);
+    let line = *line;
     rotations.insert(id, span);
     for other in converter.snapshot.airplanes_of_rotation(id)? {
         airplanes.entry(other.registration).and_modify(|it| _ = it.rotations.remove(&id));
@@ -272,7 +271,7 @@ fn assign(
     }
     let requests = [
         Request::new(AggregateId::Rotation(id), Command::RequireRotation),
-        Request::new(AggregateId::Airplane(registration), addition),
+        Request::new(AggregateId::Airplane(registration), Command::AddRotation(id)),
     ];
     converter.send(line, requests)
 }
