@@ -2,7 +2,10 @@
 
 use std::fmt::Debug;
 
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
+
+use crate::position::within_bits;
 
 /// The number of low bits of a [`Timestamp`] that order events within one microsecond.
 pub const LOGICAL_BITS: u32 = 11;
@@ -11,8 +14,10 @@ pub const LOGICAL_BITS: u32 = 11;
 /// the low bits. It stays close to the wall clock but never repeats or decreases.
 ///
 /// Source: Kulkarni et al., "Logical Physical Clocks", 2014.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Timestamp(pub u64);
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct Timestamp(#[serde(deserialize_with = "within_bits::<_, 62>")] pub u64);
 
 impl Timestamp {
     /// Returns the first timestamp of the given microsecond since 2000-01-01 00:00 UTC.

@@ -4,6 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
 
 /// The maximum number of shards in a database.
@@ -25,8 +27,18 @@ pub const ORDINAL_BITS: u32 = 20;
 /// The maximum number of events in one log entry.
 pub const ENTRY_EVENTS_MAX: usize = 1 << ORDINAL_BITS;
 
+/// Deserializes a number of at most `BITS` bits. No node produces a larger one, and arithmetic on it could overflow.
+pub(crate) fn within_bits<'de, F: Deserializer<'de>, const BITS: u32>(
+    from: F,
+) -> Result<u64, F::Error> {
+    let number = u64::deserialize(from)?;
+    if number >> BITS == 0 { Ok(number) } else { Err(F::Error::custom("a number is out of range")) }
+}
+
 /// The id of a shard, which is a Raft group with its own log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct ShardId(pub u16);
 
 impl fmt::Display for ShardId {
@@ -36,15 +48,19 @@ impl fmt::Display for ShardId {
 }
 
 /// The index of an entry in a shard's log. The first entry has index 0 or 1, as Raft numbers them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LogIndex(pub u64);
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct LogIndex(#[serde(deserialize_with = "within_bits::<_, { 62 - ORDINAL_BITS }>")] pub u64);
 
 /// The offset of an event in its shard's log. It packs the entry's index and the event's ordinal within the entry, so
 /// that positions sort in log order. A position fits into SQL's `int8`.
 ///
 /// As a watermark, a position covers its event and all earlier events of the shard.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Position(u64);
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct Position(#[serde(deserialize_with = "within_bits::<_, 63>")] u64);
 
 impl Position {
     /// The position before all events.
@@ -95,7 +111,9 @@ impl fmt::Display for Position {
 
 /// The sequence number of an event within its aggregate: 1, 2, 3 and so on, without gaps. An aggregate without events
 /// has version 0.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Version(pub u64);
 
 impl Version {
@@ -162,6 +180,22 @@ impl Positions {
             .zip(&self.0)
             .filter(|(_, position)| **position > Position::START)
             .map(|(shard, position)| (ShardId(shard), *position))
+    }
+}
+
+impl Serialize for Positions {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_seq(&self.0)
+    }
+}
+
+impl<'de> Deserialize<'de> for Positions {
+    fn deserialize<F: Deserializer<'de>>(from: F) -> Result<Self, F::Error> {
+        let positions = Vec::deserialize(from)?;
+        if positions.len() > usize::from(SHARDS_MAX) {
+            return Err(F::Error::custom("positions have too many shards"));
+        }
+        Ok(Self(positions.into()))
     }
 }
 

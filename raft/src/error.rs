@@ -4,13 +4,16 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::ShardId;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 
+use crate::encoding::domain::AsRefusal;
 use crate::replica::type_config::NodeAddress;
 
 /// The reason why a statement failed. Every variant except [`WriteError::OutcomeUnknown`] guarantees that nothing was
 /// stored.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, thiserror::Error, Serialize, Deserialize)]
+#[serde(remote = "Self", bound = "")]
 pub enum WriteError<D: Domain> {
     /// A domain rule refused a command.
     #[error("{refusal}")]
@@ -18,6 +21,7 @@ pub enum WriteError<D: Domain> {
         /// The zero-based index of the first refused request.
         request: usize,
         /// The rule's reason for the refusal.
+        #[serde(with = "AsRefusal::<D>")]
         refusal: D::Refusal,
     },
     /// Some aggregates do not have the versions that the requests expected.
@@ -65,9 +69,16 @@ pub enum WriteError<D: Domain> {
     TooLarge,
     /// This node's storage failed before the statement was proposed.
     #[error(transparent)]
-    Store(StoreError),
+    Store(
+        #[serde(
+            serialize_with = "serialize_corruption",
+            deserialize_with = "deserialize_corruption"
+        )]
+        StoreError,
+    ),
     /// The write's idempotency key was rejected. Only the coordinator of a write returns this error.
     #[error(transparent)]
+    #[serde(skip)]
     Key(KeyError),
 }
 
@@ -106,6 +117,37 @@ impl<D: Domain> WriteError<D> {
             _ => false,
         }
     }
+}
+
+impl<D: Domain> Serialize for WriteError<D> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        match self {
+            // The peer only needs to know that nothing was stored. It may retry, except after corruption.
+            Self::Store(StoreError::Corrupted(_)) => Self::serialize(self, to),
+            Self::Store(_) | Self::Key(_) => {
+                tracing::error!(error = %self, "could not store a write forwarded by another node");
+                Self::serialize(&Self::Deadline, to)
+            }
+            _ => Self::serialize(self, to),
+        }
+    }
+}
+
+impl<'de, D: Domain> Deserialize<'de> for WriteError<D> {
+    fn deserialize<F: Deserializer<'de>>(from: F) -> Result<Self, F::Error> {
+        Self::deserialize(from)
+    }
+}
+
+fn serialize_corruption<S: Serializer>(error: &StoreError, to: S) -> Result<S::Ok, S::Error> {
+    match error {
+        StoreError::Corrupted(reason) => to.serialize_str(reason),
+        error => to.collect_str(error),
+    }
+}
+
+fn deserialize_corruption<'de, F: Deserializer<'de>>(from: F) -> Result<StoreError, F::Error> {
+    String::deserialize(from).map(StoreError::Corrupted)
 }
 
 /// The reason why a node failed to open.

@@ -44,6 +44,8 @@ mod announcements;
 mod cancellation;
 mod clock_gap;
 pub mod cluster;
+mod codec;
+mod encoding;
 mod error;
 pub mod feed;
 mod hybrid_clock;

@@ -10,15 +10,16 @@ use rotabase_engine::log::LogStore;
 use rotabase_engine::position::ShardId;
 use rotabase_engine::varint::Reader;
 use rotabase_engine::writer::WriteTask;
+use serde::{Deserialize, Serialize};
 
-use crate::remote::codec::{Codec, pack, unpack};
+use crate::codec::{Codec, pack, unpack};
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
 /// The name of the first shard's metadata record that holds the type. A full node has no such record.
 pub(crate) const NODE_TYPE: &str = "node_type";
 
 /// The type of a cluster member, which determines the shards that it stores. It is fixed when the node joins.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeType {
     /// Stores every shard, as a voter or as a learner.
     #[default]

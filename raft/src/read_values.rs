@@ -10,11 +10,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rotabase_engine::domain::{DecodeError, Domain};
+use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::varint::{Reader, write_bytes};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::remote::codec::Codec;
+use crate::encoding::domain::bytes_of;
 use crate::request::Request;
 
 /// The key of a part, and its [encoded value](Domain::encode_part).
@@ -75,30 +76,21 @@ impl<D: Domain> ReadValues<D> {
     }
 }
 
-impl<D: Domain> Codec for ReadValues<D> {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.0.as_deref().map_or(0, BTreeMap::len).put(out);
-
-        let mut encoded_id = Vec::new();
-        for (id, parts) in self.0.as_deref().into_iter().flatten() {
-            encoded_id.clear();
-            D::encode_id(id, &mut encoded_id);
-            write_bytes(&encoded_id, out);
-
-            parts.len().put(out);
-            for (part, value) in parts {
-                part.put(out);
-                write_bytes(value, out);
-            }
-        }
+impl<D: Domain> Serialize for ReadValues<D> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let none = BTreeMap::new();
+        let aggregates = self.0.as_deref().unwrap_or(&none);
+        to.collect_seq(aggregates.iter().map(|(id, parts)| (bytes_of(id, D::encode_id), parts)))
     }
+}
 
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+impl<'de, D: Domain> Deserialize<'de> for ReadValues<D> {
+    fn deserialize<F: Deserializer<'de>>(from: F) -> Result<Self, F::Error> {
         let mut values = Self::default();
-        for _ in 0..usize::get(from)? {
-            let id = D::decode_id(from.bytes()?)?;
-            for _ in 0..usize::get(from)? {
-                values.add(id.clone(), u128::get(from)?, from.bytes()?.to_vec());
+        for (id, parts) in Vec::<(&[u8], Vec<PartValue>)>::deserialize(from)? {
+            let id = D::decode_id(id).map_err(F::Error::custom)?;
+            for (part, value) in parts {
+                values.add(id.clone(), part, value);
             }
         }
         Ok(values)

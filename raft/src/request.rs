@@ -5,16 +5,22 @@ use std::time::Duration;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Positions, Version};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::encoding::domain::{AsCommand, AsId};
+
 /// A command for an aggregate, or a check of its version.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct Request<D: Domain> {
     /// The target aggregate.
+    #[serde(with = "AsId::<D>")]
     pub id: D::Id,
     /// If set, the version that the aggregate must have before the statement.
     pub expected_version: Option<Version>,
     /// The command, or `None` to only check the version that a transaction read.
+    #[serde(with = "AsCommand::<D>")]
     pub command: Option<D::Command>,
 }
 
@@ -90,7 +96,7 @@ pub struct Decided {
 }
 
 /// The result of a committed statement.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     /// The aggregate's version after each request. Empty for a [`crate::Write`], which returns them as it decides.
     pub versions: Vec<Version>,
@@ -104,5 +110,7 @@ pub struct Outcome {
     /// The transaction id of the statement's events.
     pub transaction: Uuid,
     /// Whether the write has checked and stored an idempotency key. A write without events stores none.
+    /// Only the coordinator sets it.
+    #[serde(skip)]
     pub stored_key: bool,
 }

@@ -45,6 +45,7 @@ pub use step::{Attempt, CommitStep, EntryCounts, STEP_BYTES_MAX};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::domain::DecodeError;
 use crate::env::Timestamp;
@@ -83,7 +84,7 @@ fn record_checksum(ordinal: u32, aggregate: &[u8], rest: &[u8]) -> u32 {
 }
 
 /// The origin of a change, as reported by the client. Consecutive events with equal metadata share one stored copy.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Metadata {
     /// The session user.
     pub user: String,

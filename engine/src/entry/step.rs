@@ -21,6 +21,7 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::domain::DecodeError;
@@ -50,7 +51,7 @@ const KIND_OUTCOME: u8 = 3;
 
 /// The id of one attempt at a two-phase commit. It is never reused, even after an abort: it combines the node's id with
 /// a timestamp that is unique on that node and later than all timestamps in its logs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Attempt(pub Uuid);
 
 impl Attempt {
@@ -79,7 +80,7 @@ impl fmt::Display for Attempt {
 
 /// For each shard, the number of entries with which a transaction's events take effect. A reader that has applied all
 /// of these entries has seen the whole transaction.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryCounts(pub Vec<(ShardId, u32)>);
 
 impl EntryCounts {

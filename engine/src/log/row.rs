@@ -6,6 +6,7 @@
 //! ```
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::db::{Family, KeyRange, StoreError};
 use crate::domain::DecodeError;
@@ -23,9 +24,12 @@ const ROW_OVERHEAD_BYTES: usize = 96;
 
 /// The Raft leader that proposed an entry. Two logs with the same leader at the same index are identical up to that
 /// index.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct Leader {
     /// The Raft term, which never decreases along a log.
+    #[serde(deserialize_with = "crate::position::within_bits::<_, 62>")]
     pub term: u64,
     /// The id of the node that was leader in this term.
     pub node: u64,
@@ -48,7 +52,7 @@ impl Leader {
 }
 
 /// The type of a log entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RowKind {
     /// The empty entry with which a new leader starts its term.
     Blank,
@@ -59,7 +63,7 @@ pub enum RowKind {
 }
 
 /// An entry of a shard's Raft log.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRow {
     /// The entry's index in the log.
     pub index: LogIndex,

@@ -1,17 +1,17 @@
-//! The contents of a leader announcement, and their encoding.
+//! The contents of a leader announcement.
 
 use openraft::async_runtime::watch::WatchReceiver;
-use rotabase_engine::domain::{DecodeError, Domain};
+use rotabase_engine::domain::Domain;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::varint::Reader;
+use serde::{Deserialize, Serialize};
 
-use crate::remote::codec::Codec;
+use crate::encoding::mirror;
 use crate::replica::type_config::{LeaderId, NodeAddress, NodeId, ReplicaId, StoredMembership};
 use crate::shard::{CAUGHT_UP_ENTRIES, Shard};
 
 /// The state of all shards that one node leads.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Announcement {
     pub(crate) from: NodeAddress,
     /// The sender's hybrid clock.
@@ -20,9 +20,10 @@ pub(crate) struct Announcement {
 }
 
 /// The state of one shard, as its leader sees it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ShardAnnouncement {
     pub(crate) shard: ShardId,
+    #[serde(with = "mirror")]
     pub(crate) leader: LeaderId,
     /// The newest applied membership, if the leader has applied one.
     pub(crate) membership: Option<CommittedMembership>,
@@ -33,14 +34,14 @@ pub(crate) struct ShardAnnouncement {
 }
 
 /// A membership whose log entry is committed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CommittedMembership {
     pub(crate) index: LogIndex,
     pub(crate) replicas: Vec<AnnouncedReplica>,
 }
 
 /// One replica of a [`CommittedMembership`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AnnouncedReplica {
     pub(crate) id: ReplicaId,
     pub(crate) node_id: NodeId,
@@ -102,61 +103,5 @@ impl CommittedMembership {
         let mut node_ids: Vec<NodeId> = replicas.map(|replica| replica.node_id).collect();
         node_ids.sort_unstable();
         node_ids
-    }
-}
-
-impl Codec for Announcement {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.from.put(out);
-        self.clock.put(out);
-        self.shards.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { from: Codec::get(from)?, clock: Codec::get(from)?, shards: Codec::get(from)? })
-    }
-}
-
-impl Codec for ShardAnnouncement {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.shard.put(out);
-        self.leader.put(out);
-        self.membership.put(out);
-        self.catching_up.put(out);
-        self.commit.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            shard: Codec::get(from)?,
-            leader: Codec::get(from)?,
-            membership: Codec::get(from)?,
-            catching_up: Codec::get(from)?,
-            commit: Codec::get(from)?,
-        })
-    }
-}
-
-impl Codec for CommittedMembership {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.index.put(out);
-        self.replicas.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { index: Codec::get(from)?, replicas: Codec::get(from)? })
-    }
-}
-
-impl Codec for AnnouncedReplica {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.id.0.put(out);
-        self.node_id.put(out);
-        self.is_voter.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let id = ReplicaId(Codec::get(from)?);
-        Ok(Self { id, node_id: Codec::get(from)?, is_voter: Codec::get(from)? })
     }
 }

@@ -16,7 +16,6 @@ use tokio::time::Instant;
 
 use super::{Announcement, ShardAnnouncement};
 use crate::node::NodeInner;
-use crate::remote::codec::pack;
 use crate::remote::peer::PeerRequest;
 use crate::replica::type_config::NodeId;
 use crate::transport::CallFailure;
@@ -91,7 +90,7 @@ fn send_due<D: Domain>(
         && shards.iter().zip(previous).all(|(now, before)| now.repeats(before));
     let encode = || {
         let (from, clock) = (node.config.node_address.clone(), node.clock.latest());
-        pack(&PeerRequest::Announce(Announcement { from, clock, shards: shards.clone() }))
+        PeerRequest::Announce(Announcement { from, clock, shards: shards.clone() }).into_call()
     };
     let (now, mut message) = (tokio::time::Instant::now(), None);
     for (id, recipient) in recipients {

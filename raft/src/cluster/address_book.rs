@@ -6,12 +6,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
+
 use super::control::ClusterState;
 use crate::net::Members;
 use crate::replica::type_config::{NodeAddress, NodeId};
 
 /// The members in one committed state of the system shard.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct MemberList {
     /// The highest id assigned so far, or 0 for the list that a node receives when it joins.
     pub(super) last: NodeId,

@@ -8,26 +8,25 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::base::BoxFuture;
-use rotabase_engine::domain::DecodeError;
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::varint::{Reader, write_signed};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::control::{Command, Member, Refusal};
 use super::fitness::HealthReport;
 use super::voter_placement::{Placement, Voters};
 use super::{DEADLINE, Inner, KnownMembers, LoggedRows};
+use crate::encoding::{decode, encode};
 use crate::net::{AdminHandler, Exclusion, Security, ask_as_guest};
 use crate::node_type::NodeType;
-use crate::remote::codec::{Codec, pack, unpack};
-use crate::replica::type_config::{NodeAddress, NodeId};
+use crate::replica::type_config::NodeId;
 use crate::shard::ShardStatus;
 
 /// The network time allowed for a response, in addition to the request's execution timeout.
 const GRACE: Duration = Duration::from_secs(5);
 
 /// An admin request to a cluster member.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AdminRequest {
     /// Admit a node of the given type.
     Join {
@@ -77,7 +76,7 @@ pub enum AdminRequest {
 }
 
 /// The response to a successful admin request.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum AdminResponse {
     /// The request succeeded and has no result.
     Done,
@@ -98,7 +97,7 @@ pub enum AdminResponse {
 }
 
 /// The information that a new member receives on admission.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Admission {
     /// The cluster ID.
     pub cluster: Uuid,
@@ -113,7 +112,7 @@ pub struct Admission {
 }
 
 /// The status of a member, as seen by the reporting node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberStatus {
     /// The member's id.
     pub node_id: NodeId,
@@ -128,7 +127,7 @@ pub struct MemberStatus {
 }
 
 /// The status of a cluster, as seen by one member.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ClusterStatus {
     /// The reporting node.
     pub node_id: NodeId,
@@ -209,8 +208,8 @@ pub async fn ask_within(
     request: &AdminRequest,
     timeout: Duration,
 ) -> io::Result<Result<AdminResponse, String>> {
-    let response = ask_as_guest(address, security, &pack(request), timeout).await?;
-    unpack(&response).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
+    let response = ask_as_guest(address, security, &encode(request), timeout).await?;
+    decode(&response).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 
 /// Asks the member at `seed` to admit this node to its cluster with the given type. A rejection is
@@ -250,12 +249,12 @@ impl AdminHandler for AdminService {
     fn respond(&self, request: Bytes, version: u16) -> BoxFuture<'static, Bytes> {
         let cluster = self.cluster.upgrade();
         Box::pin(async move {
-            let response = match (cluster, unpack::<AdminRequest>(&request)) {
+            let response = match (cluster, decode::<AdminRequest>(&request)) {
                 (None, _) => Err("the node is shutting down".to_owned()),
                 (_, Err(error)) => Err(error.to_string()),
                 (Some(cluster), Ok(request)) => cluster.respond(request, version).await,
             };
-            pack(&response)
+            encode(&response)
         })
     }
 }
@@ -393,254 +392,5 @@ impl Inner {
             placement: state.placement.clone(),
             removed: *self.removed.borrow(),
         }
-    }
-}
-
-impl Codec for AdminRequest {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Join { address, token, node_type } => {
-                out.push(19);
-                address.put(out);
-                token.put(out);
-                node_type.put(out);
-            }
-            Self::Status => out.push(2),
-            Self::Remove(node_id) => {
-                out.push(3);
-                node_id.put(out);
-            }
-            Self::Transfer(shard, to) => {
-                out.push(4);
-                shard.put(out);
-                to.put(out);
-            }
-            Self::Voters(voters) => out.extend_from_slice(&[5, *voters]),
-            Self::Drain(node_id) => {
-                out.push(6);
-                node_id.put(out);
-            }
-            Self::Restore(node_id) => {
-                out.push(7);
-                node_id.put(out);
-            }
-            Self::Move { shard, from, to } => {
-                out.push(8);
-                shard.put(out);
-                from.put(out);
-                to.put(out);
-            }
-            Self::Condition => out.push(9),
-            Self::TestSync => out.push(30),
-            Self::Report => out.push(20),
-            Self::ExchangeMembers(known) => {
-                out.push(21);
-                known.put(out);
-            }
-            Self::Rows { shard, from } => {
-                out.push(10);
-                shard.put(out);
-                from.put(out);
-            }
-        }
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(match from.byte()? {
-            2 => Self::Status,
-            3 => Self::Remove(Codec::get(from)?),
-            4 => Self::Transfer(Codec::get(from)?, Codec::get(from)?),
-            5 => Self::Voters(from.byte()?),
-            6 => Self::Drain(Codec::get(from)?),
-            7 => Self::Restore(Codec::get(from)?),
-            8 => Self::Move {
-                shard: Codec::get(from)?,
-                from: Codec::get(from)?,
-                to: Codec::get(from)?,
-            },
-            9 => Self::Condition,
-            10 => Self::Rows { shard: Codec::get(from)?, from: LogIndex::get(from)? },
-            19 => Self::Join {
-                address: Codec::get(from)?,
-                token: Codec::get(from)?,
-                node_type: Codec::get(from)?,
-            },
-            30 => Self::TestSync,
-            20 => Self::Report,
-            21 => Self::ExchangeMembers(Codec::get(from)?),
-            kind => return Err(from.error(format!("unknown request type {kind}"))),
-        })
-    }
-}
-
-impl Codec for AdminResponse {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Done => out.push(1),
-            Self::Starting => out.push(8),
-            Self::Admitted(admission) => {
-                out.push(2);
-                admission.put(out);
-            }
-            Self::Status(status) => {
-                out.push(3);
-                status.put(out);
-            }
-            Self::Condition(condition) => {
-                out.push(4);
-                condition.put(out);
-            }
-            Self::Rows(rows) => {
-                out.push(5);
-                rows.put(out);
-            }
-            Self::Report(report) => {
-                out.push(6);
-                report.put(out);
-            }
-            Self::Members(known) => {
-                out.push(7);
-                known.put(out);
-            }
-        }
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(match from.byte()? {
-            1 => Self::Done,
-            8 => Self::Starting,
-            2 => Self::Admitted(Codec::get(from)?),
-            3 => Self::Status(Codec::get(from)?),
-            4 => Self::Condition(Codec::get(from)?),
-            5 => Self::Rows(Codec::get(from)?),
-            6 => Self::Report(Codec::get(from)?),
-            7 => Self::Members(Codec::get(from)?),
-            kind => return Err(from.error(format!("unknown response type {kind}"))),
-        })
-    }
-}
-
-impl Codec for HealthReport {
-    fn put(&self, out: &mut Vec<u8>) {
-        write_signed(self.now_microseconds, out);
-        self.is_full.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { now_microseconds: from.signed()?, is_full: Codec::get(from)? })
-    }
-}
-
-impl Codec for Admission {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.cluster.put(out);
-        self.shards.put(out);
-        self.node_id.put(out);
-        self.members.put(out);
-        self.level.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            cluster: Codec::get(from)?,
-            shards: Codec::get(from)?,
-            node_id: Codec::get(from)?,
-            members: Codec::get(from)?,
-            level: Codec::get(from)?,
-        })
-    }
-}
-
-impl Codec for MemberStatus {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.node_id.put(out);
-        self.address.put(out);
-        self.connected.put(out);
-        self.draining.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            node_id: Codec::get(from)?,
-            address: Codec::get(from)?,
-            connected: Codec::get(from)?,
-            draining: Codec::get(from)?,
-            node_type: NodeType::Full,
-        })
-    }
-}
-
-impl Codec for ClusterStatus {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.node_id.put(out);
-        self.cluster.put(out);
-        out.push(self.voters);
-        self.members.put(out);
-        self.system.put(out);
-        self.shards.put(out);
-        self.placement.put(out);
-        self.removed.put(out);
-        // The node types and absent shards follow only if there are any, so that older releases can read the rest.
-        let write_nodes = self.members.iter().filter(|it| it.node_type == NodeType::Write);
-        let write_nodes: Vec<NodeId> = write_nodes.map(|member| member.node_id).collect();
-        let absent = self.shards.iter().filter(|status| !status.stored);
-        let absent: Vec<ShardId> = absent.map(|status| status.shard).collect();
-        if !write_nodes.is_empty() || !absent.is_empty() {
-            (write_nodes, absent).put(out);
-        }
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut status = Self {
-            node_id: Codec::get(from)?,
-            cluster: Codec::get(from)?,
-            voters: from.byte()?,
-            members: Codec::get(from)?,
-            system: Codec::get(from)?,
-            shards: Codec::get(from)?,
-            placement: Codec::get(from)?,
-            removed: Codec::get(from)?,
-        };
-        if from.remaining() > 0 {
-            let (write_nodes, absent): (Vec<NodeId>, Vec<ShardId>) = Codec::get(from)?;
-            for member in status.members.iter_mut().filter(|it| write_nodes.contains(&it.node_id)) {
-                member.node_type = NodeType::Write;
-            }
-            for shard in &mut status.shards {
-                shard.stored = !absent.contains(&shard.shard);
-            }
-        }
-        Ok(status)
-    }
-}
-
-impl Codec for ShardStatus {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.shard.put(out);
-        self.leader.put(out);
-        self.leading.put(out);
-        self.term.put(out);
-        self.last_index.put(out);
-        self.applied.put(out);
-        self.waiting.put(out);
-        self.error.put(out);
-        self.voters.put(out);
-        self.learners.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            shard: Codec::get(from)?,
-            leader: Option::<NodeAddress>::get(from)?,
-            leading: Codec::get(from)?,
-            term: Codec::get(from)?,
-            last_index: LogIndex::get(from)?,
-            applied: LogIndex::get(from)?,
-            waiting: Codec::get(from)?,
-            error: Codec::get(from)?,
-            voters: Codec::get(from)?,
-            learners: Codec::get(from)?,
-            stored: true,
-        })
     }
 }

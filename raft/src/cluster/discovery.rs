@@ -10,23 +10,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use rotabase_engine::domain::DecodeError;
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::varint::Reader;
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::address_book::{AddressBook, MemberList};
 use super::admin::{AdminRequest, AdminResponse};
 use super::{Cluster, Inner};
+use crate::encoding::{decode, encode};
 use crate::net::{Exclusion, Members};
-use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::NodeId;
 
 /// The pause between two rounds of exchanges.
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// One node's knowledge of the members of its cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownMembers {
     cluster: Uuid,
     pub(super) list: MemberList,
@@ -92,11 +91,11 @@ impl Inner {
         addresses.extend(self.seed.get().filter(|it| **it != self.node_address.address).cloned());
         addresses.extend(self.other_address.lock().clone());
 
-        let request = pack(&AdminRequest::ExchangeMembers(self.known_members()));
+        let request = encode(&AdminRequest::ExchangeMembers(self.known_members()));
         let exchanges = addresses.into_iter().map(|address| {
             let response = self.network.ask(address.clone(), request.clone());
             async move {
-                match response.await.map(|it| unpack::<Result<AdminResponse, String>>(&it)) {
+                match response.await.map(|it| decode::<Result<AdminResponse, String>>(&it)) {
                     Some(Ok(Ok(AdminResponse::Members(known)))) => {
                         self.detect_clone(&address, &known).await;
                         self.learn_members(known).is_ok()
@@ -149,8 +148,8 @@ impl Inner {
     /// Returns whether the process at `address` has this node's number. Its member list is no proof, because another
     /// member can have moved to an address that it still lists for this node.
     async fn has_own_number(&self, address: &str) -> bool {
-        let response = self.network.ask(address.to_owned(), pack(&AdminRequest::Status)).await;
-        let response = response.map(|it| unpack::<Result<AdminResponse, String>>(&it));
+        let response = self.network.ask(address.to_owned(), encode(&AdminRequest::Status)).await;
+        let response = response.map(|it| decode::<Result<AdminResponse, String>>(&it));
         matches!(response, Some(Ok(Ok(AdminResponse::Status(it)))) if it.node_id == self.node_address.id)
     }
 
@@ -172,22 +171,5 @@ impl Inner {
         reachable.retain(|id, _| !self.reaches(*id));
         self.update_addresses(|book| book.take_from_peer(list, reachable));
         Ok(())
-    }
-}
-
-impl Codec for KnownMembers {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.cluster.put(out);
-        self.list.last.put(out);
-        Vec::from_iter(self.list.members.clone()).put(out);
-        Vec::from_iter(self.reachable.clone()).put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let cluster = Codec::get(from)?;
-        let last = Codec::get(from)?;
-        let members = Members::from_iter(<Vec<_> as Codec>::get(from)?);
-        let reachable = Members::from_iter(<Vec<_> as Codec>::get(from)?);
-        Ok(Self { cluster, list: MemberList { last, members }, reachable })
     }
 }

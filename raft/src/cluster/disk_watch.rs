@@ -20,9 +20,9 @@ use tokio::sync::oneshot;
 
 use super::admin::{AdminRequest, AdminResponse};
 use super::{Cluster, Inner};
+use crate::encoding::{decode, encode};
 use crate::net::Exclusion;
 use crate::node_type::NodeType;
-use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
 use crate::runtime;
 use crate::storage::directory::DirectoryStore;
@@ -210,8 +210,8 @@ impl Inner {
 
     /// Returns `peer` if it completes a test sync.
     async fn request_test_sync(&self, peer: NodeId, address: String) -> Option<NodeId> {
-        let response = self.network.ask(address, pack(&AdminRequest::TestSync)).await?;
-        let response = unpack::<Result<AdminResponse, String>>(&response);
+        let response = self.network.ask(address, encode(&AdminRequest::TestSync)).await?;
+        let response = decode::<Result<AdminResponse, String>>(&response);
         matches!(response, Ok(Ok(AdminResponse::Done))).then_some(peer)
     }
 }

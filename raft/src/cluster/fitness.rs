@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use rotabase_engine::env::Clock;
 use rotabase_engine::sort::SharedSort as _;
+use serde::{Deserialize, Serialize};
 
 use crate::steady_clock::SteadyClock;
 
@@ -24,11 +25,10 @@ pub struct LeaderFitness {
     offset: AtomicI64,
     yields: AtomicBool,
     others_have_space: AtomicBool,
-    others_are_full: AtomicBool,
 }
 
 /// A member's report of its clock and disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthReport {
     /// The member's wall clock reading, in microseconds since 2000.
     pub now_microseconds: i64,
@@ -44,7 +44,6 @@ impl LeaderFitness {
             offset: AtomicI64::new(0),
             yields: AtomicBool::new(false),
             others_have_space: AtomicBool::new(false),
-            others_are_full: AtomicBool::new(false),
         })
     }
 
@@ -63,9 +62,7 @@ impl LeaderFitness {
     /// Records how far the peers' clocks are ahead of the reading `wall`, and whether their disks are full. If this
     /// changes whether the node yields, returns the new value.
     pub(super) fn compare(&self, wall: i64, others: &[(i64, bool)]) -> Option<bool> {
-        let any = |is_full| others.iter().any(|(_, it)| *it == is_full);
-        self.others_have_space.store(any(false), Ordering::Release);
-        self.others_are_full.store(any(true), Ordering::Release);
+        self.others_have_space.store(others.iter().any(|(_, is_full)| !is_full), Ordering::Release);
         let mut ahead: Vec<i64> = others.iter().map(|(ahead, _)| *ahead).collect();
         ahead.sort_shared();
         let opposing = self.most_agree_without(&ahead);
@@ -106,11 +103,6 @@ impl LeaderFitness {
     /// Returns whether any peer has free disk space.
     pub(crate) fn others_have_space(&self) -> bool {
         self.others_have_space.load(Ordering::Acquire)
-    }
-
-    /// Returns whether any peer's disk is full.
-    pub(crate) fn others_are_full(&self) -> bool {
-        self.others_are_full.load(Ordering::Acquire)
     }
 }
 
@@ -164,7 +156,7 @@ mod tests {
         assert_eq!(now(YEAR + 1_000_000), YEAR + 1_000_000);
         assert!(now(3 * YEAR) < YEAR + HOUR, "the clock continues from its previous value");
         assert_eq!(poll(&fitness, &[(-2 * YEAR, false), (-2 * YEAR, true)]), Some(true));
-        assert!(fitness.yields() && fitness.others_have_space() && fitness.others_are_full());
+        assert!(fitness.yields() && fitness.others_have_space());
         assert!(fitness.offset_microseconds() == 2 * YEAR && now(3 * YEAR) < YEAR + HOUR);
         assert_eq!(now(YEAR + 2_000_000), YEAR + 2_000_000, "it has come right");
         assert_eq!(poll(&fitness, &[(0, false), (0, false)]), Some(false));

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use super::Inner;
 use super::admin::{AdminRequest, AdminResponse};
 use super::fitness::HealthReport;
-use crate::remote::codec::{pack, unpack};
+use crate::encoding::{decode, encode};
 use crate::replica::type_config::NodeId;
 use crate::steady_clock::Anchor;
 
@@ -101,10 +101,10 @@ impl Inner {
     /// is `None` if it is out of service, and rejects the request.
     async fn ask(&self, node_id: NodeId) -> Option<(NodeId, Option<(Anchor, bool)>)> {
         let before = tokio::time::Instant::now();
-        let asked = self.network.ask(self.address_of(node_id)?, pack(&AdminRequest::Condition));
+        let asked = self.network.ask(self.address_of(node_id)?, encode(&AdminRequest::Condition));
         let response = tokio::time::timeout(POLL_TIMEOUT, asked).await.ok()??;
         let here = before + before.elapsed() / 2;
-        match unpack::<Result<AdminResponse, String>>(&response) {
+        match decode::<Result<AdminResponse, String>>(&response) {
             Ok(Ok(AdminResponse::Condition(condition))) => {
                 Some((node_id, Some((Anchor(condition.now_microseconds, here), condition.is_full))))
             }

@@ -4,12 +4,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use rotabase_engine::db::StoreError;
-use rotabase_engine::domain::{DecodeError, Domain};
+use rotabase_engine::domain::Domain;
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::varint::Reader;
+use serde::{Deserialize, Serialize};
 
+use crate::encoding::mirror;
 use crate::node::Node;
-use crate::remote::codec::Codec;
 use crate::replica::records;
 use crate::replica::type_config::{LogId, RaftEntry};
 
@@ -17,11 +17,13 @@ use crate::replica::type_config::{LogId, RaftEntry};
 const ROWS_BYTES: usize = 4 << 20;
 
 /// A range of one member's log of a shard, sent for a repair.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub struct LoggedRows {
     /// The id of the member's last log entry.
+    #[serde(with = "mirror")]
     pub(super) last: Option<LogId>,
     /// The entries starting at the requested index, including uncommitted ones.
+    #[serde(with = "mirror")]
     pub(super) entries: Vec<RaftEntry>,
 }
 
@@ -29,17 +31,6 @@ impl fmt::Debug for LoggedRows {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let rows = self.entries.len();
         f.debug_struct("LoggedRows").field("last", &self.last).field("rows", &rows).finish()
-    }
-}
-
-impl Codec for LoggedRows {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.last.put(out);
-        self.entries.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { last: Codec::get(from)?, entries: Codec::get(from)? })
     }
 }
 

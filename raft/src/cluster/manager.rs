@@ -27,7 +27,6 @@ use super::membership_step::{MembershipStep, Replicas, TargetMembership};
 use super::transfer_backoff::TransferReason;
 use super::voter_placement::Voters;
 use crate::node::Node;
-use crate::remote::codec::pack;
 use crate::remote::message::LeaderRequest;
 use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId, TypeConfig};
 use crate::shard::{CAUGHT_UP_ENTRIES, Shard};
@@ -149,7 +148,8 @@ async fn responsive_voters<D: Domain>(
     let probes = nodes.into_iter().map(|node_id| async move {
         if node_id != node.inner.config.node_address.id {
             // Every release responds to this request, and it changes nothing.
-            let response = node.inner.transport.call(node_id, pack(&LeaderRequest::<D>::Waits));
+            let response =
+                node.inner.transport.call(node_id, LeaderRequest::<D>::Waits.to_call(None));
             tokio::time::timeout(PROBE_TIMEOUT, response).await.ok()?.ok()?;
         }
         Some(node_id)

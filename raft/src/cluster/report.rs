@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::Cluster;
 use super::admin::{AdminRequest, AdminResponse};
-use crate::remote::codec::{pack, unpack};
+use crate::encoding::{decode, encode};
 use crate::replica::type_config::NodeId;
 
 /// How long a member may take to return its report.
@@ -33,9 +33,9 @@ impl Cluster {
             return None;
         }
         let request =
-            self.inner.network.ask(self.inner.address_of(node_id)?, pack(&AdminRequest::Report));
+            self.inner.network.ask(self.inner.address_of(node_id)?, encode(&AdminRequest::Report));
         let response = tokio::time::timeout(REPORT_TIMEOUT, request).await.ok()??;
-        match unpack::<Result<AdminResponse, String>>(&response) {
+        match decode::<Result<AdminResponse, String>>(&response) {
             Ok(Ok(AdminResponse::Report(report))) => Some(report),
             _ => None,
         }

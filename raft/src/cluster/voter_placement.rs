@@ -13,15 +13,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::position::ShardId;
 use rotabase_engine::varint::Reader;
+use serde::{Deserialize, Serialize};
 
-use crate::remote::codec::Codec;
+use crate::codec::Codec;
 use crate::replica::type_config::NodeId;
 
 /// The target voters of a shard.
 pub type Voters = BTreeSet<NodeId>;
 
 /// The target voters of all shards.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
     /// The voters of the system shard.
     pub system: Voters,
@@ -225,8 +226,8 @@ mod tests {
     #[test]
     fn placement_encoding_round_trips() {
         let placement = adapted(&Placement::default(), &node_ids(1..=4), 3);
-        let bytes = crate::remote::codec::pack(&placement);
-        let read: Result<Placement, _> = crate::remote::codec::unpack(&bytes);
+        let bytes = crate::codec::pack(&placement);
+        let read: Result<Placement, _> = crate::codec::unpack(&bytes);
         assert_eq!(read.ok(), Some(placement));
     }
 }

@@ -6,15 +6,17 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use futures::future::Shared;
 use parking_lot::Mutex;
-use rotabase_engine::domain::{DecodeError, Domain};
+use rotabase_engine::domain::Domain;
+use rotabase_engine::log::Leader;
 use rotabase_engine::position::ShardId;
 use rotabase_engine::threshold::Threshold;
-use rotabase_engine::varint::Reader;
+use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
+use crate::encoding::decode;
 use crate::node::NodeInner;
-use crate::remote::codec::{Codec, pack, unpack};
 use crate::remote::message::LeaderRequest;
+use crate::replica::records::{leader_id_of, leader_of};
 use crate::replica::type_config::{LeaderId, NodeId, ReplicaId};
 use crate::transport::Transport;
 
@@ -22,12 +24,15 @@ use crate::transport::Transport;
 const IN_FLIGHT_MAX: Threshold = Threshold::new(16, 1);
 
 /// The saved votes of some replicas.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Votes(Vec<((ShardId, ReplicaId), LeaderId)>);
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Votes(Vec<((ShardId, ReplicaId), Leader)>);
 
 impl Votes {
     pub(super) fn of(&self, shard: ShardId, replica: ReplicaId) -> Option<LeaderId> {
-        self.0.iter().find(|(voter, _)| *voter == (shard, replica)).map(|(_, vote)| *vote)
+        self.0
+            .iter()
+            .find(|(voter, _)| *voter == (shard, replica))
+            .map(|(_, vote)| leader_id_of(*vote))
     }
 
     pub(crate) fn extend(&mut self, other: Self) {
@@ -35,21 +40,15 @@ impl Votes {
     }
 }
 
-impl Codec for Votes {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.0.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Codec::get(from).map(Self)
-    }
-}
-
 impl<D: Domain> NodeInner<D> {
     /// Reads the votes of this node's running replicas.
     pub(crate) fn votes(&self) -> Votes {
         let running = self.shards.iter().filter(|shard| !shard.group.has_ended());
-        Votes(running.filter_map(|it| Some(((it.id, it.replica_id), it.saved_vote()?))).collect())
+        Votes(
+            running
+                .filter_map(|it| Some(((it.id, it.replica_id), leader_of(it.saved_vote()?))))
+                .collect(),
+        )
     }
 }
 
@@ -131,7 +130,7 @@ impl VoteRequests {
         if !self.transport.reaches(peer) {
             return None;
         }
-        let request = pack(&LeaderRequest::<D>::Votes);
-        unpack(&self.transport.call(peer, request).await.ok()?).ok()
+        let request = LeaderRequest::<D>::Votes.to_call(None);
+        decode(&self.transport.call(peer, request).await.ok()?).ok()
     }
 }

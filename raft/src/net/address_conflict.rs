@@ -13,7 +13,7 @@ use uuid::Uuid;
 use super::handshake::{Hello, in_time};
 use super::{Connection, NetworkState, Resolved, ask_over};
 use crate::cluster::{AdminRequest, AdminResponse};
-use crate::remote::codec::{pack, unpack};
+use crate::encoding::{decode, encode};
 use crate::replica::type_config::NodeId;
 
 /// The time within which running peers connect to a newly started node: one reconnect delay plus one attempt.
@@ -44,9 +44,9 @@ impl NetworkState {
         target: &Resolved,
         dial: impl Fn() -> D,
     ) -> io::Result<()> {
-        let response = in_time(ask_over(dial, &pack(&AdminRequest::Status))).await?;
+        let response = in_time(ask_over(dial, &encode(&AdminRequest::Status))).await?;
 
-        let why = match unpack::<Result<AdminResponse, String>>(&response) {
+        let why = match decode::<Result<AdminResponse, String>>(&response) {
             Ok(Ok(AdminResponse::Status(status))) if status.cluster == self.cluster => {
                 return Ok(());
             }

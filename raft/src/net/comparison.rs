@@ -15,11 +15,11 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
-use rotabase_engine::domain::DecodeError;
 use rotabase_engine::entry::EntryReader;
-use rotabase_engine::log::{Committed, RowKind};
+use rotabase_engine::log::{Committed, Leader, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::varint::Reader;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
@@ -29,9 +29,9 @@ use super::handshake::in_time;
 use super::moves::MoveCounts;
 use super::tails::{LastEntries, Uncompared};
 use super::{Connection, NetworkState, frame};
-use crate::remote::codec::{Codec, pack, unpack};
+use crate::encoding::{decode, encode};
 use crate::replica::records::leader_id_of;
-use crate::replica::type_config::{LeaderId, NodeId};
+use crate::replica::type_config::NodeId;
 use crate::storage::shard_log::{ShardLog, read_row};
 
 /// The size limit of a message. One for the most shards usually has less than 40 KiB.
@@ -48,7 +48,7 @@ pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(1);
 const READS_MAX: u8 = 8;
 
 /// The first message.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Summary {
     moves: MoveCounts,
     /// The logs in which the sender has entries.
@@ -57,16 +57,16 @@ pub(super) struct Summary {
     known: Option<Difference>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct LogEnds {
     committed: Option<LogIndex>,
     last: LogIndex,
 }
 
 /// The identity of a committed entry. A part that the sender could not read is `None`, and proves nothing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Mark {
-    leader: Option<LeaderId>,
+    leader: Option<Leader>,
     /// The timestamp of the newest entry with events up to this one, or 0 if none is within [`SEARCHED_ENTRIES`].
     /// Restored nodes can elect the same leader in the same term again, so the log id alone is not enough.
     timestamp: Option<u64>,
@@ -193,7 +193,7 @@ impl ComparedLogs {
         let Some(log) = self.log(space) else { return Mark::default() };
         let committed_leader = || {
             let is_committed = self.committed(&*log, (space, shard)) >= Some(index);
-            log.leader_at(shard, index).filter(|_| is_committed).map(leader_id_of)
+            log.leader_at(shard, index).filter(|_| is_committed)
         };
         let leader = committed_leader();
         let timestamp =
@@ -276,18 +276,18 @@ fn find_difference(summaries: [&Summary; 2], marks: [&[Mark]; 2]) -> Option<Diff
 }
 
 /// Sends a message and receives the peer's. Both sides read while they write, so full socket buffers block neither.
-pub(super) async fn exchange<T: Codec + Sync>(
+pub(super) async fn exchange<T: Serialize + DeserializeOwned + Sync>(
     connection: &mut Connection,
     own: &T,
 ) -> io::Result<T> {
     in_time(async {
         let (mut reading, mut writing) = tokio::io::split(connection);
         let send = async {
-            writing.write_all(&frame::end([frame::begin(), pack(own).to_vec()].concat())).await?;
+            writing.write_all(&frame::end([frame::begin(), encode(own).to_vec()].concat())).await?;
             writing.flush().await
         };
         let ((), other) = tokio::try_join!(send, frame::read(&mut reading, MESSAGE_BYTES_MAX))?;
-        unpack(&other).map_err(|error| frame::malformed(&error.to_string()))
+        decode(&other).map_err(|error| frame::malformed(&error.to_string()))
     })
     .await
 }
@@ -363,50 +363,15 @@ impl NetworkState {
     }
 }
 
-impl Codec for Summary {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.moves.put(out);
-        self.logs.len().put(out);
-        for ((space, shard), ends) in &self.logs {
-            out.push(*space);
-            shard.put(out);
-            (ends.committed, ends.last).put(out);
-        }
-        self.known.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let moves = Codec::get(from)?;
-        let mut logs = BTreeMap::new();
-        for _ in 0..usize::get(from)? {
-            let name = (from.byte()?, Codec::get(from)?);
-            logs.insert(name, LogEnds { committed: Codec::get(from)?, last: Codec::get(from)? });
-        }
-        Ok(Self { moves, logs, known: Codec::get(from)? })
-    }
-}
-
-impl Codec for Mark {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.leader.put(out);
-        self.timestamp.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { leader: Codec::get(from)?, timestamp: Codec::get(from)? })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
     use rotabase_engine::entry::EntryBuilder;
     use rotabase_engine::env::Timestamp;
-    use rotabase_engine::log::{Leader, LogRow};
+    use rotabase_engine::log::LogRow;
     use rotabase_engine::writer::WriteTask;
 
     use super::*;
-    use crate::replica::type_config::ReplicaId;
     use crate::storage::memory::MemoryLog;
 
     const LOG: LogName = (0, ShardId(0));
@@ -417,7 +382,7 @@ mod tests {
     }
 
     fn mark(term: u64, timestamp: Option<u64>) -> Mark {
-        Mark { leader: Some(LeaderId { term, node_id: ReplicaId(1) }), timestamp }
+        Mark { leader: Some(Leader { term, node: 1 }), timestamp }
     }
 
     /// Returns the index of the difference, on which both sides must agree.
@@ -496,6 +461,6 @@ mod tests {
         let known = Some(Difference { log: (1, ShardId(3)), index: LogIndex(8) });
         let summary =
             Summary { moves: MoveCounts { sender: 1, receiver: 2 }, known, ..summary(7, 9) };
-        assert_eq!(unpack::<Summary>(&pack(&summary)).unwrap(), summary);
+        assert_eq!(decode::<Summary>(&encode(&summary)).unwrap(), summary);
     }
 }

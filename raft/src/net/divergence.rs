@@ -11,15 +11,13 @@ use std::sync::Arc;
 use futures::future::try_join_all;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::RwLock;
-use rotabase_engine::domain::DecodeError;
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::varint::Reader;
+use serde::{Deserialize, Serialize};
 
 use super::handshake::Purpose;
 use super::message::Address;
 use super::{Network, NetworkState};
 use crate::cluster::CONTROL_SPACE;
-use crate::remote::codec::Codec;
 use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, TypeConfig};
 
@@ -27,22 +25,10 @@ use crate::replica::type_config::{NodeId, TypeConfig};
 pub(super) type LogName = (u8, ShardId);
 
 /// An entry at or before which the logs of two members differ.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Difference {
     pub(super) log: LogName,
     pub(super) index: LogIndex,
-}
-
-impl Codec for Difference {
-    fn put(&self, out: &mut Vec<u8>) {
-        out.push(self.log.0);
-        self.log.1.put(out);
-        self.index.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { log: (from.byte()?, Codec::get(from)?), index: Codec::get(from)? })
-    }
 }
 
 /// The finding that another member has committed other log entries than this node.

@@ -8,47 +8,49 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt as _;
 use openraft::EntryPayload;
-use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteResponse};
+use openraft::raft::AppendEntriesRequest;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::ShardId;
 use rotabase_engine::schedule::Schedule;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
 use super::comparison::{Mark, Summary};
 use super::divergence::Difference;
 use super::frame;
 use super::handshake::{Hello, Rejection};
-use super::message::{Address, AppendResponse, Streamed, Transferred};
+use super::message::{
+    Address, Append, AppendResponse, Ballot, Candidacy, Streamed, Transfer, Transferred,
+};
 use super::tails::{Runs, Stamps};
 use crate::cluster::control::Control;
 use crate::cluster::{AdminRequest, AdminResponse};
+use crate::codec::{Codec, pack, unpack};
+use crate::encoding::{decode, encode};
 use crate::read_values::ReadValues;
 use crate::remote::barrier::BarrierResponse;
-use crate::remote::codec::{Codec, pack, unpack};
 use crate::remote::locks::LockResponse;
-use crate::remote::message::LeaderRequest;
-use crate::remote::peer::PeerRequest;
+use crate::remote::message::{Call, LeaderRequest};
 use crate::replica::type_config::{
     LeaderId, LogId, Membership, NodeAddress, RaftEntry, ReplicaId, TypeConfig, Vote,
 };
 use crate::transactions::orders::{DecisionResponse, PartDecided, PartFailure, PartOutcome};
-use crate::transport::vote::PeerVoteRequest;
 use crate::{LockError, Outcome, Request, WriteError};
 
 /// The check of each type of message. [`seeds`] relies on the positions of the first two.
 const CHECKS: &[fn(&[u8])] = &[
-    round_trip::<AppendEntriesRequest<TypeConfig>>,
-    round_trip::<LeaderRequest<Schedule>>,
-    round_trip::<LeaderRequest<Control>>,
-    round_trip::<Hello>,
-    round_trip::<Option<Rejection>>,
+    round_trip::<Append>,
+    round_trip::<Call<LeaderRequest<Schedule>>>,
+    round_trip::<Call<LeaderRequest<Control>>>,
+    greeting_round_trip::<Hello>,
+    greeting_round_trip::<Option<Rejection>>,
     round_trip::<AppendResponse>,
     round_trip::<Streamed>,
-    round_trip::<(Address, PeerVoteRequest)>,
-    round_trip::<VoteResponse<TypeConfig>>,
-    round_trip::<TransferLeaderRequest<TypeConfig>>,
+    round_trip::<(Address, Candidacy)>,
+    round_trip::<Ballot>,
+    round_trip::<Transfer>,
     round_trip::<Transferred>,
-    round_trip::<PeerRequest>,
     round_trip::<AdminRequest>,
     round_trip::<Result<AdminResponse, String>>,
     round_trip::<Result<Option<Outcome>, WriteError<Schedule>>>,
@@ -64,13 +66,18 @@ const CHECKS: &[fn(&[u8])] = &[
     round_trip::<Vec<(Difference, Stamps)>>,
 ];
 
-fn round_trip<T: Codec>(payload: &[u8]) {
+fn round_trip<T: Serialize + DeserializeOwned>(payload: &[u8]) {
     // Trailing bytes are ignored, so that more inputs reach the encoder.
-    let mut reader = rotabase_engine::varint::Reader::new("a message", payload);
-    let Ok(message) = T::get(&mut reader) else { return };
-    let encoded = pack(&message);
-    let again: T = unpack(&encoded).expect("an encoded message can be decoded");
-    assert_eq!(pack(&again), encoded);
+    let Ok(message) = postcard::from_bytes::<T>(payload) else { return };
+    let encoded = encode(&message);
+    let again: T = decode(&encoded).expect("an encoded message can be decoded");
+    assert_eq!(encode(&again), encoded);
+}
+
+fn greeting_round_trip<T: Codec>(payload: &[u8]) {
+    if let Ok(greeting) = unpack::<T>(payload) {
+        assert_eq!(pack(&greeting), payload);
+    }
 }
 
 fn read(mut bytes: &[u8]) -> std::io::Result<Bytes> {
@@ -101,7 +108,7 @@ pub fn seeds(requests: Vec<Request<Schedule>>) -> Vec<Vec<u8>> {
         entries: vec![RaftEntry { log_id: LogId { leader_id, index: 0 }, payload }],
         leader_commit: None,
     };
-    let mut seeds = vec![[&[0][..], &pack(&append)[..]].concat()];
+    let mut seeds = vec![[&[0][..], &encode(&Append(append))[..]].concat()];
     for request in requests {
         let statement = LeaderRequest::Execute {
             shard: ShardId(0),
@@ -114,7 +121,7 @@ pub fn seeds(requests: Vec<Request<Schedule>>) -> Vec<Vec<u8>> {
             nowait: false,
             leadership: None,
         };
-        seeds.push([&[1][..], &pack(&statement)[..]].concat());
+        seeds.push([&[1][..], &statement.to_call(None)[..]].concat());
     }
     seeds.extend((0..u8::MAX).take(CHECKS.len()).map(|kind| [vec![kind], vec![1; 100]].concat()));
     seeds

@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use super::Connection;
 use super::frame;
-use crate::remote::codec::{Codec, pack, unpack};
+use crate::codec::{Codec, pack, unpack};
 use crate::replica::type_config::NodeId;
 
 /// The newest supported version of the peer protocol.

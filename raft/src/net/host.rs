@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use openraft::base::BoxFuture;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest};
+use openraft::raft::{AppendEntriesRequest, StreamAppendError};
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::supervision::supervised;
 use rotabase_engine::varint::Reader;
@@ -25,15 +25,16 @@ use super::comparison::Compared;
 use super::frame::{self, FRAME_BYTES_MAX, ReceivedMessage, kind, malformed};
 use super::handshake::{Purpose, welcome};
 use super::link::{HEARTBEAT_WINDOW, SILENCE_MAX, STREAM_WINDOW, write_frames};
-use super::message::{Address, AppendResponse, Streamed, Transferred};
+use super::message::{
+    Address, Append, AppendResponse, Ballot, Candidacy, Streamed, Transfer, Transferred,
+};
 use super::outbox::{Message, Outbox};
 use super::{Connection, NetworkState};
 use crate::cluster::DATA_SPACE;
-use crate::remote::codec::{Codec, pack, unpack};
+use crate::encoding::{decode, encode};
 use crate::replica::type_config::{NodeId, TypeConfig};
 use crate::transport::Replica;
 use crate::transport::Session;
-use crate::transport::vote::PeerVoteRequest;
 
 /// The maximum number of in-flight requests per connection.
 pub const CALLS_MAX: usize = 8192;
@@ -198,23 +199,20 @@ impl IncomingConnection {
             kind::CALL => {
                 let space = from.byte()?;
                 let request_body = body.slice_ref(from.take(from.remaining())?);
-                self.call(space, id, request_body);
-                Ok(())
+                Ok(self.call(space, id, request_body)?)
             }
             kind::STREAM_END => {
                 self.streams.remove(&id);
                 Ok(())
             }
             kind::STREAM_APPEND => {
-                let to = Address::get(&mut from)?;
-                let request = unpack(from.take(from.remaining())?)?;
+                let (to, Append(request)) = decode(payload)?;
                 self.check_append(to, &request)?;
                 self.stream(to, id, request);
                 Ok(())
             }
             kind::APPEND => {
-                let to = Address::get(&mut from)?;
-                let request = unpack(from.take(from.remaining())?)?;
+                let (to, Append(request)) = decode(payload)?;
                 self.check_append(to, &request)?;
                 let response = append(Arc::clone(&self.shared), self.from, to, request);
                 let batch =
@@ -223,9 +221,7 @@ impl IncomingConnection {
                 Ok(())
             }
             kind::VOTE | kind::PRE_VOTE | kind::TRANSFER => {
-                let replica = self.shared.replica(Address::get(&mut from)?);
-                let message = from.take(from.remaining())?;
-                let response = respond(kind, replica, message)?;
+                let response = respond(&self.shared, kind, payload)?;
                 self.run(id, response, None);
                 Ok(())
             }
@@ -271,18 +267,20 @@ impl IncomingConnection {
         }));
     }
 
-    fn call(&mut self, space: u8, id: u64, request: Bytes) {
+    fn call(&mut self, space: u8, id: u64, request: Bytes) -> Result<(), DecodeError> {
         let session = match self.sessions.entry(space) {
             std::collections::btree_map::Entry::Occupied(it) => it.into_mut(),
             std::collections::btree_map::Entry::Vacant(place) => {
                 let Some(service) = self.shared.service(space) else {
-                    return self.push(kind::FAILED, id, Bytes::new());
+                    self.push(kind::FAILED, id, Bytes::new());
+                    return Ok(());
                 };
                 place.insert(service.open())
             }
         };
-        let response = session.call(request);
+        let response = session.call(request)?;
         self.run(id, Box::pin(async move { Some(response.await) }), None);
+        Ok(())
     }
 
     fn stream(&mut self, to: Address, id: u64, request: Request) {
@@ -323,7 +321,7 @@ async fn append(
 ) -> Option<Bytes> {
     let is_heartbeat = request.entries.is_empty();
     let response = AppendResponse::from(shared.replica(to)?.append_entries(request).await.ok()?);
-    (!is_heartbeat || shared.check_heartbeat(to, leader, response)).then(|| pack(&response))
+    (!is_heartbeat || shared.check_heartbeat(to, leader, response)).then(|| encode(&response))
 }
 
 /// Passes a stream's append requests to a replica, and sends its responses in order.
@@ -349,7 +347,7 @@ async fn append_all(
         if is_conflict && !shared.rollback.wait_until_verified(to).await {
             break;
         }
-        let response = Message::new(kind::STREAM_RESPONSE, id, pack(&Streamed(response)));
+        let response = Message::new(kind::STREAM_RESPONSE, id, encode(&Streamed(response)));
         if outbox.push(response, true).is_err() {
             return;
         }
@@ -359,29 +357,29 @@ async fn append_all(
 
 /// Decodes a vote, pre-vote or transfer request, and returns a future of the replica's encoded response.
 fn respond(
+    shared: &NetworkState,
     kind: u8,
-    replica: Option<Replica>,
     message: &[u8],
 ) -> Result<BoxFuture<'static, Option<Bytes>>, DecodeError> {
     Ok(match kind {
         kind::TRANSFER => {
-            let request: TransferLeaderRequest<TypeConfig> = unpack(message)?;
+            let (to, transfer): (Address, Transfer) = decode(message)?;
+            let replica = shared.replica(to);
             Box::pin(async move {
-                let response = replica?.handle_transfer_leader(request).await.ok()?;
-                Some(pack(&Transferred(response)))
+                let response =
+                    replica?.handle_transfer_leader(transfer.into_request()).await.ok()?;
+                Some(encode(&Transferred(response)))
             })
         }
         _ => {
-            let request: PeerVoteRequest = unpack(message)?;
+            let (to, Candidacy(request)) = decode(message)?;
+            let replica = shared.replica(to);
             let pre = kind == kind::PRE_VOTE;
             Box::pin(async move {
                 let replica = replica?;
-                let response = if pre {
-                    request.pre_vote(&replica).await
-                } else {
-                    request.vote(&replica).await
-                };
-                response.ok().map(|it| pack(&it))
+                let response =
+                    if pre { replica.pre_vote(request).await } else { replica.vote(request).await };
+                response.ok().map(|it| encode(&Ballot(it)))
             })
         }
     })

@@ -10,15 +10,14 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
-use rotabase_engine::domain::DecodeError;
 use rotabase_engine::position::ShardId;
 use rotabase_engine::supervision::supervised;
-use rotabase_engine::varint::Reader;
 use rotabase_engine::writer::WriteTask;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::{Exclusion, NetworkState};
-use crate::remote::codec::{Codec, pack, unpack};
+use crate::codec::{Codec, pack, unpack};
 use crate::replica::type_config::NodeId;
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
@@ -73,22 +72,12 @@ impl fmt::Display for OutdatedDirectory {
 }
 
 /// The counts of moves that one end of a connection knows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct MoveCounts {
     /// The count of the sender's own directory.
     pub(super) sender: u64,
     /// The highest count that the sender has accepted from the receiver's number.
     pub(super) receiver: u64,
-}
-
-impl Codec for MoveCounts {
-    fn put(&self, out: &mut Vec<u8>) {
-        (self.sender, self.receiver).put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { sender: Codec::get(from)?, receiver: Codec::get(from)? })
-    }
 }
 
 /// A node's knowledge of its own moves and those of its peers.

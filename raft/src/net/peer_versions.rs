@@ -13,7 +13,7 @@ use rotabase_engine::supervision::supervised;
 use rotabase_engine::writer::WriteTask;
 use tokio::sync::watch;
 
-use crate::remote::codec::{pack, unpack};
+use crate::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use super::link::SILENCE_MAX;
 use super::message::{Address, AppendResponse};
 use super::{Exclusion, NetworkState};
-use crate::remote::codec::{pack, unpack};
+use crate::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
 use crate::storage::shard_log::ShardLog;
 
@@ -92,7 +92,7 @@ impl NetworkState {
                 false
             }
             AppendResponse::HigherVote(_) => true,
-            AppendResponse::Success | AppendResponse::PartialSuccess(_) => {
+            AppendResponse::Success => {
                 let key = (replica.space, replica.shard);
                 self.rollback.verified.send_if_modified(|all| all.insert(key));
                 true

@@ -13,6 +13,8 @@ use openraft::raft::{
 };
 use rotabase_engine::position::ShardId;
 use rotabase_engine::supervision::supervised;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinHandle;
 
@@ -20,12 +22,13 @@ use super::NetworkState;
 use super::frame::{self, kind};
 use super::handshake::Purpose;
 use super::link::{OpenConnection, STREAM_WINDOW, Streaming};
-use super::message::{Address, AppendResponse, Streamed, Transferred};
+use super::message::{
+    Address, Append, AppendResponse, Ballot, Candidacy, Streamed, Transfer, Transferred,
+};
+use crate::encoding::{decode, encode};
 use crate::pacing::stream::last_log_id;
-use crate::remote::codec::{Codec, unpack};
 use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
-use crate::transport::vote::PeerVoteRequest;
 use crate::transport::{
     AppendResponses, CallError, CallFailure, PendingReads, Replica, Route, Service, Transport,
     unreachable,
@@ -39,14 +42,12 @@ pub(super) struct Space {
 }
 
 impl Space {
-    fn address(&self, route: &Route) -> Vec<u8> {
-        let mut out = Vec::new();
-        Address { space: self.number, shard: route.shard, to: route.to }.put(&mut out);
-        out
+    fn address(&self, route: &Route) -> Address {
+        Address { space: self.number, shard: route.shard, to: route.to }
     }
 
     /// Sends a Raft RPC on the control connection, and waits for the response until the RPC's soft timeout.
-    fn ask<Q: Codec, A: Codec + Send>(
+    fn ask<Q: Serialize, A: DeserializeOwned + Send>(
         &self,
         (kind, what): (u8, RPCTypes),
         route: &Route,
@@ -54,12 +55,11 @@ impl Space {
         option: &RPCOption,
         urgent: bool,
     ) -> BoxFuture<'static, Result<A, CallError>> {
-        let mut payload = self.address(route);
-        request.put(&mut payload);
+        let payload = encode(&(self.address(route), request));
         let asked = self
             .shared
             .live(route.node_address.id, Purpose::Control)
-            .and_then(|live| live.ask(kind, payload.into(), urgent).ok());
+            .and_then(|live| live.ask(kind, payload, urgent).ok());
         let (ttl, from, to) = (option.soft_ttl(), route.from, route.to);
         Box::pin(async move {
             let asked = asked.ok_or_else(|| unreachable("not connected"))?;
@@ -67,7 +67,7 @@ impl Space {
                 RPCError::Timeout(Timeout { action: what, id: from, target: to, timeout: ttl })
             })?;
             let response = response.ok_or_else(|| unreachable("the replica has failed"))?;
-            unpack(&response).map_err(|error| unreachable(&error.to_string()))
+            decode(&response).map_err(|error| unreachable(&error.to_string()))
         })
     }
 }
@@ -134,8 +134,8 @@ impl Transport for Space {
         // Only heartbeats may be delayed for batching, and the outbox does not delay them while a read is pending.
         let urgent = !request.entries.is_empty();
         let what = (kind::APPEND, RPCTypes::AppendEntries);
-        let asked = self.ask::<_, AppendResponse>(what, &route, &request, &option, urgent);
         let (prev, last) = (request.prev_log_id, last_log_id(&request));
+        let asked = self.ask::<_, AppendResponse>(what, &route, &Append(request), &option, urgent);
         Box::pin(async move {
             let response = asked.await?.into_result(prev, last);
             response.ok_or_else(|| unreachable("the response does not match the append"))
@@ -172,13 +172,9 @@ impl Transport for Space {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
-        self.ask(
-            (kind::VOTE, RPCTypes::Vote),
-            &route,
-            &PeerVoteRequest::from(request),
-            &option,
-            true,
-        )
+        let what = (kind::VOTE, RPCTypes::Vote);
+        let asked = self.ask::<_, Ballot>(what, &route, &Candidacy(request), &option, true);
+        Box::pin(async move { asked.await.map(|it| it.0) })
     }
 
     fn pre_vote(
@@ -187,13 +183,9 @@ impl Transport for Space {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
-        self.ask(
-            (kind::PRE_VOTE, RPCTypes::Vote),
-            &route,
-            &PeerVoteRequest::from(request),
-            &option,
-            true,
-        )
+        let what = (kind::PRE_VOTE, RPCTypes::Vote);
+        let asked = self.ask::<_, Ballot>(what, &route, &Candidacy(request), &option, true);
+        Box::pin(async move { asked.await.map(|it| it.0) })
     }
 
     fn transfer_leader(
@@ -203,7 +195,8 @@ impl Transport for Space {
         option: RPCOption,
     ) -> BoxFuture<'static, Result<TransferLeaderResponse<TypeConfig>, CallError>> {
         let what = (kind::TRANSFER, RPCTypes::TransferLeader);
-        let asked = self.ask::<_, Transferred>(what, &route, &request, &option, true);
+        let asked =
+            self.ask::<_, Transferred>(what, &route, &Transfer::new(&request), &option, true);
         Box::pin(async move { asked.await.map(|it| it.0) })
     }
 }
@@ -212,16 +205,14 @@ impl Transport for Space {
 async fn pump(
     live: Arc<OpenConnection>,
     id: u64,
-    address: Vec<u8>,
+    address: Address,
     mut requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
     window: Arc<Semaphore>,
 ) {
     while let Some(request) = requests.next().await {
         let Ok(place) = window.acquire().await else { return };
         place.forget();
-        let mut payload = address.clone();
-        request.put(&mut payload);
-        if live.stream(id, payload.into()).await.is_err() {
+        if live.stream(id, encode(&(address, Append(request)))).await.is_err() {
             break;
         }
     }
@@ -246,7 +237,7 @@ impl AppendStream {
         let response = match self.responses.recv().await {
             Some(Streaming::Response(response)) => {
                 self.window.add_permits(1);
-                unpack::<Streamed>(&response).map_err(|error| unreachable(&error.to_string()))
+                decode::<Streamed>(&response).map_err(|error| unreachable(&error.to_string()))
             }
             Some(Streaming::Ended) if self.pump.is_finished() => return None,
             Some(Streaming::Ended) | None => Err(unreachable("the stream was lost")),

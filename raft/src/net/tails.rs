@@ -16,7 +16,7 @@ use std::ops::RangeInclusive;
 
 use openraft::raft::AppendEntriesRequest;
 use rotabase_engine::entry::EntryReader;
-use rotabase_engine::log::RowKind;
+use rotabase_engine::log::{Leader, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
 
 use super::comparison::{ComparedLogs, READ_TIMEOUT, exchange};
@@ -37,11 +37,11 @@ const STAMPS_MAX: usize = 8;
 pub(super) type Tails = [(LogName, RangeInclusive<LogIndex>)];
 
 /// The last entry of each leader in a tail, in the order of the log.
-pub(super) type Runs = Vec<(LogIndex, LeaderId)>;
+pub(super) type Runs = Vec<(LogIndex, Leader)>;
 
 /// The leader and the timestamp of consecutive entries, newest first. Only the last one can have events, and the others
 /// have the timestamp 0. Each pair comes from one row, so a concurrent truncation cannot mix two entries.
-pub(super) type Stamps = Vec<(LeaderId, u64)>;
+pub(super) type Stamps = Vec<(Leader, u64)>;
 
 impl ComparedLogs {
     /// Exchanges the tails' messages, and returns an entry that differs although both members have its log id.
@@ -84,13 +84,13 @@ impl ComparedLogs {
     fn runs(&self, (space, shard): LogName, tail: &RangeInclusive<LogIndex>) -> Runs {
         let Some(log) = self.log(space) else { return Runs::new() };
         let runs = log.last_of_each_leader(shard, *tail.start(), *tail.end());
-        runs.into_iter().take(RUNS_MAX).map(|(last, leader)| (last, leader_id_of(leader))).collect()
+        runs.into_iter().take(RUNS_MAX).collect()
     }
 }
 
 /// Returns the newest index at which both tails can have an entry of the same leader.
 fn newest_common_id(own: &Runs, other: &Runs) -> Option<LogIndex> {
-    let common = |(last, leader): &(LogIndex, LeaderId)| {
+    let common = |(last, leader): &(LogIndex, Leader)| {
         other.iter().find(|(_, it)| it == leader).map(|(end, _)| *last.min(end))
     };
     own.iter().filter_map(common).max()
@@ -101,7 +101,7 @@ fn stamps(log: &dyn ShardLog, shard: ShardId, index: LogIndex) -> Stamps {
     let mut stamps = Stamps::new();
     for index in (log.first_local(shard).0..=index.0).rev().take(STAMPS_MAX) {
         let Ok(row) = read_row(log, shard, LogIndex(index)) else { break };
-        let leader = leader_id_of(row.leader);
+        let leader = row.leader;
         if row.kind == RowKind::Events {
             stamps.extend(EntryReader::new(row.payload).ok().map(|it| (leader, it.timestamp().0)));
             break;
@@ -156,8 +156,8 @@ mod tests {
     use super::*;
     use crate::replica::type_config::{LogId, ReplicaId, Vote};
 
-    fn leader(term: u64) -> LeaderId {
-        LeaderId { term, node_id: ReplicaId(1) }
+    fn leader(term: u64) -> Leader {
+        Leader { term, node: 1 }
     }
 
     #[test]
@@ -174,6 +174,7 @@ mod tests {
 
     #[test]
     fn only_a_leader_of_the_held_entries_can_reuse_their_ids() {
+        let leader = |term| leader_id_of(leader(term));
         let to = Address { space: 0, shard: ShardId(0), to: ReplicaId(2) };
         let held = (LogIndex(6)..=LogIndex(10), leader(3));
         let uncompared = Uncompared([((to.space, to.shard), held)].into());

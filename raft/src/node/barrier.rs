@@ -11,8 +11,10 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::threshold::Threshold;
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::encoding::domain::AsIds;
 use crate::error::WriteError;
 use crate::leader::proof::prove_leaderships;
 use crate::leader::reply::QueuedBarrier;
@@ -28,16 +30,19 @@ const LOCKED_AGGREGATES_MAX: Threshold = Threshold::new(256, 2);
 
 /// The conditions for which each leader waits before it returns a log index. The index always covers the acknowledged
 /// writes.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
 pub(crate) struct Barrier<D: Domain> {
     /// If set, the leader waits for its proposals to commit, and for the outcomes of the parts that were fully prepared
     /// before this timestamp. It gives later timestamps to later events.
     pub(crate) instant: Option<Timestamp>,
     /// The aggregates whose reservations must end first. They require an `instant`.
+    #[serde(with = "AsIds::<D>")]
     pub(crate) fences: Vec<D::Id>,
     /// The shards in which the caller holds the fences itself.
     pub(crate) own_shards: Vec<ShardId>,
     /// If not empty, the leaders wait only for the proposals that change these aggregates. They exclude `fences`.
+    #[serde(with = "AsIds::<D>")]
     pub(crate) locked: Vec<D::Id>,
 }
 

@@ -163,16 +163,6 @@ impl<D: Domain> Node<D> {
         limits: WaitLimits,
         nowait: bool,
     ) -> Result<Option<Outcome>, WriteError<D>> {
-        let executed = self.execute_in_time(statement, limits, nowait).await;
-        executed.map_err(|error| self.inner.explain(error))
-    }
-
-    async fn execute_in_time(
-        &self,
-        statement: StatementInput<D>,
-        limits: WaitLimits,
-        nowait: bool,
-    ) -> Result<Option<Outcome>, WriteError<D>> {
         if self.inner.follower.is_some() {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
         }

@@ -36,7 +36,6 @@ use crate::announcements::Announcements;
 use crate::cluster::fitness::LeaderFitness;
 use crate::cluster::leader_affinity::LeaderAffinity;
 use crate::cluster::transfer_backoff::TransferBackoff;
-use crate::error::WriteError;
 use crate::feed::NodeFeed;
 use crate::feed::row_subscription::RowSubscription;
 use crate::feed::subscription::Subscription;
@@ -185,19 +184,6 @@ impl<D: Domain> NodeInner<D> {
         }
         if self.announcements.is_active() {
             self.clock.adopt(outcome.timestamp);
-        }
-    }
-
-    /// Converts `Overloaded` to `DiskFull` if any peer's disk is full. A remote leader reports a full disk as
-    /// `Overloaded`, because the protocol has no code for it.
-    pub(crate) fn explain(&self, error: WriteError<D>) -> WriteError<D> {
-        let are_others_full =
-            || self.config.fitness.as_ref().is_some_and(|fitness| fitness.others_are_full());
-        match error {
-            WriteError::Overloaded if self.config.networked && are_others_full() => {
-                WriteError::DiskFull
-            }
-            error => error,
         }
     }
 

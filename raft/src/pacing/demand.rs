@@ -11,7 +11,6 @@ use tokio::sync::Notify;
 
 use crate::metrics::add;
 use crate::node::NodeInner;
-use crate::remote::codec::pack;
 use crate::remote::message::LeaderRequest;
 use crate::replica::type_config::NodeId;
 
@@ -126,5 +125,5 @@ fn remote_leaders<D: Domain>(node: &NodeInner<D>) -> BTreeSet<NodeId> {
 fn send_lease<D: Domain>(node: &NodeInner<D>, leader: NodeId, granted: bool) {
     let request = LeaderRequest::<D>::Lease { from: node.config.node_address.id, granted };
     // The response is empty. If the request is lost, the lease is renewed later or expires.
-    drop(node.transport.call(leader, pack(&request)));
+    drop(node.transport.call(leader, request.to_call(None)));
 }

@@ -4,33 +4,31 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_engine::domain::{DecodeError, Domain};
+use rotabase_engine::domain::Domain;
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::varint::{Reader, write_bytes};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::codec::{Codec, pack};
 use super::message::LeaderRequest;
 use super::{LeaderHandle, RemoteLeader};
+use crate::encoding::milliseconds;
 use crate::error::WriteError;
 use crate::leader::votes::Votes;
 use crate::node::Node;
 use crate::node::barrier::Barrier;
-use crate::row_locks::{IfBusy, LockError, LockRequest, Locked, Queueing, RowLock, WaitEnd};
+use crate::row_locks::{LockError, LockRequest, Locked, WaitEnd};
 use crate::shard::Shard;
-
-type Read<T> = Result<T, DecodeError>;
 
 type LockResult<D> = Result<LockResponse, LockError<D>>;
 
 /// A leader's response to a lock request. A grant describes the shard's [`crate::WritesInFlight`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum LockResponse {
     Reserved,
     Proposed,
     Committed(LogIndex),
     /// Nothing was locked. The requester must ask again after this time.
-    Postponed(Duration),
+    Postponed(#[serde(with = "milliseconds")] Duration),
 }
 
 impl<D: Domain> LeaderHandle<D> {
@@ -55,7 +53,7 @@ impl<D: Domain> LeaderHandle<D> {
                 let ask =
                     LeaderRequest::<D>::Unlock { shard: leader.shard, transaction, only_waits };
                 // The message is lost only if the connection closes, which also releases the locks.
-                drop(leader.transport.call(leader.node_id, pack(&ask)));
+                drop(leader.transport.call(leader.node_id, ask.to_call(None)));
             }
         }
     }
@@ -116,107 +114,4 @@ pub(super) fn lock_locally<D: Domain>(
 
 pub(super) fn unavailable<D: Domain>(shard: ShardId) -> LockError<D> {
     LockError::Unreachable(WriteError::Unavailable { shard })
-}
-
-impl<D: Domain> Codec for LockRequest<D> {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.transaction.put(out);
-        self.rows.put(out);
-        out.push(match self.if_busy {
-            IfBusy::Fail => 1,
-            IfBusy::Wait => 2,
-            IfBusy::WaitUnlessDeadlocked => 3,
-        });
-        out.push(match self.queueing {
-            Queueing::Home => 1,
-            Queueing::Stored => 2,
-            Queueing::Relock => 3,
-        });
-    }
-
-    fn get(from: &mut Reader<'_>) -> Read<Self> {
-        let (transaction, rows) = Codec::get(from)?;
-        let if_busy = match from.byte()? {
-            1 => IfBusy::Fail,
-            2 => IfBusy::Wait,
-            3 => IfBusy::WaitUnlessDeadlocked,
-            kind => return Err(from.error(format!("unknown type of lock wait {kind}"))),
-        };
-        let queueing = match from.byte()? {
-            1 => Queueing::Home,
-            2 => Queueing::Stored,
-            3 => Queueing::Relock,
-            kind => return Err(from.error(format!("unknown type of lock request {kind}"))),
-        };
-        Ok(Self { transaction, rows, if_busy, queueing })
-    }
-}
-
-impl Codec for LockResponse {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Reserved => out.push(1),
-            Self::Proposed => out.push(2),
-            Self::Committed(index) => {
-                out.push(3);
-                index.put(out);
-            }
-            Self::Postponed(delay) => {
-                out.push(4);
-                delay.put(out);
-            }
-        }
-    }
-
-    fn get(from: &mut Reader<'_>) -> Read<Self> {
-        Ok(match from.byte()? {
-            1 => Self::Reserved,
-            2 => Self::Proposed,
-            3 => Self::Committed(Codec::get(from)?),
-            4 => Self::Postponed(Codec::get(from)?),
-            kind => return Err(from.error(format!("unknown type of lock response {kind}"))),
-        })
-    }
-}
-
-impl<D: Domain> Codec for RowLock<D> {
-    fn put(&self, out: &mut Vec<u8>) {
-        let mut bytes = Vec::new();
-        D::encode_id(&self.row.0, &mut bytes);
-        write_bytes(&bytes, out);
-        self.row.1.put(out);
-        self.shared.put(out);
-    }
-
-    fn get(from: &mut Reader<'_>) -> Read<Self> {
-        let row = (D::decode_id(from.bytes()?)?, Codec::get(from)?);
-        Ok(Self { row, shared: Codec::get(from)? })
-    }
-}
-
-impl<D: Domain> Codec for LockError<D> {
-    fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            Self::Busy(numbers) => {
-                out.push(1);
-                numbers.put(out);
-            }
-            Self::Full => out.push(2),
-            Self::Deadlock => out.push(3),
-            Self::Unreachable(error) => {
-                out.push(4);
-                error.put(out);
-            }
-        }
-    }
-
-    fn get(from: &mut Reader<'_>) -> Read<Self> {
-        Ok(match from.byte()? {
-            1 => Self::Busy(Codec::get(from)?),
-            2 => Self::Full,
-            3 => Self::Deadlock,
-            4 => Self::Unreachable(Codec::get(from)?),
-            kind => return Err(from.error(format!("unknown row lock response type {kind}"))),
-        })
-    }
 }

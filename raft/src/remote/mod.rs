@@ -16,7 +16,6 @@
 //! prepared work as after a coordinator crash.
 
 pub(crate) mod barrier;
-pub(crate) mod codec;
 mod execute;
 pub(crate) mod locks;
 pub(crate) mod lost_response;
@@ -31,15 +30,15 @@ use std::time::Duration;
 
 use openraft::base::BoxFuture;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::ShardId;
+use serde::de::DeserializeOwned;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use self::codec::{Codec, pack, unpack};
-use self::message::{LeaderRequest, OrderMessage, PartRequest};
+use self::message::{Call, LeaderRequest, OrderMessage, PartRequest};
 pub use self::retry::RetryBudget;
 use crate::cancellation::WaitLimits;
+use crate::encoding::decode;
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::leader::reply::{Job, StatementReply};
@@ -128,14 +127,15 @@ impl<D: Domain> NodeInner<D> {
 
 impl RemoteLeader {
     /// Sends a request and returns its response. An undecodable response counts as lost.
-    fn ask<D: Domain, A: Codec + Send>(
+    fn ask<D: Domain, A: DeserializeOwned + Send>(
         &self,
         ask: &LeaderRequest<D>,
     ) -> impl Future<Output = Result<A, CallFailure>> + Send + use<D, A> {
-        let response = self.transport.call(self.node_id, self.encode(ask));
+        let clock = self.clock.as_ref().map(|clock| clock.latest());
+        let response = self.transport.call(self.node_id, ask.to_call(clock));
         let node_id = self.node_id;
         async move {
-            unpack(&response.await?).map_err(|error| {
+            decode(&response.await?).map_err(|error| {
                 tracing::error!(%node_id, %error, "could not decode a response from another node");
                 CallFailure::Lost
             })
@@ -189,7 +189,7 @@ impl RemoteLeader {
     /// Asks the leader to withdraw a queued statement. If the request is lost or late, the statement continues.
     fn withdraw<D: Domain>(&self, transaction: Uuid) {
         let ask = LeaderRequest::<D>::Withdraw { transaction };
-        drop(self.transport.call(self.node_id, pack(&ask)));
+        drop(self.transport.call(self.node_id, ask.to_call(None)));
     }
 
     /// Returns the remote node's row lock wait-for edges, or an empty list if the request fails.
@@ -242,7 +242,7 @@ impl RemoteLeader {
     }
 
     /// Sends an order. Drops its reply sender if the outcome is unknown.
-    fn send_order<D: Domain, A: Codec + Send + 'static>(
+    fn send_order<D: Domain, A: DeserializeOwned + Send + 'static>(
         &self,
         order: OrderMessage,
         reply: oneshot::Sender<A>,
@@ -265,9 +265,8 @@ impl RemoteLeader {
 
 /// Returns the shard that an encoded request orders to commit a write, if it is such an order.
 pub(crate) fn deciding_shard<D: Domain>(request: &[u8]) -> Option<ShardId> {
-    let request: LeaderRequest<D> = match request.strip_prefix(&[peer::CLOCK]) {
-        Some(timed) => unpack::<(Timestamp, _)>(timed).ok()?.1,
-        None => unpack(request).ok()?,
+    let Call::<LeaderRequest<D>>::Leader { request, .. } = decode(request).ok()? else {
+        return None;
     };
     let LeaderRequest::Order { shard, order } = request else { return None };
     matches!(order, OrderMessage::Store { .. } | OrderMessage::Decide { .. }).then_some(shard)
@@ -288,7 +287,14 @@ impl<D: Domain> LeaderHandle<D> {
         match self {
             Self::Local(shard) => wait_for(shard.id, shard.reserve(write, wanted, may_wait)).await,
             Self::Remote(leader) => {
-                let ask = LeaderRequest::Reserve { shard: leader.shard, write, may_wait, wanted };
+                let Wanted { exclusive, shared } = wanted;
+                let ask = LeaderRequest::Reserve {
+                    shard: leader.shard,
+                    write,
+                    may_wait,
+                    exclusive,
+                    shared,
+                };
                 leader.ask::<D, _>(&ask).await.unwrap_or_else(|_| leader.unavailable())
             }
         }
@@ -342,7 +348,7 @@ impl<D: Domain> LeaderHandle<D> {
             Self::Remote(leader) => {
                 let ask = LeaderRequest::<D>::Abort { shard: leader.shard, write };
                 // The message is lost only if the connection closes, which also aborts the write.
-                drop(leader.transport.call(leader.node_id, pack(&ask)));
+                drop(leader.transport.call(leader.node_id, ask.to_call(None)));
             }
         }
     }

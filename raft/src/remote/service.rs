@@ -10,20 +10,20 @@ use futures::future::OptionFuture;
 use openraft::base::BoxFuture;
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
-use rotabase_engine::domain::Domain;
+use rotabase_engine::domain::{DecodeError, Domain};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use super::barrier::BarrierResponse;
-use super::codec::{pack, unpack};
 use super::locks::{LockResponse, lock_locally, unavailable};
-use super::message::{LeaderRequest, OrderMessage, PartRequest};
+use super::message::{Call, LeaderRequest, OrderMessage, PartRequest};
 use super::{OUTCOME_TIMEOUT, decide, outcome_of, refused, wait_for};
 use crate::cancellation::{Cancellation, WaitLimits};
 use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
+use crate::encoding::{decode, encode};
 use crate::error::WriteError;
 use crate::leader::votes::Votes;
 use crate::node::execute::{QueueOptions, StatementInput};
@@ -32,7 +32,7 @@ use crate::replica::type_config::NodeId;
 use crate::request::Timeouts;
 use crate::row_locks::{LockError, LockRequest};
 use crate::transactions::orders::{DecisionResponse, Order, PartDecided, PartFailure};
-use crate::transactions::reservation::{Reserved, WriteId};
+use crate::transactions::reservation::{Reserved, Wanted, WriteId};
 use crate::transport::{Service, Session};
 
 /// The maximum size of a request that is decoded on a runtime worker.
@@ -116,22 +116,12 @@ impl<D: Domain> Drop for NodeSession<D> {
 }
 
 impl<D: Domain> Session for NodeSession<D> {
-    fn call(&self, request: Bytes) -> BoxFuture<'static, Bytes> {
-        let nothing = || futures::future::ready(Bytes::new()).boxed();
-        let Some(node) = self.node.upgrade() else { return nothing() };
-        let request = node.strip_clock(request);
-        if let Some(response) = node.handle_peer(&request) {
-            return response;
-        }
-        let handle = || match unpack::<LeaderRequest<D>>(&request) {
-            Ok(ask) if ask.shards().iter().all(|shard| shard.0 < node.log.shards()) => {
-                self.respond(&Node { inner: node }, ask)
-            }
-            Ok(_) => nothing(),
-            Err(error) => {
+    fn call(&self, request: Bytes) -> Result<BoxFuture<'static, Bytes>, DecodeError> {
+        let handle = || {
+            let call = decode(&request).inspect_err(|error| {
                 tracing::warn!(%error, "could not decode a request from another node");
-                nothing()
-            }
+            });
+            call.map(|call| self.dispatch(call))
         };
         if request.len() > INLINE_REQUEST_BYTES_MAX {
             crate::offload::run(handle)
@@ -161,6 +151,24 @@ impl<D: Domain> LeaderRequest<D> {
 }
 
 impl<D: Domain> NodeSession<D> {
+    /// Handles a call. The response is empty if the node has closed, or does not have the call's shards.
+    fn dispatch(&self, call: Call<LeaderRequest<D>>) -> BoxFuture<'static, Bytes> {
+        let nothing = || futures::future::ready(Bytes::new()).boxed();
+        let Some(node) = self.node.upgrade() else { return nothing() };
+        let (clock, request) = match call {
+            Call::Leader { clock, request } => (clock, request),
+            Call::Peer(request) => return node.handle_peer(request),
+        };
+
+        if let Some(clock) = clock {
+            node.clock.adopt(clock);
+        }
+        if request.shards().iter().any(|shard| shard.0 >= node.log.shards()) {
+            return nothing();
+        }
+        self.respond(&Node { inner: node }, request)
+    }
+
     fn lock(
         &self,
         node: &Node<D>,
@@ -179,7 +187,7 @@ impl<D: Domain> NodeSession<D> {
     fn handle_row_locks(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
         match ask {
             LeaderRequest::Lock { shard, request, votes } => {
-                self.lock(node, shard, request, votes).map(|locked| pack(&locked)).boxed()
+                self.lock(node, shard, request, votes).map(|locked| encode(&locked)).boxed()
             }
 
             LeaderRequest::Unlock { shard, transaction, only_waits } => {
@@ -195,7 +203,7 @@ impl<D: Domain> NodeSession<D> {
             _ => {
                 let led = node.inner.shards.iter().filter(|shard| shard.leads());
                 let waits: Vec<_> = led.flat_map(|shard| shard.row_locks.waits()).collect();
-                futures::future::ready(pack(&waits)).boxed()
+                futures::future::ready(encode(&waits)).boxed()
             }
         }
     }
@@ -222,15 +230,16 @@ impl<D: Domain> NodeSession<D> {
 
             LeaderRequest::Search { shard, search } => {
                 let searching = node.inner.shard(shard).map(|here| here.search_write(search));
-                OptionFuture::from(searching).map(|result| pack(&result)).boxed()
+                OptionFuture::from(searching).map(|result| encode(&result)).boxed()
             }
 
-            LeaderRequest::Reserve { shard, write, may_wait, wanted } => {
+            LeaderRequest::Reserve { shard, write, may_wait, exclusive, shared } => {
+                let wanted = Wanted { exclusive, shared };
                 self.touched.lock().insert((write, shard));
                 let here = node.inner.shard(shard);
                 let reserved =
                     here.map_or(Reserved::Elsewhere, |here| here.reserve(write, wanted, may_wait));
-                async move { pack::<Result<(), WriteError<D>>>(&wait_for(shard, reserved).await) }
+                async move { encode::<Result<(), WriteError<D>>>(&wait_for(shard, reserved).await) }
                     .boxed()
             }
 
@@ -252,19 +261,19 @@ impl<D: Domain> NodeSession<D> {
                 let node = node.clone();
                 async move {
                     let indexes = node.pass_locally(&shards, &barrier, None, &votes).await;
-                    pack::<BarrierResponse<D>>(&indexes.map(|it| (it, node.inner.votes())))
+                    encode::<BarrierResponse<D>>(&indexes.map(|it| (it, node.inner.votes())))
                 }
                 .boxed()
             }
 
-            LeaderRequest::Votes => futures::future::ready(pack(&node.inner.votes())).boxed(),
+            LeaderRequest::Votes => futures::future::ready(encode(&node.inner.votes())).boxed(),
             LeaderRequest::Lease { from, granted } => {
                 node.inner.pacing.set_lease(from, granted);
                 futures::future::ready(Bytes::new()).boxed()
             }
             LeaderRequest::Transfer { shard, to } => {
                 let node = node.clone();
-                async move { pack(&node.transfer_on_request(shard, to).await) }.boxed()
+                async move { encode(&node.transfer_on_request(shard, to).await) }.boxed()
             }
         }
     }
@@ -293,7 +302,7 @@ impl<D: Domain> NodeSession<D> {
         Box::pin(async move {
             let response = node.execute_in(shard, statement, limits, options).await;
             executing.lock().remove(&transaction);
-            pack(&outcome_of(response).map_err(|error| for_peer(&node, error)))
+            encode(&outcome_of(response).map_err(|error| for_peer(&node, error)))
         })
     }
 
@@ -316,8 +325,8 @@ impl<D: Domain> NodeSession<D> {
 
         let Some(shard) = node.inner.shard(shard) else {
             let refusal = match order {
-                OrderMessage::Decide { .. } => pack(&Some(DecisionResponse::Refused(None))),
-                _ => pack(&Some(refused())),
+                OrderMessage::Decide { .. } => encode(&Some(DecisionResponse::Refused(None))),
+                _ => encode(&Some(refused())),
             };
             return futures::future::ready(refusal).boxed();
         };
@@ -326,7 +335,7 @@ impl<D: Domain> NodeSession<D> {
             OrderMessage::Decide { attempt, if_undecided } => {
                 let (reply, response) = oneshot::channel();
                 shard.order(Order::Decide { attempt, if_undecided, reply });
-                response.map(|response| pack(&response.ok())).boxed()
+                response.map(|response| encode(&response.ok())).boxed()
             }
             order => {
                 let (reply, response) = oneshot::channel();
@@ -343,7 +352,7 @@ impl<D: Domain> NodeSession<D> {
                     OrderMessage::Decide { .. } => unreachable!("this request is handled above"),
                 };
                 shard.order(order);
-                response.map(|response| pack(&response.ok())).boxed()
+                response.map(|response| encode(&response.ok())).boxed()
             }
         }
     }
@@ -375,7 +384,7 @@ fn handle_part<D: Domain>(
             Some(decided) => decided.await,
             None => Err(PartFailure::Other(WriteError::Unavailable { shard })),
         };
-        pack(&response.map_err(|failure| match failure {
+        encode(&response.map_err(|failure| match failure {
             PartFailure::Other(error) => PartFailure::Other(for_peer(&node, error)),
             refusal => refusal,
         }))

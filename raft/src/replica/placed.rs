@@ -10,8 +10,8 @@ use rotabase_engine::writer::WriteTask;
 
 use super::records::VOTE;
 use super::type_config::ReplicaId;
+use crate::codec::{pack, unpack};
 use crate::node_type::{NodeType, recorded_node_type};
-use crate::remote::codec::{pack, unpack};
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
 /// The name of the record that holds a [`PlacedReplica`]. It exists while the node stores the shard.

@@ -10,10 +10,13 @@ use openraft::impls::leader_id_adv;
 use openraft::raft::ClientWriteResult;
 use openraft::raft::responder::Responder;
 use openraft::{OptionalSend, RaftTypeConfig};
+use serde::{Deserialize, Serialize};
 
 /// The Raft node id of one replica of one shard. It is never reused: a replica that lost its log or was moved returns
 /// with a new id, because a voter that forgot its votes could create two quorums.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct ReplicaId(pub u64);
 
 impl From<u64> for ReplicaId {
@@ -29,7 +32,9 @@ impl fmt::Display for ReplicaId {
 }
 
 /// The id of a node in the cluster. It is never reused.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub struct NodeId(pub u32);
 
 impl fmt::Display for NodeId {
@@ -39,7 +44,7 @@ impl fmt::Display for NodeId {
 }
 
 /// A node that hosts replicas, with its peer address.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct NodeAddress {
     /// The node's id.
     pub id: NodeId,

@@ -22,12 +22,14 @@ use parking_lot::Mutex;
 use rotabase_engine::domain::{Domain, OWN_PART};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::threshold::Threshold;
+use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use self::table::Table;
 use self::wait_graph::WaitGraph;
+use crate::encoding::domain::AsRow;
 use crate::error::WriteError;
 use crate::request::Request;
 
@@ -44,9 +46,11 @@ const TAKEOVER_TIME: Duration = Duration::from_millis(200);
 pub type Row<D> = (<D as Domain>::Id, u128);
 
 /// A request for a shared or exclusive lock on a row.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct RowLock<D: Domain> {
     /// The row to lock.
+    #[serde(with = "AsRow::<D>")]
     pub row: Row<D>,
     /// Whether the lock is shared, and so only prevents changes to the row.
     pub shared: bool,
@@ -76,7 +80,7 @@ impl<D: Domain> RowLock<D> {
 }
 
 /// The behaviour of a lock request that cannot be granted at once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IfBusy {
     /// It fails with [`LockError::Busy`].
     Fail,
@@ -88,7 +92,7 @@ pub enum IfBusy {
 }
 
 /// The role of a request among those of its transaction, which determines the waits that it accepts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Queueing {
     /// It takes its turn in the home shard, whose table sees the waits of all transactions.
     Home,
@@ -99,7 +103,8 @@ pub(crate) enum Queueing {
 }
 
 /// A request to one shard for locks, which are granted together.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
 pub(crate) struct LockRequest<D: Domain> {
     pub(crate) transaction: Uuid,
     pub(crate) rows: Vec<RowLock<D>>,
@@ -108,7 +113,8 @@ pub(crate) struct LockRequest<D: Domain> {
 }
 
 /// The reason why a lock request failed.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
 pub enum LockError<D: Domain> {
     /// Other transactions have locked the requested rows at these indexes.
     Busy(Vec<usize>),

@@ -8,6 +8,7 @@ use openraft::Instant as _;
 use openraft::async_runtime::watch::WatchReceiver;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::position::{LogIndex, ShardId};
+use serde::{Deserialize, Serialize};
 
 use super::{Group, Shard};
 use crate::replica::sole_voter::SoleVoterStatus;
@@ -15,7 +16,7 @@ use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId};
 use crate::transport::Replica;
 
 /// The status of a shard, as seen by one node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ShardStatus {
     /// The shard's id.
     pub shard: ShardId,

@@ -10,9 +10,11 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{CommitStep, Entry, StoredEvent};
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId, Version};
+use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Shard;
+use crate::encoding::mirror;
 use crate::replica::log::READ_BYTES_MAX;
 use crate::replica::records::leader_of;
 use crate::replica::type_config::{LeaderId, LogId};
@@ -20,16 +22,18 @@ use crate::request::{Decided, Outcome, Request};
 use crate::storage::shard_log::ShardLog;
 
 /// The part of a shard's log in which a write can be stored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Binding {
     /// The only leadership that accepts the write.
+    #[serde(with = "mirror")]
     pub(crate) leadership: LeaderId,
     /// A committed index, up to which the log lacks the write.
     pub(crate) after: LogIndex,
 }
 
 /// The description of a single-entry write whose outcome is unknown.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
 pub(crate) struct WriteSearch<D: Domain> {
     pub(crate) binding: Binding,
     pub(crate) transaction: Uuid,
@@ -38,7 +42,7 @@ pub(crate) struct WriteSearch<D: Domain> {
 }
 
 /// A replica's knowledge of a write.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum SearchResult {
     Stored(Outcome),
     /// The write's leadership has ended without storing it.

@@ -11,8 +11,10 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{Attempt, EntryCounts, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, ShardId, Version};
+use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
+use crate::encoding::domain::AsRefusal;
 use crate::error::WriteError;
 use crate::read_values::ReadValues;
 use crate::replica::type_config::{LeaderId, NodeAddress};
@@ -36,7 +38,7 @@ pub(crate) struct PartJob<D: Domain> {
 }
 
 /// The result of deciding a part's requests.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct PartDecided {
     pub(crate) versions: Vec<Version>,
     pub(crate) emitted: Vec<u32>,
@@ -49,9 +51,10 @@ pub(crate) struct PartDecided {
 }
 
 /// The reason why a part failed. Request indexes are relative to the part.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
 pub(crate) enum PartFailure<D: Domain> {
-    Refused(usize, D::Refusal),
+    Refused(usize, #[serde(with = "AsRefusal::<D>")] D::Refusal),
     Mismatch(Vec<usize>),
     Other(WriteError<D>),
 }
@@ -109,7 +112,7 @@ impl PartOrders {
 }
 
 /// The result of an order for one part of a statement.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PartOutcome {
     /// All entries of the order are committed.
     Logged(PartReceipt),
@@ -122,7 +125,7 @@ pub(crate) enum PartOutcome {
 }
 
 /// The position and the time at which a shard has carried out an order.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PartReceipt {
     /// The log position that covers the part.
     pub(crate) position: Position,
@@ -159,7 +162,7 @@ impl PartOutcome {
 }
 
 /// The decision to log for a transaction that has none yet.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum IfUndecided {
     /// Commit, with a timestamp later than `after` (the latest prepare) and than the deciding node's clock. If
     /// `own_part` is set, the deciding shard's part was not prepared and is stored with the decision.
@@ -179,7 +182,7 @@ impl IfUndecided {
 }
 
 /// The commit or abort decision of a two-phase commit.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CommitDecision {
     pub(crate) commit: bool,
     /// The timestamp of the transaction's events.
@@ -196,7 +199,7 @@ impl CommitDecision {
 }
 
 /// The answer to [`Order::Decide`].
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum DecisionResponse {
     /// The decision is committed, at this position of the deciding shard.
     Decided { decision: CommitDecision, position: Position },

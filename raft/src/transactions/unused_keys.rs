@@ -15,18 +15,22 @@
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{Metadata, idempotency_key_hash};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
+use serde::{Deserialize, Serialize};
 
 use super::key_locks::KeyLocks;
 use crate::cancellation::WaitLimits;
+use crate::encoding::domain::AsIds;
 use crate::error::WriteError;
 use crate::node::Node;
 use crate::read_values::ReadValues;
 use crate::request::{Outcome, Request};
 
 /// The keys that a write introduces, and the log index up to which its coordinator has found them unused.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct UnusedKeys<D: Domain> {
     pub(crate) keys: Vec<u128>,
+    #[serde(with = "AsIds::<D>")]
     pub(crate) fences: Vec<D::Id>,
     pub(crate) index: LogIndex,
 }

@@ -11,7 +11,6 @@ mod pending_reads;
 pub(crate) mod raft_state;
 pub mod router;
 pub mod simulated;
-pub(crate) mod vote;
 
 use std::fmt::Debug;
 use std::future::Future;
@@ -28,6 +27,7 @@ use openraft::raft::{
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, OptionalSend, Raft, RaftNetworkFactory, RaftNetworkV2, alias};
+use rotabase_engine::domain::DecodeError;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 
@@ -100,8 +100,8 @@ pub trait Service: Debug + Send + Sync + 'static {
 /// The request handler of one connection.
 pub trait Session: Send + Sync {
     /// Handles a request and returns a future of its response. Immediate effects happen before this returns, so they
-    /// follow the order of the requests.
-    fn call(&self, request: Bytes) -> BoxFuture<'static, Bytes>;
+    /// follow the order of the requests. A malformed request is an error, which closes the connection.
+    fn call(&self, request: Bytes) -> Result<BoxFuture<'static, Bytes>, DecodeError>;
 }
 
 /// Carries messages between nodes. Single Raft RPCs return within [`RPCOption::soft_ttl`], so a hung peer cannot block

@@ -18,7 +18,6 @@ use parking_lot::RwLock;
 use rotabase_engine::position::ShardId;
 
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
-use crate::transport::vote::PeerVoteRequest;
 use crate::transport::{AppendResponses, CallError, Replica, Route, Transport, unreachable};
 use crate::transport::{CallFailure, Service, Session};
 
@@ -220,6 +219,7 @@ impl Transport for Attachment {
         };
         let (response, here) = (session.call(request), self.clone());
         Box::pin(async move {
+            let response = response.map_err(|_| CallFailure::Lost)?;
             // As on a real network, the request runs even if the caller stops waiting.
             let response = crate::runtime::spawn(response).await.map_err(|_| CallFailure::Lost)?;
             if here.is_cut_from(node_id) { Err(CallFailure::Lost) } else { Ok(response) }
@@ -267,10 +267,7 @@ impl Transport for Attachment {
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
         self.call(route, RPCTypes::Vote, option, |replica| async move {
-            PeerVoteRequest::from(request)
-                .vote(&replica)
-                .await
-                .map_err(|error| unreachable(&error.to_string()))
+            replica.vote(request).await.map_err(|error| unreachable(&error.to_string()))
         })
     }
 

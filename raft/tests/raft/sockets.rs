@@ -6,11 +6,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::future::join_all;
+use rotabase_engine::domain::DecodeError;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::{Positions, ShardId};
 use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::transport::CallFailure;
 use rotabase_raft::transport::{Service, Session};
 use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Environment, KeyLocks, Node, NodeConfig, WriteError};
@@ -136,6 +139,24 @@ async fn open_stream_ends_when_its_replica_leaves_the_network() {
         execute(writer, vec![deposit(account, 1, tag)]).await.unwrap();
     }
     assert_eq!(stored(), before);
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn malformed_request_closes_its_connection() {
+    let cluster = Cluster::start().await;
+    let account = one_in_each_shard(&cluster.nodes[0], 1)[0];
+    execute(&cluster.nodes[0], vec![deposit(account, 1, 1)]).await.unwrap();
+
+    let transport = cluster.networks[0].space(0);
+    let mut response = Err(CallFailure::Unsent);
+    while response == Err(CallFailure::Unsent) {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+        response = transport.call(NodeId(2), Bytes::from_static(b"\xff\xff\x03")).await;
+    }
+    assert_eq!(response, Err(CallFailure::Lost));
+
+    execute(&cluster.nodes[0], vec![deposit(account, 1, 2)]).await.unwrap();
     cluster.stop().await;
 }
 
@@ -300,8 +321,8 @@ impl Service for Listening {
 struct Silent;
 
 impl Session for Silent {
-    fn call(&self, _: Bytes) -> futures::future::BoxFuture<'static, Bytes> {
-        Box::pin(std::future::ready(Bytes::new()))
+    fn call(&self, _: Bytes) -> Result<BoxFuture<'static, Bytes>, DecodeError> {
+        Ok(Box::pin(std::future::ready(Bytes::new())))
     }
 }
 
@@ -352,13 +373,13 @@ impl Service for Staggered {
 }
 
 impl Session for Staggered {
-    fn call(&self, request: Bytes) -> futures::future::BoxFuture<'static, Bytes> {
-        Box::pin(async move {
+    fn call(&self, request: Bytes) -> Result<BoxFuture<'static, Bytes>, DecodeError> {
+        Ok(Box::pin(async move {
             for _ in 0..request[0] % 3 {
                 tokio::spawn(std::future::ready(())).await.unwrap();
             }
             request
-        })
+        }))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The binary encoding of the cluster's events, commands, refusals and state.
+//! The binary encoding of the cluster's events, commands and state.
 //!
 //! Event fields are concatenated, and numbers and lengths are varints.
 //!
@@ -27,8 +27,8 @@ use bytes::Bytes;
 use rotabase_engine::domain::{DecodeError, EventKind};
 use rotabase_engine::varint::{Reader, write_bytes};
 
-use super::{ClusterState, Command, Event, Member, Refusal};
-use crate::remote::codec::Codec;
+use super::{ClusterState, Command, Event, Member};
+use crate::codec::Codec;
 use crate::replica::type_config::NodeId;
 
 pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
@@ -213,65 +213,6 @@ pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
 
     from.finish()?;
     Ok(command)
-}
-
-pub(super) fn encode_refusal(refusal: &Refusal, out: &mut Vec<u8>) {
-    match refusal {
-        Refusal::NoMember(node_id) => {
-            out.push(1);
-            node_id.put(out);
-        }
-        Refusal::LastMember => out.push(2),
-        Refusal::LastFullNode(node_id) => {
-            out.push(11);
-            node_id.put(out);
-        }
-        Refusal::Full => out.push(3),
-        Refusal::Voters(voters) => out.extend_from_slice(&[4, *voters]),
-        Refusal::CatalogChanged => out.push(5),
-        Refusal::TooFew(node_id) => {
-            out.push(6);
-            node_id.put(out);
-        }
-        Refusal::Draining(node_id) => {
-            out.push(7);
-            node_id.put(out);
-        }
-        Refusal::NoShard(shard) => {
-            out.push(8);
-            shard.put(out);
-        }
-        Refusal::NoVote(shard, node_id) => {
-            out.push(9);
-            shard.put(out);
-            node_id.put(out);
-        }
-        Refusal::Votes(shard, node_id) => {
-            out.push(10);
-            shard.put(out);
-            node_id.put(out);
-        }
-    }
-}
-
-pub(super) fn decode_refusal(bytes: &[u8]) -> Result<Refusal, DecodeError> {
-    let mut from = Reader::new("a cluster refusal", bytes);
-    let refusal = match from.byte()? {
-        1 => Refusal::NoMember(Codec::get(&mut from)?),
-        2 => Refusal::LastMember,
-        3 => Refusal::Full,
-        4 => Refusal::Voters(from.byte()?),
-        5 => Refusal::CatalogChanged,
-        6 => Refusal::TooFew(Codec::get(&mut from)?),
-        7 => Refusal::Draining(Codec::get(&mut from)?),
-        8 => Refusal::NoShard(Codec::get(&mut from)?),
-        9 => Refusal::NoVote(Codec::get(&mut from)?, Codec::get(&mut from)?),
-        10 => Refusal::Votes(Codec::get(&mut from)?, Codec::get(&mut from)?),
-        11 => Refusal::LastFullNode(Codec::get(&mut from)?),
-        tag => return Err(from.error(format!("unknown refusal type {tag}"))),
-    };
-    from.finish()?;
-    Ok(refusal)
 }
 
 pub(super) fn encode_state(state: &ClusterState, out: &mut Vec<u8>) {

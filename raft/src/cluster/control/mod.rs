@@ -16,8 +16,10 @@ use bytes::Bytes;
 use rotabase_engine::domain::{DecodeError, Domain, EventKind, Events};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{Positions, ShardId};
+use serde::{Deserialize, Serialize};
 
 use super::voter_placement::{Placement, PlacementConstraints, Voters};
+use crate::encoding::{decode, encode};
 use crate::node_type::NodeType;
 use crate::replica::type_config::NodeId;
 
@@ -224,7 +226,7 @@ pub enum Event {
 }
 
 /// The reason why a cluster command was refused.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum Refusal {
     /// There is no such member.
     #[error("node {0} is not a member of the cluster")]
@@ -403,11 +405,11 @@ impl Domain for Control {
     }
 
     fn encode_refusal(refusal: &Refusal, out: &mut Vec<u8>) {
-        codec::encode_refusal(refusal, out);
+        out.extend_from_slice(&encode(refusal));
     }
 
     fn decode_refusal(bytes: &[u8]) -> Result<Refusal, DecodeError> {
-        codec::decode_refusal(bytes)
+        decode(bytes)
     }
 
     fn encode_state(state: &ClusterState, out: &mut Vec<u8>) {

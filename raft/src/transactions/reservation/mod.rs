@@ -26,6 +26,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::threshold::Threshold;
 use rustc_hash::{FxHashMap, FxHashSet};
+use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
 use crate::request::Request;
@@ -42,7 +43,7 @@ const PENDING_IDS: u128 = 3 << 126;
 
 /// The id of a statement that reserves aggregates. The upper half is random per node and start, so ids are never
 /// reused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct WriteId(pub(crate) u128);
 
 impl WriteId {

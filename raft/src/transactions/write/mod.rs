@@ -224,7 +224,6 @@ impl<D: Domain> Write<D> {
         };
         let decided = tokio::time::timeout(deadline, deciding).await;
         let decided = decided.unwrap_or(Err(WriteError::Deadline));
-        let decided = decided.map_err(|error| self.node.inner.explain(error));
         if decided.is_err() {
             self.abort();
         }

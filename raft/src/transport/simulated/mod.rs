@@ -33,13 +33,12 @@ use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 
 use crate::cluster::{AdminRequest, AdminResponse, ClusterNetwork, DATA_SPACE};
+use crate::encoding::{decode, encode};
 use crate::net::handshake::PROTOCOL_VERSION;
 use crate::net::{AddressConflict, AdminHandler, Members, Traffic};
-use crate::remote::codec::{pack, unpack};
 use crate::remote::deciding_shard;
 use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
-use crate::transport::vote::PeerVoteRequest;
 use crate::transport::{
     AppendResponses, CallError, CallFailure, Replica, Route, Service, Session, Transport,
     unreachable,
@@ -155,8 +154,8 @@ impl SimulatedNetwork {
     ) -> Result<AdminResponse, String> {
         let guests = self.with(node_id, |attached| attached.guests.clone()).flatten();
         let guests = guests.ok_or_else(|| "no response".to_owned())?;
-        let response = guests.respond(pack(request), PROTOCOL_VERSION).await;
-        unpack::<Result<AdminResponse, String>>(&response).map_err(|error| error.to_string())?
+        let response = guests.respond(encode(request), PROTOCOL_VERSION).await;
+        decode::<Result<AdminResponse, String>>(&response).map_err(|error| error.to_string())?
     }
 
     fn with<R>(&self, node_id: NodeId, work: impl FnOnce(&mut Attached) -> R) -> Option<R> {
@@ -465,6 +464,7 @@ impl Transport for Attachment {
                 // The weak reference lets a broken connection drop its session despite in-flight requests.
                 let session = session.and_then(|session| session.upgrade());
                 let Some(response) = session.map(|session| session.call(request)) else { return };
+                let response = response.expect("a node sends only valid requests");
                 let bytes = tokio::select! { biased;
                     bytes = response => bytes,
                     _ = ended.wait_for(|ended| *ended) => return,
@@ -535,7 +535,7 @@ impl Transport for Attachment {
             let conditions = Arc::clone(&conditions);
             async move {
                 let term = request.vote.leader_id.term;
-                let response = PeerVoteRequest::from(request).vote(&replica).await?;
+                let response = replica.vote(request).await?;
                 if response.vote_granted {
                     conditions.promised(to, shard, term);
                 }
