@@ -165,6 +165,12 @@ async fn ready(
     State(shared): State<HttpState>,
     Query(asked): Query<Readiness>,
 ) -> (StatusCode, String) {
+    let (status, mut text) = readiness(&shared, asked).await;
+    text.extend(shared.health.warnings().into_iter().map(|warning| warning + "\n"));
+    (status, text)
+}
+
+async fn readiness(shared: &HttpState, asked: Readiness) -> (StatusCode, String) {
     let unready = |reason: String| (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n"));
     if let Some(reason) = shared.health.failed() {
         return unready(reason);
@@ -206,6 +212,10 @@ mod tests {
     struct Behind(Duration);
 
     impl Health for Behind {
+        fn warnings(&self) -> Vec<String> {
+            Vec::new()
+        }
+
         fn failed(&self) -> Option<String> {
             None
         }

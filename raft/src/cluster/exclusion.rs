@@ -1,7 +1,7 @@
 //! Decides whether this member takes part in its cluster.
 
 use super::{Cluster, Inner};
-use crate::net::{Divergence, Exclusion};
+use crate::net::{Divergence, Exclusion, VersionConflict};
 
 impl Cluster {
     /// Returns the reason why this node takes no part in the cluster, if there is one.
@@ -17,6 +17,11 @@ impl Cluster {
     /// Returns the members that this node rejects because their logs differ from its own.
     pub fn divergences(&self) -> Vec<Divergence> {
         self.inner.network.divergences()
+    }
+
+    /// Returns the running members that share no protocol version with this node.
+    pub fn version_conflicts(&self) -> Vec<VersionConflict> {
+        self.inner.network.version_conflicts()
     }
 
     /// Returns the divergence from the copied directory of a voter without which this node reaches no quorum. It only

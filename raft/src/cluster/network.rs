@@ -10,7 +10,10 @@ use openraft::base::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::net::{AddressConflict, AdminHandler, Divergence, Exclusion, Members, Network, Traffic};
+use crate::net::{
+    AddressConflict, AdminHandler, Divergence, Exclusion, Members, Network, Traffic,
+    VersionConflict,
+};
 use crate::replica::type_config::NodeId;
 use crate::transport::Transport;
 
@@ -29,6 +32,11 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
 
     /// Records that the cluster has reached a protocol level. A network whose nodes all run one build ignores it.
     fn raise_level(&self, _level: u16) {}
+
+    /// Returns the running members that share no protocol version with this node.
+    fn version_conflicts(&self) -> Vec<VersionConflict> {
+        Vec::new()
+    }
 
     /// Returns a watch that becomes `true` when a peer reports that this node was removed.
     fn removal_notice(&self) -> watch::Receiver<bool>;
@@ -94,6 +102,10 @@ impl ClusterNetwork for Network {
 
     fn raise_level(&self, level: u16) {
         Self::raise_level(self, level);
+    }
+
+    fn version_conflicts(&self) -> Vec<VersionConflict> {
+        Self::version_conflicts(self)
     }
 
     fn removal_notice(&self) -> watch::Receiver<bool> {

@@ -5,8 +5,8 @@
 //!
 //! All releases share the bytes of the handshake, so that each can report why it cannot connect to another.
 
-use std::io;
 use std::time::Duration;
+use std::{fmt, io};
 
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::varint::Reader;
@@ -44,6 +44,38 @@ impl Versions {
         (self.oldest..=self.newest).contains(&version)
     }
 }
+
+/// The finding that another node shares no protocol version with this one. It displays the cause and the remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VersionConflict {
+    /// The other node, if its id is known.
+    pub peer: Option<NodeId>,
+    /// The other node's version that is closest to those of this one.
+    pub(super) version: u16,
+    pub(super) is_older: bool,
+}
+
+impl fmt::Display for VersionConflict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (release, remedy) = if self.is_older {
+            ("an older", "Stop all nodes that run it, and start them with this release")
+        } else {
+            ("a newer", "Install that release here too")
+        };
+        match self.peer {
+            Some(peer) => write!(f, "node {peer}")?,
+            None => f.write_str("the node")?,
+        }
+        write!(
+            f,
+            " runs {release} release, whose peer protocol {} this release does not support. \
+             {remedy}, as \"Upgrading\" in the manual describes.",
+            self.version
+        )
+    }
+}
+
+impl std::error::Error for VersionConflict {}
 
 /// The timeout of a handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -159,7 +191,7 @@ pub(super) async fn in_time<T>(greeting: impl Future<Output = io::Result<T>>) ->
 }
 
 /// Connects with `dial` and performs the client's side of the handshake. Returns the connection and the newest version
-/// that both sides support.
+/// that both sides support. If there is none, the error contains a [`VersionConflict`].
 pub(super) async fn introduce<D: Future<Output = io::Result<Connection>>>(
     dial: impl Fn() -> D,
     hello: &Hello,
@@ -175,7 +207,12 @@ pub(super) async fn introduce<D: Future<Output = io::Result<Connection>>>(
         match refusal.and_then(Rejection::server_version) {
             // Each retry offers an older version, so the loop terminates.
             Some(older) if older < version && versions.include(older) => version = older,
-            _ => return Err(error),
+            Some(version) => {
+                let peer = (hello.purpose != Purpose::Guest).then_some(hello.to);
+                let is_older = version < versions.oldest;
+                return Err(io::Error::other(VersionConflict { peer, version, is_older }));
+            }
+            None => return Err(error),
         }
     }
 }

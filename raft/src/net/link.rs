@@ -166,6 +166,12 @@ impl Link {
                 _ = stopped.wait_for(|stopped| *stopped) => return,
             };
 
+            if self.purpose == Purpose::Data
+                && let Some(shared) = shared.upgrade()
+            {
+                shared.version_conflicts.note(self.target, connected.as_ref().err());
+            }
+
             match connected {
                 Ok((connection, version)) => {
                     (pause, was_connected) = (PAUSE_MIN, true);

@@ -62,12 +62,13 @@ use self::divergence::Differences;
 pub use self::divergence::Divergence;
 pub use self::exclusion::Exclusion;
 use self::frame::kind;
+pub use self::handshake::VersionConflict;
 use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
 use self::link::{Link, OpenConnection};
 use self::message::Address;
 use self::moves::Moves;
 pub use self::moves::{OutdatedDirectory, count_move};
-use self::peer_versions::PeerVersions;
+use self::peer_versions::{PeerVersions, VersionConflicts};
 pub use self::resolver::{Resolved, Resolver};
 pub use self::rollback::Rollback;
 use self::rollback::RollbackDetector;
@@ -166,6 +167,7 @@ struct NetworkState {
     node_id: NodeId,
     versions: Versions,
     peer_versions: PeerVersions,
+    version_conflicts: VersionConflicts,
     rollback: RollbackDetector,
     /// The log that stores the findings about this node's directory.
     findings: Option<Weak<dyn ShardLog>>,
@@ -320,6 +322,13 @@ impl Network {
         self.shared.level()
     }
 
+    /// Returns the running members that share no protocol version with this node.
+    pub fn version_conflicts(&self) -> Vec<VersionConflict> {
+        let mut conflicts = self.shared.version_conflicts.all();
+        conflicts.retain(|it| it.peer.is_some_and(|peer| self.shared.is_member(peer)));
+        conflicts
+    }
+
     /// Records that the cluster has reached a protocol level, which never falls again.
     pub fn raise_level(&self, level: u16) {
         self.shared.peer_versions.raise_level(level);
@@ -395,6 +404,7 @@ impl NetworkState {
             node_id: identity.node_id,
             versions,
             peer_versions: PeerVersions::default(),
+            version_conflicts: VersionConflicts::default(),
             rollback: RollbackDetector::default(),
             findings: None,
             logs: ComparedLogs::default(),

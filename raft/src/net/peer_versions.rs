@@ -1,18 +1,21 @@
-//! Tracks the protocol version that each member last used.
+//! Tracks the protocol version that each member last used, and the members that share no version with this node.
 //!
 //! A member that is down still counts with its last version, even after this node restarts. A cluster that loses a
-//! minority thus keeps all its features. The record also holds the cluster's level, for a node that has joined but has not
+//! minority thus keeps its level. The record also holds the cluster's level, for a node that has joined but has not
 //! received the cluster state yet.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::position::ShardId;
 use rotabase_engine::supervision::supervised;
 use rotabase_engine::writer::WriteTask;
 use tokio::sync::watch;
 
+use super::handshake::VersionConflict;
 use crate::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
@@ -70,5 +73,31 @@ impl PeerVersions {
             }
         }));
         Ok(())
+    }
+}
+
+/// The members whose processes share no protocol version with this node.
+#[derive(Debug, Default)]
+pub(super) struct VersionConflicts(Mutex<BTreeMap<NodeId, VersionConflict>>);
+
+impl VersionConflicts {
+    /// Records the result of an attempt to connect to `peer`, and logs a new conflict.
+    pub(super) fn note(&self, peer: NodeId, error: Option<&io::Error>) {
+        let found = error.and_then(|error| error.get_ref()?.downcast_ref::<VersionConflict>());
+        let mut conflicts = self.0.lock();
+
+        if let Some(&found) = found {
+            let conflict = VersionConflict { peer: Some(peer), ..found };
+            if conflicts.insert(peer, conflict) != Some(conflict) {
+                tracing::error!("{conflict}");
+            }
+        } else if error.is_none_or(|error| error.kind() != io::ErrorKind::TimedOut) {
+            // A timeout can come from the same process, if it is busy.
+            conflicts.remove(&peer);
+        }
+    }
+
+    pub(super) fn all(&self) -> Vec<VersionConflict> {
+        self.0.lock().values().copied().collect()
     }
 }

@@ -110,11 +110,25 @@ async fn protocol_level_rises_once_all_nodes_are_upgraded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_without_a_common_version_do_not_connect() {
-    let nodes = Nodes::start(&[supports(4, 5), supports(6, 7)]).await;
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    assert!(!nodes.networks[0].reaches(NodeId(2)));
-    assert!(!nodes.networks[1].reaches(NodeId(1)));
+async fn nodes_without_a_common_version_name_the_remedy_until_they_connect() {
+    let mut nodes = Nodes::start(&[supports(4, 5), supports(6, 7)]).await;
+    let conflict = |network: &Network| network.version_conflicts().pop().map(|it| it.to_string());
+    eventually("both notice", || nodes.networks.iter().all(|it| conflict(it).is_some())).await;
+
+    let [of_older, of_newer] = [0, 1].map(|at| conflict(&nodes.networks[at]).unwrap());
+    assert!(
+        of_older.starts_with("node 2 runs a newer release, whose peer protocol 6 "),
+        "{of_older}"
+    );
+    assert!(
+        of_newer.starts_with("node 1 runs an older release, whose peer protocol 5 "),
+        "{of_newer}"
+    );
+    assert!(!nodes.networks[0].reaches(NodeId(2)) && !nodes.networks[1].reaches(NodeId(1)));
+
+    nodes.upgrade(1, supports(6, 7)).await;
+    nodes.meet().await;
+    assert!(nodes.networks.iter().all(|it| conflict(it).is_none()));
     nodes.stop().await;
 }
 

@@ -27,8 +27,12 @@ pub(super) fn warnings(status: &ClusterStatus, report: &NodeReport) -> Vec<Strin
         )
     });
     let mut warnings: Vec<String> = rejections.collect();
+    warnings.extend(report.version_conflicts.values().cloned());
 
     if let Some(shards) = shards_without_quorum(status) {
+        if !report.version_conflicts.is_empty() {
+            return warnings;
+        }
         warnings.push(format!(
             "node {} reaches no quorum in {shards}, so the leaders that it lists there can be \
              outdated. Its /readyz can name the cause. First run `rotabase cluster status` on the \
@@ -42,7 +46,10 @@ pub(super) fn warnings(status: &ClusterStatus, report: &NodeReport) -> Vec<Strin
 
     // The column `votes` does not count the system shard.
     let absent = status.members.iter().filter(|it| !it.connected).map(|it| it.node_id);
-    for node in absent.filter(|node| !report.divergences.contains_key(&node.0)) {
+    let is_explained = |node: &NodeId| {
+        report.divergences.contains_key(&node.0) || report.version_conflicts.contains_key(&node.0)
+    };
+    for node in absent.filter(|node| !is_explained(node)) {
         if status.system.iter().any(|shard| shard.voters.contains(&node)) {
             warnings.push(format!(
                 "node {node} is unreachable, and votes in the system shard. Restart it. If it is \

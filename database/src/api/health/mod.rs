@@ -56,6 +56,9 @@ pub trait Health: Send + Sync + 'static {
     /// Returns `Ok` if the node can serve statements, and the reason otherwise.
     fn is_ready(&self) -> Result<(), String>;
 
+    /// Returns the faults of other nodes that need an operator, each with its remedy. The node can be ready despite them.
+    fn warnings(&self) -> Vec<String>;
+
     /// Returns the time since the node last provably had every acknowledged write.
     fn lag(&self) -> Duration;
 
@@ -384,6 +387,11 @@ impl Health for DatabaseHealth {
         replaced.map_or(Ok(()), |old| {
             Err(format!("the votes of node {old}, which this node replaces, are still moving"))
         })
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let cluster = self.database.shared().membership();
+        cluster.into_iter().flat_map(Cluster::version_conflicts).map(|it| it.to_string()).collect()
     }
 
     fn lag(&self) -> Duration {

@@ -93,6 +93,7 @@ impl DatabaseHealth {
         let divergences = cluster
             .into_iter()
             .flat_map(|it| it.divergence_from_copy().into_iter().chain(it.divergences()));
+        let conflicts = cluster.into_iter().flat_map(Cluster::version_conflicts);
         let exclusion = cluster.and_then(Cluster::exclusion);
 
         NodeReport {
@@ -107,6 +108,9 @@ impl DatabaseHealth {
             streams: shared.running.streams.reports(&sessions, now),
             exclusion: exclusion.map(|it| format!("{it}. {}", it.remedy())),
             divergences: divergences.map(|it| (it.peer.0, it.to_string())).collect(),
+            version_conflicts: conflicts
+                .filter_map(|it| Some((it.peer?.0, it.to_string())))
+                .collect(),
         }
     }
 }

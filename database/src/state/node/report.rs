@@ -34,6 +34,8 @@ pub struct NodeReport {
     pub exclusion: Option<String>,
     /// The members that this node rejects, by number, each with a clause that locates the difference between the logs.
     pub divergences: BTreeMap<u32, String>,
+    /// The members whose release cannot connect to this node, by number, each with the cause and the remedy.
+    pub version_conflicts: BTreeMap<u32, String>,
 }
 
 /// One read replica or running backup, as its upstream node sees it.
