@@ -1,13 +1,14 @@
-//! Tests a rolling upgrade from the last release, and a conversion to write nodes, while clients write:
+//! Tests the upgrade of a cluster from the last release, while clients write:
 //! `upgrade [--released PROGRAM] [--cluster DIRECTORY PEER,PEER,…]`.
 //!
-//! Each node in turn is restarted with the workspace's binary, so the cluster runs mixed versions for a while. Then write
-//! nodes join, and the full nodes are drained. The released binary is built once from its commit, as a development
-//! build, which takes a fraction of the time and keeps its assertions. `--released` names one that is already built.
+//! One run kills all nodes amid two-phase commits, and starts the workspace's binary. Another replaces one node at a time
+//! by mistake, although the releases cannot connect. Then write nodes join, and the full nodes are drained. No
+//! acknowledged write may be lost. The released binary is built once from its commit, as a development build, which takes
+//! a fraction of the time and keeps its assertions. `--released` names one that is already built.
 //!
-//! By default the released binary creates a cluster of three nodes, once with its default shards and once with one, which
-//! checks keys in another way. `--cluster` instead starts a copy of a stopped
-//! cluster, whose data directories are `DIRECTORY/node1` and so on, at the given peer addresses.
+//! By default the released binary creates a cluster of three nodes, once with 16 shards and once with one, which checks
+//! keys in another way. `--cluster` instead starts a copy of a stopped cluster, whose data directories are
+//! `DIRECTORY/node1` and so on, at the given peer addresses.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -23,17 +24,19 @@ use rotabase_tests::tool;
 use tokio::task::JoinHandle;
 
 /// The commit of the last release.
-const RELEASED: &str = "4d79f345";
+const RELEASED: &str = "8d74f22f";
 
-/// The extra time that a client may wait for an acknowledgement while a node is replaced. It covers reconnecting and
-/// electing new leaders for the node's shards.
+/// The extra time that a client may wait for an acknowledgement while a node joins or is drained.
 const GAP_MAX: Duration = Duration::from_secs(5);
 
 /// The time between two upgrade steps. At least `STATEMENTS` statements must be acknowledged afterwards.
 const TOGETHER: Duration = Duration::from_secs(2);
 const STATEMENTS: usize = 50;
 
-const CLIENTS: usize = 4;
+const CLIENTS: usize = 8;
+
+/// The start of the remedy that a node names when it meets one of the last release.
+const REMEDY: &str = "runs an older release";
 
 /// Summarises the legs, which the clients do not change.
 const LEGS: &str =
@@ -80,12 +83,6 @@ fn must(command: &mut Command) {
     let status = command.status().unwrap_or_else(|error| panic!("{command:?}: {error}"));
     assert!(status.success(), "{command:?}: {status}");
 }
-
-/// A write that needs protocol version 7 on all members.
-const ADD_RULE: &str = "INSERT INTO airports (code) VALUES ('XXU') ON CONFLICT DO NOTHING;
-    INSERT INTO ground_time_rules VALUES ('XXU', '320', '1 hour');";
-
-const CREATE_SCENARIO: &str = "CALL create_scenario('upgraded');";
 
 /// Returns the released binary, building it first if needed.
 fn released() -> PathBuf {
@@ -144,10 +141,10 @@ fn any_of(nodes: &[Node], first: usize) -> String {
 }
 
 /// The cluster that is upgraded.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 enum Origin<'a> {
-    New,
-    NewWithOneShard,
+    /// A new cluster with this number of shards.
+    New(&'a str),
     /// A copy of the stopped cluster in a directory, with its peer addresses.
     Stopped(&'a str, &'a str),
 }
@@ -166,8 +163,10 @@ fn start_released(from: &Path, directory: &Path, origin: Origin<'_>) -> Vec<Node
     } else {
         for number in 1..=3 {
             let mut node = Node::new(directory, number);
-            if number == 1 && matches!(origin, Origin::NewWithOneShard) {
-                must(Command::new(from).args(["init", "--shards", "1", "--data"]).arg(&node.data));
+            if let (1, Origin::New(shards)) = (number, origin) {
+                must(
+                    Command::new(from).args(["init", "--shards", shards, "--data"]).arg(&node.data),
+                );
             }
             let join = nodes.first().map(|first| vec!["--join", first.peer.as_str()]);
             node.start(from, &join.unwrap_or_default());
@@ -189,19 +188,62 @@ async fn finish_step(log: &WriteLog, step: &str, began: Instant) -> Duration {
     gap
 }
 
-/// Returns whether a binary supports write nodes, which release 25ba2c2 does not.
-fn has_write_nodes(program: &Path) -> bool {
-    let help = tool::run(Command::new(program).args(["start", "--help"]), "").expect_success();
-    help.contains("--node-type")
-}
-
-/// Asserts that a write node cannot join through `seed`, because a member runs a release without write nodes.
+/// Asserts that a new node cannot join through `seed`, which runs the released binary.
 fn assert_join_is_refused(to: &Path, directory: &Path, seed: &Node) {
     let node = Node::new(directory, 0);
-    let arguments = ["--peer", &node.peer, "--join", &seed.peer, "--node-type", "write"];
+    let arguments = ["--peer", &node.peer, "--join", &seed.peer];
     let started = Server::try_launch(Command::new(to), "127.0.0.1", 0, &node.data, &arguments);
-    let error = started.expect_err("a write node joined a cluster with a released node");
-    assert!(error.contains("protocol"), "{error}");
+    let error = started.expect_err("a new node joined a released one");
+    assert!(error.contains(REMEDY), "{error}");
+}
+
+/// Asserts that an upgraded node names the remedy for the member `older` in its log, `/readyz` and `cluster status`.
+fn assert_remedy_is_named(to: &Path, node: &Node, older: usize) {
+    let remedy = format!("node {older} {REMEDY}");
+    node.server().wait_for_log(&remedy);
+    eventually("/readyz and the status name the remedy", || {
+        let mut status = Command::new(to);
+        let warnings = tool::run(status.args(["cluster", "status", "--peer", &node.peer]), "").err;
+        let (_, readiness) = node.server().http("/readyz");
+        let is_named = readiness.contains(&remedy) && warnings.contains(&remedy);
+        (is_named && !warnings.contains("recover")).then_some(()).ok_or(readiness + &warnings)
+    });
+}
+
+/// Kills all nodes at once, and upgrades them. The first one stays down until the others have served.
+async fn kill_and_upgrade(to: &Path, nodes: &mut [Node], log: &WriteLog) {
+    let began = Instant::now();
+    let ids = nodes.iter().map(|node| node.server().pid().to_string());
+    must(Command::new("kill").arg("-KILL").args(ids));
+    for node in &mut *nodes {
+        node.server.take().expect("the node was running").kill();
+    }
+
+    for node in &mut nodes[1..] {
+        node.start(to, &[]);
+    }
+    finish_step(log, "all nodes killed, and all but the first upgraded", began).await;
+    nodes[0].start(to, &[]);
+}
+
+/// Upgrades one node at a time. The side with the quorum must serve.
+async fn roll_by_mistake(to: &Path, nodes: &mut [Node], log: &WriteLog) {
+    for at in 0..nodes.len() {
+        let began = Instant::now();
+        nodes[at].stop();
+        nodes[at].start(to, &[]);
+        if at + 1 < nodes.len() {
+            assert_remedy_is_named(to, &nodes[at], nodes.len());
+        }
+        finish_step(log, &format!("node {} upgraded", at + 1), began).await;
+    }
+}
+
+/// The way in which the nodes get the new binary.
+#[derive(Clone, Copy, Debug)]
+enum Procedure {
+    Kill,
+    Roll,
 }
 
 /// Adds one write node more than a shard has voters, each with a client, and drains the full nodes. Returns the write
@@ -234,7 +276,8 @@ async fn convert(
 }
 
 #[expect(clippy::print_stdout, reason = "it is a program")]
-async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>) {
+async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>, procedure: Procedure) {
+    println!("{origin:?}, {procedure:?}");
     let directory = tempfile::tempdir().expect("a temporary directory");
     let mut nodes = start_released(from, directory.path(), origin);
     let legs = nodes[0].server().psql(LEGS).expect_success();
@@ -245,40 +288,24 @@ async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>) {
     // Discard the first measurement, which includes the cluster's warm-up.
     log.longest_gap();
     let usual = finish_step(&log, "clients started", Instant::now()).await;
-    let has_scenarios = nodes[0].server().psql("SELECT count(*) FROM scenarios;").err.is_empty();
     let mut retries = KeyRetries::default();
     retries.run_round(nodes.iter().map(Node::server)).await;
 
-    let mut longest = Duration::ZERO;
-    for at in 0..nodes.len() {
-        if !has_write_nodes(from) {
-            // The seed runs the released binary at first, and the current one afterwards.
-            assert_join_is_refused(to, directory.path(), &nodes[0]);
-        }
-        for write in [ADD_RULE, CREATE_SCENARIO].into_iter().filter(|_| at > 0 && !has_scenarios) {
-            let refused = nodes[0].server().psql_with(&["-v", "VERBOSITY=verbose"], write).err;
-            assert!(
-                refused.contains("55000"),
-                "{write} was not refused during the upgrade: {refused}"
-            );
-        }
-        let began = Instant::now();
-        nodes[at].stop();
-        nodes[at].start(to, &[]);
-        settle(if at % 2 == 0 { to } else { from }, &nodes[(at + 1) % nodes.len()], nodes.len());
-        longest = longest.max(finish_step(&log, &format!("node {} upgraded", at + 1), began).await);
-        retries.run_round(nodes.iter().map(Node::server)).await;
+    assert_join_is_refused(to, directory.path(), &nodes[0]);
+    match procedure {
+        Procedure::Kill => kill_and_upgrade(to, &mut nodes, &log).await,
+        Procedure::Roll => roll_by_mistake(to, &mut nodes, &log).await,
     }
+    settle(to, &nodes[0], nodes.len());
+    finish_step(&log, "cluster settled", Instant::now()).await;
+    retries.run_round(nodes.iter().map(Node::server)).await;
+    // The clients may wait during the upgrade, but not during the conversion.
+    log.longest_gap();
 
-    let (write_nodes, gap) = convert(to, directory.path(), &nodes, (&log, &mut clients)).await;
+    let (write_nodes, longest) = convert(to, directory.path(), &nodes, (&log, &mut clients)).await;
     retries.run_round(nodes.iter().chain(&write_nodes).map(Node::server)).await;
     retries.check_and_remove(nodes[0].server()).await;
     log.stop(clients).await;
-    nodes[0]
-        .server()
-        .psql(&format!("{CREATE_SCENARIO} SET rotabase.scenario = upgraded; {ADD_RULE}"))
-        .expect_success();
-    nodes[1].server().psql("CALL merge_scenario('upgraded')").expect_success();
     for node in &nodes {
         log.check(node.server());
         assert_eq!(node.server().psql(LEGS).expect_success(), legs);
@@ -288,8 +315,15 @@ async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>) {
         "{stored} statements stored, {unknown} with an unknown outcome, {refused} rejected: {:?}",
         log.reasons()
     );
-    let longest = longest.max(gap);
     assert!(longest < GAP_MAX + 2 * usual, "a client waited for {longest:?}");
+
+    for node in &mut nodes {
+        node.stop();
+    }
+    for node in &nodes {
+        tool::run(Command::new(to).arg("verify").arg("--data").arg(&node.data), "")
+            .expect_success();
+    }
 }
 
 #[expect(clippy::print_stderr, reason = "it is a program")]
@@ -301,7 +335,7 @@ fn main() -> ExitCode {
         rest => (None, rest),
     };
     let origins = match *rest {
-        [] => vec![Origin::New, Origin::NewWithOneShard],
+        [] => vec![Origin::New("16"), Origin::New("1")],
         ["--cluster", directory, peers] => vec![Origin::Stopped(directory, peers)],
         _ => {
             eprintln!("usage: upgrade [--released PROGRAM] [--cluster DIRECTORY PEER,PEER,…]");
@@ -311,7 +345,9 @@ fn main() -> ExitCode {
     let runtime = tokio::runtime::Runtime::new().expect("threads");
     let from = program.unwrap_or_else(released);
     for origin in origins {
-        runtime.block_on(upgrade(&from, &binary(), origin));
+        for procedure in [Procedure::Kill, Procedure::Roll] {
+            runtime.block_on(upgrade(&from, &binary(), origin, procedure));
+        }
     }
     ExitCode::SUCCESS
 }
