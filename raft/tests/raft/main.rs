@@ -10,6 +10,7 @@ mod deposed_leader;
 mod diverged;
 mod failover;
 mod forwarding;
+mod founder;
 mod history;
 mod membership;
 mod open_prepares;
