@@ -21,7 +21,8 @@ use crate::replica::type_config::NodeId;
 /// The newest supported version of the peer protocol.
 ///
 /// Raise it for a change to a message, or for a new kind of event, after a release. To allow a rolling upgrade, keep
-/// the former version supported, and use the change only once [`crate::Node::protocol_level`] has risen.
+/// the former version supported, and use the change only once [`crate::Node::protocol_level`] has risen. A
+/// message does not carry its version, so append a variant instead of changing one.
 pub const PROTOCOL_VERSION: u16 = 14;
 
 /// The oldest supported version. A cluster with an earlier one must stop for its upgrade.
@@ -55,16 +56,24 @@ pub struct VersionConflict {
     pub(super) is_older: bool,
 }
 
+impl VersionConflict {
+    /// Returns the conflict that has caused a failure to connect, if there is one.
+    pub fn of(error: &io::Error) -> Option<Self> {
+        error.get_ref()?.downcast_ref().copied()
+    }
+}
+
 impl fmt::Display for VersionConflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (release, remedy) = if self.is_older {
-            ("an older", "Stop all nodes that run it, and start them with this release")
-        } else {
-            ("a newer", "Install that release here too")
+        let release = if self.is_older { "an older" } else { "a newer" };
+        let remedy = match (self.is_older, self.peer) {
+            (true, Some(_)) => "Stop all nodes that run it, and start them with this release",
+            (true, None) => "Use that release here, or upgrade its whole cluster",
+            (false, _) => "Install that release here too",
         };
         match self.peer {
             Some(peer) => write!(f, "node {peer}")?,
-            None => f.write_str("the node")?,
+            None => f.write_str("the other node")?,
         }
         write!(
             f,
@@ -232,8 +241,8 @@ async fn greet(connection: &mut Connection, hello: &Hello, version: u16) -> io::
     .await
 }
 
-/// Performs the server's side of the handshake, and returns the client's greeting and version. `examine` may reject the
-/// client.
+/// Performs the server's side of the handshake, and returns the client's greeting and version. `examine` sees every
+/// greeting, and may reject the client.
 pub(super) async fn welcome(
     connection: &mut Connection,
     versions: Versions,
@@ -252,25 +261,24 @@ pub(super) async fn welcome(
         let version = connection.read_u16().await?;
         let hello = frame::read(connection, GREETING_BYTES_MAX).await?;
 
-        // The greeting of an unsupported version cannot be decoded.
-        let (hello, refusal) = if versions.include(version) {
-            let hello = unpack::<Hello>(&hello).map_err(|error| malformed(&error))?;
-            let refusal = examine(&hello, version);
-            (Some(hello), refusal)
+        let hello = unpack::<Hello>(&hello).map_err(|error| malformed(&error));
+        let accepted = if versions.include(version) {
+            let hello = hello?;
+            examine(&hello, version).map_or(Ok(hello), Err)
         } else {
-            (None, Some(Rejection::of_version(version, versions)))
+            // A member of any release can show that this node has taken another's address.
+            if let Ok(hello) = hello {
+                examine(&hello, version);
+            }
+            Err(Rejection::of_version(version, versions))
         };
 
         // A rejected client also gets a response, so that it can report the reason.
-        let response = pack(&refusal).to_vec();
+        let response = pack(&accepted.as_ref().err().cloned()).to_vec();
         connection.write_all(&frame::end([frame::begin(), response].concat())).await?;
         connection.flush().await?;
 
-        match (hello, refusal) {
-            (Some(hello), None) => Ok((hello, version)),
-            (_, Some(refusal)) => Err(io::Error::other(refusal)),
-            (None, None) => Err(io::ErrorKind::InvalidData.into()),
-        }
+        accepted.map(|hello| (hello, version)).map_err(io::Error::other)
     })
     .await
 }

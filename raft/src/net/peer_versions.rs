@@ -83,10 +83,10 @@ pub(super) struct VersionConflicts(Mutex<BTreeMap<NodeId, VersionConflict>>);
 impl VersionConflicts {
     /// Records the result of an attempt to connect to `peer`, and logs a new conflict.
     pub(super) fn note(&self, peer: NodeId, error: Option<&io::Error>) {
-        let found = error.and_then(|error| error.get_ref()?.downcast_ref::<VersionConflict>());
+        let found = error.and_then(VersionConflict::of);
         let mut conflicts = self.0.lock();
 
-        if let Some(&found) = found {
+        if let Some(found) = found {
             let conflict = VersionConflict { peer: Some(peer), ..found };
             if conflicts.insert(peer, conflict) != Some(conflict) {
                 tracing::error!("{conflict}");

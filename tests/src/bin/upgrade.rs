@@ -197,6 +197,19 @@ fn assert_join_is_refused(to: &Path, directory: &Path, seed: &Node) {
     assert!(error.contains(REMEDY), "{error}");
 }
 
+/// Asserts that a copy of `original`, which runs the released binary, cannot start at another address.
+fn assert_clone_is_refused(to: &Path, directory: &Path, original: &Node) {
+    let clone = Node::new(directory, 99);
+    original.server().hold(true);
+    must(Command::new("cp").arg("-r").arg(&original.data).arg(&clone.data));
+    original.server().hold(false);
+
+    let arguments = ["--peer", &clone.peer];
+    let started = Server::try_launch(Command::new(to), "127.0.0.1", 0, &clone.data, &arguments);
+    let error = started.expect_err("the clone of a released node started");
+    assert!(error.contains("is a clone of node"), "{error}");
+}
+
 /// Asserts that an upgraded node names the remedy for the member `older` in its log, `/readyz` and `cluster status`.
 fn assert_remedy_is_named(to: &Path, node: &Node, older: usize) {
     let remedy = format!("node {older} {REMEDY}");
@@ -292,6 +305,7 @@ async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>, procedure: Procedur
     retries.run_round(nodes.iter().map(Node::server)).await;
 
     assert_join_is_refused(to, directory.path(), &nodes[0]);
+    assert_clone_is_refused(to, directory.path(), &nodes[1]);
     match procedure {
         Procedure::Kill => kill_and_upgrade(to, &mut nodes, &log).await,
         Procedure::Roll => roll_by_mistake(to, &mut nodes, &log).await,

@@ -29,8 +29,16 @@ pub(super) fn warnings(status: &ClusterStatus, report: &NodeReport) -> Vec<Strin
     let mut warnings: Vec<String> = rejections.collect();
     warnings.extend(report.version_conflicts.values().cloned());
 
-    if let Some(shards) = shards_without_quorum(status) {
-        if !report.version_conflicts.is_empty() {
+    // A recovery is no remedy if an upgrade of the running nodes restores the quorum.
+    let is_connected = |node: NodeId| node == status.node_id || status.is_connected(node);
+    let is_running =
+        |node: NodeId| is_connected(node) || report.version_conflicts.contains_key(&node.0);
+    if let Some(shards) = shards_without_quorum(status, is_connected) {
+        if shards_without_quorum(status, is_running).is_none() {
+            warnings.push(format!(
+                "node {} reaches no quorum in {shards} until these nodes run one release.",
+                status.node_id
+            ));
             return warnings;
         }
         warnings.push(format!(
@@ -61,11 +69,13 @@ pub(super) fn warnings(status: &ClusterStatus, report: &NodeReport) -> Vec<Strin
     warnings
 }
 
-/// Names the shards in which the reporting node reaches no quorum. It omits those whose voters the node does not know.
-fn shards_without_quorum(status: &ClusterStatus) -> Option<String> {
+/// Names the shards in which the voters that count are no quorum. It omits those whose voters the node does not know.
+fn shards_without_quorum(
+    status: &ClusterStatus,
+    counts: impl Fn(NodeId) -> bool,
+) -> Option<String> {
     let lacks_quorum = |shard: &&ShardStatus| {
-        let is_reached = |it: &&NodeId| **it == status.node_id || status.is_connected(**it);
-        let reached = shard.voters.iter().filter(is_reached).count();
+        let reached = shard.voters.iter().filter(|it| counts(**it)).count();
         !shard.voters.is_empty() && reached * 2 <= shard.voters.len()
     };
     let system = status.system.iter().find(lacks_quorum).map(|_| "the system shard".to_owned());

@@ -12,7 +12,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::DirectoryStore;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask_within, known_members};
-use rotabase_raft::net::{Identity, Security, count_move};
+use rotabase_raft::net::{Identity, Security, VersionConflict, count_move};
 use tokio::net::TcpListener;
 
 use super::{CLUSTER_DIRECTORY, is_member};
@@ -54,12 +54,14 @@ pub(super) async fn check_not_cloned(
 
     let detail = if marker.exists() {
         format!("An earlier start found node {node} running at {stored}.")
-    } else if stored != address && runs_at(&stored, identity, security).await {
+    } else if stored != address
+        && let Some(original) = find_original(&stored, identity, security).await
+    {
         let marked = fs::write(&marker, "").and_then(|()| OpenDirectory::open(&directory)?.sync());
         if let Err(error) = marked {
             tracing::error!(%error, "could not create \"{}\"", marker.display());
         }
-        format!("Node {node} is running at {stored}.")
+        format!("{original} is running at {stored}.")
     } else {
         // The count is synced first, so a crash can count a move twice, but never omits one.
         if stored != address {
@@ -84,11 +86,22 @@ pub(super) async fn check_not_cloned(
     )))
 }
 
-/// Returns whether the process at `address` has this identity.
-async fn runs_at(address: &str, identity: &Identity, security: &dyn Security) -> bool {
-    let response = ask_within(address, security, &AdminRequest::Status, PROBE_TIMEOUT).await;
-    let Ok(Ok(AdminResponse::Status(status))) = response else { return false };
-    (status.cluster, status.node_id) == (identity.cluster, identity.node_id)
+/// Names the process at `address` if it may have this identity. One of another release cannot report its own.
+async fn find_original(
+    address: &str,
+    identity: &Identity,
+    security: &dyn Security,
+) -> Option<String> {
+    let node = identity.node_id;
+    match ask_within(address, security, &AdminRequest::Status, PROBE_TIMEOUT).await {
+        Ok(Ok(AdminResponse::Status(status))) => {
+            let is_original = (status.cluster, status.node_id) == (identity.cluster, node);
+            is_original.then(|| format!("Node {node}"))
+        }
+        Ok(_) => None,
+        Err(error) => VersionConflict::of(&error)
+            .map(|_| format!("Node {node}, or another node with a different release,")),
+    }
 }
 
 /// Logs a warning if the host name in the peer address has resolved to loopback, as a host's own name does on Debian.
