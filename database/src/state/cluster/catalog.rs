@@ -97,6 +97,7 @@ pub(crate) async fn replicate_change<T>(
         let error = match cluster.reserve_catalog().await {
             Ok(reservation) => {
                 let before = install_current(database, cluster).await?;
+                check_may_amend(cluster, &before)?;
                 let (value, amendment) = offload::run(|| compute(database, &before, &change))?;
                 let Some(amendment) = amendment else { return Ok(value) };
 
@@ -126,6 +127,18 @@ pub(crate) async fn replicate_change<T>(
     // A restarted node starts from the file. After a failure, a background task logs the error and retries.
     let _ = database.shared().objects.save();
     Ok(value)
+}
+
+/// Fails if only the founder may log the first record. A founder of 0.1 admitted nodes before it logged its catalog, so
+/// its file can be the only copy, which another member's first record would replace.
+fn check_may_amend(cluster: &Cluster, logged: &LoggedCatalog) -> Result<()> {
+    let is_founder = cluster.node_address().id == BOOTSTRAP_NODE;
+    if logged.records > 0 || is_founder || !cluster.state().members.contains_key(&BOOTSTRAP_NODE) {
+        return Ok(());
+    }
+    Err(error!(CANNOT_CONNECT_NOW, "could not store the change of roles and views")
+        .with_detail("Nothing was stored. Node 1 has not published its roles and views yet.")
+        .with_hint("Start node 1. If it is lost, run `rotabase cluster remove 1`."))
 }
 
 /// Returns the result of `change`, and the amendment to log unless it changes nothing.
