@@ -12,10 +12,9 @@ use std::sync::Arc;
 
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
-use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::encoding::domain::bytes_of;
+use crate::encoding::domain::{DecodedId, Encoded};
 use crate::request::Request;
 
 /// The key of a part, and its [encoded value](Domain::encode_part).
@@ -80,15 +79,14 @@ impl<D: Domain> Serialize for ReadValues<D> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let none = BTreeMap::new();
         let aggregates = self.0.as_deref().unwrap_or(&none);
-        to.collect_seq(aggregates.iter().map(|(id, parts)| (bytes_of(id, D::encode_id), parts)))
+        to.collect_seq(aggregates.iter().map(|(id, parts)| (Encoded::new(id, D::encode_id), parts)))
     }
 }
 
 impl<'de, D: Domain> Deserialize<'de> for ReadValues<D> {
     fn deserialize<F: Deserializer<'de>>(from: F) -> Result<Self, F::Error> {
         let mut values = Self::default();
-        for (id, parts) in Vec::<(&[u8], Vec<PartValue>)>::deserialize(from)? {
-            let id = D::decode_id(id).map_err(F::Error::custom)?;
+        for (DecodedId(id), parts) in Vec::<(DecodedId<D>, Vec<PartValue>)>::deserialize(from)? {
             for (part, value) in parts {
                 values.add(id.clone(), part, value);
             }

@@ -1,31 +1,44 @@
 //! Adapters for `#[serde(with)]` that carry ids, commands and refusals in their domain's encoding, which validates them.
-//!
-//! They write a `Vec<u8>` and read a `&[u8]`, for which postcard uses the same bytes.
 
 use std::marker::PhantomData;
 
 use rotabase_engine::domain::Domain;
 use serde::de::Error as _;
-use serde::{Deserialize, Deserializer, Serialize as _, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::row_locks::Row;
 
 /// The initial capacity for an encoded value, which suffices for an id or an ordinary command.
 const VALUE_BYTES: usize = 128;
 
-/// Returns the bytes that `encode` appends for `value`.
-pub(crate) fn bytes_of<T>(value: &T, encode: fn(&T, &mut Vec<u8>)) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(VALUE_BYTES);
-    encode(value, &mut bytes);
-    bytes
+/// A value in its domain's encoding.
+pub(crate) struct Encoded(Vec<u8>);
+
+impl Encoded {
+    pub(crate) fn new<T>(value: &T, encode: fn(&T, &mut Vec<u8>)) -> Self {
+        let mut bytes = Vec::with_capacity(VALUE_BYTES);
+        encode(value, &mut bytes);
+        Self(bytes)
+    }
 }
+
+impl Serialize for Encoded {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_bytes(&self.0)
+    }
+}
+
+/// An aggregate id within a list or a tuple. The first invalid one ends the decoding of its list.
+#[derive(Deserialize)]
+#[serde(bound = "")]
+pub(crate) struct DecodedId<D: Domain>(#[serde(with = "AsId::<D>")] pub(crate) D::Id);
 
 /// The adapter for one aggregate id.
 pub(crate) struct AsId<D>(PhantomData<D>);
 
 impl<D: Domain> AsId<D> {
     pub(crate) fn serialize<S: Serializer>(id: &D::Id, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_bytes(&bytes_of(id, D::encode_id))
+        Encoded::new(id, D::encode_id).serialize(to)
     }
 
     pub(crate) fn deserialize<'de, F: Deserializer<'de>>(from: F) -> Result<D::Id, F::Error> {
@@ -38,12 +51,11 @@ pub(crate) struct AsIds<D>(PhantomData<D>);
 
 impl<D: Domain> AsIds<D> {
     pub(crate) fn serialize<S: Serializer>(ids: &[D::Id], to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(ids.iter().map(|id| bytes_of(id, D::encode_id)))
+        to.collect_seq(ids.iter().map(|id| Encoded::new(id, D::encode_id)))
     }
 
     pub(crate) fn deserialize<'de, F: Deserializer<'de>>(from: F) -> Result<Vec<D::Id>, F::Error> {
-        let ids = Vec::<&[u8]>::deserialize(from)?.into_iter().map(D::decode_id);
-        ids.collect::<Result<_, _>>().map_err(F::Error::custom)
+        Ok(Vec::<DecodedId<D>>::deserialize(from)?.into_iter().map(|id| id.0).collect())
     }
 }
 
@@ -52,12 +64,11 @@ pub(crate) struct AsRow<D>(PhantomData<D>);
 
 impl<D: Domain> AsRow<D> {
     pub(crate) fn serialize<S: Serializer>((id, part): &Row<D>, to: S) -> Result<S::Ok, S::Error> {
-        (bytes_of(id, D::encode_id), part).serialize(to)
+        (Encoded::new(id, D::encode_id), part).serialize(to)
     }
 
     pub(crate) fn deserialize<'de, F: Deserializer<'de>>(from: F) -> Result<Row<D>, F::Error> {
-        let (id, part) = Deserialize::deserialize(from)?;
-        Ok((D::decode_id(id).map_err(F::Error::custom)?, part))
+        <(DecodedId<D>, u128)>::deserialize(from).map(|(id, part)| (id.0, part))
     }
 }
 
@@ -70,7 +81,7 @@ impl<D: Domain> AsCommand<D> {
         command: &Option<D::Command>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
-        command.as_ref().map(|command| bytes_of(command, D::encode_command)).serialize(to)
+        command.as_ref().map(|command| Encoded::new(command, D::encode_command)).serialize(to)
     }
 
     pub(crate) fn deserialize<'de, F: Deserializer<'de>>(
@@ -86,7 +97,7 @@ pub(crate) struct AsRefusal<D>(PhantomData<D>);
 
 impl<D: Domain> AsRefusal<D> {
     pub(crate) fn serialize<S: Serializer>(refusal: &D::Refusal, to: S) -> Result<S::Ok, S::Error> {
-        to.serialize_bytes(&bytes_of(refusal, D::encode_refusal))
+        Encoded::new(refusal, D::encode_refusal).serialize(to)
     }
 
     pub(crate) fn deserialize<'de, F: Deserializer<'de>>(from: F) -> Result<D::Refusal, F::Error> {
