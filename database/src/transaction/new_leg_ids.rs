@@ -9,10 +9,9 @@
 //! lock after U's outcome. Sentinels would not suffice, because T takes none.
 //!
 //! A commit that does not insert such an id also shares one sentinel. A holder of all sentinels validates its reads
-//! before it locks its keys, so it would otherwise miss a commit between those two steps. Releases up to 0.1.3 hold all
-//! sentinels to validate absent ids, so this rule also orders a commit with theirs. Below SERIALIZABLE, a commit that
-//! inserts and keeps all its absent ids needs no sentinel, because the second of two inserters finds the leg of the
-//! first.
+//! before it locks its keys, so it would otherwise miss a commit between those two steps. Below SERIALIZABLE, a commit
+//! that inserts and keeps all its absent ids needs no sentinel, because the second of two inserters finds the leg of
+//! the first.
 
 use std::collections::BTreeSet;
 

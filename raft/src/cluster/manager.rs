@@ -147,7 +147,7 @@ async fn responsive_voters<D: Domain>(
 
     let probes = nodes.into_iter().map(|node_id| async move {
         if node_id != node.inner.config.node_address.id {
-            // Every release responds to this request, and it changes nothing.
+            // This request changes nothing.
             let response =
                 node.inner.transport.call(node_id, LeaderRequest::<D>::Waits.to_call(None));
             tokio::time::timeout(PROBE_TIMEOUT, response).await.ok()?.ok()?;

@@ -79,7 +79,6 @@ pub(crate) fn command_of(event: Event) -> Command {
         Event::Revised { revision } => Command::Revise(revision),
         Event::AirplaneRemoved => Command::RemoveAirplane,
         Event::RotationAssigned { rotation, beside: true } => Command::AddRotation(rotation),
-        // Assign an airplane's only rotation with the command that all releases support.
         Event::RotationAssigned { rotation, beside: false } => Command::AssignRotation(rotation),
         Event::RotationUnassigned { rotation } => Command::UnassignRotation(Some(rotation)),
         Event::RotationCreated { name } => Command::CreateRotation(name),
