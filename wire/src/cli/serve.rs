@@ -302,9 +302,15 @@ pub(super) async fn listen_in(directory: &Path, config: &Config) -> Result<Liste
     bind_socket(directory, port).await.map(Listeners::Local)
 }
 
-/// Fails if the server could not bind its TCP ports.
-pub(super) async fn check_ports(config: &Config, has_tcp: bool) -> Result<(), CliError> {
-    let _clients = if has_tcp { Some(bind(config.listen).await?) } else { None };
+/// Fails if the server could not bind its ports or its socket.
+pub(super) async fn check_listeners(
+    config: &Config,
+    only_socket: Option<&Path>,
+) -> Result<(), CliError> {
+    let _clients = match only_socket {
+        Some(directory) => listen_in(directory, config).await?,
+        None => listen(config).await?,
+    };
     bind(config.http).await.map(drop)
 }
 

@@ -20,7 +20,7 @@ use super::certificates::Certificates;
 use super::cluster::needs_peer;
 use super::error::CliError;
 use super::reload::Source;
-use super::serve::{Probes, Serving, check_ports, listen, listen_in};
+use super::serve::{Probes, Serving, check_listeners, listen, listen_in};
 use super::signals::{hangups, stop_signal_or_end_of_input};
 use super::{StartArguments, announce, directory, logging, password, runtime};
 use crate::address;
@@ -65,7 +65,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         };
         if Db::has_older_format(&data.join(LOG_DIRECTORY)) {
             // Opening the database raises its format, which a start that cannot serve must not do.
-            check_ports(&config, only_socket.is_none()).await?;
+            check_listeners(&config, only_socket.as_deref()).await?;
         }
 
         // A new replica waits indefinitely for an upstream and for its projections, so a stop signal must interrupt

@@ -81,6 +81,10 @@ fn only_a_successful_start_raises_the_format_of_a_directory() {
     assert!(error.contains("could not listen"), "{error}");
     assert_is_kept("a start on a used port");
 
+    let absent = format!("unix_socket_directory={}", text(&data.join("absent")));
+    assert_start_is_refused(data, &["--set", &absent], "could not listen in");
+    assert_is_kept("a start without a directory for its socket");
+
     assert_start_is_refused(data, &["--replica-of", &address.to_string()], "replica");
     assert_is_kept("a start as a replica");
 
