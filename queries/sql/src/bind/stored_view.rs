@@ -100,8 +100,11 @@ pub fn check_replacement(old: &[OutputColumn], new: &[OutputColumn]) -> Result<(
                 new.name
             );
         }
-        let (from, to) = (format_type(old.ty, old.typmod), format_type(new.ty, new.typmod));
-        if from != to {
+
+        // Only casts and columns have a known modifier here, whereas PostgreSQL also keeps it through `coalesce` or `CASE`.
+        let are_modifiers_known = old.typmod >= 0 && new.typmod >= 0;
+        if old.ty != new.ty || (are_modifiers_known && old.typmod != new.typmod) {
+            let (from, to) = (format_type(old.ty, old.typmod), format_type(new.ty, new.typmod));
             bail!(
                 INVALID_TABLE_DEFINITION,
                 "cannot change data type of view column \"{name}\" from {from} to {to}"
