@@ -255,7 +255,7 @@ fn api_returns_the_questions_and_the_layout_as_data() {
     let file = b"Flight,From,To,Foo,STA\nRB1,FRA,MUC,08:00,09:00\nRB2,FRA,MUC,soon,09:00\n";
     for query in [
         "date=2027-01-14&mapping={%220.3%22:%22departure_time%22}",
-        "period=2027-01-15/2027-01-16&layout={%22columns%22:{%22Foo%22:%22departure_time%22}}",
+        "date=2027-01-15/2027-01-16&layout={%22columns%22:{%22Foo%22:%22departure_time%22}}",
     ] {
         assert_eq!(upload(&client, query, file).status, 400);
         let response = upload(&client, &format!("{query}&skip=true"), file);
