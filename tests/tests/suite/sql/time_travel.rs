@@ -180,14 +180,20 @@ fn each_table_reference_can_have_its_own_as_of() {
     });
 }
 
-/// An `LD_PRELOAD` library that blocks each sync while the file `STALL` exists.
+/// An `LD_PRELOAD` library that blocks each sync of the log while the file `STALL` exists. The projections sync on their
+/// own schedule, and a read would wait for them without a timeout.
 const STALLED_SYNC: &str = r#"
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 int fdatasync(int file) {
-    while (access(getenv("STALL"), F_OK) == 0) usleep(10000);
+    char link[64], path[4096] = {0};
+    snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+    int is_log = readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/data/log/") && strstr(path, ".log");
+    while (is_log && access(getenv("STALL"), F_OK) == 0) usleep(10000);
     return syscall(SYS_fdatasync, file);
 }
 "#;
@@ -203,7 +209,9 @@ fn a_single_node_names_the_slow_write_that_delays_a_read() {
     let mut program = Command::new(server::binary());
     program.env("LD_PRELOAD", &library).env("STALL", &stall);
     let server = Server::try_launch(program, "127.0.0.1", 0, &data, &[]).unwrap();
-    let read = "\\set VERBOSITY verbose\nSELECT code FROM airports FOR SYSTEM_TIME AS OF now();";
+    let read = "\\set VERBOSITY verbose\nSET statement_timeout = '15s';\n\
+                SELECT code FROM airports FOR SYSTEM_TIME AS OF now();";
+    server.run(read);
 
     std::fs::write(&stall, "").unwrap();
     let error = std::thread::scope(|scope| {
