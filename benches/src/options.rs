@@ -11,7 +11,7 @@ use crate::parts::{PARTS, Part, parse_seeds};
 /// Measures Rotabase, and compares it with PostgreSQL and DuckDB.
 #[derive(Debug, clap::Parser)]
 pub(crate) struct Options {
-    /// The parts to run, separated by commas. The default is all but `locking` and `random`.
+    /// The parts to run, separated by commas. The default is all but `random`.
     #[arg(long, value_delimiter = ',', value_parser = PARTS.map(|part| part.name))]
     pub(crate) only: Vec<String>,
     /// Writes the figures to the README and the performance page of a checkout, by default the current directory.

@@ -74,6 +74,7 @@ impl From<SqlError> for HttpError {
                 StatusCode::FORBIDDEN
             }
             SqlState::EXCLUSION_VIOLATION | SqlState::SERIALIZATION_FAILURE => StatusCode::CONFLICT,
+            _ if is_key_without_change(&error) => StatusCode::CONFLICT,
             SqlState::CANNOT_CONNECT_NOW | SqlState::TOO_MANY_CONNECTIONS => {
                 StatusCode::SERVICE_UNAVAILABLE
             }
@@ -83,6 +84,11 @@ impl From<SqlError> for HttpError {
         };
         Self { status, error, cause: None }
     }
+}
+
+/// Returns whether a transaction has failed because an earlier one with its idempotency key changed nothing.
+pub(crate) fn is_key_without_change(error: &SqlError) -> bool {
+    error.constraint.as_deref() == Some("idempotency_key_without_change")
 }
 
 /// Converts the fields of an error or a notice to JSON.

@@ -108,8 +108,6 @@ pub enum Bug {
     ElectionsNotDelayed,
     /// A write that refers to an aggregate of another shard relies on its reservation there, which a leader change loses.
     ReferenceFencesSkipped,
-    /// A strong query keeps a read barrier that began before the last change of roles and views.
-    RowsOlderThanCatalog,
     /// A commit relies on its key locks for every leg that it did not find, even if it inserts another one.
     AbsenceAssumedLocked,
     /// A commit expects neither the version of a rotation nor the legs that it replaces there.
@@ -136,10 +134,8 @@ pub enum Bug {
     LockedWriteNotRepeated,
     /// `ON CONFLICT` in a locking transaction takes no locks on the keys that it inserts.
     NewKeysUnlocked,
-    /// A locking transaction continues on an old snapshot after another commit has invalidated one of its writes.
-    LockingSnapshotStalls,
-    /// A query of a locking session does not wait for the writes that other members have acknowledged.
-    LockingQueriesLag,
+    /// A `strong` query does not wait for the writes that other members have acknowledged.
+    StrongQueriesLag,
     /// A locking transaction gets a serialization failure if another commit makes one of its writes violate a constraint.
     ConstraintReportedAsConflict,
     /// A leader accepts an outdated version check if the legs that were read still exist, even with other values.
@@ -160,11 +156,29 @@ pub enum Bug {
     EvictedKeysIgnored,
     /// A leader stores a key in one step although another write has fenced it.
     KeyFenceIgnored,
+    /// A write that has locked its rows does not wait for the position that their leader has returned.
+    GrantPositionIgnored,
+    /// A write by key that fails, or skips or misses a row, reports that without a read barrier.
+    MissedKeyTrusted,
+    /// A write selects its rows by a condition without a read barrier.
+    ConditionWithoutBarrier,
+    /// A commit that stores no entry validates its rows without a proof of leadership.
+    EmptyCommitUnproven,
+    /// A commit does not compare the values that its queries read with the rows that it wrote.
+    LostUpdateUnchecked,
+    /// A relative or guarded write also exempts the later writes of its rows from that comparison.
+    ExemptionTooWide,
+    /// A condition on `version` outside the target of a write is not checked at the commit.
+    VersionUnbound,
+    /// A commit does not check the generated leg ids that its client may have seen.
+    GeneratedIdUnchecked,
+    /// A change of roles, grants or views is acknowledged before the other members have it.
+    CatalogChangeUnannounced,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 75] = [
+    pub const ALL: [Self; 82] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -214,7 +228,6 @@ impl Bug {
         Self::MembersNotExchanged,
         Self::ElectionsNotDelayed,
         Self::ReferenceFencesSkipped,
-        Self::RowsOlderThanCatalog,
         Self::AbsenceAssumedLocked,
         Self::ExpectedLegOmitted,
         Self::ShardsAwaitedAtOnce,
@@ -228,8 +241,7 @@ impl Bug {
         Self::WrittenRowsUnlocked,
         Self::LockedWriteNotRepeated,
         Self::NewKeysUnlocked,
-        Self::LockingSnapshotStalls,
-        Self::LockingQueriesLag,
+        Self::StrongQueriesLag,
         Self::ConstraintReportedAsConflict,
         Self::ReadValuesIgnored,
         Self::LostLockTrusted,
@@ -240,6 +252,15 @@ impl Bug {
         Self::PreparedKeysIgnored,
         Self::EvictedKeysIgnored,
         Self::KeyFenceIgnored,
+        Self::GrantPositionIgnored,
+        Self::MissedKeyTrusted,
+        Self::ConditionWithoutBarrier,
+        Self::EmptyCommitUnproven,
+        Self::LostUpdateUnchecked,
+        Self::ExemptionTooWide,
+        Self::VersionUnbound,
+        Self::GeneratedIdUnchecked,
+        Self::CatalogChangeUnannounced,
     ];
 }
 

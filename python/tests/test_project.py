@@ -200,7 +200,6 @@ def test_model_equals_a_query_after_a_failover(guide, start_node, program):
     wait_until(has_all_voters)
     process = program(f"{guide[0]}\nrotabase.project({conninfo(*ports)!r}, Counts('counts.db'))")
     survivor = rotabase.connect(conninfo(ports[2]))
-    survivor.execute("SET rotabase.consistency = strong")
 
     def is_written():
         with suppress(psycopg.OperationalError):

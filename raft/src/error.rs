@@ -92,9 +92,11 @@ pub enum KeyError {
         change: Uuid,
         /// The timestamp of the earlier transaction.
         timestamp: Timestamp,
+        /// Whether the earlier transaction changed no rows, and stored only the key.
+        is_key_only: bool,
     },
     /// A write node got no response from any full node.
-    #[error("write node cannot reach a full node to look up the idempotency key")]
+    #[error("write node cannot reach a full node to look up an idempotency key or leg ids")]
     NoFullNode,
 }
 

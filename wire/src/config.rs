@@ -128,8 +128,9 @@ pub struct Config {
     /// Whether clients must use TLS. Connections through the Unix socket are exempt. Default false.
     pub tls_required: bool,
 
-    /// The initial `rotabase.consistency` of sessions: `session`, `eventual` or `strong`. Default `session`.
-    pub consistency: Consistency,
+    /// The initial `rotabase.consistency` of sessions: `session`, `eventual` or `strong`. The default is `strong` on a
+    /// cluster member, and otherwise `session`.
+    pub consistency: Option<Consistency>,
     /// The initial settings of every session, unless its role or client overrides them. A table such as `{
     /// statement_timeout = "30s", timezone = "Europe/Berlin" }`. Default none.
     #[serde(deserialize_with = "texts")]
@@ -214,7 +215,7 @@ impl Default for Config {
             tls_certificate: None,
             tls_key: None,
             tls_required: false,
-            consistency: Consistency::Session,
+            consistency: None,
             session_defaults: BTreeMap::new(),
             memory_limit_bytes: 0,
             storage_cache_bytes: 0,
@@ -412,11 +413,17 @@ impl Config {
         Ok(())
     }
 
+    /// Returns the name of the consistency level that applies if `consistency` is unset.
+    pub(crate) fn built_in_consistency(&self) -> &'static str {
+        Consistency::built_in(self.peer.is_some()).name()
+    }
+
     /// Returns the value of each setting as text, by name, for `rotabase.settings`.
     pub fn values(&self) -> BTreeMap<String, String> {
         let mut table =
             toml::Table::try_from(self).expect("the configuration contains only plain values");
         table.entry("node_type").or_insert(NodeType::Full.as_str().into());
+        table.entry("consistency").or_insert(self.built_in_consistency().into());
         let text = |value: toml::Value| match value {
             toml::Value::String(text) => text,
             other => other.to_string(),

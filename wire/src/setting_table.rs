@@ -55,7 +55,7 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("tls_certificate", None, false, "PEM file with the certificate chain that the server presents to clients. If unset, TLS is disabled.", Some("server.crt")),
     info("tls_key", None, false, "PEM file with the private key of tls_certificate.", Some("server.key")),
     info("tls_required", None, false, "Whether clients must use TLS. Unix socket connections are exempt.", None),
-    info("consistency", None, false, "Default read consistency of sessions: session, eventual or strong.", None),
+    info("consistency", None, false, "Default read consistency of sessions: session, eventual or strong. If unset, it is strong on a cluster member, and otherwise session.", Some("session")),
     info("session_defaults", None, false, "Default settings for new sessions, such as { timezone = \"Europe/Berlin\" }.", None),
     info("memory_limit_bytes", Some("B"), true, "Memory, in bytes, that the server may use. Statements, cursors and transactions share half of it. With 0, it is the memory of the host or of the server's cgroup.", None),
     info("storage_cache_bytes", Some("B"), true, "Memory, in bytes, for the storage engine's block cache and write buffers. With 0, it is a sixteenth of the first 4 GiB of memory_limit_bytes, plus a fifth of the rest.", None),
@@ -75,7 +75,8 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
 
 /// Returns the rows of `rotabase.settings` for a configuration.
 pub(crate) fn rows(config: &Config) -> Vec<ServerSettingRow> {
-    let (values, defaults) = (config.values(), Config::default().values());
+    let (values, mut defaults) = (config.values(), Config::default().values());
+    defaults.insert("consistency".to_owned(), config.built_in_consistency().to_owned());
     let row = |setting: &SettingInfo| ServerSettingRow {
         name: setting.name.to_owned(),
         value: values.get(setting.name).map(|value| without_secret(value)).unwrap_or_default(),

@@ -12,12 +12,10 @@ use crate::systems::deployment::Topology;
 const CLIENTS: usize = 16;
 
 /// INSERTs are last, so that the other requests find equally many legs in all systems.
-const REQUESTS: [Request; 9] = [
+const REQUESTS: [Request; 7] = [
     Request::SelectAndUpdate,
     Request::FiveUpdates,
     Request::List,
-    Request::UnvalidatedList,
-    Request::LockingList,
     Request::Update,
     Request::KeyedUpdate,
     Request::Insert,

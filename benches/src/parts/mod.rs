@@ -5,7 +5,6 @@ mod failover;
 mod footprint;
 mod import;
 mod latency;
-mod locking;
 mod planning;
 mod random_selects;
 mod repairs;
@@ -29,10 +28,9 @@ use crate::systems::loaded_season::LoadedSeason;
 use crate::systems::season::Season;
 
 /// All parts, in the order in which they run. `statements` writes to its season, so it is the last to use it.
-pub(crate) const PARTS: [Part; 18] = [
+pub(crate) const PARTS: [Part; 17] = [
     Part::new("writes", "writes-and-lookups", Alone(writes::run)),
     Part::new("transactions", "transactions", Alone(transactions::run)),
-    Part { name: "locking", anchor: None, measure: Alone(locking::run) },
     Part::new("cloud", "cloud-delays", Alone(cloud::run)),
     Part::new("validation", "validation", Alone(validation::run)),
     Part { name: "random", anchor: None, measure: OnSeason(random_selects::run) },

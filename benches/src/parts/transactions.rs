@@ -1,9 +1,7 @@
 //! Compares the transactions that drivers and ORMs send with PostgreSQL, on one node and on three.
 
 use crate::options::Options;
-use crate::rates::Request::{
-    self, InsertWithIdInTransaction, LockingSelectAndUpdate, SelectAndUpdate, UpdateTwoRotations,
-};
+use crate::rates::Request::{self, InsertWithIdInTransaction, SelectAndUpdate, UpdateTwoRotations};
 use crate::rates::{self, Contest, Lineup, ONE_NODE, THREE_NODES};
 use crate::report::figures::{quantity, spread};
 use crate::report::{Headline, RELATIVE, Section, table};
@@ -12,13 +10,8 @@ use crate::systems::deployment::Topology;
 
 /// The requests and their numbers of clients.
 const WORKLOADS: [&[(Request, usize)]; 2] = [
-    &[(SelectAndUpdate, 1), (SelectAndUpdate, 16), (LockingSelectAndUpdate, 16)],
-    &[
-        (SelectAndUpdate, 16),
-        (LockingSelectAndUpdate, 16),
-        (UpdateTwoRotations, 16),
-        (InsertWithIdInTransaction, 16),
-    ],
+    &[(SelectAndUpdate, 1), (SelectAndUpdate, 16)],
+    &[(SelectAndUpdate, 16), (UpdateTwoRotations, 16), (InsertWithIdInTransaction, 16)],
 ];
 
 pub(super) fn run(options: &Options) -> Section {

@@ -9,17 +9,16 @@ use crate::statistics::{median, quotients};
 use crate::systems::deployment::Topology;
 
 /// The requests and their numbers of clients. Lookups are first, while the systems have equally many legs.
-const WORKLOADS: [&[(Request, usize)]; 2] =
-    [&[(Lookup, 16), (Insert, 16), (Insert, 64)], &[(Insert, 16), (Insert, 64)]];
+const WORKLOADS: [(Request, usize); 3] = [(Lookup, 16), (Insert, 16), (Insert, 64)];
 
 pub(super) fn run(options: &Options) -> Section {
     let mut rows = Vec::new();
     let mut headlines = Vec::new();
-    for (topologies, workloads) in [ONE_NODE, THREE_NODES].into_iter().zip(WORKLOADS) {
+    for topologies in [ONE_NODE, THREE_NODES] {
         let lineup = Lineup { topologies, with_triggers: true, delays: None, client_zones: 1 };
         let mut contest = Contest::start(options, &lineup);
 
-        for &(request, clients) in workloads {
+        for (request, clients) in WORKLOADS {
             let rates = contest.measure(request, clients, options.rounds);
             for (&topology, ours) in topologies.iter().zip(&rates.rotabase) {
                 let workload = rates::label(request, topology, clients);

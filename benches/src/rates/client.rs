@@ -33,11 +33,6 @@ pub(crate) enum Request {
     FiveUpdates,
     /// Lists 20 legs and updates another.
     List,
-    /// The same with `rotabase.validate_reads = off`, which PostgreSQL accepts and ignores.
-    UnvalidatedList,
-    /// These run with `rotabase.concurrency = locking`, which PostgreSQL also ignores.
-    LockingSelectAndUpdate,
-    LockingList,
 }
 
 impl Request {
@@ -52,19 +47,7 @@ impl Request {
             Self::UpdateTwoRotations => "UPDATEs in two rotations",
             Self::FiveUpdates => "Five UPDATEs in a transaction",
             Self::List => "SELECT of 20 legs and UPDATE of one",
-            Self::UnvalidatedList => "SELECT of 20 legs and UPDATE with `validate_reads = off`",
-            Self::LockingSelectAndUpdate => "SELECT and UPDATE with `locking`",
-            Self::LockingList => "SELECT of 20 legs and UPDATE with `locking`",
         }
-    }
-
-    /// Returns the assignments for `SET` that the request's sessions need.
-    pub(super) fn settings(self) -> [String; 2] {
-        let is_locking = matches!(self, Self::LockingSelectAndUpdate | Self::LockingList);
-        [
-            format!("rotabase.validate_reads = {}", self != Self::UnvalidatedList),
-            format!("rotabase.concurrency = {}", if is_locking { "locking" } else { "optimistic" }),
-        ]
     }
 
     fn is_transaction(self) -> bool {
@@ -85,10 +68,7 @@ impl Request {
             | Self::KeyedUpdate
             | Self::InsertWithIdInTransaction
             | Self::SelectAndUpdate
-            | Self::List
-            | Self::UnvalidatedList
-            | Self::LockingSelectAndUpdate
-            | Self::LockingList => 1,
+            | Self::List => 1,
         }
     }
 }
@@ -197,7 +177,7 @@ impl Client {
             }
             Request::Update => self.edit(rotation, day).await?,
             Request::KeyedUpdate => self.edit_with_key(rotation, day).await?,
-            Request::SelectAndUpdate | Request::LockingSelectAndUpdate => {
+            Request::SelectAndUpdate => {
                 self.look_up(rotation, day).await?;
                 self.edit(rotation, day).await?;
             }
@@ -210,7 +190,7 @@ impl Client {
                     self.edit(rotation, day % (DAYS - 1)).await?;
                 }
             }
-            Request::List | Request::UnvalidatedList | Request::LockingList => {
+            Request::List => {
                 self.session.execute(&self.list, &[]).await?;
                 self.edit(rotation % ROTATIONS_NEAR_LIST, day).await?;
             }

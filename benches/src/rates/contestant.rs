@@ -42,9 +42,6 @@ impl Contestant {
     /// Connects to loaded servers.
     pub(super) fn new(system: System, conninfos: &[String], entry_points: Vec<String>) -> Self {
         let observers: Vec<_> = conninfos.iter().map(|it| Connection::open(it)).collect();
-        for observer in &observers {
-            observer.query("SET rotabase.consistency = strong");
-        }
 
         Self {
             system,
@@ -73,9 +70,6 @@ impl Contestant {
 
         self.request = request;
         self.active_clients = clients;
-        for assignment in request.settings() {
-            self.set(&assignment);
-        }
         if self.system == System::Postgres {
             self.observers[0].query("VACUUM legs, rotations");
         }

@@ -14,8 +14,8 @@ use serde_json::Value;
 use super::parameter::Parameter;
 use super::sql::{notice, result};
 use crate::changes::{
-    Applied, BreachChanges, Counts, Detail, Effects, Ending, Transaction, describe_save,
-    mark_by_hand, preview_or_save, record_failure,
+    Applied, BEGIN_SNAPSHOT, BreachChanges, Counts, Detail, Effects, Ending, Transaction,
+    describe_save, mark_by_hand, preview_or_save, record_failure,
 };
 use crate::error::{Result, SqlResult};
 use crate::format::{checksum, minutes};
@@ -186,7 +186,7 @@ async fn attempt(
     }
     let (seen, statements) = (change.previewed.as_ref().map(checksum), change.statements.len());
     let transaction =
-        Transaction { begin: Some("BEGIN"), settings, is_preview: change.preview, seen };
+        Transaction { begin: Some(BEGIN_SNAPSHOT), settings, is_preview: change.preview, seen };
     let revert = change.reverts.as_deref().map(|step| request.revert(step)).transpose()?;
 
     let login = Arc::clone(&request.login);

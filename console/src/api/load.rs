@@ -27,12 +27,8 @@ pub(crate) async fn load(
 ) -> Result<Response> {
     let (mut upload, _request) = Upload::open(&options, None, body).await?;
     let (report, is_preview) = (Arc::clone(&upload.report), options.preview);
-    let transaction = Transaction {
-        begin: is_preview.then_some("BEGIN"),
-        settings: options.settings(),
-        is_preview,
-        seen: None,
-    };
+    let transaction =
+        Transaction { begin: None, settings: options.settings(), is_preview, seen: None };
     let result = preview_or_save(&request, transaction, |session| {
         Box::pin(async move { Ok(Applied::new(upload.store(session).await?, None)) })
     });

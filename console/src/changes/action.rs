@@ -117,10 +117,7 @@ impl Action {
         // The step of a scenario is read from the open transaction, and a stale form must not use up its key.
         let needs_transaction =
             request.scenario.is_some() || self.statements.len() > 1 || self.needs_row;
-        let begin = match self.precondition {
-            Some(_) => Some(BEGIN_SNAPSHOT),
-            None => needs_transaction.then_some("BEGIN"),
-        };
+        let begin = (needs_transaction || self.precondition.is_some()).then_some(BEGIN_SNAPSHOT);
         let transaction =
             Transaction { begin, settings: with_note(note), is_preview: false, seen: None };
         let result = preview_or_save(request, transaction, |session| {

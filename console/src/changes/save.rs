@@ -21,7 +21,8 @@ use crate::sessions::{
 /// The setting that identifies a transaction in `changes`, or among the steps of a scenario.
 const CORRELATION: &str = "rotabase.correlation_id";
 
-/// Begins a transaction whose snapshot keeps other users' changes out of its measurements.
+/// Begins a transaction whose snapshot keeps other users' changes out of its measurements. It takes no row locks, so a
+/// preview blocks no writer, and its commit validates everything that a form has read.
 pub(crate) const BEGIN_SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
 
 /// The transaction of a change.
@@ -84,8 +85,6 @@ pub(crate) async fn preview_or_save<T: Send + 'static>(
     let id = key.map_or_else(|| token(request.console.random.as_ref()), str::to_owned);
     let correlation = settings.remove(CORRELATION).unwrap_or_default() + &id;
     settings.insert(CORRELATION.to_owned(), correlation.clone());
-    // A preview must not block other writers, and a form relies on the validation of its reads.
-    settings.insert("rotabase.concurrency".to_owned(), "optimistic".to_owned());
 
     let settings = if is_preview { settings } else { request.keyed(settings) };
     let own = request.clone();
@@ -154,12 +153,24 @@ async fn commit(
         has_events = session.changed_rows(0).await?.is_none();
         session.run_text("COMMIT", &[], 0).await?;
     }
-    request.mark_saved();
+
+    // A repeat of a save that only recorded its key must reach the database, which reports that nothing was stored.
+    let may_be_key_only = request.key().is_some() && rows.as_ref().is_some_and(Vec::is_empty);
+    let change = if request.scenario.is_none() || may_be_key_only {
+        change_of(session, &correlation, has_events).await
+    } else {
+        Ok(None)
+    };
+    if !matches!(change, Ok(Some((_, false)))) {
+        request.mark_saved();
+    }
 
     let Some(scenario) = request.scenario.clone() else {
-        let change = change_of(session, &correlation, has_events).await;
-        // An error would suggest that the change was not saved.
-        return Ok(change.unwrap_or(Some(String::new())));
+        return Ok(match change {
+            Ok(change) => change.and_then(|(id, has_changed)| has_changed.then_some(id)),
+            // An error would suggest that the change was not saved.
+            Err(_) => Some(String::new()),
+        });
     };
     let Some(rows) = rows else { return Ok(Some(String::new())) };
     if rows.is_empty() {
@@ -170,25 +181,27 @@ async fn commit(
     Ok(Some(id.to_owned()))
 }
 
-/// Returns the id of the latest change with this correlation id. A change that only records its idempotency key does
-/// not count.
+/// Returns the id of the latest change with this correlation id, and whether it did more than record its idempotency
+/// key.
 async fn change_of(
     session: &mut Session,
     correlation: &str,
     has_events: bool,
-) -> SqlResult<Option<String>> {
-    const SQL: &str = "SELECT id FROM changes WHERE changed_at > now() - interval '1 hour' AND correlation_id = $1
-        AND ($2::bool OR idempotency_key IS NULL OR legs + rotations + airplanes + airports > 0)
+) -> SqlResult<Option<(String, bool)>> {
+    const SQL: &str = "SELECT id, $2::bool OR idempotency_key IS NULL OR legs + rotations + airplanes + airports > 0
+        FROM changes WHERE changed_at > now() - interval '1 hour' AND correlation_id = $1
         ORDER BY changed_at DESC LIMIT 1";
     let parameters = [Some(correlation.to_owned()), Some(has_events.to_string())];
     Ok(fetch(session, SQL, &parameters).await?.pop())
 }
 
 impl AuthenticatedRequest {
-    /// Returns the id of the change or step that has committed the request's key within the last day.
+    /// Returns the id of the change or step that has committed the request's key within the last day. A change
+    /// that only recorded the key does not count.
     pub(crate) async fn find_committed(&self) -> Result<SessionResult<Option<String>>> {
         const SQL: &str = "SELECT id FROM changes WHERE changed_at > now() - interval '1 day'
-            AND idempotency_key = $1 AND changed_by = current_user ORDER BY changed_at DESC LIMIT 1";
+            AND idempotency_key = $1 AND changed_by = current_user AND legs + rotations + airplanes + airports > 0
+            ORDER BY changed_at DESC LIMIT 1";
         let key = self.key().unwrap_or_default().to_owned();
         let is_step = self.step(&key).is_some();
 
@@ -203,6 +216,13 @@ impl AuthenticatedRequest {
             })
         });
         result.await
+    }
+
+    /// Returns whether a transaction has recorded the request's key within the last day, and changed no rows.
+    pub(crate) async fn has_only_recorded_key(&self) -> Result<bool> {
+        const SQL: &str = "SELECT 1 FROM changes WHERE changed_at > now() - interval '1 day'
+            AND idempotency_key = $1 AND changed_by = current_user AND legs + rotations + airplanes + airports = 0";
+        self.within(None).finds(SQL, &[self.key().unwrap_or_default()]).await
     }
 
     /// Returns the role's step `id` in the request's scenario.

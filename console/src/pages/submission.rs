@@ -62,12 +62,19 @@ async fn submit(
     let path = parts.uri.path().to_owned();
     let mut destination = submission.destination.lock().await;
     if submission.state() >= SubmissionState::Saved {
+        // Free SQL counts as saved once it has run, even if it found no row to change.
+        if submission.state() == SubmissionState::Saved
+            && matches!(path.as_str(), "/sql" | "/api/sql")
+            && request.has_only_recorded_key().await.unwrap_or(false)
+        {
+            return unchanged(&path);
+        }
         return repeated(&request, &path, destination.as_deref()).await;
     }
 
     let response = next.run(Request::from_parts(parts, body)).await;
     match submission.state() {
-        SubmissionState::Unsaved => Ok(response),
+        SubmissionState::Unsaved | SubmissionState::Unchanged => Ok(response),
         SubmissionState::Saved => {
             let location = response.headers().get(header::LOCATION);
             *destination = location.and_then(|it| it.to_str().ok()).map(str::to_owned);
@@ -133,6 +140,22 @@ async fn repeated(
         }
     };
     Ok(layout::page(request, "", "Already saved", html! {}, body).await)
+}
+
+/// Responds to the repeat of a request that changed no rows.
+fn unchanged(path: &str) -> Result<Response> {
+    let error = HttpError::new(
+        StatusCode::CONFLICT,
+        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+        "nothing was stored, because this request has already run and changed no rows",
+    );
+    if is_api(path) {
+        return Err(error.with_hint("To attempt the change again, use a new key."));
+    }
+
+    let error = error.with_hint("To run the statements again, open the SQL page again.");
+    let body = html! { main.page { (layout::error(&error)) } };
+    Ok((error.status, layout::bare("Rotabase", body)).into_response())
 }
 
 /// Responds to a request whose commit is in doubt. The page has no form, because that would get a new key.

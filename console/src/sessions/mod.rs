@@ -24,7 +24,8 @@ pub use state::{ConsoleOptions, PasswordPolicy};
 pub(crate) use state::{ConsoleState, token};
 pub(crate) use statements::{
     Plan, Settings, Sql, affected_rows, array, ask, ask_optional, bound, copied_rows, fetch,
-    fetch_optional, finds, group_reads, inspected, may_write, parse_id, settings,
+    fetch_optional, finds, group_reads, inspected, may_write, navigation_settings, parse_id,
+    settings,
 };
 pub(crate) use steps::{Step, Steps};
 pub(crate) use submissions::{SubmissionState, Submissions, is_used_key};

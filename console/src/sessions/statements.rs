@@ -44,6 +44,14 @@ pub(crate) fn settings() -> Settings {
     [("timezone", "UTC"), ("datestyle", "ISO"), ("intervalstyle", "postgres")].map(owned).into()
 }
 
+/// Like [`settings`], for the navigation bar, which must not wait for a quorum. The page's own queries have already
+/// brought the node up to date.
+pub(crate) fn navigation_settings() -> Settings {
+    let mut settings = settings();
+    settings.insert("rotabase.consistency".to_owned(), "session".to_owned());
+    settings
+}
+
 /// Begins a transaction for the following queries if the session is in a scenario, which each transaction applies again.
 /// The end of the request rolls it back.
 pub(crate) async fn group_reads(session: &mut Session) -> SqlResult<()> {

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rotabase_queries::error::{SqlError, SqlState, bail};
 
-use crate::error::SqlResult;
+use crate::error::{SqlResult, is_key_without_change};
 
 /// The maximum length of a key, as for `rotabase.idempotency_key`.
 const KEY_BYTES_MAX: usize = 200;
@@ -54,6 +54,8 @@ pub(crate) enum SubmissionState {
     Unsaved,
     /// A commit may have succeeded.
     Unknown,
+    /// An earlier request has used the key and changed nothing.
+    Unchanged,
     Saved,
     /// The database has rejected the key as used.
     SavedEarlier,
@@ -83,13 +85,15 @@ impl Submission {
     pub(super) fn record_error(&self, error: &SqlError) {
         if is_used_key(error) {
             self.advance(SubmissionState::SavedEarlier);
+        } else if is_key_without_change(error) {
+            self.advance(SubmissionState::Unchanged);
         } else if error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN {
             self.advance(SubmissionState::Unknown);
         }
     }
 }
 
-/// Returns whether a transaction has failed because an earlier one has committed its idempotency key.
+/// Returns whether a transaction has failed because an earlier one has stored a change under its idempotency key.
 pub(crate) fn is_used_key(error: &SqlError) -> bool {
     error.constraint.as_deref() == Some("changes_idempotency_key")
 }

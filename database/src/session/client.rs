@@ -11,7 +11,9 @@ use std::sync::Arc;
 
 use rotabase_engine::planted::{self, Bug};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::sql::{self, Bound, BoundQuery, TemporaryStatement, Utility};
+use rotabase_queries::sql::{
+    self, Bound, BoundQuery, CopySource, Followed, TemporaryStatement, Utility,
+};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::text::reject_zero_byte_in;
 
@@ -28,10 +30,10 @@ use crate::state::session::redaction::redact_violation;
 use crate::state::session::running::{CancelState, StatementGuard};
 use crate::state::session::visibility::reveals_concurrent_write;
 use crate::state::session::wakeup::Wakeup;
+use crate::state::sqlstate::is_used_key;
 use crate::state::write_node::refusal;
 use crate::statement::bind::current_catalog::{
-    must_confirm_write, needs_current_catalog, refresh_for, wait_for_catalog,
-    wait_for_catalog_and_rows,
+    lacks_lease, needs_current_catalog, refresh_for, renew_lease, wait_for_catalog_and_rows,
 };
 use crate::statement::bind::templates::instantiate;
 use crate::statement::bind::{bound_form, current_form};
@@ -41,8 +43,7 @@ use crate::statement::copy::{
 use crate::statement::ignored::report_remarks;
 use crate::statement::procedures::call;
 use crate::statement::read::{
-    begin_at_latest, declare_cursor, query, query_locking, require_latest_if_locking,
-    run_locking_queries,
+    begin_at_latest, declare_cursor, query, query_locking, run_locking_queries,
 };
 use crate::statement::utility::create_view;
 use crate::statement::utility::settings::apply_set_config;
@@ -52,13 +53,14 @@ use crate::statement::write::{
 };
 use crate::statement::{scope, temporary};
 use crate::transaction::StatementContext;
+use crate::transaction::barrier::require_consistency;
 use crate::transaction::check_writable;
-use crate::transaction::concurrency::adopt_concurrency;
 use crate::transaction::idempotency::statements as idempotency;
 use crate::transaction::modes::may_bypass_transaction;
+use crate::transaction::pending_catalog::apply_committed;
 
-/// The maximum number of times that a single statement in a scenario runs.
-const SCENARIO_ATTEMPTS_MAX: usize = 4;
+/// The maximum number of times that a single statement runs in an implicit transaction of its own.
+const STATEMENT_ATTEMPTS_MAX: usize = 4;
 
 /// The maximum number of times that a COPY of several sheets runs.
 const COPY_ATTEMPTS_MAX: usize = 8;
@@ -72,8 +74,8 @@ pub struct Session {
     pub(crate) portals: Portals<SessionStatement>,
     /// The channels that it listens on.
     pub(crate) listening: SessionChannels,
-    /// Whether it has run LISTEN on a channel that clients notify.
-    pub(crate) has_listened: bool,
+    /// The parameters of the last statement, if it may run again after a conflict of its own implicit transaction.
+    pub(crate) repeatable: Option<Vec<Datum>>,
     /// Whether the session began during a fault of the node, and has not reported its end yet.
     pub(crate) reports_fault: bool,
     /// The cancellation state, shared with cancel handles.
@@ -113,11 +115,10 @@ impl Session {
         self.apply_requested()?;
 
         let earlier_notices = self.context.notices.count();
-        let mut result = if self.context.settings.scenario().is_some() && !was_open {
-            Box::pin(self.run_in_scenario(prepared, parameters, options)).await
-        } else {
-            self.run_and_end(prepared, parameters, options).await
-        };
+        let mut result = self.run_and_end(prepared, parameters, options).await;
+        if self.repeatable.is_some() {
+            result = Box::pin(self.repeat(result, prepared, options, earlier_notices)).await;
+        }
 
         if let Ok(execution) = &result {
             if !execution.is_streamed() {
@@ -126,9 +127,8 @@ impl Session {
             if let Err(error) = self.after_write().await {
                 result = Err(error);
             }
-        } else {
-            // The error for a used idempotency key acknowledges the first attempt.
-            result = self.context.visibility.announce_time_zones().await.and(result);
+        } else if let Err(error) = &result {
+            result = self.after_failure(is_used_key(error)).await.and(result);
         }
 
         if let Err(error) = &mut result {
@@ -183,27 +183,25 @@ impl Session {
         Ok(execution)
     }
 
-    /// Like [`Self::run_and_end`], for a statement in a scenario that begins its own transaction. Its commit conflicts only if
-    /// a leader change has released its lock on the scenario. It then runs again.
-    async fn run_in_scenario(
+    /// Runs a single statement again while the commit of its implicit transaction conflicts. That happens if a leader change
+    /// has released its locks, or if a version that it has matched has changed.
+    async fn repeat(
         &mut self,
+        mut result: Result<Execution>,
         prepared: &Prepared<SessionStatement>,
-        parameters: Vec<Datum>,
         options: ExecuteOptions,
+        earlier_notices: usize,
     ) -> Result<Execution> {
-        let earlier_notices = self.context.notices.count();
-        for _ in 1..SCENARIO_ATTEMPTS_MAX {
-            match self.run_and_end(prepared, parameters.clone(), options).await {
-                Err(error)
-                    if error.state == SqlState::SERIALIZATION_FAILURE
-                        && !self.context.in_transaction() =>
-                {
-                    self.context.notices.discard_since(earlier_notices);
-                }
-                result => return result,
-            }
+        let mut attempts = 1..STATEMENT_ATTEMPTS_MAX;
+        while let Some(parameters) = self.repeatable.take()
+            && result.as_ref().is_err_and(|error| error.state == SqlState::SERIALIZATION_FAILURE)
+            && !self.context.in_transaction()
+            && attempts.next().is_some()
+        {
+            self.context.notices.discard_since(earlier_notices);
+            result = self.run_and_end(prepared, parameters, options).await;
         }
-        self.run_and_end(prepared, parameters, options).await
+        result
     }
 
     /// Records the idempotency key of a write that stored nothing, or reports that it is used.
@@ -228,17 +226,25 @@ impl Session {
         } else {
             None
         };
+        let is_unleased = lacks_lease(context);
         refresh_for(context, &statement.statement)?;
 
         let (mut bound, mut values) = match instantiate(context, statement) {
             Some((bound, values)) => (Ok(Cow::Owned(bound)), Some(values)),
             None => (bound_form(context, running, statement, &parameters).await, None),
         };
-        if must_confirm_write(context, &statement.statement, bound.as_deref()) {
-            Box::pin(wait_for_catalog(context, running)).await?;
+        if is_unleased
+            && Box::pin(renew_lease(context, running, &statement.statement, bound.as_deref()))
+                .await?
+        {
             (bound, values) = (bound_form(context, running, statement, &parameters).await, None);
         }
         let bound = bound?;
+
+        let has_own_transaction = context.settings.scenario().is_some() || locks_and_writes(&bound);
+        if has_own_transaction && !context.in_transaction() && context.transaction.is_idle() {
+            self.repeatable = Some(parameters.clone());
+        }
 
         let barrier = if is_plain_query(&bound) { barrier } else { None };
         self.context.visibility.set_early_barrier(barrier);
@@ -257,11 +263,8 @@ impl Session {
     ) -> Result<Execution> {
         self.admit(bound, &parameters)?;
 
-        // A statement that both locks and writes runs in an implicit transaction, which keeps the row locks until the
-        // writes are stored and checks that no lock was lost.
-        let locks_and_writes = bound.has_locking_queries && bound.bound.writes();
-        let continues = in_sequence || locks_and_writes;
-        self.join_transaction(bound, continues)?;
+        let continues = in_sequence || locks_and_writes(bound);
+        self.join_transaction(bound, continues, in_sequence)?;
 
         let context = &mut self.context;
         let statement = self.running.begin(context.settings.statement_timeout());
@@ -273,7 +276,7 @@ impl Session {
             begin_at_latest(context, continues, &statement).await?;
         }
         if queries_schedule(bound) {
-            require_latest_if_locking(context, &statement).await?;
+            require_consistency(context, &statement).await?;
         }
 
         let resolved;
@@ -315,15 +318,20 @@ impl Session {
     }
 
     /// Begins an implicit transaction if the statement needs one, and records the statement in the open transaction.
-    /// `continues` is whether more statements follow, or the statement writes after it has locked rows.
-    fn join_transaction(&mut self, bound: &BoundStatement, continues: bool) -> Result<()> {
+    /// `continues` is whether more statements follow `in_sequence`, or the statement [`locks_and_writes`].
+    fn join_transaction(
+        &mut self,
+        bound: &BoundStatement,
+        continues: bool,
+        in_sequence: bool,
+    ) -> Result<()> {
         self.begin_implicit(&bound.bound, continues);
         self.begin_in_scenario(bound);
 
         if let Some(txn) = self.context.transaction.open_mut()
             && accesses_data(&bound.bound)
         {
-            txn.note_data_statement(bound);
+            txn.note_data_statement(bound, in_sequence);
         }
         if reads_to_write(bound) {
             self.context.visibility.note_reading_write();
@@ -345,7 +353,9 @@ impl Session {
         let context = &mut self.context;
         match &bound.bound {
             Bound::Empty => Ok(Execution::Empty),
-            Bound::Query(BoundQuery { locking: Some(locking), .. }) => {
+            Bound::Query(BoundQuery { locking: Some(locking), .. })
+                if !context.names.in_scenario =>
+            {
                 Box::pin(query_locking(context, locking, bound, &statement, &parameters)).await
             }
             Bound::Query(_) => {
@@ -457,9 +467,18 @@ impl Session {
         if self.context.transaction.open().is_none() {
             self.context.visibility.end_write(true);
         }
-        let announced = self.context.visibility.announce_time_zones().await;
+        let announced = self.context.visibility.announce_changes().await;
         self.report_verdict().await;
         announced
+    }
+
+    /// Like [`Self::after_write`], for a failure. The error of a `duplicate` idempotency key acknowledges the first attempt,
+    /// whose session may have ended before it applied or announced its changes.
+    pub(super) async fn after_failure(&mut self, duplicate: bool) -> Result<()> {
+        if duplicate && Box::pin(apply_committed(&self.context.database)).await? {
+            self.context.visibility.note_defined();
+        }
+        self.context.visibility.announce_changes().await
     }
 
     pub(super) fn statement_failed(&mut self, error: &mut SqlError) {
@@ -627,7 +646,6 @@ impl Session {
         let mut attempts = 1..COPY_ATTEMPTS_MAX;
         loop {
             self.begin_implicit_transaction();
-            adopt_concurrency(&mut self.context);
             self.begin_copy_attempt()?;
             let statement = self.running.begin(self.context.settings.statement_timeout());
             let tag = match finish_copy(&mut self.context, copy, &statement).await {
@@ -677,9 +695,19 @@ fn is_plain_query(bound: &BoundStatement) -> bool {
         && !bound.has_locking_queries
 }
 
-/// Returns whether a statement reads the schedule without the read barrier of a write or a locking clause.
+/// Returns whether a statement writes after it has locked rows. It runs in an implicit transaction, which keeps the locks
+/// until the writes are stored, and checks that no lock was lost.
+fn locks_and_writes(bound: &BoundStatement) -> bool {
+    bound.has_locking_queries && bound.bound.writes()
+}
+
+/// Returns whether a statement reads the schedule without the read barrier of a write or a locking clause. The log's stream
+/// to replicas and backups has barriers of its own.
 fn queries_schedule(bound: &BoundStatement) -> bool {
+    let streams_log = matches!(&bound.bound, Bound::CopyTo(copy)
+        if matches!(&copy.source, CopySource::Subscribe(it) if matches!(it.followed, Followed::Entries)));
     scope::uses_tables(bound)
+        && !streams_log
         && accesses_data(&bound.bound)
         && !bound.bound.writes()
         && !matches!(bound.bound, Bound::Query(BoundQuery { locking: Some(_), .. }))

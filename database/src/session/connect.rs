@@ -132,7 +132,8 @@ impl Session {
         let shared = Arc::clone(database.shared());
         let now = shared.config.clock.now_microseconds();
         let defaults = shared.defaults();
-        let of_server: Vec<(String, String)> = defaults.1.by_name().into_iter().collect();
+        let of_server: Vec<(String, String)> =
+            defaults.1.by_name(shared.built_in_consistency()).into_iter().collect();
 
         let authenticated = start.user;
         let role = PinnedRole::new(&shared.objects.current(), &authenticated);
@@ -204,7 +205,7 @@ impl Session {
             context,
             statements: Statements::default(),
             listening,
-            has_listened: false,
+            repeatable: None,
             entry,
             followed,
             running,

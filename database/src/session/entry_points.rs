@@ -26,6 +26,7 @@ use crate::state::session::api::{
 use crate::state::session::bound::SessionStatement;
 use crate::state::session::portals::Portals;
 use crate::state::session::wakeup::Wakeup;
+use crate::state::sqlstate::is_used_key;
 use crate::statement::bind::templates::parse_query_string;
 use crate::transaction::current::Status;
 
@@ -107,8 +108,7 @@ impl Session {
         Box::pin(async move {
             let commit = async {
                 if let Err(error) = self.commit_implicit().await {
-                    // The error for a used idempotency key acknowledges the first attempt.
-                    self.context.visibility.announce_time_zones().await?;
+                    self.after_failure(is_used_key(&error)).await?;
                     return Err(error);
                 }
                 self.after_write().await
@@ -267,7 +267,6 @@ impl SessionApi for Session {
     }
 
     fn take_notices(&mut self) -> Vec<Notice> {
-        self.warn_of_local_advisory_locks();
         let mut notices = self.context.notices.take_admitted();
         if let Some(error) = self.context.settings.take_reverted_scenario()
             && self.context.settings.message_level().admits(Severity::Warning)

@@ -16,8 +16,9 @@ use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::notices::Notices;
 use crate::statement::bind::plan_part;
-use crate::statement::read::{reading, require_latest_if_locking};
+use crate::statement::read::reading;
 use crate::statement::scope;
+use crate::transaction::barrier::require_consistency;
 use crate::transaction::context::Measuring;
 
 impl Session {
@@ -99,7 +100,7 @@ impl Session {
                 self.begin_in_scenario(bound);
                 scope::enter(&mut self.context, bound, in_sequence, &statement).await?;
                 if options.analyze {
-                    require_latest_if_locking(&mut self.context, &statement).await?;
+                    require_consistency(&mut self.context, &statement).await?;
                 }
             }
             let exec = reading(&mut self.context, rows.into(), &statement, parameters).await?;

@@ -19,7 +19,6 @@ impl Session {
     /// Removes and returns the queued notices, each with the outcome that it reports. `client_min_messages` does not
     /// filter them.
     pub fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
-        self.warn_of_local_advisory_locks();
         let mut notices = self.context.notices.take();
         let reverted = self.context.settings.take_reverted_scenario();
         notices.extend(reverted.map(|error| Notice { severity: Severity::Warning, error }.into()));

@@ -14,7 +14,6 @@ pub(crate) mod house_rules;
 pub mod inspection;
 pub(crate) mod listing;
 pub(crate) mod log;
-mod node_local;
 mod observation;
 pub(crate) mod prepare;
 mod reply;

@@ -16,7 +16,7 @@ use crate::state::session::api::{Execution, Prepared};
 use crate::state::session::bound::{BoundStatement, SessionStatement};
 use crate::state::session::settings::SessionSettings;
 use crate::statement::bind::current_catalog::{
-    must_confirm_write, needs_current_catalog, refresh_for, wait_for_catalog,
+    lacks_lease, needs_current_catalog, refresh_for, renew_lease, wait_for_catalog,
 };
 use crate::statement::bind::planning_thread::{before_statement, briefly, parse};
 use crate::statement::bind::templates::find_verbatim;
@@ -78,6 +78,7 @@ impl Session {
         if needs_current_catalog(&self.context, &statement) {
             Box::pin(wait_for_catalog(&mut self.context, &self.running)).await?;
         }
+        let is_unleased = lacks_lease(&self.context);
         refresh_for(&mut self.context, &statement)?;
 
         template.take_if(|planned| !is_current(&self.context, &planned.bound));
@@ -89,8 +90,11 @@ impl Session {
         let Self { context, running, .. } = self;
         let mut bound =
             bind_prepared(context, running, (text, &statement), &declared, template).await;
-        if bound.is_err() && must_confirm_write(context, &statement, bound.as_ref()) {
-            Box::pin(wait_for_catalog(context, running)).await?;
+        // Each execution checks a statement that could be bound.
+        if is_unleased
+            && bound.is_err()
+            && Box::pin(renew_lease(context, running, &statement, bound.as_ref())).await?
+        {
             bound = bind(context, running, &statement, &declared).await;
         }
         Ok(Arc::new(self.prepared(statement, declared, bound?)))
@@ -215,9 +219,9 @@ impl Session {
 
         let Self { context, running, .. } = self;
         let named = &prepared.statement;
+        let is_unleased = lacks_lease(context);
         let mut bound = bound_form(context, running, named, &values).await;
-        if must_confirm_write(context, &named.statement, bound.as_deref()) {
-            wait_for_catalog(context, running).await?;
+        if is_unleased && renew_lease(context, running, &named.statement, bound.as_deref()).await? {
             bound = bound_form(context, running, named, &values).await;
         }
         Ok((bound?.into_owned(), values))

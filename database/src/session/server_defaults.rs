@@ -49,8 +49,8 @@ impl Session {
         let (revision, now) = shared.defaults();
         let before = std::mem::replace(&mut self.followed.defaults, Arc::clone(&now));
         self.followed.revision = revision;
-        let before = before.by_name();
-        let now = now.by_name();
+        let before = before.by_name(shared.built_in_consistency());
+        let now = now.by_name(shared.built_in_consistency());
         let names: BTreeSet<&String> = before.keys().chain(now.keys()).collect();
         for name in names.into_iter().filter(|name| before.get(*name) != now.get(*name)) {
             if !self.followed.own.contains(name) {

@@ -36,7 +36,8 @@ impl Session {
         self.context.settings.enter_transaction();
         self.portals.begin_transaction();
         let memory = &self.context.resources.memory_pool;
-        let txn = OpenTransaction::new(self.context.now(), modes, implicit, memory);
+        let mut txn = OpenTransaction::new(self.context.now(), modes, implicit, memory);
+        txn.is_lock_free = self.context.database.is_write_node();
         self.context.transaction.begin(txn);
     }
 

@@ -6,6 +6,7 @@ use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
 use rotabase_queries::sql::{Discard, Utility, no_effect};
 
 use crate::session::client::Session;
+use crate::state::node::channels::check_channel;
 use crate::state::replica::progress::REPLICA_REPORT;
 use crate::state::replica::{BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER};
 use crate::state::roles::Privilege;
@@ -78,10 +79,8 @@ impl Session {
                 if channel == VIOLATIONS_CHANNEL {
                     context.names.check_privilege(Privilege::Select, PUBLIC, VIOLATIONS_CHANNEL)?;
                 }
+                check_channel(context.database.shared(), channel)?;
                 self.listening.listen(channel)?;
-                if channel != VIOLATIONS_CHANNEL {
-                    self.warn_of_local_notifications();
-                }
             }
             Utility::Unlisten(channel) => self.listening.unlisten(channel.as_deref())?,
             Utility::Notify { channel, payload } => notify(context, channel, payload)?,
@@ -142,6 +141,7 @@ async fn set_constraints(
 }
 
 fn notify(context: &StatementContext, channel: &str, payload: &str) -> Result<()> {
+    check_channel(context.database.shared(), channel)?;
     context
         .settings
         .shared()

@@ -20,6 +20,9 @@ use rotabase_raft::{KeyError, WriteError};
 /// The constraint name in the error for a used idempotency key.
 const IDEMPOTENCY_CONSTRAINT: &str = "changes_idempotency_key";
 
+/// The constraint name in the error for an idempotency key whose transaction changed no rows.
+const KEY_WITHOUT_CHANGE_CONSTRAINT: &str = "idempotency_key_without_change";
+
 /// Returns the client error for a write that failed or whose outcome is unknown.
 pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
     match error {
@@ -89,7 +92,16 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
 
 fn key_error(error: KeyError) -> SqlError {
     match error {
-        KeyError::Used { change, timestamp } => {
+        // The earlier transaction may have changed roles or views, so the error mentions only its rows.
+        KeyError::Used { change, timestamp, is_key_only: true } => {
+            let time = text_of(&Datum::TimestampTz(timestamp.microseconds()), PgType::TimestampTz);
+            let message = "nothing was stored, because a transaction that changed no rows has used this idempotency key";
+            let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .with_detail(format!("Change {change} used this idempotency key at {time}."))
+                .with_hint("To attempt the change again, use a new key.");
+            with_names(error, "changes", KEY_WITHOUT_CHANGE_CONSTRAINT)
+        }
+        KeyError::Used { change, timestamp, is_key_only: false } => {
             let time = text_of(&Datum::TimestampTz(timestamp.microseconds()), PgType::TimestampTz);
             let message = format!(
                 "duplicate key value violates unique constraint \"{IDEMPOTENCY_CONSTRAINT}\""
@@ -111,9 +123,12 @@ fn key_error(error: KeyError) -> SqlError {
     }
 }
 
-/// Returns whether a transaction failed because an earlier one has used its idempotency key.
+/// Returns whether a transaction failed because an earlier one has used its idempotency key, with or without a change.
 pub(crate) fn is_used_key(error: &SqlError) -> bool {
-    error.constraint.as_deref() == Some(IDEMPOTENCY_CONSTRAINT)
+    matches!(
+        error.constraint.as_deref(),
+        Some(IDEMPOTENCY_CONSTRAINT | KEY_WITHOUT_CHANGE_CONSTRAINT)
+    )
 }
 
 /// Returns the error for a node whose clock is `seconds` ahead of its peers', or behind if negative.
@@ -357,8 +372,8 @@ pub(crate) fn unconfirmed_catalog(reason: impl Into<String>) -> SqlError {
     error!(CANNOT_CONNECT_NOW, "node cannot confirm that its roles and views are current")
         .with_detail(reason)
         .with_hint(
-            "Retry, or use another node. Queries with rotabase.consistency = eventual use this \
-             node's possibly stale data.",
+            "Retry, or use another node. Reads with rotabase.consistency = session or eventual \
+             use this node's last known roles and views.",
         )
 }
 

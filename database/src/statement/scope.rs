@@ -8,12 +8,10 @@ use rotabase_engine::domain::OWN_PART;
 use rotabase_engine::schedule::{AggregateId, ScenarioId};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, error};
-use rotabase_queries::sql::{Bound, BoundQuery, CopySource, DeclareCursor, Requirement};
+use rotabase_queries::sql::{Bound, CopySource, Requirement};
 use rotabase_raft::{IfBusy, RowLock};
 
-use super::read::{
-    may_write_later, require_latest, require_latest_if_locking, wait_for_time_zones_if_eventual,
-};
+use super::read::{may_write_later, wait_for_time_zones_if_eventual};
 use crate::state::blocking::{blocking, blocking_for};
 use crate::state::node::scenario_views::Lookup;
 use crate::state::roles::Privilege;
@@ -22,7 +20,7 @@ use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::state::write_node::refusal::refusal;
 use crate::transaction::StatementContext;
-use crate::transaction::concurrency::adopt_concurrency;
+use crate::transaction::barrier::{require_consistency, require_latest};
 use crate::transaction::open::{OpenTransaction, Scope};
 use crate::transaction::row_locks::lock_to_read;
 
@@ -66,11 +64,6 @@ pub(crate) fn check_supported(context: &StatementContext, bound: &BoundStatement
 
     let what = match &bound.bound {
         _ if context.settings.as_of().is_some() => "rotabase.as_of",
-        _ if bound.has_locking_queries => "a locking clause",
-        Bound::Query(BoundQuery { locks: Some(_), .. })
-        | Bound::DeclareCursor(DeclareCursor {
-            query: BoundQuery { locks: Some(_), .. }, ..
-        }) => "a locking clause",
         Bound::Call(call) if !call.procedure.runs_in_scenario => call.procedure.signature.name,
         Bound::Subscribe(_) => "SUBSCRIBE",
         Bound::CopyTo(copy) => match copy.source {
@@ -99,7 +92,6 @@ pub(crate) async fn enter(
     match (txn.scope(), wanted) {
         (Some(Scope::Plan) | None, None) => {
             txn.enter_plan();
-            adopt_concurrency(context);
             return Ok(());
         }
         (Some(Scope::Scenario(it)), Some(name)) if it.scenario.attributes.name == name => {}
@@ -123,7 +115,7 @@ pub(crate) async fn enter(
         require_latest(context, statement).await?;
     } else if is_unbound && !writes {
         // The scenario's base fixes the snapshot, so the query's own barrier would come too late.
-        require_latest_if_locking(context, statement).await?;
+        require_consistency(context, statement).await?;
     }
 
     Box::pin(open_scenario(context, writes, statement)).await?;

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{AggregateId, Schedule};
-use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::error::Result;
 use rotabase_queries::exec::Part;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::CommandRequest;
@@ -16,10 +16,8 @@ use rotabase_raft::{AttemptError, PIECE_REQUESTS_MAX, Request, WriteError, offlo
 use uuid::Uuid;
 
 use super::cascade::missing_cascade;
-use super::concurrency::is_locking;
 use super::locked_writes::{Repeatable, lock_and_repeat, note_planned, note_upserted};
 use super::open_write::{Attempt, AttemptResult, classify, failed, has_changed, in_one_write};
-use super::stalled::StalledSnapshot;
 use super::{Commands, newest_snapshot, submit};
 use crate::state::blocking::blocking_for;
 use crate::state::node::leg_ids::LegIdSource;
@@ -83,7 +81,7 @@ impl ComputedChange {
         context: &mut StatementContext,
         statement: &running::StatementGuard,
     ) -> Result<()> {
-        let stored = if is_locking(context) {
+        let stored = if context.transaction.is_locking() {
             lock_and_repeat(context, statement, self).await
         } else if context.transaction.open().is_some() {
             self.run_in_transaction(context, statement).await
@@ -122,9 +120,6 @@ impl ComputedChange {
         for piece in self.pieces(requests) {
             statement.cancel().check()?;
             let Err(error) = submit(context, piece, statement).await else { continue };
-            if let SubmitError::Write(WriteError::Refused { refusal, .. }) = &error {
-                StalledSnapshot::of(context).check_refusal(refusal)?;
-            }
             return Err(self.name_table(error, context));
         }
         if let Some(txn) = context.transaction.open_mut() {
@@ -146,15 +141,9 @@ impl ComputedChange {
         let reads = context.transaction.open().and_then(OpenTransaction::reads);
         let mut effects = context.names.effects();
         let is_restored = self.origin == Origin::Restored;
-        let stalled = StalledSnapshot::of(context);
 
         let computed = blocking_for(statement, move || {
-            let computation = compute(&snapshot, &limits);
-            if lacks_row(&computation) {
-                stalled.check_lookup(|it| Ok(lacks_row(&compute(it, &limits))))?;
-            }
-
-            let Computation { commands, depends_on, notices } = computation?;
+            let Computation { commands, depends_on, notices } = compute(&snapshot, &limits)?;
             let mut requests = Vec::with_capacity(depends_on.len() + commands.len());
             // The checks precede the commands, which raise the versions.
             for id in depends_on {
@@ -209,11 +198,6 @@ impl ComputedChange {
             _ => error,
         }
     }
-}
-
-/// Returns whether an argument of the procedure names a row that the snapshot lacks.
-fn lacks_row(computation: &Result<Computation>) -> bool {
-    computation.as_ref().is_err_and(|error| error.state == SqlState::NO_DATA_FOUND)
 }
 
 impl Repeatable for ComputedChange {

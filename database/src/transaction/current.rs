@@ -92,6 +92,11 @@ impl Transaction {
         self.open().map(|open| open.modes).or(self.implicit_modes)
     }
 
+    /// Returns whether an open transaction [locks the rows](OpenTransaction::is_locking) that it writes.
+    pub(crate) fn is_locking(&self) -> bool {
+        self.open().is_some_and(OpenTransaction::is_locking)
+    }
+
     /// Moves the uncommitted state out, for example to a blocking thread. [`Transaction::put_back`] returns it.
     pub(crate) fn lend_open(&mut self) -> Option<OpenTransaction> {
         self.open.take()
@@ -182,11 +187,6 @@ impl Transaction {
     pub(crate) fn unlock_rows(&mut self) {
         self.row_locks = None;
         self.settled_rows.clear();
-    }
-
-    /// Returns true once, after the session has first requested an advisory lock.
-    pub(crate) fn take_first_advisory_lock(&self) -> bool {
-        self.advisory_locks.take_first_use()
     }
 
     /// Releases the transaction-level advisory locks.

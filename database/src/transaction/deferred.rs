@@ -13,6 +13,7 @@ use rotabase_raft::{Decided, Request, WriteError, offload};
 use super::commit::Sentinels;
 use super::submit::{Commands, dispatch};
 use crate::state::node::COMMAND_DEADLINE;
+use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
@@ -38,7 +39,9 @@ pub(super) async fn commit(
     requests.extend_from_slice(txn.deferred());
     requests.extend(super::commit::pending_check(context));
 
-    let stored = dispatch(context, Commands { requests, ..Commands::default() }, statement).await;
+    let leg_ids = if txn.are_ids_shown() { LegIdSource::Client } else { LegIdSource::Generated };
+    let commands = Commands { requests, leg_ids, ..Commands::default() };
+    let stored = dispatch(context, commands, statement).await;
     stored.map(drop).map_err(|mut error| {
         if let SubmitError::Write(WriteError::Refused { request, .. }) = &mut error {
             *request = request.saturating_sub(first_command);

@@ -11,11 +11,13 @@
 //!
 //! A first run is repeated if its aggregates have changed, or another aggregate has gained one of its new leg ids.
 //! Comparing aggregates in later runs would never end beside steady inserts, and invalid events cause only a limited
-//! number of runs. Optimistic implicit transactions do the same, except for COPY and CALL.
+//! number of runs.
+//!
+//! A write by key runs on this node's rows, and its lock request proves no leadership. COMMIT validates its result, unless
+//! it has failed or left a key out. It then runs again after a read barrier.
 //!
 //! A filing is its flight's own row, so the leader also stops imports that take no locks. A transaction never requests
-//! an exclusive lock again for a later statement. That statement still takes the barrier, because a lock does not cover
-//! the leg's neighbours.
+//! an exclusive lock again for a later statement.
 //!
 //! In a locking transaction, INSERT, UPDATE and DELETE lock only a child row, such as an assignment. Other writes also lock
 //! its owner: a plan depends on the airplane's other rows, and an optimistic COMMIT can conflict with changes to them.
@@ -24,17 +26,17 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::domain::{Domain as _, OWN_PART};
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::schedule::{AggregateId, Command, LegId, RotationId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, Event, LegId, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Part;
 use rotabase_queries::projection::{Snapshot, part_of};
-use rotabase_raft::{IfBusy, Request, Row, RowLock, Subject, offload};
+use rotabase_raft::{Request, Row, RowLock, Subject, offload};
 use uuid::Uuid;
 
 use super::StatementContext;
-use super::concurrency::is_locking;
+use super::barrier::{may_lag, require_latest};
 use super::open::{OpenTransaction, PendingEvent, of_stored_rows};
-use super::row_locks::lock_to_read;
+use super::row_locks::lock_to_write;
 use super::side_effects::SideEffects;
 use crate::state::session::parts::RowsToLock;
 use crate::state::session::running;
@@ -97,7 +99,7 @@ pub(crate) fn note_new_keys(
     context: &mut StatementContext,
     keys: impl FnOnce() -> Vec<Row<Schedule>>,
 ) {
-    let is_locking = is_locking(context);
+    let is_locking = context.transaction.is_locking();
     let Some(written) = &mut context.parts.to_lock else { return };
     written.upserts = is_locking;
     if is_locking && planted::has(Bug::NewKeysUnlocked) {
@@ -138,6 +140,13 @@ pub(crate) fn note_upserted(context: &mut StatementContext, requests: &[Request<
 pub(crate) fn note_planned(context: &mut StatementContext, requests: &[Request<Schedule>]) {
     note_written(context, || requests.iter().map(Request::subject).collect());
     note_new_keys(context, Vec::new);
+}
+
+/// Records that a run leaves out some of the keys that it names.
+pub(crate) fn note_skipped_keys(context: &mut StatementContext) {
+    if let Some(written) = &mut context.parts.to_lock {
+        written.has_skipped_keys = true;
+    }
 }
 
 /// Ends one write of a `WITH`, or the whole run.
@@ -203,22 +212,37 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
         end_part(context);
 
         let mut written = context.parts.to_lock.take().unwrap_or_default();
-        let txn = open_transaction(context)?;
-        txn.has_unlocked_writes = false;
+        open_transaction(context)?.has_unlocked_writes = false;
 
+        if (result.is_err() || written.has_skipped_keys)
+            && may_lag(context, statement)
+            && !planted::has(Bug::MissedKeyTrusted)
+        {
+            open_transaction(context)?.rewind(mark);
+            before.restore(context)?;
+            require_latest(context, statement).await?;
+            runs = 0;
+            continue;
+        }
+
+        let txn = open_transaction(context)?;
         let shares_owners = R::SHARES_OWNERS && txn.is_locking();
         add_cascaded_children(&mut written.rows, txn.events_since(mark));
 
-        // Held rows are current, but their neighbours, with which they must not overlap, may not be.
-        let needs_barrier = written.may_lag && runs == 1 && !written.rows.is_empty();
+        // An assignment of a deleted rotation, or a leg with one of the new ids, can be in any shard.
+        let spans_shards = !written.new_legs.is_empty()
+            || txn.events_since(mark).iter().any(|it| matches!(it.2, Event::RotationRemoved));
+        let spans_shards = spans_shards && context.database.node().shards() > 1;
+
         offload::rest_if_large(written.rows.len()).await;
         written.rows = missing_locks(context, &written.rows, shares_owners)?;
-        if written.rows.is_empty() && !needs_barrier {
+        if written.rows.is_empty() {
             return result;
         }
-        if let Err(error) = lock(context, &written.rows, statement).await {
-            context.notices.discard_since(before.notices);
-            return Err(error);
+        let locked = lock_to_write(context, &written.rows, spans_shards, statement).await;
+        let is_locked = locked.inspect_err(|_| context.notices.discard_since(before.notices))?;
+        if is_locked {
+            context.transaction.settled_rows.extend(&written.rows);
         }
 
         // The transaction's own view cannot advance past a change to a row that it has written.
@@ -229,19 +253,16 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
             || !(is_reassigned || have_changed(&written, &newest)?)
             || planted::has(Bug::LockedWriteNotRepeated)
         {
-            if !txn.is_locking() {
-                // This statement may have made the transaction too large to advance later.
-                txn.advance_since(mark, &newest)?;
-            }
             return result;
         }
 
         // Beside steady inserts, each run finds more rows in an aggregate that has changed again.
-        if runs > 1 && !is_reassigned && !have_rows_changed(&written, &newest)? {
-            let is_valid = txn.advance_since(mark, &newest).is_ok() && txn.stalled_base().is_none();
-            if is_valid || runs >= INVALIDATED_RUNS_MAX {
-                return result;
-            }
+        let is_last = runs >= INVALIDATED_RUNS_MAX;
+        let has_current_rows = runs > 1 && !is_reassigned && !have_rows_changed(&written, &newest)?;
+        if (has_current_rows && (txn.advance(&newest).is_ok() || is_last))
+            || (is_last && !is_locked)
+        {
+            return result;
         }
 
         txn.rewind(mark);
@@ -286,18 +307,6 @@ fn missing_locks(
 fn open_transaction(context: &mut StatementContext) -> Result<&mut OpenTransaction> {
     let txn = context.transaction.open_mut();
     txn.ok_or_else(|| SqlError::internal("a statement that locks its rows has no transaction"))
-}
-
-/// Locks rows, and waits until the node's snapshot has their latest state.
-async fn lock(
-    context: &mut StatementContext,
-    rows: &[Row<Schedule>],
-    statement: &running::StatementGuard,
-) -> Result<()> {
-    let locks = rows.iter().map(|row| RowLock { row: *row, shared: false }).collect();
-    lock_to_read(context, locks, IfBusy::Wait, statement).await?;
-    context.transaction.settled_rows.extend(rows);
-    Ok(())
 }
 
 /// Returns whether any aggregate of the run has changed.

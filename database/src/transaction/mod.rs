@@ -2,10 +2,10 @@
 //! ([`store`]), whose uncommitted state is in [`open`]. Only this layer sends commands to the shards.
 
 pub(crate) mod assignments;
+pub(crate) mod barrier;
 pub(crate) mod cascade;
 mod commit;
 pub(crate) mod computed;
-pub(crate) mod concurrency;
 pub(crate) mod context;
 pub(crate) mod current;
 mod deferred;
@@ -19,11 +19,11 @@ pub(crate) mod open;
 pub(crate) mod open_write;
 pub(crate) mod pending_catalog;
 pub(crate) mod rehearsals;
+pub(crate) mod remote_lookup;
 mod resubmit;
 pub(crate) mod row_locks;
 pub(crate) mod side_effects;
 mod snapshot;
-pub(crate) mod stalled;
 pub(crate) mod store;
 mod submit;
 pub(crate) mod temporary;

@@ -1,6 +1,8 @@
 //! Enforces the primary key of `legs` at COMMIT. A transaction does not lock the ids of its new legs while it runs, so
 //! only this check detects a concurrent insert of the same id. It also covers the ids that the transaction did not find.
 //!
+//! An id that the server has generated needs no check, unless the client may have seen it before COMMIT and passed it on.
+//!
 //! # Absent ids
 //!
 //! An absent leg has no version, so a commit also locks and looks up the ids that it did not find. Its position in the
@@ -18,10 +20,9 @@ use std::collections::BTreeSet;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{Event, LegId, Refusal, Schedule};
 use rotabase_queries::error::Result;
-use rotabase_queries::exec::Conflict;
 use rotabase_queries::projection::LegIdChanges;
 use rotabase_queries::sql::Bound;
-use rotabase_raft::{KeyLocks, Write, WriteError, offload};
+use rotabase_raft::{Write, WriteError, offload};
 
 use crate::state::blocking::blocking;
 use crate::state::node::leg_ids;
@@ -81,62 +82,39 @@ pub(super) async fn report_taken(
 
 impl OpenTransaction {
     /// Records that a statement is about to read or write data, and whether it can show the client a generated leg id.
-    pub(crate) fn note_data_statement(&mut self, statement: &BoundStatement) {
+    /// `in_sequence` specifies that more statements of an implicit transaction follow.
+    pub(crate) fn note_data_statement(&mut self, statement: &BoundStatement, in_sequence: bool) {
+        // A single statement sends its result after its commit.
+        let is_single = self.implicit && !self.queried && !in_sequence;
         self.queried = true;
-        self.has_copy_or_call |= matches!(statement.bound, Bound::CopyFrom(_) | Bound::Call(_));
 
         // Even a statement without result rows can pass a row that it reads to `set_config` or to a notice.
-        let may_read_new_legs = self.has_written();
-        self.may_have_shown_ids |= match &statement.bound {
+        let may_read_new_legs = self.events() > 0;
+        let may_show = match &statement.bound {
             Bound::Insert(insert) if insert.returning.is_none() && insert.on_conflict.is_none() => {
                 may_read_new_legs && !statement.rows.as_ref().is_some_and(|rows| rows.literal)
             }
             Bound::Query(_) | Bound::Update(_) | Bound::Delete(_) => may_read_new_legs,
+            // The notice of a skipped row can name the leg that it overlaps.
+            Bound::CopyFrom(copy) => copy.options.messages.skips_errors == Some(true),
             _ => true,
         };
+        self.may_have_shown_ids |= may_show && !is_single;
+    }
+
+    /// Returns whether COMMIT must check the generated ids of new legs, like those of a client.
+    pub(super) fn are_ids_shown(&self) -> bool {
+        self.may_have_shown_ids && !planted::has(Bug::GeneratedIdUnchecked)
     }
 }
 
-/// Returns whether another write may have taken an id that the server has generated for a transaction since `started`. The
-/// client can have read the id and passed it on. [`super::leg_id_repair`] handles the writes that this node has not seen.
-pub(super) fn may_have_lost_generated_id(
-    context: &StatementContext,
-    finished: &CommitRequest,
-    started: i64,
-    are_ids_shown: bool,
-) -> bool {
-    if finished.leg_ids.needs_check() {
-        return false;
+/// Makes a commit check all ids of its new legs, if it has any. A moved leg is not new.
+pub(super) fn include_generated(finished: &mut CommitRequest) {
+    let has_new_legs = || changes_of(finished).into_new_ids().map_or(true, |ids| !ids.is_empty());
+    if !finished.leg_ids.needs_check() && offload::run_if_large(finished.events.len(), has_new_legs)
+    {
+        finished.leg_ids = LegIdSource::Client;
     }
-
-    let inserted =
-        offload::run_if_large(finished.events.len(), || changes_of(finished).into_new_ids());
-    let Ok(ids) = inserted else { return false };
-    let node = context.database.node();
-    if node.has_seen_key_locks(&KeyLocks::for_keys(ids.keys()), started) {
-        return true;
-    }
-
-    // A node that leads no shard sees no key locks of other nodes.
-    are_ids_shown && !ids.is_empty() && !node.status().iter().any(|shard| shard.leading)
-}
-
-/// Fails if a generated id is taken. It takes no key locks, which would trigger this check in other transactions.
-pub(super) async fn check_generated(
-    context: &mut StatementContext,
-    finished: &CommitRequest,
-    statement: &running::StatementGuard,
-) -> Result<()> {
-    super::row_locks::read_newest(context, statement).await?;
-
-    let changes = changes_of(finished);
-    let snapshot = context.database.projections().snapshot();
-    let checked = blocking(move || {
-        let Ok(ids) = changes.into_new_ids() else { return Ok(()) };
-        let Some(id) = ids.first_taken(&snapshot)? else { return Ok(()) };
-        Err(super::commit::conflict_error(Conflict::Leg(id), &snapshot))
-    });
-    checked.await
 }
 
 /// Returns whether the transaction relies on an id being free, but may leave no row that fails a concurrent insert of it.

@@ -287,8 +287,9 @@ async fn commit(
         (leg_ids::to_check(decided, open.leg_ids), COMMAND_DEADLINE)
     };
     // If a leg id was taken meanwhile, the next attempt finds that leg, and fails or follows its `ON CONFLICT` clause. A
-    // load with the client's ids could only fail, and is not repeated for that.
-    let may_find_leg = !open.is_bulk || open.leg_ids == LegIdSource::FoundFree;
+    // load with the client's ids could only fail, and is not repeated for that. Neither is the commit of a write node.
+    let may_find_leg = (!open.is_bulk || open.leg_ids == LegIdSource::FoundFree)
+        && !context.database.is_write_node();
     let checking = unique_keys::check(&mut open.write, &context.database, ids);
     match statement.wait(checking).await.map_err(failed)? {
         Err(error) if may_find_leg && leg_ids::is_taken(&error) => return Err(late()),

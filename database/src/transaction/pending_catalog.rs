@@ -44,6 +44,19 @@ pub(crate) async fn resolve_pending(database: &Database, at_once: bool) -> Resul
     Ok(())
 }
 
+/// Applies the pending changes whose transactions have committed, however recent they are. Returns whether there were any.
+pub(crate) async fn apply_committed(database: &Database) -> Result<bool> {
+    let left = database.shared().objects.current().pending.clone();
+    let mut has_applied = false;
+    for pending in left.iter().filter(|_| !database.is_write_node()) {
+        if is_stored(database, pending).await? {
+            database.conclude_pending(pending, true).await?;
+            has_applied = true;
+        }
+    }
+    Ok(has_applied)
+}
+
 /// Returns the request that the commit of a transaction with a pending change must include. It fails once the change
 /// counts as abandoned.
 pub(crate) fn commit_check(transaction: Uuid) -> Request<Schedule> {

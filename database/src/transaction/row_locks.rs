@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, error};
@@ -10,7 +11,6 @@ use rotabase_queries::exec::Part;
 use rotabase_raft::{HeldRows, IfBusy, LockError, Row, RowLock, WritesInFlight};
 
 use super::commit::conflict_error;
-use super::concurrency::is_locking;
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::running;
 use crate::state::sqlstate;
@@ -33,7 +33,7 @@ pub(crate) async fn lock_wait_ended(
     statement.wait(timeout).await.map_or_else(|stopped| stopped, |()| lock_timed_out())
 }
 
-/// Waits for locks on rows that the session does not read again.
+/// Waits for locks on rows that the session writes without reading them again. A full lock table is no error.
 pub(crate) async fn lock_rows(
     context: &mut StatementContext,
     rows: Vec<RowLock<Schedule>>,
@@ -42,7 +42,46 @@ pub(crate) async fn lock_rows(
     let timeout = lock_timeout(context);
     let held = held_rows(context);
     let locked = wait_within(timeout, held.lock(rows, true), statement).await;
-    withdraw_if_failed(held, locked)?.ok_or_else(lock_timed_out)?.map_err(refused)
+    match withdraw_if_failed(held, locked)?.ok_or_else(lock_timed_out)? {
+        Ok(()) | Err(LockError::Full) => Ok(()),
+        Err(error) => Err(refused(error)),
+    }
+}
+
+/// Locks rows that a statement has written, and waits until the session sees the state that their leaders have. With
+/// `sees_all_shards`, it also sees the former holders' writes to other shards. Returns `false` if the lock table is full.
+pub(crate) async fn lock_to_write(
+    context: &mut StatementContext,
+    rows: &[Row<Schedule>],
+    sees_all_shards: bool,
+    statement: &running::StatementGuard,
+) -> Result<bool> {
+    let locks: Vec<_> = rows.iter().map(|row| RowLock { row: *row, shared: false }).collect();
+    let ids = aggregates_of(&locks);
+
+    let timeout = lock_timeout(context);
+    let held = held_rows(context);
+    let locked = wait_within(timeout, held.lock_to_write(locks), statement).await;
+    let (writes, is_locked) = match withdraw_if_failed(held, locked)?.ok_or_else(lock_timed_out)? {
+        Ok(WritesInFlight::Committed(_)) if planted::has(Bug::GrantPositionIgnored) => {
+            return Ok(true);
+        }
+        Ok(WritesInFlight::Committed(_)) if sees_all_shards => (WritesInFlight::Proposed, true),
+        Ok(writes) => (writes, true),
+        Err(LockError::Full) => (WritesInFlight::Proposed, false),
+        Err(error) => return Err(refused(error)),
+    };
+
+    if writes == WritesInFlight::Reserved {
+        wait_for_writers(context, ids.clone(), statement).await?;
+    }
+    read_after_locking(context, ids, writes, statement).await?;
+    Ok(is_locked)
+}
+
+fn aggregates_of(locks: &[RowLock<Schedule>]) -> Vec<AggregateId> {
+    let ids: BTreeSet<_> = locks.iter().map(|lock| lock.row.0).collect();
+    Vec::from_iter(ids)
 }
 
 /// Locks rows, and waits until the session sees their latest state. With [`IfBusy::Fail`], it may instead return the
@@ -53,9 +92,7 @@ pub(crate) async fn lock_to_read(
     if_busy: IfBusy,
     statement: &running::StatementGuard,
 ) -> Result<Vec<usize>> {
-    let ids: BTreeSet<_> = rows.iter().map(|lock| lock.row.0).collect();
-    let ids = Vec::from_iter(ids);
-
+    let ids = aggregates_of(&rows);
     let timeout = lock_timeout(context);
     let held = held_rows(context);
     let locked = wait_within(timeout, held.lock_to_read(rows, if_busy), statement).await;
@@ -66,10 +103,13 @@ pub(crate) async fn lock_to_read(
     };
 
     // A locking transaction must not fail at COMMIT because of a write that was already in flight.
-    if writes == WritesInFlight::Reserved && (if_busy != IfBusy::Fail || is_locking(context)) {
+    if writes == WritesInFlight::Reserved
+        && (if_busy != IfBusy::Fail || context.transaction.is_locking())
+    {
         wait_for_writers(context, ids.clone(), statement).await?;
     }
     read_after_locking(context, ids, writes, statement).await?;
+    statement.note_barrier();
     Ok(Vec::new())
 }
 
@@ -141,7 +181,7 @@ async fn wait_for_writers(
     let waiting = context.database.node().wait_for_writers(ids);
     tokio::select! { biased;
         waited = waiting => match waited {
-            Err(error) if is_locking(context) => Err(sqlstate::write_error(error)),
+            Err(error) if context.transaction.is_locking() => Err(sqlstate::write_error(error)),
             // COMMIT still detects a change to a locked row, and an optimistic transaction may fail there with 40001.
             _ => Ok(()),
         },
@@ -178,8 +218,9 @@ pub(crate) async fn read_newest(
     context.visibility.wait_for(&newest, statement).await
 }
 
-/// Waits until the session sees every acknowledged write, and every proposed change of the aggregates `ids`, in which it
-/// has just locked rows. A former holder keeps its locks until its commit has ended, so all its writes are among those.
+/// Waits until the session sees every proposed change of the aggregates `ids`, in which it has just locked rows. Unless the
+/// grant has supplied positions, it takes a barrier. A former holder keeps its locks until its commit has ended, so that
+/// covers all its writes.
 async fn read_after_locking(
     context: &mut StatementContext,
     ids: Vec<AggregateId>,
@@ -190,9 +231,13 @@ async fn read_after_locking(
         positions
     } else {
         let barrier = context.database.node().barrier_after_locking(ids, COMMAND_DEADLINE);
-        statement.wait(Box::pin(barrier)).await?.map_err(|it| context.database.barrier_error(it))?
+        let passed = statement.wait(Box::pin(barrier)).await?;
+        let positions = passed.map_err(|it| context.database.barrier_error(it))?;
+        statement.note_barrier();
+        positions
     };
 
+    context.database.projections().note_reader();
     context.visibility.note_seen(&newest);
     context.visibility.wait_for(&newest, statement).await
 }

@@ -28,6 +28,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::state::node::leg_ids::{LegIdSource, wait_for_projections};
 use crate::state::node::{COMMAND_DEADLINE, Database, leg_ids};
 use crate::transaction::idempotency::lookup::check_unused;
+use crate::transaction::remote_lookup;
 
 /// Writes that add more legs than this sort and look up their ids on a blocking thread.
 pub(super) const INLINE_IDS_MAX: usize = 256;
@@ -84,12 +85,14 @@ pub(super) async fn check_with_absent(
         return Ok(());
     }
 
-    wait_for_projections(database.shared(), &positions).await?;
-    let snapshot = database.projections().snapshot();
-    match run(is_large, move || ids.first_taken(&snapshot)).await?.map_err(WriteError::Store)? {
-        Some(id) => Err(taken(id)),
-        None => Ok(()),
-    }
+    let found = if database.is_write_node() {
+        Box::pin(remote_lookup::first_taken(database, &ids, &positions)).await?
+    } else {
+        wait_for_projections(database.shared(), &positions).await?;
+        let snapshot = database.projections().snapshot();
+        run(is_large, move || ids.first_taken(&snapshot)).await?.map_err(WriteError::Store)?
+    };
+    found.map_or(Ok(()), |id| Err(taken(id)))
 }
 
 /// Returns whether the leader checks the keys of this node's small writes. A write node cannot look them up first.

@@ -126,6 +126,19 @@ async fn futures_can_be_spawned() {
 }
 
 #[tokio::test]
+async fn idempotency_key_without_a_change_has_its_own_error() {
+    let conn = connect().await;
+    let set_key = "SET rotabase.idempotency_key = 'once'";
+    conn.batch_execute(set_key).await.unwrap();
+    conn.batch_execute("DELETE FROM airports WHERE code = 'FRA'").await.unwrap();
+
+    conn.batch_execute(set_key).await.unwrap();
+    let error = conn.execute(ADD_AIRPORT, &[&"FRA"]).await.unwrap_err();
+    assert_eq!(error.state.0, "55000");
+    assert_eq!(error.constraint.as_deref(), Some("idempotency_key_without_change"));
+}
+
+#[tokio::test]
 async fn idempotency_key_rejects_a_repeated_transaction() {
     let mut conn = connect().await;
     for (code, constraint) in [("FRA", None), ("MUC", Some("changes_idempotency_key"))] {

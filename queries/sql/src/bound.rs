@@ -15,6 +15,7 @@ use super::copy_options::CopyOptions;
 use super::statement::{ParsedStatement, SubscribeNode};
 use super::temporary::TemporaryStatement;
 use super::utility::Utility;
+use crate::bind::write::conditions::Overwrite;
 use crate::catalog::View;
 
 /// A bound statement.
@@ -160,6 +161,8 @@ pub enum ConflictAction {
         defaulted: Vec<usize>,
         /// The `WHERE` condition, over the same input row. Rows that do not satisfy it are skipped.
         condition: Option<Expr>,
+        /// Whether it can cause a lost update.
+        overwrite: Overwrite,
     },
 }
 
@@ -178,6 +181,10 @@ pub struct Update {
     /// The version that the row's aggregate must have, taken from `WHERE version = ..`. The expression refers to no
     /// columns. A null matches no row.
     pub expected_version: Option<Expr>,
+    /// Whether it can cause a lost update.
+    pub overwrite: Overwrite,
+    /// Whether an expression reads a column that other rows determine, such as `rotations.last_arrival`.
+    pub reads_derived: bool,
     /// `RETURNING`.
     pub returning: Option<Returning>,
     /// The types of the parameters.
@@ -193,6 +200,10 @@ pub struct Delete {
     pub source: Plan,
     /// As for [`Update::expected_version`].
     pub expected_version: Option<Expr>,
+    /// Whether it can cause a lost update.
+    pub overwrite: Overwrite,
+    /// Whether an expression reads a column that other rows determine, such as `rotations.last_arrival`.
+    pub reads_derived: bool,
     /// `RETURNING`.
     pub returning: Option<Returning>,
     /// The types of the parameters.

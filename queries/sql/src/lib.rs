@@ -34,6 +34,7 @@ mod template;
 mod temporary;
 mod topics;
 mod utility;
+mod version_conditions;
 mod view_references;
 mod view_text;
 
@@ -48,6 +49,7 @@ pub use bind::stored_view::{ResolvedQuery, check_replacement, resolve_view_query
 pub use bind::temporary_view::{
     dependents_error, temporary_dependencies, with_temporary_dependents,
 };
+pub use bind::write::conditions::Overwrite;
 pub use bind::{
     bind, bind_arguments, bind_arguments_within, bind_with_privileges, bind_with_remarks,
 };

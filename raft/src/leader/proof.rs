@@ -161,6 +161,18 @@ impl<D: Domain> Shard<D> {
         Ok(prove_leaderships(&[self], known).await?[0])
     }
 
+    /// Returns the leadership that this replica believes to hold, and its commit index. It sends no message.
+    pub(crate) async fn presumed_leadership(&self) -> Option<(LeaderId, LogIndex)> {
+        match &self.group {
+            Group::Raft(replica) => {
+                let Proof { leader, index } =
+                    Proof::at(self.leader_state(replica).await?.committed);
+                Some((leader, index))
+            }
+            Group::SoleVoter(status) => Some((status.leader, status.committed())),
+        }
+    }
+
     /// Counts this replica's vote and the `known` votes. Returns `None` if votes cannot prove its leadership.
     async fn begin_tally(&self, known: &Votes) -> Option<Tally> {
         let state = self.leader_state(self.group.raft()?).await?;

@@ -23,6 +23,7 @@ use crate::node::Node;
 use crate::node::execute::{QueueOptions, StatementInput};
 use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader, outcome_of};
 use crate::request::{Outcome, Request, Timeouts};
+use crate::shard::Shard;
 use crate::transactions::key_locks::FENCE_TIMEOUT;
 
 /// The most aggregates that a barrier lists as locked. For more, it waits for all proposals.
@@ -269,8 +270,6 @@ impl<D: Domain> Node<D> {
         only: Option<&BTreeSet<ShardId>>,
         votes: &Votes,
     ) -> Result<Vec<LogIndex>, WriteError<D>> {
-        self.note_key_locks(&barrier.fences);
-
         // Advance the clock, so that later decisions get later timestamps. This fails if the requester's clock is known
         // to be wrong.
         if barrier.instant.is_some_and(|instant| !self.inner.clock.observe(instant)) {
@@ -315,6 +314,26 @@ impl<D: Domain> Node<D> {
         }
         try_join_all(waits).await?;
         Ok(indexes)
+    }
+
+    /// Returns a position of a locally led shard that covers its commits, and its proposed changes of the aggregates `ids`.
+    /// It takes no proof, so a deposed leader returns an outdated position.
+    pub(crate) async fn position_after_locking(
+        &self,
+        shard: &Shard<D>,
+        ids: Vec<D::Id>,
+    ) -> Result<LogIndex, WriteError<D>> {
+        let unavailable = WriteError::Unavailable { shard: shard.id };
+        let (leader, mut index) = shard.presumed_leadership().await.ok_or(unavailable)?;
+
+        let barrier = Barrier::<D>::after_locking(ids);
+        let is_after_locking = !barrier.locked.is_empty();
+        let queued =
+            QueuedBarrier { proven: leader, instant: Timestamp::default(), is_after_locking };
+        let timeouts = barrier.timeouts();
+        let statement = statement_without_commands(barrier.locked);
+        self.pass_queue(shard.id, statement, queued, timeouts, &mut index).await?;
+        Ok(index)
     }
 
     /// Waits for a barrier's conditions in a leader's queue, and advances `index` to that of the response.

@@ -53,7 +53,6 @@ use crate::row_locks::deadlocks::DeadlockDetector;
 use crate::shard::Shard;
 use crate::storage::aggregate_source::Store;
 use crate::storage::shard_log::ShardLog;
-use crate::transactions::recent_keys::RecentKeyLocks;
 use crate::transactions::reservation::{RECOVERED_IDS, WriteId};
 use crate::transport::Transport;
 
@@ -153,7 +152,6 @@ pub(crate) struct NodeInner<D: Domain> {
     pub(crate) transfers: TransferBackoff,
     /// For each shard, the highest log index in the outcomes of the writes that this node coordinated.
     pub(crate) acknowledged: Vec<AtomicU64>,
-    pub(crate) recent_key_locks: RecentKeyLocks,
     pub(crate) orphaned: Arc<Notify>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,

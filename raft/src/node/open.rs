@@ -58,7 +58,6 @@ use crate::shard::{Group, Shard, StallWatch};
 use crate::storage::aggregate_source::Store;
 use crate::storage::shard_log::ShardLog;
 use crate::transactions::orders::PartOrders;
-use crate::transactions::recent_keys::RecentKeyLocks;
 use crate::transactions::resolve::resolve_orphans;
 use crate::transport::{Replica, ReplicaNetwork, Transport};
 
@@ -210,7 +209,6 @@ impl<D: Domain> Common<D> {
                 affinity: LeaderAffinity::default(),
                 leader_watch: Arc::default(),
                 transfers: TransferBackoff::default(),
-                recent_key_locks: RecentKeyLocks::new(),
                 acknowledged: (0..self.log.shards()).map(|_| AtomicU64::new(0)).collect(),
                 has_settled: AtomicBool::new(false),
                 run,

@@ -37,7 +37,6 @@ use crate::replica::identity;
 use crate::row_locks::deadlocks::DeadlockDetector;
 use crate::shard::ShardStatus;
 use crate::storage::shard_log::{ShardLog, read_row, resolve_all, submit, submit_and_wait};
-use crate::transactions::recent_keys::RecentKeyLocks;
 
 /// The name of the first shard's metadata record that marks a read replica's log.
 pub(super) const FOLLOWER: &str = "follower";
@@ -263,7 +262,6 @@ impl<D: Domain> Node<D> {
                 affinity: LeaderAffinity::default(),
                 leader_watch: Arc::default(),
                 transfers: TransferBackoff::default(),
-                recent_key_locks: RecentKeyLocks::new(),
                 acknowledged: Vec::new(),
                 has_settled: AtomicBool::new(false),
                 orphaned: Arc::default(),

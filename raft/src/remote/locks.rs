@@ -31,17 +31,29 @@ pub(crate) enum LockResponse {
     Postponed(#[serde(with = "milliseconds")] Duration),
 }
 
+/// The position that a leader returns with a grant.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum AfterGrant {
+    Nothing,
+    /// One that covers the writes in flight to the rows, without a proof of leadership.
+    Position,
+    /// The same with a proof, if the rows are free. The sender must have read its votes after the statement began.
+    Barrier(Votes),
+}
+
 impl<D: Domain> LeaderHandle<D> {
-    /// Requests locks. With `votes`, which must have been read after the statement began, a remote leader may also pass
-    /// its barrier.
+    /// Requests locks on behalf of `node`.
     pub(crate) async fn lock(
         &self,
+        node: &Node<D>,
         request: LockRequest<D>,
-        votes: Option<Votes>,
+        then: AfterGrant,
     ) -> LockResult<D> {
         match self {
-            Self::Local(shard) => lock_locally(Arc::clone(shard), request, None).await,
-            Self::Remote(leader) => leader.lock(request, votes).await,
+            Self::Local(shard) => {
+                lock_locally(node.clone(), Arc::clone(shard), request, then).await
+            }
+            Self::Remote(leader) => leader.lock(request, then).await,
         }
     }
 
@@ -60,13 +72,9 @@ impl<D: Domain> LeaderHandle<D> {
 }
 
 impl RemoteLeader {
-    async fn lock<D: Domain>(
-        &self,
-        request: LockRequest<D>,
-        votes: Option<Votes>,
-    ) -> LockResult<D> {
+    async fn lock<D: Domain>(&self, request: LockRequest<D>, then: AfterGrant) -> LockResult<D> {
         let shard = self.shard;
-        let asked = self.ask::<D, _>(&LeaderRequest::Lock { shard, request, votes });
+        let asked = self.ask::<D, _>(&LeaderRequest::Lock { shard, request, then });
         asked.await.unwrap_or_else(|_| Err(unavailable(shard)))
     }
 }
@@ -74,12 +82,13 @@ impl RemoteLeader {
 /// Enters a request into a local lock table at once, so that a later unlock cannot overtake it. The returned future waits
 /// for the response.
 pub(super) fn lock_locally<D: Domain>(
+    node: Node<D>,
     shard: Arc<Shard<D>>,
     request: LockRequest<D>,
-    mut barrier: Option<(Node<D>, Votes)>,
+    mut then: AfterGrant,
 ) -> impl Future<Output = LockResult<D>> + Send + use<D> {
     let ids: BTreeSet<D::Id> = request.rows.iter().map(|lock| lock.row.0.clone()).collect();
-    let ids = Vec::from_iter(ids);
+    let mut ids = Vec::from_iter(ids);
     let locked = shard.lock_rows(request);
 
     async move {
@@ -87,7 +96,10 @@ pub(super) fn lock_locally<D: Domain>(
             Locked::Granted => {}
             Locked::Waiting(end) => match end.await.map_err(|_| unavailable(shard.id))? {
                 // The votes are older than the former holder's commit, which a later leader may have stored.
-                WaitEnd::Granted => barrier = None,
+                WaitEnd::Granted if matches!(then, AfterGrant::Barrier(_)) => {
+                    then = AfterGrant::Nothing;
+                }
+                WaitEnd::Granted => {}
                 WaitEnd::Deadlocked => return Err(LockError::Deadlock),
             },
             Locked::Postponed(delay) => return Ok(LockResponse::Postponed(delay)),
@@ -103,12 +115,25 @@ pub(super) fn lock_locally<D: Domain>(
         if shard.reservations.has_writer(&ids) {
             return Ok(LockResponse::Reserved);
         }
-        let Some((node, votes)) = barrier else { return Ok(LockResponse::Proposed) };
 
+        let passed = match then {
+            AfterGrant::Nothing => return Ok(LockResponse::Proposed),
+            AfterGrant::Position => {
+                // The home shard also locks the rows of other shards.
+                ids.retain(|id| node.shard_of(id) == shard.id);
+                if ids.is_empty() {
+                    return Ok(LockResponse::Committed(LogIndex::default()));
+                }
+                Box::pin(node.position_after_locking(&shard, ids)).await
+            }
+            AfterGrant::Barrier(votes) => {
+                let barrier = Barrier::after_locking(ids);
+                let passed = Box::pin(node.pass_locally(&[shard.id], &barrier, None, &votes)).await;
+                passed.map(|indexes| indexes[0])
+            }
+        };
         // After a failure, the requester's own barrier finds the next leader or reports the error.
-        let barrier = Barrier::after_locking(ids);
-        let passed = Box::pin(node.pass_locally(&[shard.id], &barrier, None, &votes)).await;
-        Ok(passed.map_or(LockResponse::Proposed, |indexes| LockResponse::Committed(indexes[0])))
+        Ok(passed.map_or(LockResponse::Proposed, LockResponse::Committed))
     }
 }
 

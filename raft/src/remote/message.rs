@@ -11,6 +11,7 @@ use rotabase_engine::position::ShardId;
 use serde::{Deserialize, Deserializer, Serialize};
 use uuid::Uuid;
 
+use super::locks::AfterGrant;
 use super::peer::PeerRequest;
 use crate::encoding::domain::AsIds;
 use crate::encoding::{encode, milliseconds, mirror};
@@ -78,8 +79,8 @@ pub(crate) enum LeaderRequest<D: Domain> {
     Abort { shard: ShardId, write: WriteId },
     /// Transfer the shard's leadership.
     Transfer { shard: ShardId, to: NodeId },
-    /// Lock rows for a transaction. With the sender's `votes`, also pass the shard's barrier if the rows are free.
-    Lock { shard: ShardId, request: LockRequest<D>, votes: Option<Votes> },
+    /// Lock rows for a transaction.
+    Lock { shard: ShardId, request: LockRequest<D>, then: AfterGrant },
     /// Cancel a transaction's lock requests and, unless `only_waits` is set, release its locks. The response is empty.
     Unlock { shard: ShardId, transaction: Uuid, only_waits: bool },
     /// Return the edges of the row lock wait-for graph.

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use super::barrier::BarrierResponse;
-use super::locks::{LockResponse, lock_locally, unavailable};
+use super::locks::{AfterGrant, LockResponse, lock_locally, unavailable};
 use super::message::{Call, LeaderRequest, OrderMessage, PartRequest};
 use super::{OUTCOME_TIMEOUT, decide, outcome_of, refused, wait_for};
 use crate::cancellation::{Cancellation, WaitLimits};
@@ -25,7 +25,6 @@ use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
 use crate::encoding::{decode, encode};
 use crate::error::WriteError;
-use crate::leader::votes::Votes;
 use crate::node::execute::{QueueOptions, StatementInput};
 use crate::node::{Node, NodeInner};
 use crate::replica::type_config::NodeId;
@@ -174,11 +173,11 @@ impl<D: Domain> NodeSession<D> {
         node: &Node<D>,
         shard: ShardId,
         request: LockRequest<D>,
-        votes: Option<Votes>,
+        then: AfterGrant,
     ) -> BoxFuture<'static, Result<LockResponse, LockError<D>>> {
         self.locked.lock().insert((request.transaction, shard));
         match node.inner.shard(shard) {
-            Some(here) => lock_locally(here, request, votes.map(|it| (node.clone(), it))).boxed(),
+            Some(here) => lock_locally(node.clone(), here, request, then).boxed(),
             None => futures::future::ready(Err(unavailable(shard))).boxed(),
         }
     }
@@ -186,8 +185,8 @@ impl<D: Domain> NodeSession<D> {
     /// Handles the requests that concern row locks.
     fn handle_row_locks(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
         match ask {
-            LeaderRequest::Lock { shard, request, votes } => {
-                self.lock(node, shard, request, votes).map(|locked| encode(&locked)).boxed()
+            LeaderRequest::Lock { shard, request, then } => {
+                self.lock(node, shard, request, then).map(|locked| encode(&locked)).boxed()
             }
 
             LeaderRequest::Unlock { shard, transaction, only_waits } => {
@@ -287,10 +286,6 @@ impl<D: Domain> NodeSession<D> {
         deadline: Duration,
         options: QueueOptions,
     ) -> BoxFuture<'static, Bytes> {
-        if let Some(keys) = &statement.keys {
-            node.note_key_locks(&keys.fences);
-        }
-
         // The connection's next request may be the withdrawal, and can precede the first poll of the future.
         let transaction = statement.transaction;
         let cancellation = Cancellation::default();

@@ -29,9 +29,8 @@ use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use crate::leader::votes::Votes;
 use crate::node::Node;
-use crate::remote::locks::LockResponse;
+use crate::remote::locks::{AfterGrant, LockResponse};
 use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle, RetryBudget};
 use crate::replica::type_config::NodeId;
 use crate::row_locks::{IfBusy, LockError, LockRequest, Queueing, Row, RowLock};
@@ -59,16 +58,40 @@ pub enum WritesInFlight {
     Reserved,
     /// All have their log entries, for which [`Node::barrier_after_locking`] waits.
     Proposed,
-    /// The leader has already passed that barrier, with this result.
+    /// These positions cover them. After [`HeldRows::lock_to_read`], they are the result of that barrier.
     Committed(Positions),
+}
+
+impl WritesInFlight {
+    /// Combines the responses of two shards.
+    fn and(self, other: Self) -> Self {
+        match (self, other) {
+            (Self::Reserved, _) | (_, Self::Reserved) => Self::Reserved,
+            (Self::Proposed, _) | (_, Self::Proposed) => Self::Proposed,
+            (Self::Committed(mut positions), Self::Committed(others)) => {
+                positions.merge(&others);
+                Self::Committed(positions)
+            }
+        }
+    }
+}
+
+/// The caller's next step with the rows that it locks.
+#[derive(Clone, Copy, Debug)]
+enum Purpose {
+    /// It does not read them again.
+    Hold,
+    /// It returns them to its client.
+    Read,
+    /// It writes them, and its commit validates them.
+    Write,
 }
 
 /// The options of the requests for one set of rows.
 #[derive(Clone, Copy, Debug)]
 struct LockOptions {
     if_busy: IfBusy,
-    /// Whether a remote leader that grants the request at once also passes the barrier.
-    with_barrier: bool,
+    purpose: Purpose,
 }
 
 /// A guard for a transaction's row locks. Dropping it releases them.
@@ -123,7 +146,7 @@ impl<D: Domain> HeldRows<D> {
     /// Locks granted before an error are kept, and [`LockError::Busy`] need not list every busy row.
     pub async fn lock(&mut self, rows: Vec<RowLock<D>>, waits: bool) -> Result<(), LockError<D>> {
         let if_busy = if waits { IfBusy::Wait } else { IfBusy::Fail };
-        self.lock_all(rows, if_busy, false).await.map(drop)
+        self.lock_all(rows, if_busy, Purpose::Hold).await.map(drop)
     }
 
     /// Like [`Self::lock`], for a caller that reads the rows next. Returns the writes for which it must wait first.
@@ -132,11 +155,26 @@ impl<D: Domain> HeldRows<D> {
         rows: Vec<RowLock<D>>,
         if_busy: IfBusy,
     ) -> Result<WritesInFlight, LockError<D>> {
-        // The barrier of any other shard would have to begin after the grant.
-        let with_barrier = self.holder.node.shards() == 1;
+        self.lock_timed(rows, if_busy, Purpose::Read).await
+    }
 
+    /// Like [`Self::lock_to_read`], for a caller whose commit validates the rows. Its leaders need no proof of leadership,
+    /// so the positions can lack acknowledged writes.
+    pub async fn lock_to_write(
+        &mut self,
+        rows: Vec<RowLock<D>>,
+    ) -> Result<WritesInFlight, LockError<D>> {
+        self.lock_timed(rows, IfBusy::Wait, Purpose::Write).await
+    }
+
+    async fn lock_timed(
+        &mut self,
+        rows: Vec<RowLock<D>>,
+        if_busy: IfBusy,
+        purpose: Purpose,
+    ) -> Result<WritesInFlight, LockError<D>> {
         let started = tokio::time::Instant::now();
-        let locked = self.lock_all(rows, if_busy, with_barrier).await;
+        let locked = self.lock_all(rows, if_busy, purpose).await;
         self.holder.node.inner.affinity.note_locking(started);
         locked
     }
@@ -145,20 +183,19 @@ impl<D: Domain> HeldRows<D> {
         &mut self,
         rows: Vec<RowLock<D>>,
         if_busy: IfBusy,
-        with_barrier: bool,
+        purpose: Purpose,
     ) -> Result<WritesInFlight, LockError<D>> {
         self.requested += rows.len();
-        let options = LockOptions { if_busy, with_barrier };
+        let options = LockOptions { if_busy, purpose };
 
-        let mut writes = WritesInFlight::Proposed;
+        let mut writes: Option<WritesInFlight> = None;
         let mut busy = BTreeSet::new();
         for (shard, (numbers, rows)) in self.split_by_shard(rows) {
             match self.lock_in(shard, rows, options).await {
                 Err(LockError::Busy(of_shard)) => {
                     busy.extend(of_shard.into_iter().map(|number| numbers[number]));
                 }
-                Ok(WritesInFlight::Proposed) => {}
-                locked => writes = locked?,
+                locked => writes = writes.into_iter().chain([locked?]).reduce(WritesInFlight::and),
             }
             // Locking a row without its home lock would block the transaction whose turn it is.
             if shard == HOME_SHARD && !busy.is_empty() {
@@ -166,7 +203,10 @@ impl<D: Domain> HeldRows<D> {
             }
         }
 
-        if busy.is_empty() { Ok(writes) } else { Err(LockError::Busy(busy.into_iter().collect())) }
+        if !busy.is_empty() {
+            return Err(LockError::Busy(busy.into_iter().collect()));
+        }
+        Ok(writes.unwrap_or(WritesInFlight::Proposed))
     }
 
     /// Groups locks by shard, and adds their home locks.
@@ -285,10 +325,16 @@ impl<D: Domain> LockHolder<D> {
                 if_busy: options.if_busy,
                 queueing: if shard == HOME_SHARD { Queueing::Home } else { Queueing::Stored },
             };
-            let is_remote = leader.node_id().is_some();
-            let votes = (options.with_barrier && is_remote).then(|| self.node.inner.votes());
+            let then = match options.purpose {
+                Purpose::Write => AfterGrant::Position,
+                // The barrier of any other shard would have to begin after the grant.
+                Purpose::Read if leader.node_id().is_some() && self.node.shards() == 1 => {
+                    AfterGrant::Barrier(self.node.inner.votes())
+                }
+                Purpose::Read | Purpose::Hold => AfterGrant::Nothing,
+            };
 
-            match self.ask(leader, request, votes).await? {
+            match self.ask(leader, request, then).await? {
                 LockResponse::Postponed(delay) => tokio::time::sleep(delay).await,
                 LockResponse::Reserved => return Ok(WritesInFlight::Reserved),
                 LockResponse::Proposed => return Ok(WritesInFlight::Proposed),
@@ -306,10 +352,10 @@ impl<D: Domain> LockHolder<D> {
         &self,
         leader: &LeaderHandle<D>,
         request: LockRequest<D>,
-        votes: Option<Votes>,
+        then: AfterGrant,
     ) -> Result<LockResponse, LockError<D>> {
         tokio::select! { biased;
-            locked = leader.lock(request, votes) => locked,
+            locked = leader.lock(&self.node, request, then) => locked,
             () = self.node.until_victim(self.transaction, leader) => Err(LockError::Deadlock),
         }
     }
@@ -405,7 +451,8 @@ async fn relock<D: Domain>(
         if_busy: IfBusy::Fail,
         queueing: Queueing::Relock,
     };
-    let locked = current.lock(request, None).await;
+    let Some(node) = holder.upgrade().map(|it| it.node.clone()) else { return };
+    let locked = current.lock(&node, request, AfterGrant::Nothing).await;
     let Some(holder) = holder.upgrade() else { return current.unlock(transaction, false) };
     match locked {
         Ok(_) => holder.record(shard, &current, rows),

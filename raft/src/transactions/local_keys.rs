@@ -41,7 +41,6 @@ impl<D: Domain> Node<D> {
         assert!(self.locks_keys_locally(), "every rival waits in the queue");
         let mut queue = self.begin(Metadata::default());
         queue.reserve_only(QUEUE_SHARD, &locks.queue).await?;
-        self.note_key_locks(&locks.fences);
         Ok(KeyTurn(queue))
     }
 

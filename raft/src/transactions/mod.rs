@@ -4,7 +4,6 @@ pub(crate) mod commit;
 pub(crate) mod key_locks;
 pub(crate) mod local_keys;
 pub(crate) mod orders;
-pub(crate) mod recent_keys;
 mod references;
 pub(crate) mod reservation;
 pub(crate) mod resolve;

@@ -68,7 +68,6 @@ impl<D: Domain> Node<D> {
         if !self.leader_checks_keys() {
             return Ok(None);
         }
-        self.note_key_locks(&keys.fences);
 
         let key = metadata.idempotency_key.as_ref();
         let hash = key.map(|key| idempotency_key_hash(&metadata.user, key));

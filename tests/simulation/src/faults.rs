@@ -92,6 +92,7 @@ pub enum Fault {
     /// All full nodes are lost for good, and a new one is rebuilt from the write nodes.
     FullNodeLoss,
     /// A partitioned leader gets statements after its successor has changed their data. Every cluster has this kind.
+    /// In the SQL mode, it is cut off for one round, and then gets the sessions of the next.
     DeposedLeader,
     /// A shard changes its leader while a session's COMMIT is stalled. Only the SQL mode has this kind.
     TransferAtCommit,

@@ -97,11 +97,10 @@ use workload::{Statement, Workload};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The planted bugs that need sessions, each with the workload that finds it.
-const SQL_BUGS: [(Bug, SqlWorkload); 26] = [
+const SQL_BUGS: [(Bug, SqlWorkload); 31] = [
     (Bug::StaleTaken, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::RowLocksIgnored, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::CascadeSkipped, SqlWorkload::Concurrent(Concurrent::References)),
-    (Bug::RowsOlderThanCatalog, SqlWorkload::Retries),
     (Bug::KeyLocksSkipped, SqlWorkload::Retries),
     (Bug::KeyFencesSkipped, SqlWorkload::Retries),
     (Bug::ReferenceFencesSkipped, SqlWorkload::DeletedRotations),
@@ -118,13 +117,22 @@ const SQL_BUGS: [(Bug, SqlWorkload); 26] = [
     (Bug::WrittenRowsUnlocked, SqlWorkload::Increments),
     (Bug::LockedWriteNotRepeated, SqlWorkload::Increments),
     (Bug::NewKeysUnlocked, SqlWorkload::NewKeys),
-    (Bug::LockingSnapshotStalls, SqlWorkload::Overlaps),
-    (Bug::LockingQueriesLag, SqlWorkload::Increments),
+    (Bug::StrongQueriesLag, SqlWorkload::StaleWrites),
     (Bug::ConstraintReportedAsConflict, SqlWorkload::Overlaps),
     (Bug::ReadValuesIgnored, SqlWorkload::ReadLegs),
-    (Bug::LostLockTrusted, SqlWorkload::LostLocks),
+    (Bug::LostLockTrusted, SqlWorkload::StaleWrites),
     (Bug::WritesInFlightSkipped, SqlWorkload::WritesInFlight),
+    (Bug::GrantPositionIgnored, SqlWorkload::Increments),
+    (Bug::MissedKeyTrusted, SqlWorkload::StaleWrites),
+    (Bug::ConditionWithoutBarrier, SqlWorkload::StaleWrites),
+    (Bug::EmptyCommitUnproven, SqlWorkload::StaleWrites),
+    (Bug::LostUpdateUnchecked, SqlWorkload::DerivedReads),
+    (Bug::ExemptionTooWide, SqlWorkload::LostUpdates),
+    (Bug::VersionUnbound, SqlWorkload::Versions),
 ];
+
+/// The planted bugs that the races after the rounds of the SQL mode find, so that their runs need no round.
+const SQL_RACE_BUGS: [Bug; 2] = [Bug::GeneratedIdUnchecked, Bug::CatalogChangeUnannounced];
 
 /// The planted bugs that only a cluster with write nodes can have.
 const WRITE_NODE_BUGS: [Bug; 2] = [Bug::ReplicaIdReused, Bug::OutcomeAssumed];
@@ -178,6 +186,8 @@ pub struct Options {
     pub write_nodes: bool,
     /// Whether the database has one shard, and the clients of the command mode compete for keys.
     pub key_races: bool,
+    /// Whether the SQL mode counts the round trips of requests in a cluster, instead of running rounds.
+    pub round_trips: bool,
     /// The sizes of batches, queues and caches.
     pub thresholds: Thresholds,
     /// Whether to record a timeline in [`Report::notes`].
@@ -196,7 +206,7 @@ pub enum Thresholds {
 impl Options {
     /// Whether this seed simulates a single node instead of a cluster. One seed in four does, in runs of seven.
     pub fn is_single_node(&self) -> bool {
-        !self.write_nodes && self.seed / 7 % 4 == 1
+        !self.write_nodes && !self.round_trips && self.seed / 7 % 4 == 1
     }
 
     /// Enables a planted bug, together with the nodes and the workload that it needs.
@@ -204,11 +214,13 @@ impl Options {
     pub fn with_bug(self, bug: Bug) -> Self {
         let workload = SQL_BUGS.iter().find(|it| it.0 == bug).map(|it| it.1);
         let with_keys = KEY_BUGS.iter().find(|it| it.0 == bug).map(|it| it.1);
+        let needs_races = SQL_RACE_BUGS.contains(&bug);
         Self {
             planted: Some(bug),
+            steps: if needs_races { 0 } else { self.steps },
             key_races: self.key_races || with_keys.is_some(),
             thresholds: with_keys.unwrap_or(self.thresholds),
-            sql: self.sql || workload.is_some(),
+            sql: self.sql || workload.is_some() || needs_races,
             sql_workload: self.sql_workload.or(workload),
             write_nodes: self.write_nodes || WRITE_NODE_BUGS.contains(&bug),
             ..self
@@ -221,6 +233,9 @@ impl Options {
         let mut shape = Shape::draw(&random);
         if self.sql {
             shape.fit_to_sql(&random);
+        }
+        if self.round_trips {
+            shape.fit_to_round_trips();
         }
         if self.key_races {
             shape.add_key_races();
@@ -242,6 +257,7 @@ impl Default for Options {
             sql_workload: None,
             write_nodes: false,
             key_races: false,
+            round_trips: false,
             thresholds: Thresholds::Full,
             notes: false,
         }

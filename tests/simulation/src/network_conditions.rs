@@ -36,6 +36,8 @@ struct MessageFates {
     lost: u64,
     doubled: u64,
     late: u64,
+    /// The delay of every message, instead of a random one.
+    latency: Option<Duration>,
     /// The directed links that drop all messages, as (sender, receiver).
     cut: BTreeSet<(NodeId, NodeId)>,
     /// The directed links that deliver no message before the given time.
@@ -88,6 +90,10 @@ impl Conditions {
 
     pub(crate) fn delay(&self, of_thousand: u64) {
         self.state().late = of_thousand;
+    }
+
+    pub(crate) fn fix_latency(&self, latency: Duration) {
+        self.state().latency = Some(latency);
     }
 
     pub(crate) fn cut(&self, from: NodeId, to: NodeId) {
@@ -159,7 +165,9 @@ impl NetworkConditions for Conditions {
             return Vec::new();
         }
         let delay = || {
-            if self.random.chance(state.late) {
+            if let Some(latency) = state.latency {
+                latency
+            } else if self.random.chance(state.late) {
                 self.random.milliseconds(5, 250)
             } else {
                 self.random.milliseconds(1, 3)

@@ -122,6 +122,11 @@ impl Shape {
         self.has_faults = true;
     }
 
+    /// Uses one shard, and the shortest latencies, so that only messages take noticeable time.
+    pub(crate) fn fit_to_round_trips(&mut self) {
+        (self.shards, self.sync_milliseconds, self.delivery_milliseconds) = (1, 1, 1);
+    }
+
     /// Uses one shard, and lets half of the writes compete for keys.
     pub(crate) fn add_key_races(&mut self) {
         self.shards = 1;

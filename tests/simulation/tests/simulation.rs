@@ -94,7 +94,7 @@ fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
 
     // Any code change alters a seed's execution, so other seeds follow the first.
     let planted = |seed| Options { seed, ..Options::default() }.with_bug(Bug::ExpectedLegOmitted);
-    assert!((0..12).any(|seed| !run(planted(seed)).wrong.is_empty()));
+    assert!((7..19).any(|seed| !run(planted(seed)).wrong.is_empty()));
 }
 
 #[test]
@@ -125,6 +125,13 @@ fn commit_stores_what_its_transaction_saw() {
         let report = run(Options { seed, sql: true, sql_workload, ..Options::default() });
         assert!(report.wrong.is_empty(), "seed {seed}: {report}");
     }
+}
+
+/// Replay a failure with `cargo simulate --seed 0 --round-trips yes`.
+#[test]
+fn requests_take_their_documented_round_trips() {
+    let report = run(Options { sql: true, round_trips: true, ..Options::default() });
+    assert!(report.wrong.is_empty(), "{report}");
 }
 
 /// Returns whether the checker accepts an error after `seconds`, for the only transaction on an empty database.
@@ -183,6 +190,7 @@ fn sql_transactions_have_a_serial_order_under_faults() {
         Fault::StallAfterDecision,
         Fault::LaggingProjections,
         Fault::LaggingLog,
+        Fault::DeposedLeader,
         Fault::Crash,
     ] {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
@@ -351,15 +359,15 @@ const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::CatchUpSkips, 8),
     (Bug::FeedKept, 0),
     (Bug::NumberGivenTwice, 1),
-    (Bug::StaleTaken, 7),
+    (Bug::StaleTaken, 8),
     (Bug::CommittedWhenGiven, 7),
     (Bug::PipelinedStatementOvertakes, 7),
     (Bug::RowLocksIgnored, 7),
     (Bug::RowLocksNotRetaken, 0),
     (Bug::DeadlockUndetected, 0),
     (Bug::CascadeSkipped, 7),
-    (Bug::KeyLocksSkipped, 9),
-    (Bug::KeyFencesSkipped, 1),
+    (Bug::KeyLocksSkipped, 13),
+    (Bug::KeyFencesSkipped, 2),
     (Bug::ReplicaIdReused, 2),
     (Bug::OutcomeAssumed, 9),
     (Bug::TornKept, 47),
@@ -367,26 +375,56 @@ const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::PartRefusedWithoutProof, 1),
     (Bug::MinorityConfirms, 1),
     (Bug::LaterVoteCounted, 1),
-    (Bug::RowsOlderThanCatalog, 3),
     (Bug::BindingIgnored, 17),
     (Bug::StoredWriteOverlooked, 2),
     (Bug::DeadVoterPreferred, 50),
     (Bug::MembersNotExchanged, 3),
     (Bug::ElectionsNotDelayed, 45),
     (Bug::ReferenceFencesSkipped, 0),
-    (Bug::AbsenceAssumedLocked, 3),
-    (Bug::ExpectedLegOmitted, 0),
+    (Bug::AbsenceAssumedLocked, 12),
+    (Bug::ExpectedLegOmitted, 7),
     (Bug::ShardsAwaitedAtOnce, 3),
     (Bug::ReadersIgnored, 3),
     (Bug::PipelineIgnoresIsolation, 7),
     (Bug::ReadGuardSkipped, 5),
-    (Bug::NewKeysUnlocked, 1),
-    (Bug::LockingQueriesLag, 2),
+    (Bug::NewKeysUnlocked, 7),
+    (Bug::StrongQueriesLag, 1),
     (Bug::WritesInFlightSkipped, 4),
     (Bug::EarlierLeadersKeysIgnored, 1),
     (Bug::PreparedKeysIgnored, 5),
     (Bug::EvictedKeysIgnored, 16),
     (Bug::KeyFenceIgnored, 2),
+    (Bug::InstantIgnoresPreparedParts, 3),
+    (Bug::SerializableWritersUnordered, 3),
+    (Bug::WrittenRowsUnlocked, 7),
+    (Bug::LockedWriteNotRepeated, 7),
+    (Bug::ConstraintReportedAsConflict, 7),
+    (Bug::ReadValuesIgnored, 7),
+    (Bug::LostLockTrusted, 1),
+    (Bug::GrantPositionIgnored, 2),
+    (Bug::MissedKeyTrusted, 1),
+    (Bug::ConditionWithoutBarrier, 1),
+    (Bug::EmptyCommitUnproven, 1),
+    (Bug::LostUpdateUnchecked, 7),
+    (Bug::ExemptionTooWide, 7),
+    (Bug::VersionUnbound, 7),
+    (Bug::GeneratedIdUnchecked, 7),
+    (Bug::CatalogChangeUnannounced, 0),
+];
+
+/// The planted bugs of the quick size: one of the log, and those of the rules of READ COMMITTED.
+const QUICK_BUGS: [Bug; 11] = [
+    Bug::AckBeforeSync,
+    Bug::RowLocksIgnored,
+    Bug::GrantPositionIgnored,
+    Bug::MissedKeyTrusted,
+    Bug::ConditionWithoutBarrier,
+    Bug::EmptyCommitUnproven,
+    Bug::LostUpdateUnchecked,
+    Bug::ExemptionTooWide,
+    Bug::VersionUnbound,
+    Bug::GeneratedIdUnchecked,
+    Bug::CatalogChangeUnannounced,
 ];
 
 /// Returns whether some seed detects a planted bug. That seed must pass without the bug.
@@ -407,7 +445,7 @@ fn is_detected(bug: Bug) -> bool {
 #[test]
 #[ignore = "slow"]
 fn planted_bugs_are_detected() {
-    let bugs: &[Bug] = sized(&[Bug::AckBeforeSync, Bug::RowLocksIgnored][..], &Bug::ALL);
+    let bugs: &[Bug] = sized(&QUICK_BUGS[..], &Bug::ALL);
     let found = for_all(bugs, |bug| is_detected(*bug));
     let missed: Vec<_> = bugs.iter().zip(found).filter(|it| !it.1).map(|it| it.0).collect();
     assert!(missed.is_empty(), "no seed finds {missed:?}");

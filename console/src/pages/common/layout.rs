@@ -13,7 +13,7 @@ use super::{alarm, unsaved, wording};
 use crate::changes::{describe_save, record_failure};
 use crate::error::{HttpError, Result};
 use crate::format::{Address, grouped};
-use crate::sessions::{AuthenticatedRequest, fetch, settings};
+use crate::sessions::{AuthenticatedRequest, fetch, navigation_settings, settings};
 
 /// The paths and labels of the navigation entries that require SELECT on `legs`.
 const PLANNING_PAGES: [(&str, &str); 6] = [
@@ -80,7 +80,10 @@ pub(crate) async fn cluster_title(request: &AuthenticatedRequest) -> &'static st
 /// Counts the violations and the unassigned legs.
 async fn counts(request: &AuthenticatedRequest) -> Result<[u64; 2]> {
     let sql = format!("SELECT (SELECT count(*) FROM schedule_violations), ({COUNT_UNASSIGNED})");
-    request.row(&sql, &[]).await
+    let read = request.work(navigation_settings(), move |session| {
+        Box::pin(async move { fetch::<[u64; 2]>(session, &sql, &[]).await })
+    });
+    Ok(read.await?.value.pop().unwrap_or_default())
 }
 
 /// Renders a page with the navigation bar. `more` is added to the HTML head.

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::form::key_field;
 use crate::format::Address;
-use crate::sessions::{AuthenticatedRequest, ask, fetch, settings};
+use crate::sessions::{AuthenticatedRequest, ask, fetch, navigation_settings};
 
 /// The maximum number of scenarios in the menu.
 const LISTED_MAX: usize = 8;
@@ -25,7 +25,7 @@ impl Selector {
         const MAY_CREATE: &str =
             "SELECT 1 WHERE has_table_privilege('scenarios', 'INSERT') AND NOT pg_is_in_recovery()";
         let plan = request.within(None);
-        let read = plan.work(settings(), |session| {
+        let read = plan.work(navigation_settings(), |session| {
             Box::pin(async move {
                 let all: Vec<(String, Option<String>)> = fetch(session, ALL, &[]).await?;
                 Ok((all, !ask(session, MAY_CREATE, &[]).await?.rows.is_empty()))

@@ -9,7 +9,7 @@ use rotabase_queries::types::functions::quote_ident;
 use serde_json::Value;
 
 use super::level::{Level, OTHER_RELATIONS};
-use crate::changes::{Applied, Transaction, preview_or_save, stale};
+use crate::changes::{Applied, BEGIN_SNAPSHOT, Transaction, preview_or_save, stale};
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
 use crate::pages::common::listing;
@@ -158,8 +158,12 @@ pub(super) async fn apply(
 
     let is_removal = matches!(change, Change::Remove);
     let (plan, user) = (request.within(None), name.to_owned());
-    let transaction =
-        Transaction { begin: Some("BEGIN"), settings: settings(), is_preview: false, seen: None };
+    let transaction = Transaction {
+        begin: Some(BEGIN_SNAPSHOT),
+        settings: settings(),
+        is_preview: false,
+        seen: None,
+    };
     let saved = preview_or_save(&plan, transaction, move |session| {
         Box::pin(async move {
             if let Some(seen) = seen

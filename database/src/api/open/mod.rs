@@ -49,6 +49,7 @@ use crate::state::node::files::{
 };
 use crate::state::node::freshness::{self, Freshness};
 use crate::state::node::handle::{Database, DatabaseState};
+use crate::state::node::lease::Lease;
 use crate::state::node::leg_ids::unapplied::UnappliedLegIds;
 use crate::state::node::memory_guard::MemoryGuard;
 use crate::state::node::monitoring::Monitoring;
@@ -436,6 +437,7 @@ impl Database {
             supervisor: Supervisor::current(),
             freshness: Freshness::default(),
             time_zones: time_zones_before(&acknowledged, &node),
+            lease: Lease::default(),
             time_zone_copies: TimeZoneCopies::default(),
             acknowledged,
             node,

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::state::node::{Database, time_zones};
+use crate::state::node::{Database, lease};
 use crate::state::write_node;
-use crate::transaction::idempotency::lookup;
+use crate::transaction::remote_lookup;
 
 /// Makes this member respond to the others. An empty response means that it could not handle the message.
 pub(super) fn serve(database: &Database) {
@@ -15,10 +15,12 @@ pub(super) fn serve(database: &Database) {
         let state = state.upgrade();
         Box::pin(async move {
             let Some(state) = state else { return Bytes::new() };
-            let response = match time_zones::confirm(&state, &message) {
-                Some(confirmation) => Some(confirmation),
+            let response = match serde_json::from_slice(&message).ok() {
+                Some(notice) => {
+                    lease::confirm(&Database { shared: state, owner: None }, notice).await
+                }
                 None if is_write_node => write_node::time_zones::install(&state, &message),
-                None => lookup::respond(&state, &message).await,
+                None => remote_lookup::respond(&state, &message).await,
             };
             response.unwrap_or_default()
         })

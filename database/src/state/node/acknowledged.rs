@@ -2,8 +2,8 @@
 //!
 //! The log positions of an acknowledged write are usually known. There are two exceptions. An error such as a duplicate
 //! key or a serialization failure reveals another session's write at an unknown position. A restarted cluster node also
-//! has no record of its earlier acknowledgements. In both cases the next read requests the commit positions
-//! from the shard leaders.
+//! has no record of its earlier acknowledgements. In both cases the next read barrier finds the positions, and a read
+//! that comes first takes one.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -58,12 +58,25 @@ impl Acknowledged {
         &self,
         barrier: impl Future<Output = Result<Positions>>,
     ) -> Result<Positions> {
-        let revealed = self.revealed.load(Ordering::Acquire);
-        if self.found.load(Ordering::Acquire) < revealed {
-            self.positions.merge(&barrier.await?);
-            self.found.fetch_max(revealed, Ordering::AcqRel);
+        if self.found.load(Ordering::Acquire) < self.revealed.load(Ordering::Acquire) {
+            self.learn_from(barrier).await?;
         }
         Ok(self.positions.get())
+    }
+
+    /// Awaits `barrier`, and takes from it the positions of any writes at unknown ones. Thus a node that has since lost
+    /// its quorum can still answer reads at the level `session`.
+    pub(crate) async fn learn_from(
+        &self,
+        barrier: impl Future<Output = Result<Positions>>,
+    ) -> Result<Positions> {
+        let revealed = self.revealed.load(Ordering::Acquire);
+        let positions = barrier.await?;
+        if self.found.load(Ordering::Acquire) < revealed {
+            self.positions.merge(&positions);
+            self.found.fetch_max(revealed, Ordering::AcqRel);
+        }
+        Ok(positions)
     }
 }
 
@@ -101,6 +114,14 @@ mod tests {
         assert_eq!(asked(&acknowledged, Err(cut_off.clone())), (true, Err(cut_off)));
         assert_eq!(asked(&acknowledged, Ok(at(9))), (true, Ok(at(9))));
         assert_eq!(asked(&acknowledged, Ok(at(10))), (false, Ok(at(9))));
+    }
+
+    #[test]
+    fn any_barrier_finds_the_unknown_positions() {
+        let acknowledged = Acknowledged::new(2, &at(3), false);
+        let learnt = acknowledged.learn_from(async { Ok(at(5)) }).now_or_never();
+        assert_eq!(learnt, Some(Ok(at(5))));
+        assert_eq!(asked(&acknowledged, Ok(at(6))), (false, Ok(at(5))));
     }
 
     #[test]

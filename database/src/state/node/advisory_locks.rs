@@ -1,11 +1,11 @@
 //! The advisory lock table of a node, with deadlock detection.
 //!
-//! Locks apply among the sessions of one node, as they do within one PostgreSQL server. They exist only in memory, and
-//! are released at the end of their session or transaction.
+//! Only a single node grants them, because they apply among its own sessions. They exist only in memory, and are
+//! released at the end of their session or transaction.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
@@ -34,8 +34,6 @@ struct Locks {
     held: BTreeMap<AdvisoryKey, Vec<Hold>>,
     waiting: BTreeMap<i32, (AdvisoryKey, bool)>,
     count: usize,
-    /// The sessions that have never requested a lock, each with the flag that its first request sets.
-    unused: BTreeMap<i32, Arc<AtomicBool>>,
 }
 
 /// One session's hold on a lock: its mode, its scope and the number of times it was acquired.
@@ -52,7 +50,6 @@ struct Hold {
 pub(crate) struct SessionLocks {
     locks: Arc<AdvisoryLocks>,
     pid: i32,
-    first_use: Arc<AtomicBool>,
 }
 
 impl Locks {
@@ -63,10 +60,6 @@ impl Locks {
     }
 
     fn take(&mut self, pid: i32, lock: AdvisoryLock) -> Result<bool> {
-        if let Some(first_use) = self.unused.remove(&pid) {
-            first_use.store(true, Ordering::Relaxed);
-        }
-
         if self.blockers(pid, lock.key, lock.shared).next().is_some() {
             return Ok(false);
         }
@@ -124,9 +117,7 @@ impl Locks {
 impl AdvisoryLocks {
     /// Returns the guard for the locks of session `pid`.
     pub(crate) fn of_session(self: &Arc<Self>, pid: i32) -> SessionLocks {
-        let first_use = Arc::default();
-        self.state.lock().unused.insert(pid, Arc::clone(&first_use));
-        SessionLocks { locks: Arc::clone(self), pid, first_use }
+        SessionLocks { locks: Arc::clone(self), pid }
     }
 
     /// Acquires a lock without waiting. Returns `false` if another session holds a conflicting lock.
@@ -221,11 +212,6 @@ impl AdvisoryLocks {
 }
 
 impl SessionLocks {
-    /// Returns true once, after the session's first request for a lock.
-    pub(crate) fn take_first_use(&self) -> bool {
-        self.first_use.swap(false, Ordering::Relaxed)
-    }
-
     /// Releases all session-level locks.
     pub(crate) fn unlock_all(&self) {
         self.locks.unlock_all(self.pid);
@@ -251,7 +237,6 @@ impl Drop for SessionLocks {
     fn drop(&mut self) {
         self.end_transaction();
         self.unlock_all();
-        self.locks.state.lock().unused.remove(&self.pid);
     }
 }
 

@@ -11,14 +11,15 @@ use tokio::sync::watch;
 
 use super::config::COMMAND_DEADLINE;
 use super::handle::Database;
+use super::lease;
 use crate::state::replica::Replica;
 use crate::state::{cluster, sqlstate};
 
 /// How long a replica waits for a catalog that its upstream has reported.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long a login waits for the current roles before it uses those that the node has.
-const LOGIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a login or a read waits for the current roles before it uses those that the node has.
+const UPDATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The delay before a failed write of the catalog file is retried.
 const SAVE_RETRY: Duration = Duration::from_secs(1);
@@ -72,13 +73,18 @@ impl Database {
         })
     }
 
-    /// Fetches the current roles before a login. A node that is cut off keeps its own, so that it stays reachable.
+    /// Tries to obtain the current roles and views, for a login or a read. A node that is cut off keeps its own, so that it
+    /// stays reachable.
     pub(crate) async fn update_roles(&self) {
-        if self.has_replicated_catalog() && self.reaches_catalog() {
-            let updated = tokio::time::timeout(LOGIN_TIMEOUT, self.catalog_barrier()).await;
-            if !matches!(updated, Ok(Ok(()))) {
-                tracing::debug!("could not confirm the roles; the login uses those of this node");
-            }
+        let update: BoxFuture<'_, _> = match self.shared.membership() {
+            _ if !self.has_replicated_catalog() => return,
+            Some(_) if lease::is_valid(&self.shared) => return,
+            _ if !self.reaches_catalog() => return,
+            Some(_) => Box::pin(lease::renew(self)),
+            None => self.catalog_barrier(),
+        };
+        if !matches!(tokio::time::timeout(UPDATE_TIMEOUT, update).await, Ok(Ok(()))) {
+            tracing::debug!("could not confirm the roles and views; using those of this node");
         }
     }
 }

@@ -18,6 +18,7 @@ use rotabase_queries::exec::notifications::{
 };
 use rotabase_queries::projection::ViolationListener;
 
+use super::DatabaseState;
 use crate::state::session::api::Notification;
 use crate::state::session::wakeup::Wakeup;
 
@@ -29,6 +30,20 @@ pub(crate) const WAITING_MAX: usize = 10_000;
 
 /// The maximum total payload, in bytes, queued for one session.
 pub(crate) const WAITING_BYTES_MAX: usize = 16 << 20;
+
+/// Fails for a user's channel on a cluster member or a replica, because a notification stays on its sender's node.
+pub(crate) fn check_channel(state: &DatabaseState, channel: &str) -> Result<()> {
+    if state.is_standalone() || channel == VIOLATIONS_CHANNEL {
+        return Ok(());
+    }
+    Err(SqlError::unsupported(
+        "LISTEN and NOTIFY are not supported on cluster members and replicas",
+    )
+    .with_detail(format!(
+        "A notification on channel \"{channel}\" would not reach the sessions of other nodes."
+    ))
+    .with_hint("Use SUBSCRIBE, which returns the changes of all nodes."))
+}
 
 /// The channels of a node.
 #[derive(Debug, Default)]

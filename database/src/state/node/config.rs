@@ -17,6 +17,7 @@ use crate::state::cluster::{NodeType, PeerOptions};
 use crate::state::env::{SystemClock, SystemRandom};
 use crate::state::replica::ReplicaOptions;
 use crate::state::session::settings::support::log_ignored_defaults;
+use crate::state::session::settings::{CONSISTENCY, is_removed};
 
 /// The maximum number of queries that run concurrently on worker threads. Further queries wait. Queries that run
 /// directly on their connection's task do not count.
@@ -50,11 +51,10 @@ pub const SHARDS_OF_ONE_NODE: u16 = 1;
 pub const SHARDS_OF_CLUSTER: u16 = 16;
 
 /// The consistency level of reads: which writes a SELECT is guaranteed to see.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Consistency {
     /// Sees at least every write that was acknowledged to any session of this node.
-    #[default]
     Session,
     /// Sees the current state of the projections, without waiting.
     Eventual,
@@ -63,6 +63,12 @@ pub enum Consistency {
 }
 
 impl Consistency {
+    /// Returns the level of a node whose configuration names none.
+    #[doc(hidden)]
+    pub fn built_in(is_member: bool) -> Self {
+        if is_member { Self::Strong } else { Self::Session }
+    }
+
     /// Returns the level's name as a value of `rotabase.consistency`.
     pub fn name(self) -> &'static str {
         match self {
@@ -76,8 +82,8 @@ impl Consistency {
 /// The initial settings and limits of sessions. They can be changed while the database is open.
 #[derive(Clone, Debug)]
 pub struct SessionDefaults {
-    /// The default of `rotabase.consistency`.
-    pub consistency: Consistency,
+    /// The default of `rotabase.consistency`. `None` selects `strong` on a cluster member, and otherwise `session`.
+    pub consistency: Option<Consistency>,
     /// The defaults of other settings, as name and value pairs.
     pub settings: Vec<(String, String)>,
     /// The memory limit in bytes for one statement's sorts and hash tables.
@@ -87,12 +93,12 @@ pub struct SessionDefaults {
 }
 
 impl SessionDefaults {
-    /// Returns the setting defaults, including `rotabase.consistency`, keyed by lowercase name.
-    pub(crate) fn by_name(&self) -> BTreeMap<String, String> {
-        let consistency = self.consistency.name().to_owned();
-        let settings =
-            self.settings.iter().map(|(name, value)| (name.to_lowercase(), value.clone()));
-        std::iter::once(("rotabase.consistency".to_owned(), consistency)).chain(settings).collect()
+    /// Returns the setting defaults, keyed by lowercase name. `built_in` is the consistency unless they name one.
+    pub(crate) fn by_name(&self, built_in: Consistency) -> BTreeMap<String, String> {
+        let consistency = self.consistency.unwrap_or(built_in).name().to_owned();
+        let existing = self.settings.iter().filter(|(name, _)| !is_removed(name));
+        let settings = existing.map(|(name, value)| (name.to_lowercase(), value.clone()));
+        std::iter::once((CONSISTENCY.to_owned(), consistency)).chain(settings).collect()
     }
 }
 
@@ -134,8 +140,8 @@ pub struct DatabaseConfig {
     pub clock_offset_max: Duration,
     /// The longest round-trip time between cluster nodes, in milliseconds. Raft's timeouts scale with it.
     pub peer_round_trip_ms: u16,
-    /// The default of `rotabase.consistency` for sessions.
-    pub consistency: Consistency,
+    /// The default of `rotabase.consistency`. `None` selects `strong` on a cluster member, and otherwise `session`.
+    pub consistency: Option<Consistency>,
     /// The initial settings of every session, as name and value pairs.
     pub session_defaults: Vec<(String, String)>,
     /// The upstream nodes to replicate from, if this node is a read replica.
@@ -195,7 +201,7 @@ impl DatabaseConfig {
             disk: None,
             clock_offset_max: CLOCK_OFFSET_DEFAULT,
             peer_round_trip_ms: rotabase_raft::config::ROUND_TRIP_DEFAULT_MS,
-            consistency: Consistency::default(),
+            consistency: None,
             session_defaults: Vec::new(),
             replica: None,
             archive: None,

@@ -32,9 +32,10 @@ use tokio::task::JoinHandle;
 use super::acknowledged::Acknowledged;
 use super::advisory_locks::AdvisoryLocks;
 use super::channels::Channels;
-use super::config::{COMMAND_DEADLINE, DatabaseConfig, SessionDefaults};
+use super::config::{COMMAND_DEADLINE, Consistency, DatabaseConfig, SessionDefaults};
 use super::copy_progress::Progress;
 use super::freshness::Freshness;
+use super::lease::Lease;
 use super::leg_ids::unapplied::UnappliedLegIds;
 use super::owner::Owner;
 use super::scenario_views::{Lookup, ScenarioViews};
@@ -127,6 +128,7 @@ pub(crate) struct DatabaseState {
     pub(crate) acknowledged: Acknowledged,
     pub(crate) freshness: Freshness,
     pub(crate) time_zones: TimeZoneChanges,
+    pub(crate) lease: Lease,
     /// The time zones that full nodes have sent, if this node is a write node.
     pub(crate) time_zone_copies: TimeZoneCopies,
     /// The templates of unprepared statements that sessions share.
@@ -407,8 +409,11 @@ impl Database {
         match self.replica() {
             Some(replica) => replica.barrier(&self.node().applied(), COMMAND_DEADLINE).await,
             None => {
-                let barrier = self.shared.node.read_barrier(COMMAND_DEADLINE).await;
-                barrier.map_err(sqlstate::write_error)
+                let barrier = async {
+                    let barrier = self.shared.node.read_barrier(COMMAND_DEADLINE).await;
+                    barrier.map_err(sqlstate::write_error)
+                };
+                self.shared.acknowledged.learn_from(barrier).await
             }
         }
     }
@@ -496,6 +501,16 @@ impl DatabaseState {
     pub(crate) fn defaults(&self) -> (u64, Arc<SessionDefaults>) {
         let defaults = self.defaults.read();
         (self.defaults_revision(), Arc::clone(&defaults))
+    }
+
+    /// Returns the consistency of sessions for which no setting names one.
+    pub(crate) fn built_in_consistency(&self) -> Consistency {
+        Consistency::built_in(self.membership.is_some())
+    }
+
+    /// Returns whether this node is neither a cluster member nor a replica.
+    pub(crate) fn is_standalone(&self) -> bool {
+        self.membership.is_none() && self.replica.is_none()
     }
 
     /// Returns a counter that changes whenever the session defaults change.

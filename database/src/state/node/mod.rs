@@ -14,6 +14,7 @@ pub(crate) mod files;
 pub(crate) mod freshness;
 pub(crate) mod handle;
 pub(crate) mod host_memory;
+pub(crate) mod lease;
 pub(crate) mod leg_ids;
 pub(crate) mod memory_guard;
 mod memory_limit;

@@ -22,7 +22,7 @@ use rotabase_raft::cluster::voter_placement::Placement;
 use rotabase_raft::cluster::{ClusterStatus, MemberStatus};
 use rotabase_raft::type_config::NodeId;
 
-use super::{DatabaseState, storage};
+use super::{Consistency, DatabaseState, channels, storage};
 use crate::state::replica::{ReplicationStreams, progress};
 use crate::state::roles::{Attribute, Objects, PUBLIC_ROLE, Role};
 
@@ -145,9 +145,19 @@ impl RunningSystem {
         Arc::clone(&self.configuration.read().shown)
     }
 
+    /// Returns the table in which sessions acquire advisory locks. Only a single node has one.
     fn advisory(&self) -> Result<Arc<crate::state::node::advisory_locks::AdvisoryLocks>> {
         let shared = self.shared.get().and_then(Weak::upgrade);
         let shared = shared.ok_or_else(|| SqlError::internal("the database is closed"))?;
+        if !shared.is_standalone() {
+            let message = "advisory locks are not supported on cluster members and replicas";
+            return Err(SqlError::unsupported(message)
+                .with_detail("A session on another node could hold the same lock.")
+                .with_hint(
+                    "Lock a row with SELECT ... FOR UPDATE, or use an idempotency key \
+                     (rotabase.idempotency_key) to store a change only once.",
+                ));
+        }
         Ok(Arc::clone(&shared.advisory))
     }
 
@@ -209,7 +219,8 @@ impl SystemState for RunningSystem {
     }
 
     fn settings(&self) -> Vec<SettingRow> {
-        crate::state::session::settings::catalog_rows()
+        let is_member = self.with(|shared| shared.membership().is_some());
+        crate::state::session::settings::catalog_rows(Consistency::built_in(is_member))
     }
 
     fn server_settings(&self) -> Vec<ServerSettingRow> {
@@ -383,6 +394,10 @@ impl SystemState for RunningSystem {
                 shared.sessions.counts.each_ref().map(|it| signed(it.load(Ordering::Relaxed)));
             ActivityRow { committed, rolled_back, sessions }
         })
+    }
+
+    fn check_channel(&self, channel: &str) -> Result<()> {
+        self.with(|shared| channels::check_channel(shared, channel).err()).map_or(Ok(()), Err)
     }
 
     fn advisory_lock(

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::state::session::settings::is_removed;
 
 /// A privilege on a relation, the schema or the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -129,8 +131,21 @@ pub struct Role {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub member_of: BTreeMap<String, Membership>,
     /// The setting defaults for the role's sessions. Those of `public` apply to all roles.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(
+        default,
+        skip_serializing_if = "Vec::is_empty",
+        deserialize_with = "existing_settings"
+    )]
     pub settings: Vec<(String, String)>,
+}
+
+/// Decodes a role's defaults, without those of settings that only earlier releases had.
+fn existing_settings<'de, D: Deserializer<'de>>(
+    reader: D,
+) -> Result<Vec<(String, String)>, D::Error> {
+    let mut settings = Vec::<(String, String)>::deserialize(reader)?;
+    settings.retain(|(name, _)| !is_removed(name));
+    Ok(settings)
 }
 
 impl Role {
@@ -170,5 +185,18 @@ impl Role {
     /// Returns whether the role's password has expired at `now`, in microseconds since 2000-01-01 UTC.
     pub fn is_expired(&self, now: i64) -> bool {
         self.valid_until.is_some_and(|until| until < now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_defaults_of_removed_settings_are_dropped() {
+        let stored = r#"{"login": true, "superuser": false, "settings": [
+            ["rotabase.concurrency", "locking"], ["jit", "off"], ["rotabase.validate_reads", "off"]]}"#;
+        let role: Role = serde_json::from_str(stored).expect("a role");
+        assert_eq!(role.settings, [("jit".to_owned(), "off".to_owned())]);
     }
 }

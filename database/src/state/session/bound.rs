@@ -18,6 +18,7 @@ use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{
     self, Bound, BoundQuery, ParsedStatement, RequiredPrivileges, Shape, Template,
 };
+use rotabase_queries::tables::Target;
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
 use rotabase_queries::types::{Datum, PgType};
 
@@ -99,6 +100,8 @@ pub(crate) struct BoundStatement {
     pub(crate) rows_to_lock: Option<Box<Planned>>,
     /// Whether it contains locking queries, which run before the rest of it.
     pub(crate) has_locking_queries: bool,
+    /// The tables in which it must collect the streams that its conditions on `version` match.
+    pub(crate) tested_versions: Vec<Target>,
     /// Whether each execution should be planned [for its values](Self::with_values).
     pub(crate) depends_on_values: bool,
     /// The time that the optimiser took.
@@ -223,6 +226,7 @@ impl BoundStatement {
                 .is_some_and(|(plan, rows)| sql::depends_on_values(plan, &rows.plan));
 
         Ok(Self {
+            tested_versions: bound.tested_versions()?,
             bound,
             privileges: Arc::new(privileges),
             remarks: None,
@@ -260,6 +264,7 @@ impl BoundStatement {
             rows: plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?,
             rows_to_lock: Planned::of_locking_clause(&bound, budget)?,
             has_locking_queries: bound.has_locking_queries(),
+            tested_versions: bound.tested_versions()?,
             depends_on_values: false,
             bound,
             privileges: Arc::clone(&self.privileges),

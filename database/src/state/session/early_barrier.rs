@@ -1,17 +1,14 @@
-//! The read barrier that a `strong` query takes before it is bound, at the same time as the catalog's barrier.
+//! The read barrier that a `strong` query on a replica takes before it is bound, at the same time as the catalog's barrier.
 //!
 //! "Read barriers" in `docs/internals/replication.md` has the safety argument.
 //!
-//! One message for both barriers would still need the check for a newer catalog, because their leaders can differ.
-//! Writes and locking queries take the rows' barrier after binding, because they may first wait for other transactions.
-//! `EXECUTE`, cursors and COPY use that order too. The extended protocol's Parse has its own catalog barrier, because
-//! it returns errors and column types.
+//! `EXECUTE`, cursors and COPY take the rows' barrier after binding. The extended protocol's Parse has its own catalog
+//! barrier, because it returns errors and column types.
 
 use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::try_join;
-use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::Result;
 
@@ -41,6 +38,6 @@ impl EarlyBarrier {
     /// lack a write that preceded that change.
     pub(super) fn positions(&self, database: &Database) -> Option<&Positions> {
         let is_unchanged = Arc::ptr_eq(&self.catalog, &database.shared().objects.current());
-        (is_unchanged || planted::has(Bug::RowsOlderThanCatalog)).then_some(&self.positions)
+        is_unchanged.then_some(&self.positions)
     }
 }

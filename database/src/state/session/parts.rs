@@ -57,8 +57,8 @@ pub(crate) struct RowsToLock {
     pub(crate) upserts: bool,
     /// The number of the transaction's events before that part.
     pub(crate) part_start: usize,
-    /// Whether it has read its rows without a read barrier.
-    pub(crate) may_lag: bool,
+    /// Whether `ON CONFLICT` has skipped one of its rows.
+    pub(crate) has_skipped_keys: bool,
 }
 
 /// A request to recompute a statement that lost a race with a concurrent write.

@@ -76,6 +76,7 @@ impl CancelState {
             timer: None,
             timeout,
             timed_since: None,
+            has_barrier: AtomicBool::new(false),
         };
         statement.run();
         statement
@@ -196,9 +197,20 @@ pub(crate) struct StatementGuard {
     timeout: Option<Duration>,
     /// When the timer was started, and the part of the timeout that was used before.
     timed_since: Option<(Instant, Duration)>,
+    has_barrier: AtomicBool,
 }
 
 impl StatementGuard {
+    /// Returns whether a read barrier has covered the writes that were acknowledged before the statement began.
+    pub(crate) fn has_barrier(&self) -> bool {
+        self.has_barrier.load(Ordering::Relaxed)
+    }
+
+    /// Records such a barrier. The session must already require its positions.
+    pub(crate) fn note_barrier(&self) {
+        self.has_barrier.store(true, Ordering::Relaxed);
+    }
+
     fn run(&mut self) {
         self.before = self.running.current.lock().replace(Arc::clone(&self.stop));
         if self.running.client.load(Ordering::SeqCst) & CANCELLED != 0 {

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use futures::future::{OptionFuture, join};
 use parking_lot::Mutex;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
@@ -15,7 +16,7 @@ use super::early_barrier::EarlyBarrier;
 use super::running;
 use super::settings::SessionSettings;
 use crate::state::node::positions::is_original;
-use crate::state::node::{Consistency, Database, time_zones};
+use crate::state::node::{Consistency, Database, lease, time_zones};
 use crate::state::sqlstate;
 use crate::state::write_node::time_zones::wait_for_copy;
 
@@ -47,6 +48,8 @@ pub(crate) struct Visibility {
     has_uncovered_reads: bool,
     /// The catalog revision that covers this session's changes of roles and views, or 0.
     defined: u64,
+    /// The revision of such a change that has yet to be announced to the other members.
+    unannounced_catalog: Option<u64>,
     /// Whether the write in flight changes airport time zones.
     changes_time_zones: bool,
     /// The positions of a stored time zone change that has yet to be announced to the other nodes.
@@ -90,6 +93,7 @@ impl Visibility {
             read: Positions::default(),
             has_uncovered_reads: false,
             defined: 0,
+            unannounced_catalog: None,
             changes_time_zones: false,
             stored_time_zones: None,
             repeats_time_zones: false,
@@ -124,6 +128,7 @@ impl Visibility {
     /// Records a change of roles or views, which the node has already installed.
     pub(crate) fn note_defined(&mut self) {
         self.defined = self.database.catalog_revision();
+        self.unannounced_catalog = Some(self.defined);
     }
 
     /// Records a write up to `positions`, which this session and all others on the node must then see.
@@ -167,14 +172,25 @@ impl Visibility {
         }
     }
 
-    /// Announces the time zones that the session has committed since the last call to the other nodes.
-    pub(crate) async fn announce_time_zones(&mut self) -> Result<()> {
-        let database = &self.database;
-        match (std::mem::take(&mut self.repeats_time_zones), self.stored_time_zones.take()) {
-            (true, _) => Box::pin(time_zones::announce_all(database)).await,
-            (false, Some(positions)) => Box::pin(time_zones::announce(database, &positions)).await,
-            (false, None) => Ok(()),
+    /// Announces the roles, views and time zones that the session has committed since the last call to the other members.
+    pub(crate) async fn announce_changes(&mut self) -> Result<()> {
+        let revision = self.unannounced_catalog.take();
+        let repeats_zones = std::mem::take(&mut self.repeats_time_zones);
+        let stored_zones = self.stored_time_zones.take();
+        if revision.is_none() && !repeats_zones && stored_zones.is_none() {
+            return Ok(());
         }
+
+        let database = &self.database;
+        let catalog = OptionFuture::from(revision.map(|it| lease::announce_catalog(database, it)));
+        let zones = async {
+            match &stored_zones {
+                _ if repeats_zones => time_zones::announce_all(database).await,
+                Some(positions) => time_zones::announce(database, positions).await,
+                None => Ok(()),
+            }
+        };
+        Box::pin(join(catalog, zones)).await.1
     }
 
     /// Records that the next write sets or removes airport time zones, even if they have those values already.
@@ -217,7 +233,8 @@ impl Visibility {
         }
     }
 
-    /// Waits until the projections satisfy the session's consistency level.
+    /// Waits until the projections satisfy the session's consistency level. On a member, a statement takes the barrier of
+    /// `strong` itself, because many need none.
     pub(crate) async fn wait_until_visible(
         &self,
         settings: &SessionSettings,
@@ -234,6 +251,9 @@ impl Visibility {
             Consistency::Eventual => return statement.wait(Box::pin(self.first_build())).await?,
             Consistency::Session => {
                 statement.wait(self.database.shared().acknowledged.all(barrier)).await??
+            }
+            Consistency::Strong if self.database.shared().membership().is_some() => {
+                self.database.shared().acknowledged_positions()
             }
             Consistency::Strong => {
                 match self.early_barrier.as_ref().and_then(|it| it.positions(&self.database)) {
@@ -329,8 +349,8 @@ impl Visibility {
         &self,
         statement: &running::StatementGuard,
     ) -> Result<()> {
-        if !time_zones::knows_all_changes(self.database.shared()) {
-            statement.wait(Box::pin(time_zones::renew_lease(&self.database))).await??;
+        if !lease::is_valid(self.database.shared()) {
+            statement.wait(Box::pin(lease::renew(&self.database))).await??;
         }
         if self.database.is_write_node() {
             return wait_for_copy(&self.database, statement).await;

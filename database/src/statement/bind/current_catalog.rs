@@ -1,77 +1,97 @@
-//! Applies the session's consistency level to roles and views, which a statement needs before it is bound.
+//! Gives a statement the current roles and views.
+//!
+//! A member has them while its [lease](crate::state::node::lease) is valid. A replica has no lease, so the session's
+//! consistency level determines whether it asks its upstream.
 
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::sql::{Bound, Effect, ParsedStatement, Utility};
+use futures::FutureExt as _;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::plan::{Expr, walk};
+use rotabase_queries::sql::{Bound, BoundQuery, Effect, ParsedStatement, Utility};
 
-use crate::state::node::Consistency;
+use crate::state::node::{Consistency, lease};
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::early_barrier::EarlyBarrier;
 use crate::state::session::running::CancelState;
+use crate::statement::scope::uses_tables;
 use crate::transaction::StatementContext;
 
-/// Returns whether `statement` must [wait for the current catalog](wait_for_catalog) before it is bound.
+/// Returns whether `statement` on a replica must [wait for the current catalog](wait_for_catalog) before it is bound.
 pub(crate) fn needs_current_catalog(
     context: &StatementContext,
     statement: &ParsedStatement,
 ) -> bool {
     let database = &context.database;
-    if !database.has_replicated_catalog() {
+    if database.replica().is_none() {
         return false;
-    }
-
-    let effect = if statement.defines_temporary() { Effect::None } else { statement.effect() };
-    if effect == Effect::Definition {
-        // A replica rejects the statement anyway.
-        return database.replica().is_none();
     }
 
     let is_needed = match context.settings.consistency() {
         Consistency::Eventual => false,
-        Consistency::Session => {
-            let token = context.settings.read_after_catalog();
-            (token > 0 && token > database.catalog_revision()) || database.awaits_catalog()
-        }
+        Consistency::Session => context.settings.read_after_catalog() > database.catalog_revision(),
         Consistency::Strong => true,
     };
-    if !is_needed || !uses_catalog(statement) || has_fixed_snapshot(context) {
-        return false;
-    }
-
-    match effect {
-        // A write node's queries show only its own state, which an operator needs without a quorum too.
-        Effect::None => !database.is_write_node() || database.reaches_catalog(),
-        _ => database.replica().is_none() || context.names.has_temporary(),
-    }
+    // A replica rejects other writes anyway.
+    let is_accepted = match effect_of(statement) {
+        Effect::None => true,
+        Effect::Definition => false,
+        Effect::Change => context.names.has_temporary(),
+    };
+    is_needed && is_accepted && uses_catalog(statement) && !has_fixed_snapshot(context)
 }
 
-/// Returns whether a statement must be bound again with the current catalog, because it is a write that reads a view or
-/// that a stale catalog may have refused. Such a write also reads the current rows.
-pub(crate) fn must_confirm_write(
-    context: &StatementContext,
+fn effect_of(statement: &ParsedStatement) -> Effect {
+    if statement.defines_temporary() { Effect::None } else { statement.effect() }
+}
+
+/// Returns whether a member may lack an acknowledged change of roles or views. Call it before the statement is bound.
+pub(crate) fn lacks_lease(context: &StatementContext) -> bool {
+    !lease::is_valid(context.database.shared())
+}
+
+/// Renews the lease for a statement that was bound without one. Returns whether it must be bound again.
+///
+/// Writes and `strong` queries of the schedule fail without a lease. Other statements continue with the node's last roles
+/// and views, so that an operator can inspect a node that is cut off.
+pub(crate) async fn renew_lease(
+    context: &mut StatementContext,
+    running: &Arc<CancelState>,
     statement: &ParsedStatement,
     bound: std::result::Result<&Arc<BoundStatement>, &SqlError>,
-) -> bool {
-    let obeys_closures = bound.is_ok_and(
-        |it| matches!(&it.bound, Bound::Call(call) if call.procedure.id.obeys_closures()),
-    );
-    let depends_on_views = match bound {
-        Ok(bound) => bound.privileges.involves_owners() && bound.bound.writes(),
-        Err(error) => {
-            matches!(error.state, SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_COLUMN)
-                && statement.effect() == Effect::Change
-        }
+) -> Result<bool> {
+    let database = &context.database;
+    let is_strong =
+        context.settings.consistency() == Consistency::Strong && !database.is_write_node();
+    let is_required = match bound {
+        Ok(bound) if bound.bound.writes() || locks_rows(bound) => true,
+        _ if effect_of(statement) == Effect::Definition => true,
+        _ if !uses_catalog(statement) => return Ok(false),
+        Ok(bound) if reads_nothing(bound) => return Ok(false),
+        Ok(bound) => is_strong && uses_tables(bound),
+        Err(_) => is_strong || effect_of(statement) != Effect::None,
     };
-    let is_needed = match context.settings.consistency() {
-        // A lagging node would plan without a new closure, and nothing would show that.
-        Consistency::Eventual => obeys_closures,
-        Consistency::Session => obeys_closures || depends_on_views,
-        Consistency::Strong => false,
-    };
-    is_needed
-        && context.database.shared().membership().is_some()
-        && statement.effect() != Effect::Definition
+
+    if is_required {
+        wait_before_binding(context, running, lease::renew(database)).await?;
+    } else {
+        wait_before_binding(context, running, database.update_roles().map(Ok)).await?;
+    }
+    context.refresh_definitions()?;
+    Ok(true)
+}
+
+fn locks_rows(bound: &BoundStatement) -> bool {
+    bound.has_locking_queries
+        || matches!(bound.bound, Bound::Query(BoundQuery { locking: Some(_), .. }))
+}
+
+/// Returns whether a statement is a query without any relation or function, such as `SELECT 1`.
+fn reads_nothing(bound: &BoundStatement) -> bool {
+    let (Bound::Query(_), Some(rows)) = (&bound.bound, &bound.rows) else { return false };
+    let mut calls_function = false;
+    walk::visit_plan(&rows.plan, 0, &mut |it, _| calls_function |= matches!(it, Expr::Call(_)));
+    !calls_function && rows.relations.is_empty() && bound.privileges.of_caller().is_empty()
 }
 
 /// Waits until the node has the current catalog. The time counts towards the timeout of the statement.
@@ -91,9 +111,8 @@ pub(crate) async fn wait_for_catalog_and_rows(
     statement: &ParsedStatement,
 ) -> Result<Option<Box<EarlyBarrier>>> {
     let database = &context.database;
-    let needs_rows = context.settings.consistency() == Consistency::Strong
-        && statement.tag() == "SELECT"
-        && !database.is_write_node();
+    let needs_rows =
+        context.settings.consistency() == Consistency::Strong && statement.tag() == "SELECT";
     if !needs_rows {
         return wait_for_catalog(context, running).await.map(|()| None);
     }
@@ -131,7 +150,7 @@ async fn wait_before_binding<T>(
 fn uses_catalog(statement: &ParsedStatement) -> bool {
     match statement.utility() {
         Some(Utility::Set(set)) => matches!(set.name.as_str(), "role" | "session_authorization"),
-        Some(_) => false,
+        Some(utility) => matches!(utility, Utility::Listen(_)),
         None => !statement.is_empty(),
     }
 }

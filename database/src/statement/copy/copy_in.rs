@@ -22,7 +22,6 @@ use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::state::sqlstate;
 use crate::statement::read::wait_until_latest;
-use crate::transaction::concurrency::is_locking;
 use crate::transaction::locked_writes::{Repeatable, lock_and_repeat, note_base};
 use crate::transaction::{StatementContext, newest_snapshot};
 
@@ -123,7 +122,7 @@ pub(crate) async fn finish_copy(
     copy: &CompleteCopy,
     statement: &running::StatementGuard,
 ) -> Result<String> {
-    if !is_locking(context) {
+    if !context.transaction.is_locking() {
         return store_parts(context, copy, statement).await;
     }
 

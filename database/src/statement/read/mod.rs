@@ -14,10 +14,11 @@ pub(crate) use past::{PastReader, PastReads, load_past_snapshots, snapshot_as_of
 pub(crate) use query::{READ_AHEAD_DURATION_MAX, Stream, collect, permit_if, query};
 pub(crate) use row_locks::{query_locking, run_locking_queries};
 pub(crate) use snapshot::{
-    airports_snapshot, exec_context, exec_context_on, leg_lookup_context, legs_snapshot,
-    read_snapshot, reading, wait_until_current, wait_until_readable,
+    base_snapshot, exec_context, exec_context_on, leg_lookup_context, legs_snapshot,
+    match_versions, matched_versions, read_snapshot, reading, wait_until_current,
+    wait_until_readable,
 };
 pub(crate) use write_input::{
-    WriteInput, advance_after_refusal, advance_before_limit, begin_at_latest, may_write_later,
-    require_latest, require_latest_if_locking, wait_for_time_zones_if_eventual, wait_until_latest,
+    WriteInput, advance_after_refusal, begin_at_latest, may_write_later,
+    wait_for_time_zones_if_eventual, wait_until_latest,
 };

@@ -23,13 +23,14 @@ use rotabase_raft::{WriteError, offload};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use super::snapshot::{exec_context, reading, waits_only_for_build};
+use super::snapshot::{exec_context, reading, reading_no_table, waits_only_for_build};
 use crate::state::blocking::{blocking_for, permit};
 use crate::state::session::api::{Execution, ResultRows, RowSource, RowsTag};
 use crate::state::session::bound::{BoundStatement, Planned};
 use crate::state::session::pace::time_limit;
 use crate::state::session::running;
 use crate::state::sqlstate;
+use crate::statement::scope::uses_tables;
 use crate::transaction::context::{Measuring, StatementContext};
 
 /// The maximum number of input rows of one write. Their size is also limited, by [`STATEMENT_BYTES_MAX`].
@@ -58,6 +59,8 @@ pub(crate) async fn query(
     let is_monitoring = !reads_schedule && !rows.relations.is_empty() && rows.instants.is_empty();
     let mut exec = if is_monitoring && waits_only_for_build(context) {
         exec_context(context, &statement, parameters)?
+    } else if !reads_schedule && rows.instants.is_empty() && !uses_tables(bound) {
+        Box::pin(reading_no_table(context, rows.into(), &statement, parameters)).await?
     } else {
         reading(context, rows.into(), &statement, parameters).await?
     };

@@ -10,6 +10,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{AggregateId, LegId, Schedule};
 use rotabase_queries::error::{Result, bail};
 use rotabase_queries::exec::{Batch, Part, Reads, RowKeys};
@@ -22,7 +23,7 @@ use uuid::Uuid;
 
 use super::past::load_past_snapshots;
 use super::query::collect;
-use super::snapshot::{exec_context, read_snapshot};
+use super::snapshot::{exec_context, match_versions, matched_versions, read_snapshot};
 use super::write_input::WriteInput;
 use crate::state::session::api::{Execution, RowsTag};
 use crate::state::session::bound::{BoundStatement, Planned};
@@ -31,7 +32,7 @@ use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
-use crate::transaction::concurrency::{is_locking, locks_child_rows};
+use crate::transaction::open::OpenTransaction;
 use crate::transaction::row_locks::{lock_to_read, note_locked};
 
 /// The rows that a query has locked, each with whether the lock is shared.
@@ -80,6 +81,11 @@ pub(crate) async fn run_locking_queries(
     statement: &running::StatementGuard,
     parameters: &[Datum],
 ) -> Result<Arc<BoundStatement>> {
+    // A scenario has a fixed snapshot, and its commit validates the whole scenario.
+    if context.names.in_scenario {
+        return plan_part(context, bound, statement, bound.bound.clone().without_locking()).await;
+    }
+
     let mut resolved = bound.bound.clone();
     let locking = async {
         while let Some((id, locking)) = resolved.next_locking_query()? {
@@ -112,6 +118,7 @@ async fn lock_and_read(
     statement: &running::StatementGuard,
     parameters: &[Datum],
 ) -> Result<Vec<Vec<Datum>>> {
+    locking.check_lockable()?;
     for table in &locking.tables {
         check_writable(
             context,
@@ -119,7 +126,7 @@ async fn lock_and_read(
         )?;
     }
     let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
-    let (mut locked, mut input) = (HeldLocks::new(), WriteInput::new(context));
+    let (mut locked, mut input) = (HeldLocks::new(), WriteInput::new(context, statement));
     loop {
         let replanned;
         let planned = if let Some(plan) = own_plan.filter(|_| others.iter().all(Vec::is_empty)) {
@@ -133,10 +140,11 @@ async fn lock_and_read(
         input.wait(context, planned, statement).await?;
         let mut exec = exec_context(context, statement, parameters.to_vec())?;
         load_past_snapshots(context, planned.into(), &mut exec, statement).await?;
-        let unlocked_reads = reads_of_attempt(context, locking);
+        let unlocked_reads = reads_of_attempt(context, locking).filter(|_| !bound.bound.writes());
         if let Some(reads) = &unlocked_reads {
             exec.reads = Some(Arc::clone(reads));
         }
+        match_versions(&mut exec, bound);
 
         let selected = collect(context, planned, exec, statement).await;
         let found = selected.as_ref().ok().map(|(rows, exec)| (rows.len(), exec));
@@ -144,6 +152,8 @@ async fn lock_and_read(
             continue;
         }
         let (rows, exec) = selected?;
+        let mut matched = matched_versions(&exec)?;
+        matched.retain(|_| !rows.is_empty() && !planted::has(Bug::VersionUnbound));
 
         let wanted = rows_to_lock(context, &locking.tables, &rows, &locked)?;
         let skipped = take_locks(context, &locking.tables, &wanted, statement).await?;
@@ -156,23 +166,32 @@ async fn lock_and_read(
 
         if !wanted.is_empty() {
             locked.extend(wanted.iter().map(|wanted| (wanted.lock.row, wanted.lock.shared)));
-            if is_locking(context) {
+            if context.transaction.is_locking() {
                 let exclusive = wanted.iter().filter(|it| !it.lock.shared);
                 context.transaction.settled_rows.extend(exclusive.map(|it| it.lock.row));
+            }
+
+            // These tables show values of rotations, so their own versions do not prove them current.
+            let shows_rotations = |it: &LockedTable| {
+                matches!(it.target, Target::Airplanes | Target::AirplaneRotations)
+            };
+            if input == WriteInput::Local && locking.tables.iter().any(shows_rotations) {
+                input = WriteInput::new(context, statement);
+                continue;
             }
 
             let beside = unlocked_reads.as_deref().map(Reads::get).unwrap_or_default();
             let of_locks = locked.iter().map(|((id, _), _)| id);
             if have_changed(
                 context,
-                of_locks.chain(beside.aggregates().map(|it| it.0)),
+                of_locks.chain(&matched).chain(beside.aggregates().map(|it| it.0)),
                 &exec.snapshot,
             )? {
                 continue;
             }
         }
 
-        note_result(context, bound, locking, &rows, unlocked_reads.as_deref())?;
+        note_result(context, locking, &rows, unlocked_reads.as_deref(), matched)?;
         return Ok(rows);
     }
 }
@@ -181,8 +200,8 @@ async fn lock_and_read(
 /// tables, of which only the returned rows count as read.
 fn reads_of_attempt(context: &StatementContext, locking: &RowLocking) -> Option<Arc<Reads>> {
     let txn = context.transaction.open()?;
-    (!txn.is_fixed() && txn.reads().is_some())
-        .then(|| Arc::new(Reads::ignoring(locking.fully_locked_tables())))
+    (txn.is_locking() && txn.query_reads().is_some())
+        .then(|| Arc::new(Reads::of_values(locking.fully_locked_tables())))
 }
 
 /// Takes each lock with the [`LockWait`] of its table, or returns the rows to skip. `SKIP LOCKED` comes first, so that a
@@ -222,21 +241,21 @@ async fn take_locks<'w>(
     Ok(Vec::new())
 }
 
-/// Records the locked rows of a query's last attempt, and its reads of other tables.
+/// Records the locked rows of a query's last attempt, its reads of other tables, and the streams whose versions it has
+/// `matched`.
 fn note_result(
     context: &mut StatementContext,
-    bound: &BoundStatement,
     locking: &RowLocking,
     rows: &[Vec<Datum>],
     unlocked_reads: Option<&Reads>,
+    matched: BTreeSet<AggregateId>,
 ) -> Result<()> {
     let Some(txn) = context.transaction.open() else { return Ok(()) };
-    let recorded = if bound.bound.writes() { txn.reads() } else { txn.query_reads() };
-    if let Some((recorded, unlocked)) = recorded.zip(unlocked_reads) {
+    if let Some((recorded, unlocked)) = txn.query_reads().zip(unlocked_reads) {
         recorded.extend(unlocked);
     }
 
-    let mut locked = Vec::with_capacity(rows.len());
+    let mut locked: Vec<_> = matched.into_iter().map(|id| (id, Part::Whole)).collect();
     for values in rows {
         for table in &locking.tables {
             locked
@@ -248,12 +267,12 @@ fn note_result(
 
 /// Replaces the transaction's earlier reads of the locked columns that reach the client through the outputs `shown`.
 fn renew_reads(
-    context: &StatementContext,
+    context: &mut StatementContext,
     locking: &RowLocking,
     shown: &BTreeSet<usize>,
     rows: &[Vec<Datum>],
 ) -> Result<()> {
-    let Some(txn) = context.transaction.open() else { return Ok(()) };
+    let Some(txn) = context.transaction.open_mut() else { return Ok(()) };
     for table in &locking.tables {
         let mut keys = RowKeys::default();
         for values in rows {
@@ -329,7 +348,7 @@ fn rows_to_lock(
     for values in rows {
         for (index, table) in tables.iter().enumerate() {
             let Some(mut row) = stored_row(context, table, values)? else { continue };
-            if locks_child_rows(context)
+            if context.transaction.open().is_none_or(OpenTransaction::is_locking)
                 && let Some(child) = child_of(table, values)
             {
                 row.1 = child.0.as_u128();

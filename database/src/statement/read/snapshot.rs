@@ -1,18 +1,20 @@
 //! Chooses the snapshot that a statement reads: the latest one that satisfies the session's consistency level, the open
 //! transaction's view, or a past one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::LegId;
+use rotabase_engine::schedule::{AggregateId, LegId};
 use rotabase_queries::as_of::PastSnapshots;
-use rotabase_queries::error::Result;
-use rotabase_queries::exec::{EvalContext, ExecContext, KeyLookup};
+use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::exec::{EvalContext, ExecContext, KeyLookup, Reads};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::Datum;
 
 use super::past::PastReads;
 use super::{fixed_snapshot, past};
 use crate::state::node::Consistency;
+use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
@@ -47,14 +49,41 @@ pub(crate) async fn reading(
     .await
 }
 
-/// Like [`exec_context`], for a query without a locking clause. The body of a data-modifying `WITH` counts as a write.
+/// Like [`reading`], for a query that reads no table of the schedule. A member runs it without a quorum too, unless the
+/// session asks for a particular state.
+pub(super) async fn reading_no_table(
+    context: &mut StatementContext,
+    reads: PastReads<'_>,
+    statement: &running::StatementGuard,
+    parameters: Vec<Datum>,
+) -> Result<ExecContext> {
+    let settings = &context.settings;
+    if context.database.shared().is_single_node()
+        || settings.consistency() == Consistency::Eventual
+        || settings.as_of().is_some()
+        || settings.read_after().is_some()
+        || context.transaction.open().is_some_and(OpenTransaction::is_fixed)
+    {
+        return reading(context, reads, statement, parameters).await;
+    }
+
+    // Statistics and sizes show the node's own writes, if it can obtain them.
+    context.database.projections().note_reader();
+    match context.visibility.wait_until_current(statement).await {
+        Err(error) if error.state != SqlState::CANNOT_CONNECT_NOW => Err(error),
+        _ => exec_context(context, statement, parameters),
+    }
+}
+
+/// Like [`exec_context`], for a query without a locking clause. The body of a `WITH` that writes to the schedule counts
+/// as a write.
 fn query_context(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<ExecContext> {
     let mut exec = exec_context(context, statement, parameters)?;
-    if context.parts.snapshot().is_none() {
+    if context.parts.to_lock.is_none() {
         exec.reads = context.transaction.open().and_then(OpenTransaction::query_reads);
     }
     Ok(exec)
@@ -123,6 +152,19 @@ pub(crate) fn exec_context_on(
     }
 }
 
+/// Makes an execution collect the streams that the statement's conditions on `version` match, if it has any.
+pub(crate) fn match_versions(exec: &mut ExecContext, bound: &BoundStatement) {
+    if !bound.tested_versions.is_empty() {
+        let reads = Reads::matching_versions(exec.reads.as_deref(), &bound.tested_versions);
+        exec.reads = Some(Arc::new(reads));
+    }
+}
+
+/// Returns those streams after the execution.
+pub(crate) fn matched_versions(exec: &ExecContext) -> Result<BTreeSet<AggregateId>> {
+    exec.reads.as_deref().map_or_else(|| Ok(BTreeSet::new()), Reads::take_matched)
+}
+
 /// Returns the snapshot that a statement reads. The parts of a data-modifying `WITH` share one; other statements get
 /// [`newest_snapshot`].
 pub(crate) fn read_snapshot(context: &mut StatementContext) -> Result<Snapshot> {
@@ -170,13 +212,18 @@ pub(crate) async fn wait_until_current(
     wait_until_readable(context, statement).await
 }
 
-/// Like [`wait_until_current`] followed by [`read_snapshot`], for a statement in a transaction that reads only airports.
-/// The snapshot lacks the transaction's changes to other rows. Returns `None` if the statement needs the whole view.
-pub(crate) async fn airports_snapshot(
+/// Like [`wait_until_current`] followed by [`read_snapshot`], for a statement in a transaction that reads no rows, or only
+/// those of airports. The snapshot lacks the transaction's changes to other rows. Returns `None` if the statement needs the
+/// whole view.
+pub(crate) async fn base_snapshot(
     context: &mut StatementContext,
+    reads_airports: bool,
     statement: &running::StatementGuard,
 ) -> Result<Option<Snapshot>> {
-    let txn = context.transaction.open().filter(|txn| txn.base_for_airports().is_some());
+    let base = |txn: &OpenTransaction| {
+        if reads_airports { txn.base_for_airports() } else { txn.base() }.cloned()
+    };
+    let txn = context.transaction.open().filter(|txn| base(txn).is_some());
     let Some(is_fixed) = txn.map(OpenTransaction::is_fixed) else { return Ok(None) };
     if context.parts.snapshot().is_some() || context.database.is_write_node() {
         return Ok(None);
@@ -189,7 +236,7 @@ pub(crate) async fn airports_snapshot(
     let newest = context.database.shared().projections.snapshot();
     let Some(txn) = context.transaction.open_mut() else { return Ok(None) };
     txn.advance(&newest)?;
-    Ok(txn.base_for_airports().cloned())
+    Ok(base(txn))
 }
 
 /// Like [`newest_snapshot`], for looking up the legs `ids`. In a transaction, the snapshot may lack its changes to other

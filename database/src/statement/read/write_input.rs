@@ -13,48 +13,10 @@ use super::snapshot::wait_until_current;
 use crate::state::node::Consistency;
 use crate::state::session::bound::Planned;
 use crate::state::session::running;
-use crate::state::session::settings::Concurrency;
 use crate::transaction::StatementContext;
-use crate::transaction::concurrency::current_concurrency;
+use crate::transaction::barrier::{may_lag, require_latest};
 use crate::transaction::newest_snapshot;
 use crate::transaction::open::OpenTransaction;
-
-/// Returns whether the local log may lack acknowledged writes that the running statement has to see.
-fn may_lag(context: &StatementContext) -> bool {
-    let (database, txn) = (&context.database, context.transaction.open());
-    // The level `strong` contacts the leaders for every statement. The parts of a `WITH` share an earlier snapshot.
-    context.settings.consistency() == Consistency::Session
-        && !database.shared().is_single_node()
-        && !database.is_write_node()
-        && context.parts.snapshot().is_none()
-        && !txn.is_some_and(|txn| (txn.is_fixed() || txn.has_unlocked_writes) && txn.has_view())
-}
-
-/// Makes the session's next wait for the projections cover the writes that other nodes have acknowledged.
-pub(crate) async fn require_latest(
-    context: &mut StatementContext,
-    statement: &running::StatementGuard,
-) -> Result<()> {
-    if may_lag(context) {
-        context.database.projections().note_reader();
-        let latest = statement.wait(Box::pin(context.database.read_barrier())).await??;
-        context.visibility.note_seen(&latest);
-    }
-    Ok(())
-}
-
-/// Like [`require_latest`], for a query of the schedule under `rotabase.concurrency = locking`. No COMMIT validates its rows,
-/// and the client may compute its next write from them.
-pub(crate) async fn require_latest_if_locking(
-    context: &mut StatementContext,
-    statement: &running::StatementGuard,
-) -> Result<()> {
-    if current_concurrency(context) == Concurrency::Locking && !planted::has(Bug::LockingQueriesLag)
-    {
-        require_latest(context, statement).await?;
-    }
-    Ok(())
-}
 
 /// Like [`wait_until_current`], but also waits for the writes that other nodes have acknowledged.
 pub(crate) async fn wait_until_latest(
@@ -86,27 +48,16 @@ pub(crate) fn may_write_later(context: &StatementContext, continues: bool) -> bo
     txn.is_some_and(|txn| !txn.stays_read_only() && (continues || !txn.implicit))
 }
 
-/// Gives a REPEATABLE READ or SERIALIZABLE transaction that [may write later](may_write_later) its snapshot, with every
-/// acknowledged write.
+/// Gives a REPEATABLE READ or SERIALIZABLE transaction its snapshot with every acknowledged write, if it is `strong` or
+/// [may write later](may_write_later).
 pub(crate) async fn begin_at_latest(
     context: &mut StatementContext,
     continues: bool,
     statement: &running::StatementGuard,
 ) -> Result<()> {
     let is_fixed = context.transaction.open().is_some_and(OpenTransaction::is_fixed);
-    if is_fixed && may_write_later(context, continues) {
-        advance_to_latest(context, statement).await?;
-    }
-    Ok(())
-}
-
-/// Moves a READ COMMITTED transaction to every acknowledged write, if `commands` more may end the advance of its snapshot.
-pub(crate) async fn advance_before_limit(
-    context: &mut StatementContext,
-    commands: usize,
-    statement: &running::StatementGuard,
-) -> Result<()> {
-    if context.transaction.open().is_some_and(|txn| txn.may_stop_advancing(commands)) {
+    let is_strong = context.settings.consistency() == Consistency::Strong;
+    if is_fixed && (is_strong || may_write_later(context, continues)) {
         advance_to_latest(context, statement).await?;
     }
     Ok(())
@@ -118,7 +69,7 @@ pub(crate) async fn advance_after_refusal(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
 ) -> Result<bool> {
-    let may_be_outdated = may_lag(context);
+    let may_be_outdated = may_lag(context, statement);
     advance_to_latest(context, statement).await?;
     Ok(may_be_outdated)
 }
@@ -127,7 +78,7 @@ async fn advance_to_latest(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    if may_lag(context) {
+    if may_lag(context, statement) {
         Box::pin(wait_until_latest(context, statement)).await?;
         newest_snapshot(context)?;
     }
@@ -146,14 +97,18 @@ pub(crate) enum WriteInput {
 }
 
 impl WriteInput {
-    pub(crate) fn new(context: &StatementContext) -> Self {
-        if may_lag(context) { Self::Local } else { Self::Latest }
+    pub(crate) fn new(context: &StatementContext, statement: &running::StatementGuard) -> Self {
+        if may_lag(context, statement) { Self::Local } else { Self::Latest }
     }
 
     /// Like [`Self::new`], for an UPDATE or a DELETE. A transaction would learn of an outdated row only at COMMIT, unless
     /// the statement `locks` its rows and reads them again.
-    pub(crate) fn of_change(context: &StatementContext, locks: bool) -> Self {
-        match Self::new(context) {
+    pub(crate) fn of_change(
+        context: &StatementContext,
+        locks: bool,
+        statement: &running::StatementGuard,
+    ) -> Self {
+        match Self::new(context, statement) {
             Self::Local if context.transaction.open().is_some() && !locks => Self::Insufficient,
             input => input,
         }
@@ -166,7 +121,8 @@ impl WriteInput {
         planned: &Planned,
         statement: &running::StatementGuard,
     ) -> Result<()> {
-        if *self == Self::Latest || (*self == Self::Local && planned.keys.is_some()) {
+        let is_by_key = planned.keys.is_some() || planted::has(Bug::ConditionWithoutBarrier);
+        if *self == Self::Latest || (*self == Self::Local && is_by_key) {
             return wait_until_current(context, statement).await;
         }
         *self = Self::Latest;
@@ -187,6 +143,6 @@ impl WriteInput {
             return Ok(false);
         }
         *self = Self::Insufficient;
-        Ok(true)
+        Ok(!planted::has(Bug::MissedKeyTrusted))
     }
 }

@@ -20,10 +20,9 @@ use crate::state::session::settings::support::{
     applies_within_statement, ignored_setting, is_transaction_mode, value_warning,
 };
 use crate::state::session::settings::{
-    CONCURRENCY, IDEMPOTENCY_KEY, SessionSettings, is_fixed, normalised,
+    IDEMPOTENCY_KEY, SessionSettings, is_fixed, is_removed, normalised,
 };
 use crate::transaction::StatementContext;
-use crate::transaction::concurrency::warn_of_late_concurrency;
 use crate::transaction::idempotency::statements::warn_if_unused;
 use crate::transaction::{follow_defaults, set_mode};
 
@@ -52,7 +51,10 @@ pub(crate) fn reset(context: &mut StatementContext, name: &str) -> Result<()> {
 
 /// Adds a hint if `error` is about the unknown setting `name`.
 fn with_name_hint(context: &StatementContext, error: SqlError, name: &str) -> SqlError {
-    if error.state != SqlState::UNDEFINED_OBJECT || context.settings.get(name).is_ok() {
+    if error.state != SqlState::UNDEFINED_OBJECT
+        || is_removed(name)
+        || context.settings.get(name).is_ok()
+    {
         return error;
     }
 
@@ -119,9 +121,6 @@ pub(crate) fn change(
             }
         }
         Some(value) => assign(context, name, value, local)?,
-    }
-    if name == CONCURRENCY {
-        warn_of_late_concurrency(context);
     }
     follow_defaults(context);
     Ok(())

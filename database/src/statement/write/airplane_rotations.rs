@@ -18,7 +18,6 @@ use crate::state::session::cause::Cause;
 use crate::state::sqlstate;
 use crate::transaction::assignments::prepare_assignments;
 use crate::transaction::open::OpenTransaction;
-use crate::transaction::stalled::StalledSnapshot;
 use crate::transaction::{StatementContext, exists};
 
 /// Builds the commands that assign rotations to airplanes. An existing assignment is omitted if `skips` is set, and is
@@ -37,14 +36,12 @@ pub(super) fn assignment_changes(
     // A dump has each airplane's current rotation twice: here and in `airplanes`.
     let is_restoring = dump::is_restoring(&context.settings.shared());
     let snapshot = after_earlier_parts(context, exec)?;
-    let stalled = StalledSnapshot::of(context);
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
 
     let mut given = BTreeSet::new();
     let mut new = Vec::with_capacity(rows.len());
     for mut row in rows {
         if let Err(error) = name_rotation(&mut row, &snapshot) {
-            stalled.check_lookup(|it| Ok(name_rotation(&mut row.clone(), it).is_ok()))?;
             // An earlier part of the statement may have renamed the rotation.
             let is_missing = error.state == SqlState::FOREIGN_KEY_VIOLATION;
             if !is_missing || name_rotation(&mut row, &exec.snapshot).is_err() {
@@ -61,7 +58,6 @@ pub(super) fn assignment_changes(
         for id in [AggregateId::Airplane(registration), AggregateId::Rotation(rotation)] {
             if !exists(&id, None, &snapshot)? {
                 let refusal = Refusal::Missing(id);
-                stalled.check_refusal(&refusal)?;
                 return Err(context.cause.refused_row(&refusal, Target::AirplaneRotations.table()));
             }
         }
@@ -74,7 +70,7 @@ pub(super) fn assignment_changes(
         }
 
         if !skips && !is_restoring {
-            return refuse_duplicate(context, &stalled, registration, rotation);
+            return refuse_duplicate(context, registration, rotation);
         }
 
         if let Some(reads) = &reads {
@@ -99,7 +95,6 @@ pub(super) fn check_moves(
     exec: &ExecContext,
 ) -> Result<()> {
     let snapshot = after_earlier_parts(context, exec)?;
-    let stalled = StalledSnapshot::of(context);
 
     let mut is_assigned = BTreeMap::new();
     // The only command of an unchanged row repeats its assignment.
@@ -113,7 +108,7 @@ pub(super) fn check_moves(
             Command::AddRotation(rotation) => {
                 let is_stored = snapshot.assigned_rotation(registration, rotation)?.is_some();
                 if is_assigned.insert((registration, rotation), true).unwrap_or(is_stored) {
-                    return refuse_duplicate(context, &stalled, registration, rotation);
+                    return refuse_duplicate(context, registration, rotation);
                 }
             }
             _ => {}
@@ -125,12 +120,9 @@ pub(super) fn check_moves(
 /// Fails with 23505 for an existing assignment.
 fn refuse_duplicate<T>(
     context: &StatementContext,
-    stalled: &StalledSnapshot,
     registration: Registration,
     rotation: RotationId,
 ) -> Result<T> {
-    stalled.check_lookup(|it| Ok(it.assigned_rotation(registration, rotation)?.is_some()))?;
-
     let table = Target::AirplaneRotations.table();
     let key = format!("{registration}, {rotation}");
     let error = sqlstate::rotation_already_assigned(registration, rotation);

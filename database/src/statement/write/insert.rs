@@ -6,6 +6,7 @@ use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{ExecContext, Part, evaluate};
+use rotabase_queries::plan::references::columns;
 use rotabase_queries::plan::{Expr, is_quick_expression};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{ConflictAction, Insert, OnConflict};
@@ -24,9 +25,10 @@ use super::rows::{
     reads_outside_plan, refuse_repeated_keys, row_key,
 };
 use super::submit::{
-    not_written, note_maintenance_airports, submit, try_submit, warn_of_suspicious_values,
+    not_written, note_maintenance_airports, submit_change, try_submit, warn_of_suspicious_values,
 };
 use super::target::{is_time_zone, target_of};
+use super::versions::require_versions;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::{BoundStatement, Planned};
@@ -34,15 +36,14 @@ use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::read::{
-    PastReads, advance_after_refusal, advance_before_limit, airports_snapshot, collect,
-    exec_context, exec_context_on, legs_snapshot, load_past_snapshots, read_snapshot,
-    require_latest, wait_until_current, wait_until_readable,
+    PastReads, advance_after_refusal, base_snapshot, collect, exec_context, exec_context_on,
+    legs_snapshot, load_past_snapshots, match_versions, read_snapshot, wait_until_current,
+    wait_until_readable,
 };
 use crate::transaction::StatementContext;
-use crate::transaction::concurrency::is_locking;
-use crate::transaction::locked_writes::{note_new_keys, note_written};
+use crate::transaction::barrier::require_latest;
+use crate::transaction::locked_writes::{note_new_keys, note_skipped_keys, note_written};
 use crate::transaction::open::OpenTransaction;
-use crate::transaction::stalled::StalledSnapshot;
 use crate::transaction::{cover_refusal, preview_versions, unique_keys};
 
 /// Executes an INSERT.
@@ -69,11 +70,12 @@ pub(crate) async fn insert(
     load_past_snapshots(context, PastReads::of_write(&bound.bound, planned), &mut exec, statement)
         .await?;
 
+    match_versions(&mut exec, bound);
     let (values, mut exec) = collect(context, planned, exec, statement).await?;
     let rows = insert_rows(target, insert, values, &exec)?;
 
     if let Some(conflict) = upserts {
-        let upserting = upsert(context, target, insert, conflict, rows, statement, &exec);
+        let upserting = upsert(context, target, (bound, insert), conflict, rows, statement, &exec);
         return Box::pin(upserting).await;
     }
 
@@ -82,7 +84,7 @@ pub(crate) async fn insert(
         Box::pin(wait_for_key(context, target, &rows, &mut exec, statement)).await?;
     }
 
-    let locks_keys = skips && supplies_keys(&rows);
+    let (given, locks_keys) = (rows.len(), skips && supplies_keys(&rows));
     let mut changes = if target == Target::AirplaneRotations {
         assignment_changes(context, rows, skips, &exec)?
     } else {
@@ -95,14 +97,21 @@ pub(crate) async fn insert(
         changes?
     };
 
+    if !bound.tested_versions.is_empty() {
+        Box::pin(require_versions(context, &changes, &exec, statement)).await?;
+    }
     if locks_keys {
         lock_in_autocommit(context, &changes, statement).await?;
     }
     let decided =
         submit_inserts(context, target, &mut changes, skips, statement, &exec.parameters).await;
-    if locks_keys && is_locking(context) {
+    if locks_keys && context.transaction.is_locking() {
         // The submission has dropped the rows with existing keys, which need no lock.
         note_new_keys(context, || changes.new_keys());
+    }
+
+    if changes.rows.len() < given {
+        note_skipped_keys(context);
     }
 
     let is_violation = |error: &SqlError| {
@@ -110,7 +119,7 @@ pub(crate) async fn insert(
     };
     if requirement == Requirement::LegIds && decided.as_ref().is_err_and(is_violation) {
         // As in PostgreSQL, a duplicate id takes precedence. The snapshot may have lacked its leg.
-        Box::pin(wait_until_readable(context, statement)).await?;
+        Box::pin(requirement.catch_up(context, statement)).await?;
         drop_known_ids(context, &mut changes, false)?;
     }
 
@@ -156,9 +165,9 @@ enum Requirement {
     Nothing,
     /// Nothing, unless the statement fails. The write path checks its leg ids without waiting for the projections.
     LegIds,
-    /// The time zones of airports, for new legs with literal values in a transaction.
-    Airports,
-    /// The writes that the session's consistency level requires.
+    /// The transaction's snapshot without its own events, for literal values. Some tables also need its airports.
+    Base { reads_airports: bool },
+    /// The writes that this node has acknowledged.
     Session,
     /// The writes that any node has acknowledged, because no leader would notice outdated rows.
     Latest,
@@ -178,8 +187,17 @@ impl Requirement {
             _ if !planned.relations.is_empty() || target == Target::AirplaneRotations => {
                 Self::Latest
             }
-            // A transaction decides conflicts locally, and omits the commands that changed nothing there.
-            Some(_) if in_transaction => Self::Latest,
+            // A transaction decides conflicts locally. One that locks the keys gets their current state with the locks,
+            // unless a leg with that id can be in another shard.
+            Some(_) if in_transaction => {
+                let spans_shards =
+                    names_legs(target, insert) && context.database.node().shards() > 1;
+                if context.transaction.is_locking() && !spans_shards {
+                    Self::Session
+                } else {
+                    Self::Latest
+                }
+            }
             Some(ConflictAction::Update { condition: Some(_), .. }) => Self::Latest,
             // The leg with a given id can be in another aggregate than the one that gets the command.
             Some(_) if names_legs(target, insert) => Self::Latest,
@@ -190,10 +208,9 @@ impl Requirement {
             // Each row has a command, which the leader rejects if the row was read in an outdated state.
             Some(_) => Self::Session,
             None if in_transaction => {
-                let is_plain = target == Target::Legs
-                    && planned.literal
-                    && returns_only(|it| matches!(it, Expr::Column(..)));
-                if is_plain { Self::Airports } else { Self::Session }
+                let is_plain = planned.literal && returns_only(|it| matches!(it, Expr::Column(..)));
+                let reads_airports = matches!(target, Target::Legs | Target::MaintenancePeriods);
+                if is_plain { Self::Base { reads_airports } } else { Self::Session }
             }
             None if names_legs(target, insert) => {
                 let database = &context.database;
@@ -216,13 +233,12 @@ impl Requirement {
         context: &mut StatementContext,
         statement: &running::StatementGuard,
     ) -> Result<Option<Snapshot>> {
-        // A locking transaction reports an acknowledged duplicate or overlap at once, where a savepoint can catch it.
-        if self == Self::Latest || is_locking(context) {
+        if self == Self::Latest {
             require_latest(context, statement).await?;
         }
 
-        if self == Self::Airports
-            && let Some(snapshot) = airports_snapshot(context, statement).await?
+        if let Self::Base { reads_airports } = self
+            && let Some(snapshot) = base_snapshot(context, reads_airports, statement).await?
         {
             return Ok(Some(snapshot));
         }
@@ -243,6 +259,7 @@ impl Requirement {
         statement: &running::StatementGuard,
     ) -> Result<bool> {
         if self == Self::LegIds {
+            require_latest(context, statement).await?;
             return wait_until_readable(context, statement).await.map(|()| true);
         }
         advance_after_refusal(context, statement).await
@@ -274,7 +291,7 @@ fn new_rows(
 async fn upsert(
     context: &mut StatementContext,
     target: Target,
-    insert: &Insert,
+    (bound, insert): (&BoundStatement, &Insert),
     conflict: &OnConflict,
     rows: Vec<Vec<Option<Datum>>>,
     statement: &running::StatementGuard,
@@ -297,6 +314,12 @@ async fn upsert(
     let (mut changes, skipped) = upserted?;
 
     note_written(context, || [changes.subjects(), skipped.subjects()].concat());
+    if !skipped.rows.is_empty() {
+        note_skipped_keys(context);
+    }
+    if !bound.tested_versions.is_empty() {
+        require_versions(context, &changes, &exec, statement).await?;
+    }
     if supplies_keys(&rows) {
         lock_in_autocommit(context, &changes, statement).await?;
         note_new_keys(context, || changes.new_keys());
@@ -305,8 +328,10 @@ async fn upsert(
     if names_legs(target, insert) {
         changes.leg_ids = LegIdSource::FoundFree;
     }
-    submit(context, target, &skipped, statement, &exec.parameters).await?;
-    let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
+    // A skipped row is locked and validated, but not written.
+    submit_change(context, (target, false), &skipped, statement, &exec.parameters).await?;
+    let written = (target, bound.bound.may_overwrite());
+    let decided = submit_change(context, written, &changes, statement, &exec.parameters).await?;
 
     context.parts.note_written_to(target, false);
     warn_of_suspicious_values(context, target, &changes);
@@ -323,7 +348,7 @@ fn upserted_rows(
     rows: &[Vec<Option<Datum>>],
     exec: &ExecContext,
 ) -> Result<(StatementCommands, StatementCommands)> {
-    let ConflictAction::Update { assignments, defaulted, condition } = action else {
+    let ConflictAction::Update { assignments, defaulted, condition, .. } = action else {
         return Err(SqlError::internal("ON CONFLICT DO UPDATE has no assignments"));
     };
     if assignments.iter().any(|(column, _)| is_time_zone(target, *column)) {
@@ -333,6 +358,10 @@ fn upserted_rows(
     let time_zones = exec.snapshot.time_zones()?;
     let current = CurrentRows::of_keys(context, target, exec)?;
     let assigned: Vec<_> = assignments.iter().map(|(column, _)| *column).collect();
+    let mut expressions = assignments.iter().map(|(_, value)| value).chain(condition);
+    let version_column = target.version_column().filter(|_| !planted::has(Bug::VersionUnbound));
+    let tests_version =
+        version_column.is_some_and(|at| expressions.any(|it| columns(it).contains(&at)));
 
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
     changes.source = Some(current.snapshot().clone());
@@ -372,13 +401,15 @@ fn upserted_rows(
 
         // Require no aggregate version for a leg. Its command carries the leg as it was read, whereas a version check
         // would also fail if another leg of the aggregate changed.
-        let is_versioned = context.transaction.open().is_none() && target != Target::Legs;
+        let is_versioned =
+            tests_version || (context.transaction.open().is_none() && target != Target::Legs);
         let version = read_version(target, &old, &exec.snapshot)?;
         let version = is_versioned.then_some(version);
         let change = current.update(context, &old, new, &assigned, version)?;
         changes.rows.push(ChangedRow { change, beside: Vec::new() });
     }
 
+    changes.expect_own_versions(context)?;
     Ok((changes, skipped))
 }
 
@@ -429,9 +460,7 @@ fn drop_known_ids(
         if given.insert(id) && stored.is_none() {
             kept.push(row);
         } else if !skips {
-            let refusal = Refusal::LegExists(id);
-            StalledSnapshot::of(context).check_refusal(&refusal)?;
-            return Err(sqlstate::refused(&refusal));
+            return Err(sqlstate::refused(&Refusal::LegExists(id)));
         } else if let (Some(reads), Some(stored)) = (&reads, stored) {
             let holder = stored.owner.aggregate();
             reads.note([(holder, snapshot.version(&holder)?, Part::Leg(id))]);
@@ -478,8 +507,6 @@ pub(super) async fn submit_inserts(
     statement: &running::StatementGuard,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
-    let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
-    advance_before_limit(context, commands, statement).await?;
     if skips && has_own_keys(target) {
         Box::pin(drop_confirmed_keys(context, changes, statement)).await?;
     }

@@ -18,6 +18,7 @@ mod submit;
 mod target;
 mod truncate;
 mod update_delete;
+mod versions;
 mod with;
 
 pub(crate) use airplane_rotations::keep_existing_assignment;

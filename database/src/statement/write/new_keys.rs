@@ -8,7 +8,6 @@ use rotabase_raft::{Row, RowLock};
 
 use super::rows::StatementCommands;
 use crate::state::session::running;
-use crate::state::session::settings::Concurrency;
 use crate::transaction::locked_writes::{insertion_lock, leg_of, new_key};
 use crate::transaction::row_locks::{lock_if_possible, lock_rows};
 use crate::transaction::{StatementContext, exists};
@@ -43,15 +42,14 @@ pub(super) async fn lock_free_key(
     context.transaction.open_mut().map_or(Ok(()), |txn| txn.advance(&newest))
 }
 
-/// Locks the new keys of a locking session's single statement until it ends. It would otherwise take a key from the open
+/// Locks the new keys of a single statement until it ends. It would otherwise take a key from the open
 /// transaction that has locked it. An open write must not wait for rows, because it may hold reservations.
 pub(super) async fn lock_in_autocommit(
     context: &mut StatementContext,
     changes: &StatementCommands,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    if context.settings.concurrency() != Concurrency::Locking
-        || context.transaction.open().is_some()
+    if context.transaction.open().is_some()
         || context.parts.are_open()
         || context.database.is_write_node()
     {

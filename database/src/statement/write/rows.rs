@@ -99,6 +99,18 @@ impl StatementCommands {
         }
     }
 
+    /// Makes the commands that expect a version expect the one that a transaction has now. Their rows have met the
+    /// condition in the statement's snapshot, which lacks the events of earlier parts.
+    pub(super) fn expect_own_versions(&mut self, context: &StatementContext) -> Result<()> {
+        let Some(txn) = context.transaction.open() else { return Ok(()) };
+        for request in self.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
+            if let Some(expected) = &mut request.expected_version {
+                *expected = txn.version(&request.id)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Returns all commands in execution order.
     pub(super) fn requests(&self) -> Vec<Request<Schedule>> {
         if let Some(order) = &self.order {

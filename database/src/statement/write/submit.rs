@@ -17,11 +17,11 @@ use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::copy::{MaintenanceAirports, SuspiciousLegs, ground_times_given};
 use crate::transaction::StatementContext;
-use crate::transaction::stalled::StalledSnapshot;
+use crate::transaction::open::OpenTransaction;
 use crate::transaction::{self, Commands};
 
 /// Submits the commands of a statement and converts a failure into a SQL error.
-pub(super) async fn submit(
+async fn submit(
     context: &mut StatementContext,
     target: Target,
     changes: &StatementCommands,
@@ -43,6 +43,23 @@ pub(super) async fn submit(
     }
 }
 
+/// Like [`submit`], for changes of stored rows. Unless they `may_overwrite` a change, a transaction need not have
+/// read current values there.
+pub(super) async fn submit_change(
+    context: &mut StatementContext,
+    (target, may_overwrite): (Target, bool),
+    changes: &StatementCommands,
+    statement: &running::StatementGuard,
+    parameters: &Arc<[Datum]>,
+) -> Result<Decided> {
+    let mark = context.transaction.open().filter(|_| !may_overwrite).map(OpenTransaction::mark);
+    let decided = submit(context, target, changes, statement, parameters).await?;
+    if let (Some(mark), Some(txn)) = (mark, context.transaction.open_mut()) {
+        txn.exempt_since(mark);
+    }
+    Ok(decided)
+}
+
 /// Converts a failed submission into a SQL error. If a concurrent write caused it, also marks the statement for
 /// recomputation.
 pub(super) async fn not_written(
@@ -57,11 +74,6 @@ pub(super) async fn not_written(
         && Box::pin(is_stale(context, changes, &error, statement)).await
     {
         return request_recomputation(context, changes, parameters);
-    }
-    if let SubmitError::Write(WriteError::Refused { refusal, .. }) = &error
-        && let Err(conflict) = StalledSnapshot::of(context).check_refusal(refusal)
-    {
-        return conflict;
     }
     row_error(context, error, target, statement)
 }

@@ -22,14 +22,16 @@ use super::rows::{
     wanted_version,
 };
 use super::submit::{
-    note_maintenance_airports, request_recomputation, submit, warn_of_suspicious_values,
+    note_maintenance_airports, request_recomputation, submit_change, warn_of_suspicious_values,
 };
 use super::target::{is_time_zone, target_of};
+use super::versions::require_versions;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::read::{
     PastReads, WriteInput, collect, exec_context, leg_lookup_context, load_past_snapshots,
+    match_versions,
 };
 use crate::transaction::StatementContext;
 use crate::transaction::locked_writes::{locks_written, note_written};
@@ -67,6 +69,13 @@ impl UpdateOrDelete<'_> {
         match self {
             Self::Update(update) => update.returning.as_ref(),
             Self::Delete(delete) => delete.returning.as_ref(),
+        }
+    }
+
+    fn reads_derived(&self) -> bool {
+        match self {
+            Self::Update(update) => update.reads_derived,
+            Self::Delete(delete) => delete.reads_derived,
         }
     }
 
@@ -151,8 +160,11 @@ pub(crate) async fn update_or_delete(
     let planned = bound.rows()?;
     let mut parameters = parameters;
     // The lock of a rotation does not reveal new assignments, because they leave its version unchanged.
-    let mut input = WriteInput::of_change(context, locks_written(context) && !deletes_rotations);
-    if input == WriteInput::Local && reads_outside_plan(work.returning(), None) {
+    let locks = locks_written(context) && !deletes_rotations;
+    let mut input = WriteInput::of_change(context, locks, statement);
+    if input == WriteInput::Local
+        && (work.reads_derived() || reads_outside_plan(work.returning(), None))
+    {
         input = WriteInput::Insufficient;
     }
 
@@ -172,6 +184,7 @@ pub(crate) async fn update_or_delete(
         )
         .await?;
 
+        match_versions(&mut exec, bound);
         let given = Arc::clone(&exec.parameters);
         let selected = collect(context, planned, exec, statement)
             .await
@@ -190,11 +203,12 @@ pub(crate) async fn update_or_delete(
     };
 
     note_written(context, || changes.subjects());
-    if let Some(written) = &mut context.parts.to_lock {
-        written.may_lag |= input == WriteInput::Local;
+    if !bound.tested_versions.is_empty() {
+        Box::pin(require_versions(context, &changes, &exec, statement)).await?;
     }
 
-    let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
+    let written = (target, bound.bound.may_overwrite());
+    let decided = submit_change(context, written, &changes, statement, &exec.parameters).await?;
     if !changes.rows.is_empty() {
         context.parts.note_written_to(target, matches!(work, UpdateOrDelete::Delete(_)));
     }
@@ -266,14 +280,7 @@ fn changed_rows(
         check_moves(context, &mut changes, exec)?;
     }
 
-    // The rows have met the version condition in the statement's snapshot, which lacks the events of earlier parts.
-    if let Some(txn) = context.transaction.open() {
-        for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
-            if let Some(expected) = &mut request.expected_version {
-                *expected = txn.version(&request.id)?;
-            }
-        }
-    }
+    changes.expect_own_versions(context)?;
 
     // Removals cannot make legs overlap, so a DELETE keeps the order of its rows.
     if target == Target::Legs && matches!(work, UpdateOrDelete::Update(_)) {

@@ -34,6 +34,7 @@ pub(crate) fn needs_open_write(context: &StatementContext, statement: &BoundStat
     let bound = &statement.bound;
     match bound {
         _ if !bound.writes() => false,
+        _ if !statement.tested_versions.is_empty() => true,
         Bound::With(_) => true,
         // Before it commits, a DELETE of rotations must look for airplane assignments that its snapshot did not show.
         Bound::Delete(delete) if delete.table.schema().name == Target::Rotations.table() => true,

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event, Refusal};
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::{Cancel, Conflict, Footprint};
+use rotabase_queries::exec::{Cancel, Conflict};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::offload;
 
@@ -104,54 +103,16 @@ impl CommitRequest {
         if self.is_locking {
             return self.check_locked_rows(newest, cancel);
         }
-        if let Some(found) = self.unchanged.conflict(newest)? {
-            return Err(self.advise(conflict_error(found, newest), found, newest));
-        }
-        let Some(found) = self.footprint().conflict(newest, cancel)? else { return Ok(()) };
-
-        let error = conflict_error(found, newest);
-        if self.serializable {
-            return Err(error);
-        }
-        let reads = &self.recorded.essential(self.unchanged.written_beside(&self.events));
-        let remaining = Footprint { reads, ..self.footprint() }.conflict(newest, cancel)?;
-        let error = match remaining {
-            Some(_) => error,
-            None => error.with_hint(
-                "The transaction might succeed if retried. \
-                 With rotabase.validate_reads = off, rows that it only queried cause no conflict.",
-            ),
+        let found = match self.unchanged.conflict(newest)? {
+            None => self.footprint().conflict(newest, cancel)?,
+            found => found,
         };
-        Err(self.advise(error, found, newest))
-    }
-
-    /// Recommends locking, unless the conflict is with a required version or a deleted rotation has gained a row.
-    fn advise(&self, error: SqlError, found: Conflict, newest: &Snapshot) -> SqlError {
-        // An import requires version 0 of the rotations that it creates, and would lock those.
-        let is_pinned = matches!(found, Conflict::Aggregate(id)
-            if self.pinned.contains(&id) && self.bases.get(&id) != Some(&Version(0)));
-        let dangles = self.footprint().references.dangling(newest).is_ok_and(|it| !it.is_empty());
-        let legs =
-            |id, snapshot: &Snapshot| snapshot.rotation(id).ok().flatten().map(|row| row.legs);
-        let has_gained_legs = self.removed_rotations().any(|removed| {
-            matches!(removed, AggregateId::Rotation(id)
-                if legs(id, newest) > legs(id, &self.base))
-        });
-
-        if is_pinned || dangles || has_gained_legs { error } else { self.advice.add_to(error) }
+        found.map_or(Ok(()), |found| Err(conflict_error(found, newest)))
     }
 
     /// Returns the error for a refusal by a shard.
     pub(super) fn refused(&self, refusal: &Refusal) -> SqlError {
-        self.violation_across_aggregates(refusal)
-            .unwrap_or_else(|| self.refused_as_conflict(refusal))
-    }
-
-    fn refused_as_conflict(&self, refusal: &Refusal) -> SqlError {
-        match refusal {
-            Refusal::RotationHasLegs(_) => refusal_error(refusal),
-            _ => self.advice.add_to(refusal_error(refusal)),
-        }
+        self.violation_across_aggregates(refusal).unwrap_or_else(|| refusal_error(refusal))
     }
 
     /// Returns the error for the event at `index`, whose command is refused or has another effect in `snapshot`.
@@ -162,13 +123,9 @@ impl CommitRequest {
         snapshot: &Snapshot,
     ) -> SqlError {
         self.violation_at(index, refusal).unwrap_or_else(|| match refusal {
-            Some(refusal) => self.refused_as_conflict(refusal),
-            None => self.changed(self.events[index].0, snapshot),
+            Some(refusal) => refusal_error(refusal),
+            None => conflict_error(Conflict::Aggregate(self.events[index].0), snapshot),
         })
-    }
-
-    fn changed(&self, id: AggregateId, snapshot: &Snapshot) -> SqlError {
-        self.advice.add_to(conflict_error(Conflict::Aggregate(id), snapshot))
     }
 
     /// Decides the commands on `snapshot`, and fails unless they produce the transaction's events. Decisions are
@@ -208,9 +165,7 @@ impl CommitRequest {
                 }
             }
         }
-
-        // The refusal's cause is gone, but the statements in between may have missed acknowledged rows.
-        self.stalled_by.map_or(Ok(()), |id| Err(self.changed(id, snapshot)))
+        Ok(())
     }
 
     /// Checks the properties on which the conversion of events into commands relies.

@@ -29,6 +29,7 @@ use std::sync::Arc;
 
 pub(super) use attempt::pending_check;
 pub(super) use checks::{conflict_error, refusal_error};
+use rotabase_engine::planted::{self, Bug};
 use rotabase_queries::error::{Result, SqlState};
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Outcome, offload};
@@ -93,7 +94,7 @@ impl Stage {
 /// Stores a transaction's writes, unless they conflict with concurrent transactions.
 pub(crate) async fn commit_transaction(
     context: &mut StatementContext,
-    txn: OpenTransaction,
+    mut txn: OpenTransaction,
     statement: &running::StatementGuard,
 ) -> Result<()> {
     if !txn.deferred().is_empty() {
@@ -101,17 +102,16 @@ pub(crate) async fn commit_transaction(
     }
 
     let in_scenario = txn.in_scenario();
-    let started = txn.started;
-    // The client of an implicit transaction rarely reads a result before the commit.
-    let are_ids_shown = txn.may_have_shown_ids && !txn.implicit;
-    let Some(request) = finish(context, txn, statement).await? else { return Ok(()) };
+    let are_ids_shown = txn.are_ids_shown();
+    txn.check_lost_updates(&statement.cancel()).map_err(|error| statement.explain(error))?;
+    let Some(mut request) = finish(context, txn, statement).await? else { return Ok(()) };
     if request.events.is_empty() {
         return Box::pin(validate_without_events(context, &request, statement)).await;
     }
     super::text_limits::check_metadata(&request.metadata(context))?;
 
-    if new_leg_ids::may_have_lost_generated_id(context, &request, started, are_ids_shown) {
-        Box::pin(new_leg_ids::check_generated(context, &request, statement)).await?;
+    if are_ids_shown {
+        new_leg_ids::include_generated(&mut request);
     }
 
     let request = Arc::new(request);
@@ -138,7 +138,7 @@ async fn finish(
     statement: &running::StatementGuard,
 ) -> Result<Option<CommitRequest>> {
     if !txn.in_scenario() {
-        return Ok(txn.finish(context.settings.validates_reads()));
+        return Ok(txn.finish());
     }
     if !txn.has_written() {
         return txn.finish_unchanged_scenario();
@@ -161,6 +161,10 @@ async fn validate_without_events(
     request: &CommitRequest,
     statement: &running::StatementGuard,
 ) -> Result<()> {
+    if planted::has(Bug::EmptyCommitUnproven) {
+        return Ok(());
+    }
+
     // A commit that has reserved the rows may already precede a change that this transaction saw.
     let aggregates = request.seen_versions().into_keys().collect();
     let waited = statement.wait(context.database.node().wait_for_writers(aggregates)).await?;

@@ -3,9 +3,6 @@
 //! Each command is decided on the aggregate's state in the base snapshot plus the transaction's own events. The events
 //! are authoritative. Aggregate states are only a cache, limited by [`HELD_BYTES_MAX`], and are rebuilt from the base
 //! and the events when they are missing. They hold only the parts that the commands need ([`super::partial`]).
-//!
-//! After `BEGIN`, an assignment is decided as an addition, as at COMMIT, so the airplane's other assignments do not
-//! stop the snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,14 +12,12 @@ use rotabase_engine::schedule::{
     AggregateId, Command, Event, Leg, LegId, Refusal, RotationId, Schedule,
 };
 use rotabase_queries::error::Result;
-use rotabase_queries::exec::{Conflict, is_overtaken};
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{Decided, Request, WriteError, offload};
+use rotabase_raft::{Decided, Request, WriteError};
 use rustc_hash::FxHashMap;
 use uuid::Uuid;
 
 use super::aggregate::BareRevisions;
-use super::insertions::of_stored_rows;
 use super::partial::PartialAggregate;
 use crate::state::session::submit_error::SubmitError;
 
@@ -47,36 +42,34 @@ pub(super) struct Basis<'s> {
 /// The uncommitted writes of a transaction.
 #[derive(Debug, Default)]
 pub(super) struct Draft {
-    events: Vec<PendingEvent>,
-    revisions: BareRevisions,
+    pub(super) events: Vec<PendingEvent>,
+    pub(super) revisions: BareRevisions,
     /// The indexes of the events that have set `airplanes.rotation_id`. Their rotation must stay the airplane's only one.
-    replacements: BTreeSet<usize>,
-    written: BTreeMap<AggregateId, WrittenAggregate>,
+    pub(super) replacements: BTreeSet<usize>,
+    pub(super) written: BTreeMap<AggregateId, WrittenAggregate>,
     /// Rotations that must exist, each with the number of rotations that were required before it.
     required: BTreeMap<RotationId, usize>,
     /// Aggregates whose version a statement has required, each with the number of aggregates that were pinned before it.
-    pinned: BTreeMap<AggregateId, usize>,
+    pub(super) pinned: BTreeMap<AggregateId, usize>,
     /// The changes that the transaction undoes, each with the number of events before its undo.
     undone: Vec<(usize, Uuid)>,
     /// The index of each leg's first event among the first `indexed` events. [`Draft::first_event_of`] extends it.
     legs: FxHashMap<LegId, usize>,
     indexed: usize,
-    held: BTreeMap<AggregateId, PartialAggregate>,
-    held_bytes: usize,
+    pub(super) held: BTreeMap<AggregateId, PartialAggregate>,
+    pub(super) held_bytes: usize,
     /// The aggregates that have entered `held` since the base last changed.
     loaded: BTreeSet<AggregateId>,
-    /// The index of the first event that was invalid on a newer snapshot, so that a statement ran on an outdated one.
-    first_invalid: Option<usize>,
     bytes: usize,
 }
 
 /// An aggregate that the transaction has written to.
 #[derive(Debug)]
-struct WrittenAggregate {
+pub(super) struct WrittenAggregate {
     /// Its version before the transaction's events.
-    base: Version,
+    pub(super) base: Version,
     /// The indexes of its events in [`Draft::events`].
-    indexes: Vec<usize>,
+    pub(super) indexes: Vec<usize>,
 }
 
 /// The numbers of required rotations and pinned aggregates in a [`Draft`]. They can grow without an event, so the number
@@ -85,37 +78,6 @@ struct WrittenAggregate {
 pub(super) struct RequirementCounts {
     required: usize,
     pinned: usize,
-}
-
-/// The concurrent changes that a transaction's events survive.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct RebaseRules {
-    /// Whether an inserted assignment stays valid if the airplane gains or loses other rotations.
-    pub(super) adds_rotations: bool,
-    /// Whether only constraints can invalidate an [inserted row](super::insertions).
-    pub(super) is_locking: bool,
-}
-
-/// The reason why a transaction's events cannot move to a newer snapshot.
-#[derive(Debug)]
-pub(super) enum Obstacle {
-    /// Another transaction has changed one of the same rows. This is permanent, so COMMIT finds it too.
-    Overtaken(Conflict),
-    /// The command of the event at `index` is refused, or has another effect.
-    Invalid { index: usize, refusal: Option<Box<Refusal>> },
-}
-
-/// Each written aggregate whose base version has changed, with its old version.
-pub(super) type MovedAggregates = Vec<(AggregateId, Version)>;
-
-/// An aggregate whose events have been decided again on a newer snapshot.
-struct ReplayedAggregate {
-    id: AggregateId,
-    /// Its version in that snapshot.
-    base: Version,
-    held: PartialAggregate,
-    /// The assignments as they are decided there, with their indexes. Each records whether the airplane has others.
-    assignments: Vec<(usize, Event)>,
 }
 
 /// The contents of a [`Draft`] at commit.
@@ -132,8 +94,6 @@ pub(crate) struct DraftContents {
     pub(crate) pinned: BTreeSet<AggregateId>,
     /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
-    /// An aggregate in which an invalid event has kept a statement on an outdated snapshot.
-    pub(crate) stalled_by: Option<AggregateId>,
 }
 
 impl Draft {
@@ -191,122 +151,6 @@ impl Draft {
         }
         self.indexed = self.events.len();
         self.legs.get(&id).map(|index| &self.events[*index])
-    }
-
-    /// Rebases all events onto the snapshot `base`, or none. `changed` are the aggregates with events since the old base, if
-    /// they are known.
-    pub(super) fn move_to(
-        &mut self,
-        base: &Snapshot,
-        changed: Option<&BTreeSet<AggregateId>>,
-        rules: RebaseRules,
-    ) -> Result<Result<MovedAggregates, Obstacle>> {
-        let candidates: Vec<_> = match changed {
-            Some(ids) => ids.iter().filter_map(|id| self.written.get_key_value(id)).collect(),
-            None => self.written.iter().collect(),
-        };
-
-        // Replay every aggregate before changing any, so that a conflict leaves the draft as it was.
-        let events = candidates.iter().map(|(_, written)| written.indexes.len()).sum();
-        let moved =
-            match offload::run_if_large(events, || self.replay_all(candidates, base, rules))? {
-                Ok(moved) => moved,
-                Err(obstacle) => return Ok(Err(obstacle)),
-            };
-
-        let mut before = Vec::with_capacity(moved.len());
-        for ReplayedAggregate { id, base: mut version, held, assignments } in moved {
-            let written = self.written.get_mut(&id).expect("the entry was just looked up");
-            before.push((id, std::mem::replace(&mut written.base, version)));
-            for index in &written.indexes {
-                version = version.next();
-                self.events[*index].1 = version;
-            }
-            for (index, assignment) in assignments {
-                self.events[index].2 = assignment;
-            }
-
-            self.held_bytes += held.bytes();
-            if let Some(held) = self.held.insert(id, held) {
-                self.held_bytes = self.held_bytes.saturating_sub(held.bytes());
-            }
-        }
-        Ok(Ok(before))
-    }
-
-    /// Records that a statement runs on an outdated snapshot, because the event at `index` is invalid on a newer one.
-    pub(super) fn note_invalid(&mut self, index: usize) {
-        self.first_invalid = self.first_invalid.into_iter().chain([index]).min();
-    }
-
-    /// Replays the events of the `candidates` that have another version in `base`.
-    fn replay_all(
-        &self,
-        candidates: Vec<(&AggregateId, &WrittenAggregate)>,
-        base: &Snapshot,
-        rules: RebaseRules,
-    ) -> Result<Result<Vec<ReplayedAggregate>, Obstacle>> {
-        let mut replayed = Vec::new();
-        for (id, written) in candidates {
-            if base.version(id)? == written.base {
-                continue;
-            }
-            if self.pinned.contains_key(id) {
-                return Ok(Err(Obstacle::Overtaken(Conflict::Aggregate(*id))));
-            }
-
-            let all = written.indexes.iter().map(|index| &self.events[*index]);
-            let events: Vec<_> =
-                if rules.is_locking { of_stored_rows(all).collect() } else { all.collect() };
-            let since =
-                base.since(id, written.base, events.iter().filter_map(|it| it.2.leg_id()))?;
-            for (.., event) in events {
-                if is_overtaken(std::iter::once(event), &since, written.base) {
-                    let row = event.leg_id().map_or(Conflict::Aggregate(*id), Conflict::Leg);
-                    return Ok(Err(Obstacle::Overtaken(row)));
-                }
-            }
-
-            // An overtaken row in a later aggregate takes precedence, because it may be the cause of a refusal.
-            replayed.push(self.replay(id, &written.indexes, base, rules.adds_rotations)?);
-        }
-        Ok(replayed.into_iter().collect())
-    }
-
-    /// Replays an aggregate's events on a new base, up to the first invalid one.
-    fn replay(
-        &self,
-        id: &AggregateId,
-        indexes: &[usize],
-        base: &Snapshot,
-        adds_rotations: bool,
-    ) -> Result<Result<ReplayedAggregate, Obstacle>> {
-        let mut held = PartialAggregate::load(id, base)?;
-        let version = held.version;
-        let mut assignments = Vec::new();
-        for &index in indexes {
-            let own = &self.events[index].2;
-            let may_add = adds_rotations && !self.replacements.contains(&index);
-            let (command, is_added) = match own {
-                Event::RotationAssigned { rotation, .. } if may_add => {
-                    (Command::AddRotation(*rotation), true)
-                }
-                _ => (self.revisions.command(index, &self.events), false),
-            };
-
-            match held.decide(&command, base)?.as_deref() {
-                Ok([event]) if event == own => held.apply(event),
-                Ok([event]) if is_added => {
-                    held.apply(event);
-                    assignments.push((index, event.clone()));
-                }
-                decided => {
-                    let refusal = decided.err().cloned().map(Box::new);
-                    return Ok(Err(Obstacle::Invalid { index, refusal }));
-                }
-            }
-        }
-        Ok(Ok(ReplayedAggregate { id: *id, base: version, held, assignments }))
     }
 
     /// Evicts the cached states of aggregates without own events, which are stale after the base changes.
@@ -498,8 +342,6 @@ impl Draft {
             self.revert(&id, leg);
         }
         self.undone.retain(|(before, _)| *before < events);
-        // The statements that ran on the outdated snapshot followed the invalid event, so they are discarded with it.
-        self.first_invalid = self.first_invalid.filter(|index| *index < events);
         unwritten
     }
 
@@ -527,7 +369,6 @@ impl Draft {
         let pinned = self.pinned.into_keys().collect();
         let undone = self.undone.into_iter().map(|(_, change)| change).collect();
         DraftContents {
-            stalled_by: self.first_invalid.map(|index| self.events[index].0),
             undone,
             required: required.collect(),
             events: self.events,

@@ -20,11 +20,13 @@ mod aggregate;
 mod draft;
 mod insertions;
 mod inspection;
+mod lost_updates;
 mod memory;
 #[cfg(test)]
 mod model_tests;
 mod partial;
 mod reads;
+mod rebase;
 mod references;
 mod savepoints;
 mod scenario;
@@ -56,15 +58,14 @@ use uuid::Uuid;
 
 use self::aggregate::BareRevisions;
 use self::draft::{Basis, Draft};
+use self::lost_updates::ExemptWrites;
 use self::memory::MemoryCharge;
 use self::reads::RecordedReads;
 use self::savepoints::Savepoint;
 use self::unchanged_rows::UnchangedRows;
 use self::view::View;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::settings::Concurrency;
 use crate::state::session::submit_error::SubmitError;
-use crate::transaction::concurrency::ConflictAdvice;
 
 /// The maximum number of events that are applied to the view on a runtime worker.
 const EVENTS_FOLDED_INLINE_MAX: usize = 64;
@@ -95,22 +96,19 @@ pub(crate) struct OpenTransaction {
     pub(crate) may_have_shown_ids: bool,
     /// The schedule that its statements read and write, once one has.
     scope: Option<Scope>,
-    /// The value of `rotabase.concurrency` with which it first used a table of the plan.
-    pub(crate) concurrency: Option<Concurrency>,
+    /// Whether it takes no locks at any isolation level, because it is on a write node or drafts a single statement.
+    pub(crate) is_lock_free: bool,
     /// Whether the running statement of a locking transaction has yet to lock its rows. The snapshot stays meanwhile,
     /// because other transactions can still change those rows.
     pub(crate) has_unlocked_writes: bool,
-    /// Whether it has run a COPY FROM or a CALL.
-    pub(crate) has_copy_or_call: bool,
     draft: Draft,
     upserted: UpsertedEvents,
+    exempt: ExemptWrites,
     /// The commands that wait for COMMIT to be decided. A write node uses them in place of the draft.
     deferred: Vec<Request<Schedule>>,
     /// The approximate memory use of `deferred` in bytes.
     deferred_bytes: usize,
     view: View,
-    /// Whether its own writes kept the last statement from taking a newer snapshot.
-    is_stalled: bool,
     /// The state that the current statement inspects, if it is an inspection.
     pub(crate) inspected: Option<Side>,
     /// The recorded reads. They are created on first use, because their form depends on the isolation level, which can
@@ -136,12 +134,8 @@ pub(crate) struct CommitRequest {
     pub(crate) pinned: BTreeSet<AggregateId>,
     /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
-    /// An aggregate in which an invalid event has kept a statement on an outdated snapshot.
-    pub(crate) stalled_by: Option<AggregateId>,
     /// The reads to validate.
     pub(crate) reads: ReadSet,
-    /// The reads from which `reads` were selected.
-    pub(crate) recorded: RecordedReads,
     /// The log positions of the transaction's first snapshot.
     pub(crate) first: Positions,
     /// The transaction's latest snapshot, without its own events.
@@ -160,7 +154,6 @@ pub(crate) struct CommitRequest {
     /// Whether its statements have locked the stored rows that they wrote.
     pub(crate) is_locking: bool,
     pub(crate) upserted: UpsertedEvents,
-    pub(crate) advice: ConflictAdvice,
 }
 
 impl CommitRequest {
@@ -234,15 +227,14 @@ impl OpenTransaction {
             leg_ids: LegIdSource::Generated,
             may_have_shown_ids: false,
             scope: None,
-            concurrency: None,
+            is_lock_free: false,
             has_unlocked_writes: false,
-            has_copy_or_call: false,
             draft: Draft::default(),
             upserted: UpsertedEvents::default(),
+            exempt: ExemptWrites::default(),
             deferred: Vec::new(),
             deferred_bytes: 0,
             view: View::default(),
-            is_stalled: false,
             inspected: None,
             reads: OnceLock::new(),
             unchanged: UnchangedRows::default(),
@@ -257,6 +249,7 @@ impl OpenTransaction {
         let modes = Modes { isolation, read_only: false, deferrable: false };
         Self {
             charge: MemoryCharge::of_statement(memory),
+            is_lock_free: true,
             ..Self::new(started, modes, true, memory)
         }
     }
@@ -339,24 +332,14 @@ impl OpenTransaction {
             || matches!(self.modes.isolation, Isolation::RepeatableRead | Isolation::Serializable)
     }
 
-    /// Returns whether `rotabase.concurrency = locking` applies.
+    /// Returns whether its statements lock the rows that they write, as under READ COMMITTED. Otherwise it is *optimistic*.
     pub(crate) fn is_locking(&self) -> bool {
-        self.concurrency == Some(Concurrency::Locking) && !self.is_fixed()
+        !self.is_lock_free && !self.is_fixed()
     }
 
     /// Returns the value for [`CommitRequest::adds_rotations`].
     fn adds_rotations(&self) -> bool {
         !self.implicit || self.is_locking()
-    }
-
-    pub(crate) fn conflict_advice(&self) -> ConflictAdvice {
-        if self.concurrency != Some(Concurrency::Optimistic) || self.is_fixed() {
-            ConflictAdvice::None
-        } else if self.has_copy_or_call {
-            ConflictAdvice::LockingOrAutocommit
-        } else {
-            ConflictAdvice::Locking
-        }
     }
 
     /// Adds the events from index `start` onward to the [`UpsertedEvents`].
@@ -519,8 +502,7 @@ impl OpenTransaction {
     }
 
     /// Prepares the transaction for commit. Returns `None` if it has neither written nor locked a row.
-    /// `validates_reads` is the value of `rotabase.validate_reads`.
-    pub(crate) fn finish(self, validates_reads: bool) -> Option<CommitRequest> {
+    pub(crate) fn finish(self) -> Option<CommitRequest> {
         let has_events = !self.draft.events().is_empty();
         if !has_events && self.unchanged.is_empty() {
             return None;
@@ -531,23 +513,17 @@ impl OpenTransaction {
         let is_locking = self.is_locking();
         let replacements =
             if is_locking { self.draft.replacements().clone() } else { BTreeSet::new() };
-        let advice = self.conflict_advice();
         let first = self.view.first();
         let base = self.view.base().cloned();
         let recorded = self.recorded_reads().clone();
-        let draft::DraftContents { events, revisions, bases, required, pinned, undone, stalled_by } =
+        let draft::DraftContents { events, revisions, bases, required, pinned, undone } =
             self.draft.finish();
         for (id, version) in &bases {
             recorded.clamp(id, *version);
         }
 
-        // Without events, only an update of the written rows could be lost. Other reads have no effect to protect.
-        let written = || self.unchanged.written_beside(&events);
-        let reads = match (has_events, validates_reads) {
-            (false, _) => recorded.of_rows(written()),
-            (true, false) => recorded.essential(written()),
-            (true, true) => recorded.all(),
-        };
+        // Without events, a read has no effect to protect.
+        let reads = if has_events { recorded.validated() } else { ReadSet::default() };
 
         let base = base.unwrap_or_else(Snapshot::empty);
         Some(CommitRequest {
@@ -558,9 +534,7 @@ impl OpenTransaction {
             required,
             pinned,
             undone,
-            stalled_by,
             reads,
-            recorded,
             first,
             base,
             leg_ids: self.leg_ids,
@@ -569,7 +543,6 @@ impl OpenTransaction {
             replacements,
             is_locking,
             upserted: self.upserted,
-            advice,
         })
     }
 }

@@ -203,7 +203,7 @@ proptest! {
 
         // Without its searches, a rehearsal on the same version gives the same events.
         let base = txn.base().unwrap().clone();
-        let Some(request) = txn.finish(true) else { return Ok(()) };
+        let Some(request) = txn.finish() else { return Ok(()) };
         let mut rehearsed = PartialAggregate::load(&ROTATION, &base).unwrap();
         rehearsed.skip_overlap_searches();
         for (index, (_, _, event)) in request.events.iter().enumerate().filter(|(_, it)| it.0 == ROTATION) {

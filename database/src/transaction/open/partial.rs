@@ -241,6 +241,42 @@ impl PartialAggregate {
 
     /// Reverts the latest event, which changed the leg `id`. `earlier` is the transaction's previous event for that leg.
     pub(super) fn revert_leg(&mut self, id: LegId, earlier: Option<&Event>) {
+        self.remove_leg(id);
+        match earlier.map(Event::leg) {
+            Some(Some(leg)) => self.insert_leg(leg),
+            Some(None) => {}
+            None => {
+                let was_stored = self.looked_up.remove(&id) == Some(true);
+                if was_stored {
+                    self.unloaded = self.unloaded.saturating_add(1);
+                    // They may be older than the leg's stored value, after [`Self::replace_stored_legs`].
+                    (self.span, self.order, self.searches) = (None, Vec::new(), 0);
+                }
+            }
+        }
+        self.version = Version(self.version.0 - 1);
+    }
+
+    /// Follows a number of concurrent `events`, which have changed only `legs`. Each has its id, whether the old base has it,
+    /// and its value in the new one. None may have or overlap an own event.
+    pub(super) fn replace_stored_legs(&mut self, legs: &[(LegId, bool, Option<Leg>)], events: u64) {
+        for (id, was_stored, _) in legs {
+            if !self.remove_leg(*id) && *was_stored {
+                self.unloaded -= 1;
+            }
+        }
+        // They count as looked up, so `span` and `order` stay right for all other legs.
+        for (id, _, leg) in legs {
+            self.looked_up.insert(*id, leg.is_some());
+            if let Some(leg) = leg {
+                self.insert_leg(leg);
+            }
+        }
+        self.version = Version(self.version.0 + events);
+    }
+
+    /// Removes a leg from the state. Returns whether it was there.
+    fn remove_leg(&mut self, id: LegId) -> bool {
         let removal = match &self.state {
             AggregateState::Rotation(rotation) => {
                 rotation.leg(id).map(|_| Event::LegRemoved { id })
@@ -253,18 +289,7 @@ impl PartialAggregate {
             | AggregateState::IdempotencyKey
             | AggregateState::Scenario { .. } => None,
         };
-        if let Some(removal) = removal {
-            Schedule::evolve(&mut self.state, &removal);
-        }
-        match earlier.map(Event::leg) {
-            Some(Some(leg)) => self.insert_leg(leg),
-            Some(None) => {}
-            None => {
-                let was_stored = self.looked_up.remove(&id) == Some(true);
-                self.unloaded = self.unloaded.saturating_add(u64::from(was_stored));
-            }
-        }
-        self.version = Version(self.version.0 - 1);
+        removal.inspect(|event| Schedule::evolve(&mut self.state, event)).is_some()
     }
 
     /// Loads a leg or an assignment, unless it was looked up before.

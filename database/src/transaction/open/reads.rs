@@ -1,10 +1,7 @@
-//! Selects the reads that COMMIT validates.
+//! Selects the reads that a transaction records.
 //!
-//! Below SERIALIZABLE, the reads of queries are recorded apart from those of statements that write or lock. Only the
-//! client has seen their results, so it can replace them by locking the rows, or turn off `rotabase.validate_reads`.
-//! A query's read of a row that the transaction writes is validated in any case, which prevents lost updates.
-//!
-//! `rotabase.validate_reads` defaults to `on`, because programs may rely on it against write skew.
+//! An optimistic transaction validates all its reads at the leaders. A locking one does so only for the rows of its locking
+//! clauses. It records the values of its queries apart from those, to find [lost updates](super::lost_updates).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,77 +17,61 @@ use super::OpenTransaction;
 use super::unchanged_rows::{Access, UnchangedRows};
 
 /// The recorded reads of a transaction.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct RecordedReads {
-    /// The reads of statements that write or lock, and all reads under SERIALIZABLE.
+#[derive(Clone, Debug)]
+pub(super) struct RecordedReads {
+    /// The reads that the leaders validate.
     checked: Arc<Reads>,
-    /// The reads of other queries.
+    /// The values that the queries of a locking transaction have read.
     queried: Arc<Reads>,
 }
 
 impl RecordedReads {
-    /// Returns all reads.
-    pub(super) fn all(&self) -> ReadSet {
-        let mut reads = self.checked.get();
-        self.queried.add_to(&mut reads);
-        reads
-    }
-
-    /// Returns the reads that a transaction with these `written` rows validates while `rotabase.validate_reads` is off.
-    pub(crate) fn essential(&self, written: RowKeys) -> ReadSet {
-        let mut reads = self.checked.get();
-        self.queried.add_rows_to(&mut reads, written);
-        reads
-    }
-
-    /// Returns only the reads of the `written` rows.
-    pub(super) fn of_rows(&self, written: RowKeys) -> ReadSet {
-        let mut reads = ReadSet::default();
-        self.queried.add_rows_to(&mut reads, written.clone());
-        self.checked.add_rows_to(&mut reads, written);
-        reads
+    /// Returns the reads that the leaders validate.
+    pub(super) fn validated(&self) -> ReadSet {
+        self.checked.get()
     }
 
     /// Lowers the recorded read versions of an aggregate to `version`. A read that included the transaction's own
     /// events counts as a read of the base version.
     pub(super) fn clamp(&self, id: &AggregateId, version: Version) {
         self.checked.clamp(id, version);
-        self.queried.clamp(id, version);
     }
 }
 
 impl OpenTransaction {
-    /// Returns whether statements record their reads. They do not in a read-only or locking transaction, in a scenario,
-    /// during an inspection, and in an implicit transaction below SERIALIZABLE, whose statements were sent before the client
-    /// saw any result.
+    /// Returns whether statements record reads. They do not in a read-only transaction, in a scenario and during an
+    /// inspection.
     fn records_reads(&self) -> bool {
         let may_write = !self.stays_read_only() || self.has_written();
-        may_write
-            && !self.is_locking()
-            && !self.in_scenario()
-            && self.inspected.is_none()
-            && (!self.implicit || self.is_serializable())
+        may_write && !self.in_scenario() && self.inspected.is_none()
     }
 
     pub(super) fn recorded_reads(&self) -> &RecordedReads {
         self.reads.get_or_init(|| {
             let checked =
                 if self.is_serializable() { Reads::of_conditions() } else { Reads::default() };
-            RecordedReads { checked: Arc::new(checked), queried: Arc::default() }
+            let queried = Reads::of_values(Vec::new());
+            RecordedReads { checked: Arc::new(checked), queried: Arc::new(queried) }
         })
     }
 
-    /// Returns the set in which statements that write record their reads, if they do.
+    /// Returns the set in which a transaction with a fixed snapshot records its reads.
     pub(crate) fn reads(&self) -> Option<Arc<Reads>> {
-        self.records_reads().then(|| Arc::clone(&self.recorded_reads().checked))
+        (self.is_fixed() && self.records_reads())
+            .then(|| Arc::clone(&self.recorded_reads().checked))
     }
 
-    /// Like [`Self::reads`], for a query that neither writes nor locks.
+    /// Returns the set in which a query records its reads, if it does.
     pub(crate) fn query_reads(&self) -> Option<Arc<Reads>> {
-        if self.is_serializable() {
+        if !self.is_locking() {
             return self.reads();
         }
         self.records_reads().then(|| Arc::clone(&self.recorded_reads().queried))
+    }
+
+    /// Returns the values that the queries of a locking transaction have read, if there are any.
+    pub(super) fn queried_values(&self) -> Option<Arc<Reads>> {
+        self.reads.get().map(|it| &it.queried).filter(|it| it.size() > 0).cloned()
     }
 
     /// Returns the reads of a SERIALIZABLE transaction, or `None` at other levels.
@@ -135,21 +116,22 @@ impl OpenTransaction {
 
     /// Records that the client has read some `columns` of locked `rows`, which replace those of earlier queries.
     pub(crate) fn renew_reads(
-        &self,
+        &mut self,
         table: Target,
         mut rows: RowKeys,
         columns: &BTreeSet<usize>,
     ) -> Result<()> {
-        let queried = &self.recorded_reads().queried;
-        // A row that the transaction has written shows its own values, which may stem from an outdated read.
-        let written = self.unchanged.written_beside(self.draft.events());
+        let Some(queried) = self.queried_values() else { return Ok(()) };
+        // A row that the transaction has overwritten shows its own values, which may stem from an outdated read.
+        self.collect_overwritten();
+        let written = self.exempt.overwritten();
 
         // Only the registration shows the client that a row has moved. One that is still on the other airplane only shares
         // its id, and stays validated.
         let shows_airplane =
             columns.iter().any(|it| table.columns().get(*it) == Some(&"registration"));
         if let Some(base) = self.view.base().filter(|_| shows_airplane) {
-            let unwritten = rows.clone().without(&written);
+            let unwritten = rows.clone().without(written);
             for (airplane, child) in queried.former_airplanes(&unwritten) {
                 if !has_child(base, airplane, child)? {
                     rows.insert(airplane, Part::Leg(child));
@@ -157,7 +139,7 @@ impl OpenTransaction {
             }
         }
 
-        queried.renew(table, &rows.without(&written), columns);
+        queried.renew(table, &rows.without(written), columns);
         Ok(())
     }
 }

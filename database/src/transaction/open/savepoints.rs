@@ -16,7 +16,7 @@ const SAVEPOINTS_MAX: usize = 10_000;
 pub(crate) struct WriteMark {
     pub(super) events: usize,
     deferred: usize,
-    unchanged: usize,
+    pub(super) unchanged: usize,
     requirements: RequirementCounts,
 }
 
@@ -100,6 +100,7 @@ impl OpenTransaction {
     /// Discards the writes since `mark`. The recorded reads stay.
     pub(crate) fn rewind(&mut self, mark: WriteMark) {
         self.unchanged.truncate(mark.unchanged);
+        self.exempt.truncate(mark);
         self.draft.truncate_requirements(mark.requirements);
 
         let kept = mark.events + mark.deferred + self.unchanged.len();

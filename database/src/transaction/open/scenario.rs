@@ -19,7 +19,6 @@ use rotabase_raft::Request;
 
 use super::aggregate::BareRevisions;
 use super::draft::{Basis, Draft, PendingEvent};
-use super::reads::RecordedReads;
 use super::unchanged_rows::{Access, UnchangedRows};
 use super::view::View;
 use super::{CommitRequest, OpenTransaction};
@@ -236,16 +235,13 @@ impl OpenTransaction {
             required: Vec::new(),
             pinned: BTreeSet::from([id]),
             undone: Vec::new(),
-            stalled_by: None,
             reads: ReadSet::default(),
-            recorded: RecordedReads::default(),
             first: base.positions().clone(),
             base,
             leg_ids: LegIdSource::Generated,
             serializable: false,
             is_locking: false,
             upserted: super::UpsertedEvents::default(),
-            advice: super::ConflictAdvice::None,
             adds_rotations: false,
             replacements: BTreeSet::new(),
         };

@@ -50,7 +50,7 @@ fn commands_see_the_transactions_own_events() {
         }))
     ));
     // A refused statement leaves no events.
-    let finished = txn.finish(true).expect("two events");
+    let finished = txn.finish().expect("two events");
     assert_eq!(finished.events.len(), 2);
     assert_eq!(
         finished.bases.keys().copied().collect::<Vec<_>>(),
@@ -87,7 +87,7 @@ fn rollback_to_savepoint_discards_later_events() {
     assert!(txn.roll_back_to("s").is_some());
     txn.decide(&[register("MUC")], None).expect("forgotten, so new again");
     assert!(txn.release("s") && !txn.release("s") && txn.roll_back_to("s").is_none());
-    let finished = txn.finish(true).expect("events");
+    let finished = txn.finish().expect("events");
     let ids: Vec<_> = finished.events.iter().map(|(id, ..)| *id).collect();
     assert_eq!(ids, [airport("FRA"), airport("MUC")]);
 }
@@ -95,6 +95,7 @@ fn rollback_to_savepoint_discards_later_events() {
 #[test]
 fn rollback_lowers_read_versions_to_the_base_version() {
     let mut txn = txn();
+    txn.modes.isolation = Isolation::RepeatableRead;
     txn.savepoint("s".to_owned(), before()).expect("a savepoint");
     txn.decide(&[register("FRA")], None).expect("new");
     txn.reads().expect("the transaction tracks reads").note([(
@@ -104,7 +105,7 @@ fn rollback_lowers_read_versions_to_the_base_version() {
     )]);
     txn.roll_back_to("s").expect("there");
     txn.decide(&[register("MUC")], None).expect("new");
-    let finished = txn.finish(true).expect("an event");
+    let finished = txn.finish().expect("an event");
     assert_eq!(finished.reads.of(&airport("FRA")).map(|read| read.version), Some(Version(0)));
 }
 
@@ -117,18 +118,19 @@ fn queries_see_the_transactions_own_events() {
     txn.decide(&[Request::new(airport("FRA"), Command::RemoveAirport)], None).expect("there");
     let seen = txn.snapshot(1).expect("a view");
     assert!(seen.airport("FRA".parse().unwrap()).unwrap().is_none());
-    let kinds: Vec<_> = txn.finish(true).unwrap().events.into_iter().map(|it| it.2).collect();
+    let kinds: Vec<_> = txn.finish().unwrap().events.into_iter().map(|it| it.2).collect();
     assert!(matches!(kinds.as_slice(), [Event::AirportRegistered { .. }, Event::AirportRemoved]));
 }
 
 #[test]
 fn reads_are_recorded_only_if_commit_validates_them() {
     let read_only = Modes { read_only: true, ..modes() };
-    assert!(OpenTransaction::new(0, read_only, false, &MemoryPool::unlimited()).reads().is_none());
-    assert!(OpenTransaction::new(0, modes(), true, &MemoryPool::unlimited()).reads().is_none());
+    let new = |modes| OpenTransaction::new(0, modes, false, &MemoryPool::unlimited());
+    assert!(new(read_only).query_reads().is_none());
+    assert!(new(modes()).query_reads().is_some() && new(modes()).reads().is_none());
     let serializable = Modes { isolation: Isolation::Serializable, ..modes() };
     assert!(
         OpenTransaction::new(0, serializable, true, &MemoryPool::unlimited()).reads().is_some()
     );
-    assert!(txn().finish(true).is_none());
+    assert!(txn().finish().is_none());
 }

@@ -5,6 +5,7 @@
 //! these rows are never tracked coarsely. The transaction's memory limit bounds them.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::position::Version;
@@ -13,8 +14,6 @@ use rotabase_queries::error::Result;
 use rotabase_queries::exec::{Conflict, Part, RowKeys};
 use rotabase_queries::projection::{Snapshot, child_part};
 use rotabase_raft::{Decided, Request};
-
-use super::draft::PendingEvent;
 
 /// Rows that must stay as a transaction saw them, in the order of its statements.
 #[derive(Debug, Default)]
@@ -51,13 +50,20 @@ impl UnchangedRows {
         rows.iter().map(row).collect::<Result<_>>().map(Self)
     }
 
-    /// Adds the rows that decided commands have written without an event for them.
+    /// Adds the rows that decided commands have written without an event for them, and the versions of their checks.
     pub(super) fn add_written(
         &mut self,
         requests: &[Request<Schedule>],
         decided: &Decided,
         base: &Snapshot,
     ) -> Result<()> {
+        for check in
+            requests.iter().filter(|it| it.command.is_none() && it.expected_version.is_some())
+        {
+            let (id, version) = (check.id, base.version(&check.id)?);
+            self.0.push(UnchangedRow { id, part: Part::Whole, version, access: Access::Held });
+        }
+
         let commands = requests.iter().filter_map(|it| Some((it, it.command.as_ref()?)));
         for ((request, command), emitted) in commands.zip(&decided.emitted) {
             // Setting an airplane's `rotation_id` writes its own row, but emits only the events of assignments.
@@ -103,13 +109,11 @@ impl UnchangedRows {
         self.0.iter().map(|row| (row.id, row.version, row.part))
     }
 
-    /// Returns the keys of all rows that a transaction with these `events` has written.
-    pub(crate) fn written_beside(&self, events: &[PendingEvent]) -> RowKeys {
-        let mut keys = RowKeys::of_events(events);
-        for row in self.0.iter().filter(|row| row.access == Access::Written) {
+    /// Adds the written rows at some `indexes` to `keys`.
+    pub(super) fn add_written_to(&self, keys: &mut RowKeys, indexes: Range<usize>) {
+        for row in self.0[indexes].iter().filter(|row| row.access == Access::Written) {
             keys.insert(row.id, row.part);
         }
-        keys
     }
 
     /// Finds a row that another transaction has changed.

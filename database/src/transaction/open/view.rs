@@ -1,20 +1,21 @@
 //! The snapshot that a transaction's queries read: a snapshot of the projections with the transaction's own events
 //! applied on top.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Positions;
-use rotabase_engine::schedule::{AggregateId, ScenarioEntry};
+use rotabase_engine::schedule::ScenarioEntry;
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::{FoldCaches, LegCommits, Reversal, Snapshot, charging_growth};
 
-use super::draft::{Draft, MovedAggregates, Obstacle, PendingEvent, RebaseRules};
+use super::draft::{Draft, PendingEvent};
+use super::rebase::{ConcurrentEvents, MovedAggregates, Obstacle};
 
-/// The maximum number of own events with which an optimistic transaction still advances to a newer snapshot. Advancing may
-/// reapply all of them, so a larger transaction keeps its current base.
-pub(crate) const EVENTS_MOVED_MAX: usize = 1000;
+/// The maximum number of concurrent events that a transaction reads from the log, instead of deciding or applying its own
+/// events again.
+const CAUGHT_UP_EVENTS_MAX: usize = 1000;
 
 /// The number of events that are applied between checks of the memory limit.
 const FOLDED_AT_ONCE: usize = 4096;
@@ -25,7 +26,8 @@ const CACHE_BYTES_MAX: usize = 16 << 20;
 /// The size of the rows that reapplying own events produces in the time that catching up with one concurrent event takes.
 const BYTES_PER_CAUGHT_UP_EVENT: usize = 1536;
 
-/// The number of written aggregates up to which looking up their versions is cheaper than reading the log.
+/// The number of own events up to which deciding them again, or of written aggregates up to which looking up their versions,
+/// is cheaper than reading the log.
 const VERSIONS_COMPARED_MAX: usize = 32;
 
 /// A transaction's base snapshot and its own events on top.
@@ -152,7 +154,6 @@ impl View {
         newest: &Snapshot,
         fixed: bool,
         draft: &mut Draft,
-        rules: RebaseRules,
     ) -> Result<Result<MovedAggregates, Obstacle>> {
         let Some(base) = &self.base else {
             self.begin(newest.clone(), newest.positions().clone());
@@ -164,19 +165,19 @@ impl View {
 
         // A few concurrent events are cheaper to apply than all own events.
         let own_bytes = self.above.as_ref().map_or(0, |above| above.snapshot.own_bytes());
-        let commits = match EVENTS_MOVED_MAX.min(own_bytes / BYTES_PER_CAUGHT_UP_EVENT) {
+        let commits = match CAUGHT_UP_EVENTS_MAX.min(own_bytes / BYTES_PER_CAUGHT_UP_EVENT) {
             0 => None,
             events_max => base.leg_commits_until(newest, events_max)?,
         };
 
-        let changed: Option<BTreeSet<AggregateId>> = match &commits {
-            Some(commits) => Some(commits.aggregates().copied().collect()),
-            None if draft.aggregates() > VERSIONS_COMPARED_MAX => base
-                .commits_until(newest, EVENTS_MOVED_MAX.min(draft.aggregates()), |_, _| true)?
-                .map(|commits| commits.events().map(|(id, _)| id).collect()),
+        let events = draft.events().len();
+        let reads_log = draft.aggregates() > VERSIONS_COMPARED_MAX
+            || (events > VERSIONS_COMPARED_MAX && draft.is_outdated_in(newest)?);
+        let concurrent = match reads_log.then(|| CAUGHT_UP_EVENTS_MAX.min(events)) {
+            Some(events_max) => ConcurrentEvents::between(base, newest, events_max)?,
             None => None,
         };
-        let moved = draft.move_to(newest, changed.as_ref(), rules)?;
+        let moved = draft.move_to(newest, concurrent.as_ref())?;
         if moved.is_err() {
             return Ok(moved);
         }

@@ -40,6 +40,7 @@ mod joined_reads;
 mod key;
 mod key_lookup;
 mod large_values;
+mod matched_versions;
 mod nesting;
 mod operators;
 mod position;
@@ -69,3 +70,4 @@ pub use rotabase_values::context::{
     RequestedSettings, SETTINGS_BYTES_MAX, Settings, notifications, settings_too_long,
 };
 pub use row_reads::{Part, RowKeys};
+pub use tracked::is_derived_from_legs;

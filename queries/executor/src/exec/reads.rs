@@ -3,7 +3,8 @@
 //! Below SERIALIZABLE, the set holds rows, each with its aggregate and the version at which it was read. An unchanged
 //! version proves that the rows are unchanged. If the version differs, the rows and columns show whether the change
 //! affects anything that was read. A SERIALIZABLE transaction records predicates ([`Condition`]) beside the aggregates,
-//! which also cover rows that did not exist.
+//! which also cover rows that did not exist. A READ COMMITTED transaction records only the values of its queries, for the
+//! check of [lost updates](super::conflicts).
 //!
 //! The set is bounded. On overflow it becomes coarser, but never misses a read:
 //!
@@ -17,9 +18,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, LegId};
+use rotabase_values::error::Result;
 use rustc_hash::FxHashSet;
 
 use super::condition::Condition;
+use super::matched_versions::MatchedVersions;
 use super::row_reads::{Part, RowKeys, RowRead, RowReads};
 use super::tracked::Tracked;
 use crate::tables::Target;
@@ -97,6 +100,8 @@ pub struct PartsRead {
     pub(super) itself: Option<RowReads>,
     /// Whether the transaction looked for the rotation's legs and found none.
     pub no_legs: bool,
+    /// The oldest version at which [`Part::LegTimes`] was read.
+    pub(super) leg_times: Option<Version>,
     /// The legs that were read. For an airplane, the ids are those of assigned rotations (see [`Part::Leg`]).
     pub(super) legs: BTreeMap<LegId, RowReads>,
     /// Whether the time zone of the airport was read.
@@ -108,11 +113,25 @@ pub struct PartsRead {
 /// A transaction's read set behind a lock, shared by its statements and open portals.
 #[derive(Debug, Default)]
 pub struct Reads {
-    set: Mutex<ReadSet>,
-    /// Whether predicates are recorded instead of rows.
-    conditions: bool,
-    /// The tables whose scans record nothing.
+    set: Arc<Mutex<ReadSet>>,
+    kind: ReadKind,
+    /// The tables whose scans add nothing to the set.
     ignored: Vec<Target>,
+    /// The streams that one statement's conditions on `version` have matched.
+    matched: Option<MatchedVersions>,
+}
+
+/// The form in which scans are recorded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum ReadKind {
+    /// Rows, and the keys that were looked up in vain.
+    #[default]
+    Rows,
+    /// Only rows that exist, because an absent one has no value to overwrite.
+    Values,
+    /// Predicates.
+    Conditions,
+    Nothing,
 }
 
 /// The aggregates, rows and predicates that a transaction has read, for validation at commit.
@@ -135,31 +154,107 @@ pub struct ReadSet {
     unconditional: [bool; KINDS],
     /// Whether [`CONDITIONS_MAX`] was exceeded, so that everything counts as read.
     everything: bool,
-    /// Rows that count as read in the transaction's first snapshot, because a coarse read may have included them.
-    pub(super) possibly_read: RowKeys,
-    /// The rows that were [renewed](Reads::renew) in all columns, which never count as possibly read. At most [`READ_ROWS_MAX`].
-    forgotten: RowKeys,
+    /// The columns of each [renewed](Reads::renew) leg in which coarse reads still count. At most [`READ_ROWS_MAX`].
+    pub(super) stale_columns: BTreeMap<LegId, ColumnSet>,
+    /// The other rows that were renewed in all columns, for which no coarse read counts. At most [`READ_ROWS_MAX`].
+    pub(super) renewed: RowKeys,
 }
 
 impl Reads {
     /// Creates a read set that records predicates, for a SERIALIZABLE transaction.
     pub fn of_conditions() -> Self {
-        Self { conditions: true, ..Self::default() }
+        Self { kind: ReadKind::Conditions, ..Self::default() }
     }
 
-    /// Creates a read set that records the rows of all relations but the `ignored` tables.
-    pub fn ignoring(ignored: Vec<Target>) -> Self {
-        Self { ignored, ..Self::default() }
+    /// Creates a read set for the queries of a READ COMMITTED transaction. It omits the rows of the `ignored` tables, but
+    /// not the values that they show of other rows.
+    pub fn of_values(ignored: Vec<Target>) -> Self {
+        Self { kind: ReadKind::Values, ignored, ..Self::default() }
     }
 
-    /// Returns whether the rows of a relation are recorded.
+    /// Returns a handle for one statement that adds to `reads`, and also collects the streams of the rows that it
+    /// selects from `tables`.
+    pub fn matching_versions(reads: Option<&Self>, tables: &[Target]) -> Self {
+        Self {
+            set: reads.map(|it| Arc::clone(&it.set)).unwrap_or_default(),
+            kind: reads.map_or(ReadKind::Nothing, |it| it.kind),
+            ignored: reads.map(|it| it.ignored.clone()).unwrap_or_default(),
+            matched: Some(MatchedVersions::new(tables)),
+        }
+    }
+
+    /// Returns a handle that adds to the same set, but collects no streams.
+    pub(crate) fn without_matching(&self) -> Self {
+        let (set, ignored) = (Arc::clone(&self.set), self.ignored.clone());
+        Self { set, kind: self.kind, ignored, matched: None }
+    }
+
+    /// Takes the streams that a handle of [`Self::matching_versions`] has collected so far.
+    pub fn take_matched(&self) -> Result<BTreeSet<AggregateId>> {
+        self.matched.as_ref().map_or_else(|| Ok(BTreeSet::new()), MatchedVersions::take)
+    }
+
+    /// Returns whether a scan must report the rows of a relation.
     pub(crate) fn keeps_rows_of(&self, relation: Tracked) -> bool {
-        !self.conditions && self.ignored.iter().all(|it| Tracked::of_table(*it) != relation)
+        self.records_shown_by(relation) || self.matched_in(relation).is_some()
+    }
+
+    /// Returns whether the values that a relation shows of other rows enter the set.
+    pub(super) fn records_shown_by(&self, relation: Tracked) -> bool {
+        let shows_others = matches!(relation, Tracked::Rotations | Tracked::AirplaneRotations);
+        self.records(relation) || (shows_others && self.kind == ReadKind::Values)
+    }
+
+    /// Returns whether the rows of a relation enter the set.
+    pub(super) fn records(&self, relation: Tracked) -> bool {
+        matches!(self.kind, ReadKind::Rows | ReadKind::Values)
+            && self.ignored.iter().all(|it| Tracked::of_table(*it) != relation)
+    }
+
+    fn matched_in(&self, relation: Tracked) -> Option<&MatchedVersions> {
+        self.matched.as_ref().filter(|it| it.covers(relation))
     }
 
     /// Returns whether predicates are recorded instead of rows.
     pub(crate) fn keeps_conditions(&self) -> bool {
-        self.conditions
+        self.kind == ReadKind::Conditions
+    }
+
+    /// Returns whether the absence of a row is recorded.
+    pub(super) fn keeps_absence(&self) -> bool {
+        self.kind == ReadKind::Rows
+    }
+
+    /// Returns a measure of the work of checking the set, which is 0 if no read has been recorded.
+    pub fn size(&self) -> usize {
+        let set = self.set.lock();
+        if set.has_overflowed() { READ_ROWS_MAX } else { set.tracked() }
+    }
+
+    /// Records a read of every leg, unless predicates are recorded.
+    pub fn note_all_legs(&self) {
+        if self.records(Tracked::Legs) {
+            let mut set = self.set.lock();
+            set.read_whole(AggregateKind::Rotation);
+            set.read_whole(AggregateKind::Flight);
+        }
+    }
+
+    /// Records the rows that a scan of `relation` has selected.
+    pub(super) fn note_selected(
+        &self,
+        relation: Tracked,
+        rows: Vec<(AggregateId, Version, Part)>,
+        columns: ColumnSet,
+    ) {
+        if let Some(matched) = self.matched_in(relation) {
+            matched.extend(rows.iter().map(|(id, ..)| *id));
+        }
+        if self.records(relation) {
+            self.note_columns(rows, columns);
+        } else if self.records_shown_by(relation) {
+            self.note(rows.into_iter().filter(|(.., part)| *part == Part::LegTimes));
+        }
     }
 
     /// Records reads of aggregate parts. The oldest version of each part is kept.
@@ -179,8 +274,15 @@ impl Reads {
         }
     }
 
-    /// Like [`Reads::note`] with [`Part::Leg`], but faster for many legs.
+    /// Like [`Reads::note_selected`] for `legs`, but faster for many rows.
     pub(super) fn note_legs(&self, mut legs: Vec<(AggregateId, RowRead, LegId)>) {
+        if let Some(matched) = self.matched_in(Tracked::Legs) {
+            matched.extend(legs.iter().map(|(id, ..)| *id));
+        }
+        if !self.records(Tracked::Legs) {
+            return;
+        }
+
         let mut set = self.set.lock();
         if set.unsorted_legs.len() + legs.len() > READ_ROWS_MAX {
             set.sort_legs();
@@ -195,6 +297,9 @@ impl Reads {
     /// Records that one scan has read more than [`READ_ROWS_MAX`] rows, so that the whole aggregates of all rows read
     /// so far count as read.
     pub(crate) fn note_too_many_rows(&self) {
+        if !self.records(Tracked::Legs) {
+            return;
+        }
         let mut set = self.set.lock();
         let mut seen = FxHashSet::default();
         for (id, read, _) in std::mem::take(&mut set.unsorted_legs) {
@@ -271,12 +376,17 @@ impl Reads {
         let stale = ColumnSet::of((table.key_columns()..table.columns().len()).filter(is_stale));
 
         let mut set = self.set.lock();
-        if stale.is_empty() && set.forgotten.len() + rows.len() <= READ_ROWS_MAX {
-            set.forgotten.extend(rows);
+        if set.stale_columns.len() + set.renewed.len() + rows.len() <= READ_ROWS_MAX {
+            for leg in &rows.legs {
+                let columns = set.stale_columns.entry(*leg).or_insert(stale);
+                *columns = columns.intersection(stale);
+            }
+            if stale.is_empty() {
+                set.renewed.extend_without_legs(rows);
+            }
         }
 
         set.sort_legs();
-        set.absent_legs.retain(|leg| !rows.legs.contains(leg));
         set.aggregates.retain(|id, read| {
             read.legs.retain(|leg, it| !rows.contains(id, Part::Leg(*leg)) || it.retain(stale));
             read.itself.take_if(|it| rows.aggregates.contains(id) && !it.retain(stale));
@@ -285,23 +395,15 @@ impl Reads {
         set.count_rows();
     }
 
-    /// Adds the reads of `other`, which must have no conditions.
+    /// Adds the reads of `other`, which must have only values.
     pub fn extend(&self, other: &Self) {
-        other.add_to(&mut self.set.lock());
-    }
-
-    /// Adds these reads, which must have no conditions, to `target`.
-    pub fn add_to(&self, target: &mut ReadSet) {
+        debug_assert_eq!(other.kind, ReadKind::Values, "only values are copied");
+        let other = other.get();
         let mut set = self.set.lock();
-        debug_assert!(!self.conditions, "conditions are not copied");
-        for kind in AggregateKind::OF_SCHEDULE.into_iter().filter(|kind| set.reads_whole(*kind)) {
-            target.read_whole(kind);
+        for kind in AggregateKind::OF_SCHEDULE.into_iter().filter(|it| other.reads_whole(*it)) {
+            set.read_whole(kind);
         }
-        set.copy_parts(target, |_, _| true);
-        for leg in &set.absent_legs {
-            target.note_absent_leg(*leg);
-        }
-        target.scanned_legs |= set.scanned_legs;
+        other.copy_parts(&mut set, |_, _| true);
     }
 
     /// Returns the airplanes on which the assignments and maintenance periods of `rows` were read, if they were never read
@@ -315,19 +417,11 @@ impl Reads {
         set.on_any_airplane(rows.children_of_airplanes().filter(is_unread))
     }
 
-    /// Like [`Reads::add_to`], but only for the reads of `rows`, wherever they were stored then.
-    pub fn add_rows_to(&self, target: &mut ReadSet, mut rows: RowKeys) {
+    /// Calls `visit` with the set.
+    pub(super) fn with_set<T>(&self, visit: impl FnOnce(&ReadSet) -> T) -> T {
         let mut set = self.set.lock();
         set.sort_legs();
-        for (airplane, child) in set.on_any_airplane(rows.children_of_airplanes()) {
-            rows.insert(airplane, Part::Leg(child));
-        }
-
-        set.copy_parts(target, |id, part| rows.contains(id, part));
-        target.absent_legs.extend(set.absent_legs.intersection(&rows.legs));
-        if set.whole.contains(&true) || set.aggregates.values().any(|read| read.whole) {
-            target.possibly_read = rows.without(&set.forgotten);
-        }
+        visit(&set)
     }
 }
 
@@ -335,6 +429,7 @@ impl PartsRead {
     /// Caps all recorded versions at `version`.
     pub fn clamp(&mut self, version: Version) {
         self.version = version.min(self.version);
+        self.leg_times = self.leg_times.map(|it| it.min(version));
         for read in self.itself.iter_mut().chain(self.legs.values_mut()) {
             read.clamp(version);
         }
@@ -351,6 +446,7 @@ impl PartsRead {
         let of_aggregate = [
             self.whole.then_some((Part::Whole, oldest)),
             self.no_legs.then_some((Part::NoLegs, oldest)),
+            self.leg_times.map(|version| (Part::LegTimes, RowRead::of_all_columns(version))),
             self.time_zone.then_some((Part::TimeZone, oldest)),
             self.bare.then_some((Part::Bare, oldest)),
         ];
@@ -419,10 +515,7 @@ impl ReadSet {
 
     /// Returns whether some read can only be validated by examining all concurrent changes.
     pub fn has_coarse_reads(&self) -> bool {
-        self.everything
-            || self.beyond_versions
-            || self.whole.contains(&true)
-            || !self.possibly_read.is_empty()
+        self.everything || self.beyond_versions || self.has_overflowed()
     }
 
     fn note_absent_leg(&mut self, id: LegId) {
@@ -442,6 +535,17 @@ impl ReadSet {
         }
     }
 
+    /// Returns only the exact reads of `rows`, wherever they were stored then.
+    pub(super) fn of_rows(&self, rows: &RowKeys) -> Self {
+        let moved: BTreeSet<_> =
+            self.on_any_airplane(rows.children_of_airplanes()).into_iter().collect();
+        let mut reads = Self::default();
+        self.copy_parts(&mut reads, |id, part| {
+            rows.contains(id, part) || matches!(part, Part::Leg(it) if moved.contains(&(*id, it)))
+        });
+        reads
+    }
+
     /// Returns the rows of any airplane that were read, and have the id of one of the `children`.
     fn on_any_airplane(
         &self,
@@ -457,8 +561,7 @@ impl ReadSet {
         read.filter(|(_, child)| wanted.contains(child)).collect()
     }
 
-    fn copy_parts(&mut self, target: &mut Self, is_wanted: impl Fn(&AggregateId, Part) -> bool) {
-        self.sort_legs();
+    fn copy_parts(&self, target: &mut Self, is_wanted: impl Fn(&AggregateId, Part) -> bool) {
         for (id, parts) in &self.aggregates {
             for (part, read) in parts.parts().filter(|(part, _)| is_wanted(id, *part)) {
                 target.note(*id, read, part);
@@ -484,6 +587,9 @@ impl ReadSet {
             Part::Itself => read.itself.get_or_insert(RowReads::new(row)).add(row),
             Part::Bare => read.bare = true,
             Part::NoLegs => read.no_legs = true,
+            Part::LegTimes => {
+                read.leg_times = Some(read.leg_times.map_or(version, |it| it.min(version)));
+            }
             Part::TimeZone => read.time_zone = true,
             Part::Whole => read.whole = true,
             Part::Leg(leg) => {
@@ -592,21 +698,14 @@ mod tests {
     }
 
     #[test]
-    fn a_coarse_read_may_include_any_written_row() {
+    fn the_reads_of_written_rows_follow_a_moved_leg() {
         let mut written = RowKeys::default();
         written.insert(rotation(2), leg(1));
         let reads = Reads::default();
-        let of_written_rows = || {
-            let mut set = ReadSet::default();
-            reads.add_rows_to(&mut set, written.clone());
-            set
-        };
         reads.note([(rotation(1), Version(4), leg(1)), (rotation(3), Version(4), leg(2))]);
-        let exact = of_written_rows();
+
+        let exact = reads.get().of_rows(&written);
         assert_eq!(exact.aggregates().map(|(id, _)| *id).collect::<Vec<_>>(), [rotation(1)]);
-        assert!(!exact.has_ranges());
-        reads.note_too_many_rows();
-        assert!(of_written_rows().possibly_read.contains(&rotation(2), leg(1)));
     }
 
     #[test]

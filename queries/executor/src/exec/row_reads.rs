@@ -21,6 +21,8 @@ pub enum Part {
     Bare,
     /// The fact that a rotation has no legs.
     NoLegs,
+    /// The number and the times of a rotation's legs, from which its summaries are derived.
+    LegTimes,
     /// One leg of a rotation or flight, or one assignment of an airplane. For an assignment, the `LegId` holds the id
     /// of the assigned rotation.
     Leg(LegId),
@@ -101,21 +103,13 @@ pub struct RowKeys {
     pub(super) aggregates: BTreeSet<AggregateId>,
     pub(super) legs: BTreeSet<LegId>,
     /// The assignments, maintenance periods and ground time rules, as in [`Part::Leg`].
-    children: BTreeSet<(AggregateId, LegId)>,
+    pub(super) children: BTreeSet<(AggregateId, LegId)>,
 }
 
 impl RowKeys {
-    /// Returns the keys of the rows that `events` change.
-    pub fn of_events(events: &[(AggregateId, Version, Event)]) -> Self {
-        let mut keys = Self::default();
-        for (id, _, event) in events {
-            keys.insert(*id, part_of(event).map_or(Part::Itself, Part::Leg));
-            // An airplane's own row shows its rotation.
-            if let Event::RotationAssigned { .. } | Event::RotationUnassigned { .. } = event {
-                keys.insert(*id, Part::Itself);
-            }
-        }
-        keys
+    /// Adds the row that an event changes.
+    pub fn insert_changed(&mut self, id: AggregateId, event: &Event) {
+        self.insert(id, part_of(event).map_or(Part::Itself, Part::Leg));
     }
 
     /// Adds the row of a [`Part::Leg`], or else the aggregate's own row.
@@ -136,9 +130,9 @@ impl RowKeys {
         self.aggregates.len() + self.legs.len() + self.children.len()
     }
 
-    pub(super) fn extend(&mut self, other: &Self) {
+    /// Adds the keys of `other`, except those of legs.
+    pub(super) fn extend_without_legs(&mut self, other: &Self) {
         self.aggregates.extend(&other.aggregates);
-        self.legs.extend(&other.legs);
         self.children.extend(&other.children);
     }
 
@@ -166,7 +160,7 @@ impl RowKeys {
         match part {
             Part::Leg(leg) if holds_legs(id) => self.legs.contains(&leg),
             Part::Leg(child) => self.children.contains(&(*id, child)),
-            Part::Itself | Part::NoLegs => self.aggregates.contains(id),
+            Part::Itself => self.aggregates.contains(id),
             _ => false,
         }
     }

@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 use super::{Part, Reads};
 use crate::relation::{AccessPath, RelationSchema};
 use crate::tables::changed_columns::ColumnSet;
-use crate::tables::{Target, child_key};
+use crate::tables::{Target, airplane_rotations, child_key, rotations};
 
 /// A relation whose reads a transaction tracks, because its rows derive from aggregates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +32,22 @@ pub(crate) enum Tracked {
     ScheduleViolations,
     /// The relation `changes`, in either schema.
     Changes,
+    /// A relation whose rows count as reads of the table rows behind them. For a predicate, it is like [`Self::Other`].
+    Derived(Derived),
     /// Any other relation, such as the event history or one derived from several tables. Every change may affect it.
     Other,
+}
+
+/// The relations that show the values of table rows in another form.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Derived {
+    FlightSeries,
+    LegHistory,
+    RotationHistory,
+    AirplaneHistory,
+    AirportHistory,
+    /// The payloads of `events`, which count as a read of all legs under READ COMMITTED.
+    Events,
 }
 
 /// The columns of `rotations` that are derived from legs.
@@ -41,6 +55,9 @@ const ROTATION_FROM_LEGS: std::ops::RangeInclusive<usize> = 2..=4;
 
 /// The columns of `airplane_rotations` that are derived from legs.
 const ASSIGNMENT_FROM_LEGS: std::ops::RangeInclusive<usize> = 3..=4;
+
+/// The column `events.payload`.
+const PAYLOAD: usize = 7;
 
 /// The column `airplanes.rotation_id`. It is derived from legs, because the times of the airplane's rotations determine
 /// its value.
@@ -62,6 +79,12 @@ impl Tracked {
             "designator_violations" => Self::DesignatorViolations,
             "schedule_violations" => Self::ScheduleViolations,
             "changes" => Self::Changes,
+            "events" => Self::Derived(Derived::Events),
+            "flight_series" => Self::Derived(Derived::FlightSeries),
+            "leg_history" => Self::Derived(Derived::LegHistory),
+            "rotation_history" => Self::Derived(Derived::RotationHistory),
+            "airplane_history" => Self::Derived(Derived::AirplaneHistory),
+            "airport_history" => Self::Derived(Derived::AirportHistory),
             // Default to `Other`, which every change may affect, so that a new relation cannot escape SERIALIZABLE
             // checks.
             _ => Self::Other,
@@ -83,8 +106,11 @@ impl Tracked {
     /// Returns the table columns that a scan of `columns` depends on. The key changes if the row is deleted. A
     /// violation depends on all columns of its rows.
     pub(crate) fn columns_read(self, columns: &[usize]) -> ColumnSet {
-        if self.has_own_rows() || matches!(self, Self::Children(_)) {
+        if self.has_own_rows() || matches!(self, Self::Children(_) | Self::Derived(Derived::Events))
+        {
             ColumnSet::of(columns.iter().copied().chain([0]))
+        } else if self == Self::Derived(Derived::FlightSeries) {
+            ColumnSet::of_leg_values()
         } else {
             ColumnSet::ALL
         }
@@ -93,6 +119,11 @@ impl Tracked {
     /// Returns the columns that identify the aggregates and versions that a row depends on.
     pub(crate) fn columns(self) -> &'static [usize] {
         match self {
+            // `leg_ids`.
+            Self::Derived(Derived::FlightSeries) => &[24],
+            Self::Derived(Derived::RotationHistory) => &[0, 1],
+            Self::Changes | Self::Other | Self::Derived(Derived::Events) => &[],
+            Self::Derived(_) => &[0],
             Self::Airports => &[0, 2],
             Self::Airplanes => &[0, 4],
             Self::AirplaneRotations | Self::Children(_) => &[0, 1],
@@ -105,7 +136,6 @@ impl Tracked {
             Self::GroundTimeViolations => &[1, 2, 3],
             Self::DesignatorViolations => &[5],
             Self::ScheduleViolations => &[2, 3],
-            Self::Changes | Self::Other => &[],
         }
     }
 
@@ -173,6 +203,18 @@ impl Tracked {
         snapshot: &Snapshot,
         reads: &Reads,
     ) -> Result<()> {
+        if !reads.records(self) {
+            return Ok(());
+        }
+        if !reads.keeps_absence() {
+            if self == Self::Derived(Derived::Events)
+                && columns.intersects(ColumnSet::of([PAYLOAD]))
+            {
+                reads.note_all_legs();
+            }
+            return self.note_tested_row(access, columns, snapshot, reads);
+        }
+
         if let (Self::AirplaneRotations, AccessPath::Index { index: 0, prefix, .. }) =
             (self, access)
             && let [registration, Datum::Uuid(rotation)] = prefix.as_slice()
@@ -220,8 +262,46 @@ impl Tracked {
         Ok(())
     }
 
+    /// Records the row that a lookup by primary key finds. The scan's filter tests it, and may reject it.
+    fn note_tested_row(
+        self,
+        access: &AccessPath,
+        columns: ColumnSet,
+        snapshot: &Snapshot,
+        reads: &Reads,
+    ) -> Result<()> {
+        let AccessPath::Index { index: 0, prefix, .. } = access else { return Ok(()) };
+        let Some((id, part)) = self.stored_row(prefix, snapshot)? else { return Ok(()) };
+        reads.note_columns([(id, snapshot.committed().version(&id)?, part)], columns);
+        Ok(())
+    }
+
+    /// Returns the row with a primary key, if it exists. An assignment has no other value to test.
+    fn stored_row(self, key: &[Datum], snapshot: &Snapshot) -> Result<Option<(AggregateId, Part)>> {
+        let owner = match (self, key) {
+            (Self::Legs, [leg @ Datum::Uuid(id)]) => {
+                return Ok(holder(leg, snapshot)?.map(|holder| (holder, Part::Leg(LegId(*id)))));
+            }
+            (Self::Children(target), key) => {
+                let Some((id, key)) = child_key(target, key) else { return Ok(None) };
+                return Ok(snapshot.has_child(id, key)?.then(|| (id, Part::Leg(child_part(key)))));
+            }
+            (Self::Airports, [code]) => airport(code),
+            (Self::Airplanes, [registration]) => airplane(registration),
+            (Self::Rotations, [id]) => rotation(id),
+            _ => None,
+        };
+        let exists = match owner {
+            Some(AggregateId::Airport(code)) => snapshot.airport(code)?.is_some(),
+            Some(AggregateId::Airplane(it)) => snapshot.airplane(it)?.is_some(),
+            Some(AggregateId::Rotation(id)) => snapshot.rotation(id)?.is_some(),
+            _ => false,
+        };
+        Ok(owner.filter(|_| exists).map(|id| (id, Part::Itself)))
+    }
+
     /// Records rows that consist of [`Tracked::columns`]. `counts` is true if the statement reads a column that is
-    /// derived from legs ([`Tracked::is_derived_from_legs`]), which reveals whether a rotation is empty.
+    /// derived from legs ([`Tracked::is_derived_from_legs`]).
     pub(crate) fn note_rows<'r>(
         self,
         rows: impl Iterator<Item = &'r [Datum]>,
@@ -234,8 +314,16 @@ impl Tracked {
         let has_own_events = !committed.is(snapshot);
         let mut looked_up: FxHashMap<AggregateId, Version> = FxHashMap::default();
 
+        let shows_names = self == Self::AirplaneRotations
+            && columns.intersects(ColumnSet::of([airplane_rotations::ROTATION]))
+            && reads.records_shown_by(self);
+
         let mut noted = Vec::new();
         for row in rows {
+            if shows_names && let Some(id) = rotation(&row[1]) {
+                let name = ColumnSet::of([0, rotations::NAME]);
+                reads.note_columns([(id, committed.version(&id)?, Part::Itself)], name);
+            }
             self.parts(row, counts, snapshot, &mut |id, version, part| {
                 let known = if has_own_events { looked_up.get(&id).copied() } else { version };
                 let version = match known {
@@ -249,7 +337,7 @@ impl Tracked {
                 Ok(())
             })?;
         }
-        reads.note_columns(noted, columns);
+        reads.note_selected(self, noted, columns);
         Ok(())
     }
 
@@ -266,6 +354,9 @@ impl Tracked {
             (Self::Airports, [code, v]) => itself(airport(code), v),
             (Self::Airplanes, [registration, v]) => itself(airplane(registration), v),
             (Self::AirplaneRotations, [registration, Datum::Uuid(rotation)]) => {
+                if counts {
+                    note(AggregateId::Rotation(RotationId(*rotation)), None, Part::LegTimes)?;
+                }
                 let part = Part::Leg(LegId(*rotation));
                 airplane(registration).map_or(Ok(()), |id| note(id, None, part))
             }
@@ -274,10 +365,8 @@ impl Tracked {
             (Self::Rotations, [id, legs, v]) => {
                 itself(rotation(id), v)?;
                 match (rotation(id), legs) {
-                    (Some(id), Datum::Int8(0)) => {
-                        let part = if counts { Part::NoLegs } else { Part::Bare };
-                        note(id, version(v), part)
-                    }
+                    (Some(id), _) if counts => note(id, version(v), Part::LegTimes),
+                    (Some(id), Datum::Int8(0)) => note(id, version(v), Part::Bare),
                     _ => Ok(()),
                 }
             }
@@ -285,6 +374,19 @@ impl Tracked {
                 let id = rotation(id).or_else(|| flight(carrier, number, suffix));
                 id.map_or(Ok(()), |id| note(id, version(v), Part::Leg(LegId(*leg))))
             }
+            (Self::Derived(Derived::FlightSeries), [Datum::Array(legs)]) => {
+                note_held(&legs.elements, snapshot, note)
+            }
+            (Self::Derived(Derived::RotationHistory), [id, Datum::Null]) => {
+                itself(rotation(id), &Datum::Null)
+            }
+            (Self::Derived(Derived::LegHistory | Derived::RotationHistory), [.., leg]) => {
+                note_held(std::slice::from_ref(leg), snapshot, note)
+            }
+            (Self::Derived(Derived::AirplaneHistory), [registration]) => {
+                itself(airplane(registration), &Datum::Null)
+            }
+            (Self::Derived(Derived::AirportHistory), [code]) => itself(airport(code), &Datum::Null),
             (Self::GroundTimeViolations, [registration, legs @ ..]) => {
                 itself(airplane(registration), &Datum::Null)?;
                 note_held(legs, snapshot, note)
@@ -296,6 +398,11 @@ impl Tracked {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns whether a column of a writable table is derived from rows of `legs`.
+pub fn is_derived_from_legs(table: Target, column: usize) -> bool {
+    Tracked::of_table(table).is_derived_from_legs(column)
 }
 
 /// Returns whether a leg is missing both with and without the transaction's own events. If the transaction has deleted

@@ -21,6 +21,17 @@ impl ColumnSet {
         columns.into_iter().map(|it| bit(it).unwrap_or(Self::ALL)).fold(Self(0), Self::union)
     }
 
+    /// Returns the columns of `legs` without its two counters.
+    pub(crate) fn of_leg_values() -> Self {
+        let is_value = |column: &usize| ![legs::VERSION, legs::REVISION].contains(column);
+        Self::of((0..legs::COLUMNS.len()).filter(is_value))
+    }
+
+    /// Returns the columns of `legs` from which a rotation's summaries are derived.
+    pub(crate) fn of_leg_times() -> Self {
+        Self::of([legs::DEPARTURE_TIME, legs::ARRIVAL_TIME])
+    }
+
     pub(crate) fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }

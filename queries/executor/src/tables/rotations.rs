@@ -83,7 +83,7 @@ pub(super) static COLUMNS: [Column<Read>; 7] = [
 
 /// The position of the `id` column.
 pub const ID: usize = place(&COLUMNS, "id");
-pub(super) const NAME: usize = place(&COLUMNS, "name");
+pub(crate) const NAME: usize = place(&COLUMNS, "name");
 pub(super) const REVISION: usize = place(&COLUMNS, "revision");
 pub(super) const VERSION: usize = place(&COLUMNS, "version");
 

@@ -99,6 +99,25 @@ impl Snapshot {
         idempotency::uses(self, key, limit)
     }
 
+    /// Returns whether the transaction that used a key changed no rows. Its only event then records the key.
+    pub fn is_key_only(&self, key_use: KeyUse) -> Result<bool> {
+        let Some(feed) = self.feed() else { return Ok(false) };
+        let KeyUse { change, timestamp } = key_use;
+        let locations = entries_at(self, timestamp)?;
+        for location in locations.iter().filter(|it| it.of.is_none_or(|of| of == change)) {
+            let entry = location.read(&**feed)?.entry;
+            let first = entry.events.iter().find(|event| {
+                let metadata = entry.metadata.get(usize::from(event.metadata));
+                metadata.is_some_and(|it| it.transaction == Some(change))
+            });
+            if let Some(event) = first {
+                let aggregate = Schedule::decode_id(event.aggregate);
+                return Ok(matches!(aggregate, Ok(AggregateId::IdempotencyKey(_))));
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns the change with this id, if it exists in this snapshot.
     pub fn change(&self, id: Uuid) -> Result<Option<HistoryChange>> {
         let found = match TransactionRow::read(self, id)? {

@@ -40,13 +40,6 @@ impl Reversal {
 #[derive(Debug, Default)]
 pub struct LegCommits(Commits);
 
-impl LegCommits {
-    /// Returns the aggregates that emitted the events.
-    pub fn aggregates(&self) -> impl Iterator<Item = &AggregateId> {
-        self.0.counts.keys()
-    }
-}
-
 /// Applies uncommitted events to `rows`, and returns the rows.
 pub(super) fn fold_uncommitted<B: ReadRows>(
     rows: Overlay<B>,
@@ -288,7 +281,7 @@ mod tests {
 
             let commits = base.leg_commits_until(&newest, concurrent.len()).unwrap().unwrap();
             let changed: BTreeSet<_> = concurrent.iter().map(|it| &it.aggregate).collect();
-            prop_assert!(commits.aggregates().eq(changed));
+            prop_assert!(commits.0.counts.keys().eq(changed));
             if let Some(fewer) = concurrent.len().checked_sub(1) {
                 prop_assert!(base.leg_commits_until(&newest, fewer).unwrap().is_none());
             }

@@ -29,7 +29,7 @@ pub(crate) mod temporary_view;
 mod text;
 mod truncate;
 mod view_literals;
-mod write;
+pub(crate) mod write;
 
 use std::sync::Arc;
 

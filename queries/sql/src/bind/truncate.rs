@@ -10,6 +10,7 @@ use sqlparser::ast;
 use super::binder::Binder;
 use super::definition::no_schema;
 use super::query::from::scan;
+use crate::bind::write::conditions::Overwrite;
 use crate::bound::{Bound, Delete, Truncate};
 use crate::catalog::{Entry, PG_CATALOG, PUBLIC};
 use crate::statement::TruncateNode;
@@ -43,6 +44,8 @@ impl Binder<'_> {
             source: scan(&table).0,
             table,
             expected_version: None,
+            overwrite: Overwrite::Possibly,
+            reads_derived: false,
             returning: None,
             parameters: Vec::new(),
         });

@@ -26,13 +26,6 @@ pub enum ProcedureId {
     PlanSeason,
 }
 
-impl ProcedureId {
-    /// Returns whether the procedure reads the view `planning_closures`.
-    pub fn obeys_closures(self) -> bool {
-        matches!(self, Self::RepairRouting | Self::FitOpenLegs | Self::PlanSeason)
-    }
-}
-
 /// A procedure's signature, and the conditions that `CALL` checks before it runs the procedure.
 #[derive(Debug)]
 pub struct ProcedureDefinition {

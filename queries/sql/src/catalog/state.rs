@@ -491,6 +491,10 @@ pub trait SystemState: Debug + Send + Sync {
     fn listening(&self) -> Option<(String, i32)> {
         None
     }
+    /// Fails if this server cannot deliver notifications on a channel.
+    fn check_channel(&self, _channel: &str) -> Result<()> {
+        Ok(())
+    }
     /// Acquires an advisory lock for a session. Waits until the lock is granted, the statement is cancelled or the
     /// timeout expires.
     fn advisory_lock(

@@ -106,11 +106,12 @@ impl<D: Domain> Write<D> {
         };
         let mut rows = self.node.lock_rows_for(self.transaction);
         let locked = rows.lock(wanted.iter().filter_map(row).collect(), true).await;
-        locked.map_err(|error| match error {
-            LockError::Unreachable(error) => error,
-            LockError::Full => WriteError::Overloaded,
-            LockError::Busy(_) | LockError::Deadlock => WriteError::Conflict,
-        })?;
+        match locked {
+            // The write needs no locks to be correct, and a leader rejects it if it meets one.
+            Ok(()) | Err(LockError::Full) => {}
+            Err(LockError::Unreachable(error)) => return Err(error),
+            Err(LockError::Busy(_) | LockError::Deadlock) => return Err(WriteError::Conflict),
+        }
         self.rows = Some(rows);
 
         let mut ids: Vec<D::Id> = wanted.iter().map(|(id, _)| id.clone()).collect();

@@ -6,13 +6,14 @@
 //! - `--sql yes` runs SQL sessions instead of commands. `--sql WORKLOAD` also fixes their workload.
 //! - `--write-nodes yes` simulates a cluster with write nodes.
 //! - `--key-races yes` uses one shard, and lets writes compete for leg ids and idempotency keys.
+//! - `--round-trips yes` counts the round trips of SQL requests, instead of running rounds.
 //! - `--shrink yes` lets the seed shrink the thresholds of bytes and counts.
 
 use std::process::ExitCode;
 
 use rotabase_simulation::{Bug, Options, Report, SqlWorkload, Thresholds, run};
 
-const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--sql yes|WORKLOAD] [--write-nodes yes] [--key-races yes] [--shrink yes]";
+const USAGE: &str = "usage: simulate (--seed N | --seeds A..B) [--steps N] [--planted NAME|all] [--log FILTER] [--notes yes] [--sql yes|WORKLOAD] [--write-nodes yes] [--key-races yes] [--round-trips yes] [--shrink yes]";
 
 struct Arguments {
     seeds: std::ops::Range<u64>,
@@ -46,6 +47,9 @@ fn arguments() -> Option<Arguments> {
             }
             "--write-nodes" => arguments.options.write_nodes = value == "yes",
             "--key-races" => arguments.options.key_races = value == "yes",
+            "--round-trips" if value == "yes" => {
+                arguments.options = Options { sql: true, round_trips: true, ..arguments.options };
+            }
             "--shrink" if value == "yes" => arguments.options.thresholds = Thresholds::Shrunk,
             "--steps" => arguments.options.steps = value.parse().ok()?,
             "--planted" if value == "all" => arguments.planted = Bug::ALL.to_vec(),

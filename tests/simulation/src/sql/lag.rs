@@ -3,15 +3,29 @@
 use std::sync::Arc;
 
 use rotabase_raft::type_config::NodeId;
+use tokio::time::sleep;
 
 use crate::faults::Fault;
 use crate::host::{Host, Role};
 use crate::{MEMBERS, Simulation};
 
 /// The kinds of lag.
-pub(super) const FAULTS: [Fault; 2] = [Fault::LaggingProjections, Fault::LaggingLog];
+pub(super) const FAULTS: [Fault; 3] =
+    [Fault::LaggingProjections, Fault::LaggingLog, Fault::DeposedLeader];
 
-/// A node that applies no writes.
+/// Cuts a node off for about the time in which the others replace it as a leader.
+pub(super) async fn isolate_briefly(simulation: &Simulation, node_id: NodeId) {
+    let Simulation { world, conditions, random, .. } = simulation;
+    conditions.isolate(node_id, world);
+    sleep(random.milliseconds(100, 1000)).await;
+    conditions.heal();
+}
+
+fn leads(host: &Host) -> bool {
+    host.process().is_some_and(|process| process.node.status().iter().any(|it| it.leading))
+}
+
+/// A node that applies no writes. A deposed leader also keeps granting locks, because it cannot learn of its successor.
 pub(super) struct Lag {
     host: Arc<Host>,
     fault: Fault,
@@ -23,6 +37,10 @@ impl Lag {
         let mut hosts = simulation.world.hosts();
         hosts.retain(|host| host.role == Role::Member);
         if hosts.len() < MEMBERS {
+            return None;
+        }
+        hosts.retain(|host| fault != Fault::DeposedLeader || leads(host));
+        if hosts.is_empty() {
             return None;
         }
 
@@ -38,8 +56,8 @@ impl Lag {
     /// Puts the lag into effect. Call it again after the network was healed.
     pub(super) fn impose(&self, simulation: &Simulation) {
         match self.fault {
-            Fault::LaggingLog => simulation.conditions.isolate(self.host.id, &simulation.world),
-            _ => self.host.stall_projections(true),
+            Fault::LaggingProjections => self.host.stall_projections(true),
+            _ => simulation.conditions.isolate(self.host.id, &simulation.world),
         }
     }
 

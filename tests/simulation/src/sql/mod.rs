@@ -4,8 +4,11 @@
 //! compares the responses with the stored rows. Only a [lagging](lag) node stays behind, until the next round has begun.
 
 mod commit_fault;
+mod generated_ids;
 mod lag;
+mod privileges;
 mod rehearsals;
+mod round_trips;
 mod session;
 mod strong_reads;
 
@@ -22,7 +25,7 @@ use tokio::time::sleep;
 
 use crate::faults::{Fault, FaultInjector};
 use crate::host::{Process, Role};
-use crate::{CONVERGENCE, Options, Simulation, Thresholds, oracles};
+use crate::{CONVERGENCE, Options, SeededRandom, Simulation, Thresholds, oracles};
 use lag::Lag;
 use session::Client;
 
@@ -61,16 +64,20 @@ const FAULTS: [Fault; 18] = [
 ];
 
 /// Returns the fault that opens the race at which a workload aims.
-fn aimed_fault(workload: Workload) -> Option<Fault> {
+fn aimed_fault(workload: Workload, random: &SeededRandom) -> Option<Fault> {
     match workload {
         // A computed write waits for the entries that its node has, so lagging projections only delay it.
         Workload::StaleRows => Some(Fault::LaggingLog),
         Workload::KnownLegs => Some(Fault::LaggingProjections),
+        Workload::StaleWrites => {
+            Some(*random.pick(&[Fault::LaggingProjections, Fault::DeposedLeader]))
+        }
         Workload::LostLocks => Some(Fault::TransferAtCommit),
         Workload::LargeWrites => Some(Fault::StallAfterDecision),
-        Workload::AbsentIds | Workload::SnapshotOrder | Workload::OverflowedReads => {
-            Some(Fault::TransferBeforeDecision)
-        }
+        Workload::AbsentIds
+        | Workload::DeletedRotations
+        | Workload::SnapshotOrder
+        | Workload::OverflowedReads => Some(Fault::TransferBeforeDecision),
         _ => None,
     }
 }
@@ -112,6 +119,11 @@ impl<'a> SqlRun<'a> {
     async fn run_rounds(&mut self) -> Result<(), String> {
         record_rehearsals();
         self.settle().await?;
+        if self.simulation.options.round_trips {
+            round_trips::check(self.simulation).await?;
+            return self.settle().await;
+        }
+
         for step in 0..self.simulation.options.steps {
             let round = self.set_up().await?;
             self.simulation.tasks.note(format!("round {step}"));
@@ -122,9 +134,17 @@ impl<'a> SqlRun<'a> {
             self.settle().await?;
         }
 
-        strong_reads::check(self.simulation).await?;
-        self.settle().await?;
-        rehearsals::check(&oracles::entries(&*self.serving_processes()[0].node.feed())?)
+        // These races do not depend on the workload.
+        if self.simulation.options.sql_workload.is_none() {
+            generated_ids::check(self.simulation).await?;
+            self.settle().await?;
+            privileges::check(self.simulation).await?;
+            self.settle().await?;
+            strong_reads::check(self.simulation).await?;
+            self.settle().await?;
+        }
+        let entries = oracles::entries(&*self.serving_processes()[0].node.feed())?;
+        rehearsals::check(&entries, self.rounds.counts()[0])
     }
 
     /// Restores the rows for the next round, and returns that round.
@@ -150,13 +170,14 @@ impl<'a> SqlRun<'a> {
             return None;
         }
 
-        let aimed = aimed_fault(workload).filter(|_| random.chance(AIMED_FAULTS));
+        let aimed = aimed_fault(workload, random).filter(|_| random.chance(AIMED_FAULTS));
         aimed.or_else(|| match random.below(25) {
             0..5 => Some(Fault::TransferAtCommit),
             5..10 => Some(Fault::TransferBeforeDecision),
             10 => Some(Fault::StallAfterDecision),
             11..13 => Some(Fault::LaggingProjections),
             13..15 => Some(Fault::LaggingLog),
+            15..17 => Some(Fault::DeposedLeader),
             _ => None,
         })
     }

@@ -13,10 +13,11 @@ use uuid::Uuid;
 /// The events of one transaction.
 type Events = Vec<(AggregateId, Event)>;
 
-/// Checks the commits of this thread against the committed entries of all shards.
-pub(super) fn check(entries: &[CommittedEntry]) -> Result<(), String> {
+/// Checks the commits of this thread against the committed entries of all shards. `committed` is the number of
+/// transactions that the rounds have committed.
+pub(super) fn check(entries: &[CommittedEntry], committed: usize) -> Result<(), String> {
     let rehearsals = take_rehearsals();
-    if rehearsals.is_empty() {
+    if rehearsals.is_empty() && committed > 0 {
         return Err("no COMMIT has recorded its rehearsal".to_owned());
     }
 

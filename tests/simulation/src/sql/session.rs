@@ -7,10 +7,11 @@ use std::time::Duration;
 use rotabase_database::internal::session::{ClientInfo, Execution, Session, SessionApi as _};
 use rotabase_database::{Error, Result};
 use rotabase_queries::types::Datum;
+use rotabase_raft::type_config::NodeId;
 use rotabase_tests::model::simulated::{
     ErrorResponse, Response, SessionKind, SessionPlan, SessionResult, TextRows,
 };
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::clients::World;
@@ -18,6 +19,9 @@ use crate::faults::restart_failed;
 use crate::host::Process;
 use crate::random::SeededRandom;
 use crate::tasks::Tasks;
+
+/// The role of all sessions, except those that check privileges.
+pub(super) const SUPERUSER: &str = "rotabase";
 
 /// A statement that runs into this timeout counts as a hang.
 const STATEMENT_TIMEOUT: &str = "40s";
@@ -72,7 +76,8 @@ impl Client {
 
     async fn send_requests(self, tasks: Arc<Tasks>, responses: mpsc::Sender<Response>) {
         let SessionPlan { settings, requests, .. } = self.plan;
-        let mut session = connect(&self.process, settings).expect("the settings are valid");
+        let mut session =
+            connect(&self.process, SUPERUSER, settings).expect("the settings are valid");
 
         for (index, (sql, parameters)) in requests.iter().enumerate() {
             // A single request may meet any step of a longer transaction.
@@ -99,7 +104,8 @@ impl Client {
         let SessionPlan { mut settings, requests, .. } = self.plan;
         // A session with a timeout executes one statement at a time.
         settings.push(("statement_timeout".to_owned(), "0".to_owned()));
-        let mut session = connect(&self.process, settings).expect("the settings are valid");
+        let mut session =
+            connect(&self.process, SUPERUSER, settings).expect("the settings are valid");
 
         let mut runs: VecDeque<Vec<Datum>> =
             requests.iter().map(|it| it.1.iter().flatten().map(Datum::text).collect()).collect();
@@ -130,6 +136,47 @@ impl Client {
     }
 }
 
+/// The rows of a query string's last statement, or its error.
+pub(super) type LastRows = std::result::Result<TextRows, ErrorResponse>;
+
+/// A session whose requests can depend on the results of other sessions. It ends when it is dropped.
+pub(super) struct OpenSession {
+    pub(super) node_id: NodeId,
+    requests: mpsc::Sender<(String, oneshot::Sender<LastRows>)>,
+}
+
+impl OpenSession {
+    /// Logs in at once, so `user` must exist.
+    pub(super) fn new(world: &World, process: &Process, user: &'static str) -> Self {
+        let (requests, mut receiver) = mpsc::channel::<(String, oneshot::Sender<LastRows>)>(1);
+        let (life, process, tasks) = (process.life, process.clone(), Arc::clone(&world.tasks));
+        let serving = async move {
+            let mut connected = connect(&process, user, Vec::new());
+            while let Some((sql, response)) = receiver.recv().await {
+                let result = match &mut connected {
+                    Ok(session) => execute(session, &sql, &[]).await,
+                    Err(error) => Err(error.clone()),
+                };
+                let rows = result.map(|mut it| it.pop().unwrap_or_default().1);
+                let rows = rows.map_err(error_response);
+                tasks.note(format!("node {}: {sql}: {rows:?}", life.node_id));
+                // The caller may have timed out.
+                let _ = response.send(rows);
+            }
+        };
+        world.tasks.start(Some(life), Box::pin(serving));
+        Self { node_id: life.node_id, requests }
+    }
+
+    /// Runs a query string. Panics if the node hangs or crashes.
+    pub(super) async fn run(&self, sql: impl Into<String>) -> LastRows {
+        let (sender, response) = oneshot::channel();
+        self.requests.try_send((sql.into(), sender)).expect("the session is idle");
+        let response = timeout(SESSION_TIMEOUT, response).await;
+        response.ok().and_then(std::result::Result::ok).expect("a running node responds")
+    }
+}
+
 fn command_tag(execution: Execution) -> String {
     let Execution::Done(tag) = execution else { panic!("a pipelined write returns no rows") };
     tag
@@ -143,10 +190,10 @@ fn error_response(error: Error) -> ErrorResponse {
     }
 }
 
-fn connect(process: &Process, mut settings: Vec<(String, String)>) -> Result<Session> {
+fn connect(process: &Process, user: &str, mut settings: Vec<(String, String)>) -> Result<Session> {
     settings.insert(0, ("statement_timeout".to_owned(), STATEMENT_TIMEOUT.to_owned()));
     let database = process.database.as_ref().expect("each node of the SQL mode has a database");
-    database.session_of("rotabase", ClientInfo { settings, ..ClientInfo::default() })
+    database.session_of(user, ClientInfo { settings, ..ClientInfo::default() })
 }
 
 /// Runs a query string, and returns the command tag and the rows of each statement.
@@ -161,7 +208,7 @@ async fn execute(
 
 /// Returns the rows of each query.
 pub(super) async fn query_all(process: Process, queries: Vec<String>) -> Result<Vec<TextRows>> {
-    let (mut session, mut results) = (connect(&process, Vec::new())?, Vec::new());
+    let (mut session, mut results) = (connect(&process, SUPERUSER, Vec::new())?, Vec::new());
     for sql in &queries {
         results.extend(execute(&mut session, sql, &[]).await?.into_iter().map(|it| it.1));
     }

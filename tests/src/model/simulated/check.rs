@@ -1,14 +1,15 @@
 //! Searches for a serial order that explains the results of a round, its constraint errors and the stored rows.
 //!
 //! A transaction takes effect between the request and the response of its commit, even if it stores no event. Its
-//! [validated](Script::is_validated) results must hold at that point. Each other result must fit some state of the order.
+//! [validated](Script::is_validated) results must hold at that point, and so must the rows that it has read and then
+//! overwritten. Each other result must fit some state of the order.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::locking::reads_are_current;
 use super::past::PastRead;
-use super::script::{Framing, Script, Step, has_rows};
+use super::real_time::results_are_current;
+use super::script::{Framing, Script, Step, has_rows, row_with_key};
 use super::state::{Revisions, State};
 use super::{Response, SessionResult};
 use crate::model::Failure;
@@ -72,8 +73,18 @@ impl<'a> Attempt<'a> {
         self.stored_at.is_some()
     }
 
-    fn has_committed(&self) -> bool {
+    pub(super) fn has_committed(&self) -> bool {
         self.is_stored() || self.is_acknowledged()
+    }
+
+    /// Returns the response to the request that contains a step. The step must have been sent.
+    pub(super) fn response_to(&self, step: usize) -> &Response {
+        &self.responses[if self.script.framing == Framing::Explicit { step + 1 } else { 0 }]
+    }
+
+    /// Whether its client knew its outcome before `time`.
+    pub(super) fn has_ended_by(&self, time: Duration) -> bool {
+        !self.is_unknown() && self.responses.last().is_some_and(|it| it.ended < time)
     }
 
     /// Its SQLSTATE, if a rule of the schedule refused it.
@@ -84,7 +95,7 @@ impl<'a> Attempt<'a> {
 
     fn is_validated(&self, index: usize) -> bool {
         self.replies.len() < self.script.steps.len()
-            || self.script.is_validated(index, &self.replies, self.is_stored())
+            || self.script.is_validated(index, &self.replies[index], self.is_stored())
     }
 
     /// Whether its COMMIT failed for a key that it had looked up without finding it. That must be a 40001.
@@ -92,7 +103,6 @@ impl<'a> Attempt<'a> {
         let looks_up =
             matches!(self.script.steps[0], Step::Plain(Statement::Select { lock: None, .. }));
         looks_up
-            && self.script.validates_reads
             && !self.script.is_locking()
             && self.script.steps.len() == 2
             && self.replies.len() == 2
@@ -102,18 +112,27 @@ impl<'a> Attempt<'a> {
 
     /// Whether it got its last response before `other` could take effect.
     pub(super) fn ends_before(&self, other: &Self) -> bool {
-        // Without an event, a transaction may take effect as early as its last validated statement.
-        let last = if other.is_stored() || other.script.framing != Framing::Explicit {
+        let first = if other.is_stored() || other.script.framing != Framing::Explicit {
             other.responses.last()
         } else if other.refusal().is_some() {
             // The first statement may have fixed the snapshot.
             other.responses.get(1)
+        } else if (0..other.replies.len()).any(|it| other.is_validated(it)) {
+            other.responses.last()
         } else {
-            let validated = (0..other.replies.len()).rfind(|it| other.is_validated(*it));
-            other.responses.get(validated.map_or(0, |index| index + 1))
+            other.responses.first()
         };
-        let earliest = last.map_or(Duration::ZERO, |it| it.began);
-        !self.is_unknown() && self.responses.last().is_some_and(|it| it.ended < earliest)
+        self.has_ended_by(first.map_or(Duration::ZERO, |it| it.began))
+    }
+
+    /// Whether the transaction, if it commits on top of `before`, overwrites a row that has changed since it was read.
+    fn loses_update(&self, before: &State) -> bool {
+        self.replies.iter().enumerate().any(|(index, reply)| {
+            self.script.overwritten_after(index, &self.replies).iter().any(|key| {
+                let current = self.predict(before, index);
+                !current.is_ok_and(|it| row_with_key(&it, key) == row_with_key(reply, key))
+            })
+        })
     }
 
     /// Replays the chosen steps. Returns `None` if one of their results differs from the prediction.
@@ -124,6 +143,10 @@ impl<'a> Attempt<'a> {
             self.responses.last().filter(|_| self.is_acknowledged()).map(|it| it.ended);
         if let Some(sqlstate) = self.refusal() {
             return self.is_refused_in(before, sqlstate).then_some(state);
+        }
+
+        if self.loses_update(before) {
+            return None;
         }
 
         state.database.execute(&Statement::Begin(*isolation), *label).ok()?;
@@ -227,7 +250,7 @@ impl Search<'_> {
     /// Names a read that no commit validates, and that contradicts a complete order.
     fn contradicting_read(&self, path: &[State]) -> Option<String> {
         let mut committed = self.attempts.iter().filter(|it| it.has_committed());
-        let outdated = || self.attempts.iter().find(|it| !reads_are_current(it, path));
+        let outdated = || self.attempts.iter().find(|it| !results_are_current(it, path));
         if let Some(attempt) = committed.find(|it| !it.fits(path, self.missed)).or_else(outdated) {
             return Some(format!("the reads of transaction {}", attempt.script.label));
         }

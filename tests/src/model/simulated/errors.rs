@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::check::Attempt;
 use super::script::{Framing, Script};
-use super::{Incident, Incidents, Response, locking};
+use super::{Incident, Incidents, Response, conflicts};
 use crate::model::Failure;
 use crate::model::client::LEADER_TIMEOUT;
 use crate::model::concurrent::serial_order::{OUTCOME_UNKNOWN, PREDICTABLE};
@@ -53,26 +53,33 @@ fn has_cause(
     };
     let script = attempt.script;
     let is_commit = attempt.responses.len() == script.request_count();
-    let mut rivals = others.iter().filter(|it| it.is_stored() && !attempt.ends_before(it));
+    let mut rivals = others.to_vec();
+    rivals.retain(|it| it.is_stored() && !attempt.ends_before(it));
 
     match error.sqlstate {
         "23505" if error.is_used_key() => is_key_used(script, others),
         "23505" => !attempt.has_missed_key(),
         "23503" | "23P01" if script.is_locking() => true,
-        "40001" if script.is_locking() => rivals.any(|rival| {
-            may_lose_locks(incidents)
-                || locking::may_conflict(attempt, rival, |key| {
-                    locking::may_be_absent(key, start, others)
-                })
-        }),
+        "40001" if script.is_locking() => {
+            let may_be_absent = |key: &_| conflicts::may_be_absent(key, start, others);
+            // A shrunk lock table can be full.
+            let may_lack_locks =
+                may_lose_locks(incidents) || incidents.contains(&Incident::SmallLimits);
+            // A deposed leader grants locks on rows that its successor has changed in the previous round.
+            let may_be_deposed =
+                attempt.session.is_stale && incidents.contains(&Incident::LeaderChange);
+
+            may_be_deposed
+                || (may_lack_locks && !rivals.is_empty())
+                || (is_commit && conflicts::may_lose_update(attempt, &rivals))
+                || rivals.iter().any(|it| conflicts::may_conflict(attempt, it, may_be_absent))
+        }
         "40001" => {
-            let has_rival = rivals.next().is_some();
-            let has_old_snapshot = attempt.session.is_stale && script.framing != Framing::Single;
             // Beyond a limit of concurrent changes, all legs of a rotation count as changed.
             let is_coarse = incidents.contains(&Incident::SmallLimits)
                 && (script.framing != Framing::Single || script.is_serializable());
             let may_conflict = !script.is_protected || is_coarse || may_lose_locks(incidents);
-            has_old_snapshot || (has_rival && may_conflict)
+            may_conflict && !rivals.is_empty()
         }
         "40P01" => {
             response.duration() >= DEADLOCK_TIMEOUT

@@ -3,30 +3,31 @@
 //! This module does no I/O. It plans each round as SQL text, and checks the responses and the rows that the simulation
 //! passes back.
 //!
-//! The second half of a run mixes optimistic and locking sessions, unless `--sql` names a workload. `Increments`,
-//! `NewKeys` and `Overlaps` always mix them.
-//!
 //! # Checks of a round
 //!
 //! - A serial order explains the stored rows, the legs' revisions, and each result that the manual promises to
 //!   validate. The order respects real time, and includes the transactions that wrote or locked rows without storing an
 //!   event. Revisions are not predicted in `DeletedRotations` or in the `Concurrent` workloads.
-//! - Each row of any other result matches some state of that order. Only an optimistic query with `session` consistency
-//!   under READ COMMITTED may return the older rows of a stale node.
-//! - A locking session's query of a row shows every acknowledged change of that row, even if its transaction fails
-//!   later.
+//! - No transaction overwrites a row that has changed since one of its queries returned it, unless the write is relative or
+//!   guarded, or a locking query has returned the row again.
+//! - Each row of any other result matches some state of that order. Only a query with `session` consistency under
+//!   READ COMMITTED may return the older rows of a stale node.
+//! - Every other query shows each acknowledged change of its rows, even if its transaction fails later. So does a
+//!   committed write that found no row.
 //! - An `AS OF` result has exactly the changes up to its timestamp. This check ends once a clock has jumped, because
 //!   the result is then not final.
 //! - If all transactions are SERIALIZABLE, the order of their timestamps explains every result.
 //! - A failed transaction stores nothing, and an idempotency key is used at most once.
 //! - Each error has its documented cause, and transactions that must wait for their rivals do not fail with 40001.
-//!   `tests/src/model/simulated/errors.rs` has the conditions, and `locking.rs` beside it those of locking
-//!   transactions.
+//!   `tests/src/model/simulated/errors.rs` has the conditions, and `conflicts.rs` beside it the causes of 40001
+//!   under READ COMMITTED.
 
 mod check;
+mod conflicts;
 mod errors;
-mod locking;
+mod forms;
 mod past;
+mod real_time;
 mod script;
 mod state;
 mod workload;
@@ -37,6 +38,7 @@ use std::time::Duration;
 
 use super::Failure;
 use super::client::parse;
+use super::concurrent::serial_order::OUTCOME_UNKNOWN;
 use super::generator::{Generator, LEG_IDS, ROTATION_IDS};
 use super::schedule::Schedule;
 use super::schema::{GENERATED_ROTATIONS, Kind, Table};
@@ -112,6 +114,11 @@ pub struct ErrorResponse {
 }
 
 impl ErrorResponse {
+    /// Whether it reports a missing leader or an unknown outcome.
+    pub fn is_outage(&self) -> bool {
+        ["57P03", OUTCOME_UNKNOWN].contains(&self.sqlstate)
+    }
+
     fn is_used_key(&self) -> bool {
         self.constraint.as_deref() == Some("changes_idempotency_key")
     }
@@ -146,7 +153,11 @@ impl Round {
     /// Returns the queries that read the stored state. Run them once no write of the round can still commit.
     pub fn state_queries(&self) -> Vec<String> {
         let rows = |it: Table| format!("SELECT {} FROM {}", column_list(it.columns()), it.name());
-        let others = ["SELECT note, id, changed_at FROM changes", "SELECT id, revision FROM legs"];
+        let others = [
+            "SELECT note, id, changed_at FROM changes",
+            "SELECT id, revision FROM legs",
+            "SELECT code, version FROM airports",
+        ];
 
         let mut queries = others.map(str::to_owned).to_vec();
         queries.extend(Table::ALL.map(rows));
@@ -251,12 +262,13 @@ impl Rounds {
         let generator = Generator { random, model: &self.state.database, step: self.step };
         let (workload, first) = (self.workload(), self.last_label + 1);
         let clients = 2 + random.index(CLIENTS_MAX - 1);
-        let mut scripts = workload.scripts(&generator, (first..).take(clients));
+        let clients = if workload == Workload::StaleWrites { CLIENTS_MAX } else { clients };
+        let mut scripts = workload.scripts(&generator, &self.state, (first..).take(clients));
 
-        // Locks hide some races of COMMIT. A named workload therefore stays optimistic, as does every other drawn one.
+        // Locks hide some races of COMMIT. A named workload therefore keeps its levels, as does every other drawn one.
         let is_mixed = self.only.is_none() && !(self.step / ROUNDS_PER_WORKLOAD).is_multiple_of(2);
         if is_mixed || workload.aims_at_locking() {
-            workload.mix_in_locking(&mut scripts, random);
+            workload.prefer_read_committed(&mut scripts, random);
         }
 
         let setup =
@@ -300,7 +312,7 @@ impl Rounds {
         stored: &[TextRows],
         incidents: &Incidents,
     ) -> Result<(), Failure> {
-        let [changes, revisions, tables @ ..] = stored else {
+        let [changes, revisions, versions, tables @ ..] = stored else {
             return Err("the state queries have no results".to_owned());
         };
         for row in tables.get(Table::ALL.len()).into_iter().flatten() {
@@ -308,9 +320,12 @@ impl Rounds {
         }
         let times = self.read_changes(changes, round)?;
         let rows = self.read_rows(tables)?;
-        let revisions = parse(revisions, &[Kind::LegId, Kind::Integer], &self.ids);
-        let revisions =
-            revisions.iter().filter_map(|it| Some((it[0].clone(), it[1].number()?))).collect();
+        let counters = |rows, key| -> BTreeMap<_, _> {
+            let rows = parse(rows, &[key, Kind::Integer], &self.ids);
+            rows.iter().filter_map(|it| Some((it[0].clone(), it[1].number()?))).collect()
+        };
+        let (revisions, versions) =
+            (counters(revisions, Kind::LegId), counters(versions, Kind::Text));
 
         let mut attempts = Vec::new();
         for (scripts, session) in by_session(&round.scripts).zip(sessions) {
@@ -336,7 +351,7 @@ impl Rounds {
             search.find(Rule::Snapshots)?;
         }
 
-        self.state = State { revisions, ..path.pop().expect("an order has a start") };
+        self.state = State { revisions, versions, ..path.pop().expect("an order has a start") };
         if incidents.contains(&Incident::Lag) {
             self.missed.extend(path);
         } else {

@@ -1,12 +1,13 @@
 //! One client's transaction: its SQL, and which of its results must still hold when it commits.
 
+use super::forms::{Derived, VersionedWrite};
 use super::{SessionKind, SessionPlan, TextRows};
 use crate::model::client::parse;
 use crate::model::generator::AIRPORTS;
-use crate::model::schema::{Column, Key, Kind, Table, Value, rotation_name};
+use crate::model::schema::{Key, Kind, Table, Value, rotation_name};
 use crate::model::sql::{Ids, Request};
 use crate::model::statement::{
-    Condition, Filter, Isolation, Label, OnConflict, Reply, Statement, Write,
+    Condition, Expression, Filter, Isolation, Label, OnConflict, Reply, Statement, Write,
 };
 use crate::random::SplitMix;
 
@@ -26,10 +27,15 @@ pub(super) enum Step {
     ReadBesideLock(Statement),
     /// A query of one leg that also reads its revision, as `SELECT *` does.
     ReadWithRevision(Statement),
+    /// A query of a value that is computed from a leg.
+    ReadDerived(Derived, i64),
     /// Overflows the read set with absent legs, so all rotations and flights count as read.
     OverflowReads,
     /// `SET revision = revision + 1` for a leg.
     BumpRevision(i64),
+    /// An UPDATE by id that also requires the leg to have a revision.
+    AtRevision(Statement, i64),
+    AtVersion(VersionedWrite),
     /// An upsert of an existing airplane's `rotation_id`.
     UpsertRotation(&'static str, i64),
     /// An upsert of an existing airport, with a subquery for another airport's ground time.
@@ -56,15 +62,9 @@ pub(super) enum Framing {
 /// The value of `rotabase.consistency`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Consistency {
+    /// The session sets none, so it is `strong` on a member.
+    Default,
     Session,
-    Strong,
-}
-
-/// The value of `rotabase.concurrency`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Concurrency {
-    Optimistic,
-    Locking,
 }
 
 #[derive(Clone, Debug)]
@@ -74,12 +74,10 @@ pub(super) struct Script {
     pub(super) framing: Framing,
     pub(super) isolation: Isolation,
     pub(super) consistency: Consistency,
-    pub(super) concurrency: Concurrency,
-    pub(super) validates_reads: bool,
     /// Whether each INSERT, UPDATE and DELETE has a computed `RETURNING` list.
     pub(super) returns_rows: bool,
     pub(super) idempotency_key: Option<u32>,
-    /// Whether only a stale node, shrunk limits or the loss of its locks may cause 40001.
+    /// Whether only shrunk limits or the loss of its locks may cause 40001, even if it is not [locking](Self::is_locking).
     pub(super) is_protected: bool,
 }
 
@@ -91,12 +89,11 @@ impl From<Write> for Step {
 
 /// Returns the keys that a filter lists.
 fn keys(table: Table, filter: &Filter) -> Vec<Key> {
-    match filter.as_slice() {
-        [Condition::In(column, values)] if table.key_columns() == [*column] => {
-            values.iter().map(|value| (table, vec![value.clone()])).collect()
-        }
-        _ => Vec::new(),
-    }
+    let listed = filter.iter().find_map(|condition| match condition {
+        Condition::In(column, values) if table.key_columns() == [*column] => Some(values),
+        _ => None,
+    });
+    listed.into_iter().flatten().map(|value| (table, vec![value.clone()])).collect()
 }
 
 impl Step {
@@ -120,6 +117,11 @@ impl Step {
             Self::ReadWithRevision(query) => {
                 format!("{} AND revision > 0", Request::new(query, ids, false).text)
             }
+            Self::ReadDerived(derived, leg) => derived.query(*leg, ids),
+            Self::AtRevision(update, revision) => {
+                format!("{} AND revision = {revision}", Request::new(update, ids, false).text)
+            }
+            Self::AtVersion(write) => write.sql(ids),
             Self::OverflowReads => format!(
                 "SELECT 1 FROM legs WHERE id = ANY (ARRAY(\
                  SELECT lpad(n::text, 32, 'f')::uuid FROM generate_series(0, {TRACKED_IDS}) n))"
@@ -157,6 +159,8 @@ impl Step {
             self,
             Self::Plain(Statement::Write(_) | Statement::Undo(_))
                 | Self::BumpRevision(_)
+                | Self::AtRevision(..)
+                | Self::AtVersion(_)
                 | Self::UpsertRotation(..)
                 | Self::CopyGroundTime { .. }
                 | Self::LongName(..)
@@ -181,24 +185,65 @@ impl Step {
         )
     }
 
+    /// Whether it is a write that cannot overwrite a change unseen, because it is relative or guarded.
+    fn is_exempt(&self) -> bool {
+        match self {
+            Self::Plain(Statement::Write(Write::Update { set, .. })) => {
+                set.iter().all(|(_, value)| matches!(value, Expression::Plus(_)))
+            }
+            Self::AtVersion(write) => write.stream == write.target,
+            Self::BumpRevision(_) | Self::AtRevision(..) => true,
+            _ => false,
+        }
+    }
+
+    /// Returns the table and the condition of a SELECT, UPDATE or DELETE.
+    pub(super) fn filter(&self) -> Option<(Table, &Filter)> {
+        let (Self::Plain(statement)
+        | Self::ReadWithRevision(statement)
+        | Self::ReadBesideLock(statement)
+        | Self::AtRevision(statement, _)) = self
+        else {
+            return None;
+        };
+        match statement {
+            Statement::Select { table, filter, .. }
+            | Statement::Write(
+                Write::Update { table, filter, .. } | Write::Delete { table, filter },
+            ) => Some((*table, filter)),
+            _ => None,
+        }
+    }
+
     /// Returns the rows that it reads or writes by key.
     pub(super) fn keys(&self) -> Vec<Key> {
         match self {
             Self::Plain(Statement::Write(Write::Insert { table, rows, .. })) => {
                 rows.iter().map(|row| table.key(row)).collect()
             }
-            Self::Plain(
-                Statement::Select { table, filter, .. }
-                | Statement::Write(
-                    Write::Update { table, filter, .. } | Write::Delete { table, filter },
-                ),
-            )
-            | Self::ReadWithRevision(Statement::Select { table, filter, .. })
-            | Self::ReadBesideLock(Statement::Select { table, filter, .. }) => keys(*table, filter),
-            Self::BumpRevision(leg) => vec![(Table::Legs, vec![Value::from(*leg)])],
-            _ => Vec::new(),
+            Self::BumpRevision(leg) | Self::ReadDerived(_, leg) => {
+                vec![(Table::Legs, vec![Value::from(*leg)])]
+            }
+            Self::AtVersion(write) => vec![write.target.clone()],
+            _ => self.filter().map(|(table, filter)| keys(table, filter)).unwrap_or_default(),
         }
     }
+
+    /// Whether it can change a row. A write that names no keys can change any, and a DELETE cascades to other tables.
+    pub(super) fn may_change(&self, key: &Key) -> bool {
+        let keys = self.keys();
+        let cascades = matches!(
+            self,
+            Self::Plain(Statement::Write(Write::Delete { table, .. })) if *table != key.0
+        );
+        self.is_write() && (keys.is_empty() || keys.contains(key) || cascades)
+    }
+}
+
+/// Returns one row of a result. Each result starts with the columns of its key.
+pub(super) fn row_with_key<'r>(reply: &'r Reply, key: &Key) -> Option<&'r Vec<Value>> {
+    let Reply::Rows(rows) = reply else { return None };
+    rows.iter().find(|row| row.starts_with(&key.1))
 }
 
 /// Whether a statement found or wrote a row.
@@ -211,11 +256,38 @@ impl Script {
         matches!(self.isolation, Isolation::Serializable)
     }
 
-    /// Whether it is a transaction to which `rotabase.concurrency = locking` applies.
+    pub(super) fn is_read_committed(&self) -> bool {
+        matches!(self.isolation, Isolation::ReadCommitted)
+    }
+
+    /// Whether it is a transaction that locks the rows that it writes, instead of validating all its reads.
     pub(super) fn is_locking(&self) -> bool {
-        self.concurrency == Concurrency::Locking
-            && self.framing != Framing::Single
-            && matches!(self.isolation, Isolation::ReadCommitted)
+        self.framing != Framing::Single && self.is_read_committed()
+    }
+
+    pub(super) fn may_change(&self, key: &Key) -> bool {
+        self.steps.iter().any(|step| step.may_change(key))
+    }
+
+    /// Returns the rows that the step `query` has returned without a lock, and that a later write overwrites. A step without
+    /// a reply is taken to find its rows.
+    pub(super) fn overwritten_after(&self, query: usize, replies: &[Reply]) -> Vec<Key> {
+        let step = &self.steps[query];
+        if step.is_write() || step.is_lock() {
+            return Vec::new();
+        }
+
+        let is_effective = |index: &usize| replies.get(*index).is_none_or(has_rows);
+        let later = (query + 1..self.steps.len()).filter(is_effective).map(|it| &self.steps[it]);
+        let mut keys = step.keys();
+        keys.retain(|key| {
+            let mut uses = later.clone().filter(|it| it.keys().contains(key));
+            // A locking query that returns the columns again renews the read.
+            replies.get(query).is_none_or(|reply| row_with_key(reply, key).is_some())
+                && !uses.clone().any(Step::is_lock)
+                && uses.any(|it| it.is_write() && !it.is_exempt())
+        });
+        keys
     }
 
     pub(super) fn is_pipelined(&self) -> bool {
@@ -237,9 +309,8 @@ impl Script {
     /// Whether the manual lets a step return the node's own rows without contacting a leader.
     pub(super) fn reads_locally(&self, index: usize) -> bool {
         let step = &self.steps[index];
-        matches!(self.isolation, Isolation::ReadCommitted)
+        self.is_read_committed()
             && self.consistency == Consistency::Session
-            && self.concurrency == Concurrency::Optimistic
             && !step.is_write()
             && !step.is_lock()
     }
@@ -275,6 +346,7 @@ impl Script {
                 | Step::ReadBesideLock(Statement::Select { table, .. }),
                 _,
             ) => kinds_of(*table),
+            (Step::ReadDerived(derived, _), _) => vec![Kind::LegId, derived.column().kind()],
             (Step::Plain(Statement::CountChanges(_)) | Step::BumpRevision(_), _) => {
                 vec![Kind::Integer]
             }
@@ -284,22 +356,6 @@ impl Script {
             }
         };
         Reply::Rows(parse(rows, &kinds, ids))
-    }
-
-    /// Whether the server recomputes its statement, or locks its rows, instead of reporting a conflict.
-    pub(super) fn waits_for_writers(&self) -> bool {
-        // A leg that moves or is retimed can also conflict with its new neighbours.
-        let sets_column = |step: &Step| {
-            let Step::Plain(Statement::Write(Write::Update { set, .. })) = step else {
-                return false;
-            };
-            set.len() == 1 && set[0].0 != Column::RotationId
-        };
-        match (self.framing, self.isolation, self.steps.as_slice()) {
-            (Framing::Single, ..) => !self.is_serializable(),
-            (Framing::QueryString, Isolation::ReadCommitted, [step]) => sets_column(step),
-            _ => false,
-        }
     }
 
     pub(super) fn plan(&self, ids: &Ids, random: &SplitMix) -> SessionPlan {
@@ -324,59 +380,40 @@ impl Script {
             Isolation::RepeatableRead => "repeatable read",
             Isolation::Serializable => "serializable",
         };
-        let consistency =
-            if self.consistency == Consistency::Strong { "strong" } else { "session" };
-        let concurrency =
-            if self.concurrency == Concurrency::Locking { "locking" } else { "optimistic" };
+        let is_session = self.consistency == Consistency::Session;
         let settings = [
-            ("rotabase.note", self.label.to_string()),
-            ("default_transaction_isolation", isolation.to_owned()),
-            ("rotabase.validate_reads", if self.validates_reads { "on" } else { "off" }.to_owned()),
-            ("rotabase.consistency", consistency.to_owned()),
-            ("rotabase.concurrency", concurrency.to_owned()),
+            ("rotabase.note", Some(self.label.to_string())),
+            ("default_transaction_isolation", Some(isolation.to_owned())),
+            ("rotabase.consistency", is_session.then(|| "session".to_owned())),
+            ("rotabase.idempotency_key", self.idempotency_key.map(|it| it.to_string())),
         ];
-        let key = self.idempotency_key.map(|it| ("rotabase.idempotency_key", it.to_string()));
-        let settings = settings.into_iter().chain(key).map(|it| (it.0.to_owned(), it.1)).collect();
+        let settings =
+            settings.into_iter().filter_map(|it| Some((it.0.to_owned(), it.1?))).collect();
         let kind =
             if self.is_pipelined() { SessionKind::Pipeline } else { SessionKind::Transaction };
         SessionPlan { kind, settings, requests }
     }
 
-    /// Whether the manual promises that a step's result still holds at the commit. `replies` has one for each step.
-    pub(super) fn is_validated(&self, index: usize, replies: &[Reply], is_stored: bool) -> bool {
-        let (step, is_found) = (&self.steps[index], has_rows(&replies[index]));
-        let effective = || self.steps.iter().zip(replies).map(|it| has_rows(it.1).then_some(it.0));
-        let later = || effective().skip(index + 1).flatten();
+    /// Whether the manual promises that a step's whole result still holds at the commit.
+    pub(super) fn is_validated(&self, index: usize, reply: &Reply, is_stored: bool) -> bool {
+        let (step, is_found) = (&self.steps[index], has_rows(reply));
+        let holds_rows = step.is_write() || step.is_lock();
         if self.framing == Framing::Single {
             return step.is_write();
         }
         if !is_stored {
-            // A transaction that only locks does not notice that a leader change has released an earlier lock.
-            let writes = effective().flatten().any(Step::is_write);
-            let is_held = step.is_lock() && (writes || !later().any(Step::is_lock));
-            return is_found && (step.is_write() || is_held);
-        }
-        if self.is_serializable() {
-            return true;
-        }
-        if self.is_locking() {
-            return (step.is_write() || step.is_lock()) && (is_found || !step.counts_rows());
+            return holds_rows && is_found;
         }
 
-        let is_read_committed = matches!(self.isolation, Isolation::ReadCommitted);
-        let keys = step.keys();
-        let covers = |other: &Step| keys.iter().all(|key| other.keys().contains(key));
-        match step {
-            Step::Plain(Statement::Write(Write::Insert { on_conflict, .. })) => {
-                is_found || *on_conflict != OnConflict::Skip
-            }
-            _ if step.is_write() => true,
-            _ if step.is_lock() => is_found || (self.validates_reads && !is_read_committed),
-            // A later lock that returns the columns again renews the read.
-            _ if is_read_committed && later().any(|it| it.is_lock() && covers(it)) => false,
-            _ => {
-                self.validates_reads || (is_found && later().any(|it| it.is_write() && covers(it)))
-            }
+        match (self.isolation, step) {
+            (Isolation::ReadCommitted, _) => holds_rows && (is_found || !step.counts_rows()),
+            (
+                Isolation::RepeatableRead,
+                Step::Plain(Statement::Write(Write::Insert {
+                    on_conflict: OnConflict::Skip, ..
+                })),
+            ) => is_found,
+            _ => true,
         }
     }
 }

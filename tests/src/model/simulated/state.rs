@@ -13,10 +13,15 @@ use crate::model::statement::{Label, OnConflict, Prediction, Reply, Statement, W
 /// The revision of each leg, by its id.
 pub(super) type Revisions = BTreeMap<Value, i64>;
 
+/// The version of each airport, by its code.
+pub(super) type Versions = BTreeMap<Value, i64>;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct State {
     pub(super) database: Database,
     pub(super) revisions: Revisions,
+    /// Each round starts with the stored versions, so the model only has to count the changes of ground times.
+    pub(super) versions: Versions,
     /// The timestamp of the transaction that led to this state, if it stored a change.
     pub(super) changed_at: Option<String>,
     /// The simulated time at which that transaction's client got its acknowledgement.
@@ -43,7 +48,22 @@ impl State {
             Step::LockWithoutColumns(key) => {
                 Ok(Reply::Count(self.database.visible().rows.contains_key(key).into()))
             }
-            Step::OverflowReads => Ok(Reply::Count(0)),
+            Step::ReadDerived(derived, leg) => {
+                let leg = self.database.visible().get(Table::Legs, &(*leg).into());
+                let row = leg.map(|row| project(row, &[Column::LegKey, derived.column()]));
+                Ok(Reply::Rows(row.into_iter().collect()))
+            }
+            Step::AtRevision(update, revision)
+                if self.revisions.get(&step.keys()[0].1[0]) == Some(revision) =>
+            {
+                self.write(update, label)
+            }
+            Step::AtVersion(write)
+                if self.versions.get(&write.stream.1[0]) == Some(&write.version) =>
+            {
+                self.put(Table::Airports, [write.target.1[0].clone(), write.minutes.clone()], label)
+            }
+            Step::AtRevision(..) | Step::AtVersion(_) | Step::OverflowReads => Ok(Reply::Count(0)),
             Step::BumpRevision(leg) => {
                 let revision = self.revisions.get_mut(&Value::from(*leg)).map(|revision| {
                     *revision += 1;
@@ -78,8 +98,13 @@ impl State {
 
     fn write(&mut self, statement: &Statement, label: Label) -> Prediction {
         let before = self.database.visible().select(Table::Legs, &Vec::new());
+        let airports = self.database.visible().select(Table::Airports, &Vec::new());
         let reply = self.database.execute(statement, label)?;
 
+        for airport in self.database.visible().table(Table::Airports) {
+            let version = self.versions.entry(airport[&Column::Code].clone()).or_default();
+            *version += i64::from(!airports.contains(airport));
+        }
         let revisions = self.database.visible().table(Table::Legs).map(|leg| {
             let id = &leg[&Column::LegKey];
             (id.clone(), self.revisions.get(id).unwrap_or(&0) + i64::from(!before.contains(leg)))

@@ -1,6 +1,8 @@
 //! The transactions with which simulated sessions compete. Most values repeat, so that many writes change nothing.
 
-use super::script::{Concurrency, Consistency, Framing, Script, Step};
+use super::forms::{Clause, Derived, VersionedWrite};
+use super::script::{Consistency, Framing, Script, Step};
+use super::state::State;
 use crate::model::concurrent::Workload as Concurrent;
 use crate::model::concurrent::workload::{LEGS, leg};
 use crate::model::generator::{AIRPLANES, AIRPORTS, Generator, ISOLATION_LEVELS};
@@ -64,17 +66,25 @@ pub enum Workload {
     NewKeys,
     /// Clients move two legs towards each other, and then read the other leg.
     Overlaps,
-    /// Below SERIALIZABLE, clients read or lock one leg and write another, often in the same rotation.
+    /// Under REPEATABLE READ, clients read or lock one leg and write another, often in the same rotation.
     ReadLegs,
     /// A transaction adds to a row while a leader changes, and single statements add to it too.
     LostLocks,
     /// The same, mostly under one leader, so that a lock is granted while a single statement waits for its sync.
     WritesInFlight,
+    /// Each client writes its own row, by key or by a condition, with a result that depends on the previous round.
+    StaleWrites,
+    /// Clients read one row, and then overwrite it, add to it or require its revision.
+    LostUpdates,
+    /// Clients read a value that is computed from a leg, and then overwrite that leg.
+    DerivedReads,
+    /// Clients change one of two airports if it, or the other one, still has its version.
+    Versions,
 }
 
 impl Workload {
     /// The workloads from which a seed chooses.
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 33] = [
         Self::Concurrent(Concurrent::Keys),
         Self::Concurrent(Concurrent::References),
         Self::Concurrent(Concurrent::RowLocks),
@@ -104,6 +114,10 @@ impl Workload {
         Self::ReadLegs,
         Self::LostLocks,
         Self::WritesInFlight,
+        Self::StaleWrites,
+        Self::LostUpdates,
+        Self::DerivedReads,
+        Self::Versions,
     ];
 
     /// Returns the name that selects it on the command line.
@@ -119,29 +133,27 @@ impl Workload {
         !matches!(self, Self::Concurrent(_) | Self::DeletedRotations)
     }
 
-    /// Whether all its rounds mix locking and optimistic sessions.
+    /// Whether most of its transactions use READ COMMITTED in all rounds.
     pub(super) fn aims_at_locking(self) -> bool {
         matches!(
             self,
             Self::Increments
                 | Self::NewKeys
                 | Self::Overlaps
-                | Self::ReadLegs
-                | Self::LostLocks
-                | Self::WritesInFlight
+                | Self::LostUpdates
+                | Self::DerivedReads
+                | Self::Versions
         )
     }
 
-    /// Gives a share of the sessions `rotabase.concurrency = locking`. Some keep an isolation level at which it has no effect.
-    pub(super) fn mix_in_locking(self, scripts: &mut [Script], random: &SplitMix) {
+    /// Gives most transactions the default isolation level, unless their statements need SERIALIZABLE.
+    pub(super) fn prefer_read_committed(self, scripts: &mut [Script], random: &SplitMix) {
         let needs_serializable =
             matches!(self, Self::Concurrent(_) | Self::SnapshotOrder | Self::Pipelines);
-        // A locking transaction does not validate its queries.
-        let share = if self == Self::ReadLegs { 200 } else { 700 };
-        for script in scripts.iter_mut().filter(|_| random.chance(share)) {
-            script.concurrency = Concurrency::Locking;
-            if !(needs_serializable && script.is_serializable()) && random.chance(850) {
+        for script in scripts.iter_mut().filter(|_| random.chance(700)) {
+            if !(needs_serializable && script.is_serializable()) {
                 script.isolation = Isolation::ReadCommitted;
+                script.is_protected |= script.framing == Framing::Single;
             }
         }
     }
@@ -195,6 +207,7 @@ impl Workload {
     pub(super) fn scripts(
         self,
         generator: &Generator<'_>,
+        state: &State,
         labels: impl Iterator<Item = Label>,
     ) -> Vec<Script> {
         let random = generator.random;
@@ -202,13 +215,13 @@ impl Workload {
             Self::Concurrent(it) => {
                 labels.map(|label| without_copy(it, generator, label)).collect()
             }
-            _ => self.scripts_for_two_rows(generator, labels),
+            _ => self.scripts_for_two_rows(generator, state, labels),
         };
 
         for script in &mut scripts {
             script.returns_rows = random.chance(if self == Self::StaleRows { 800 } else { 250 });
             if random.chance(250) {
-                script.consistency = Consistency::Strong;
+                script.consistency = Consistency::Session;
             }
         }
         scripts
@@ -217,6 +230,7 @@ impl Workload {
     fn scripts_for_two_rows(
         self,
         generator: &Generator<'_>,
+        state: &State,
         labels: impl Iterator<Item = Label>,
     ) -> Vec<Script> {
         let random = generator.random;
@@ -225,34 +239,39 @@ impl Workload {
         let rows = [(); 2].map(|()| rows.swap_remove(random.index(rows.len())));
         let common_level = match self {
             Self::SnapshotOrder | Self::Pipelines => Some(Isolation::Serializable),
-            Self::KnownLegs | Self::LostLocks | Self::WritesInFlight => {
+            Self::KnownLegs | Self::LostLocks | Self::WritesInFlight | Self::StaleWrites => {
                 Some(Isolation::ReadCommitted)
             }
-            Self::StaleRows | Self::AbsentIds | Self::OverflowedReads | Self::ReadLegs => {
-                Some(*random.pick(&ISOLATION_LEVELS[..2]))
+            Self::StaleRows => Some(*random.pick(&ISOLATION_LEVELS[..2])),
+            // READ COMMITTED does not validate the rows that a transaction only reads.
+            Self::AbsentIds | Self::OverflowedReads | Self::ReadLegs => {
+                Some(Isolation::RepeatableRead)
             }
             _ => random.chance(500).then(|| *random.pick(&ISOLATION_LEVELS)),
         };
 
         let script = |(number, label): (usize, Label)| {
             let first = if self == Self::SnapshotOrder { number.min(1) } else { random.index(2) };
-            let client = Client { generator, label, own: &rows[first], other: &rows[1 - first] };
+            let client =
+                Client { generator, state, label, own: &rows[first], other: &rows[1 - first] };
             let isolation = common_level.unwrap_or_else(|| *random.pick(&ISOLATION_LEVELS));
             let mut script = explicit(label, client.steps(self, number), isolation);
 
             let takes_no_locks =
                 matches!(self, Self::LostLocks | Self::WritesInFlight) && number > 0;
+            let shares_string = self == Self::LostUpdates && random.chance(400);
             if self == Self::StaleRows || takes_no_locks || script.is_pipelined() {
                 script.framing = Framing::Single;
-            } else if script.steps.iter().all(Step::is_write) && random.chance(500) {
+            } else if (shares_string || script.steps.iter().all(Step::is_write))
+                && random.chance(500)
+            {
                 let is_single = script.steps.len() == 1 && random.chance(700);
                 script.framing = if is_single { Framing::Single } else { Framing::QueryString };
             }
-            script.validates_reads =
-                matches!(self, Self::AbsentIds | Self::OverflowedReads | Self::ReadLegs)
-                    || random.chance(600);
             script.idempotency_key = (self == Self::Retries).then_some(generator.step);
-            script.is_protected = self == Self::OwnLegs || script.waits_for_writers();
+            // The server recomputes a single statement instead of reporting a conflict.
+            script.is_protected = self == Self::OwnLegs
+                || (script.framing == Framing::Single && !script.is_serializable());
             script
         };
         labels.enumerate().map(script).collect()
@@ -275,9 +294,7 @@ fn explicit(label: Label, steps: Vec<Step>, isolation: Isolation) -> Script {
         steps,
         framing: Framing::Explicit,
         isolation,
-        consistency: Consistency::Session,
-        concurrency: Concurrency::Optimistic,
-        validates_reads: true,
+        consistency: Consistency::Default,
         returns_rows: false,
         idempotency_key: None,
         is_protected: false,
@@ -301,7 +318,6 @@ fn without_copy(workload: Concurrent, generator: &Generator<'_>, label: Label) -
     };
     Script {
         framing,
-        validates_reads: generator.random.chance(600),
         is_protected: script.is_protected || framing == Framing::Single,
         ..explicit(label, body.iter().cloned().map(Step::Plain).collect(), isolation)
     }
@@ -370,6 +386,7 @@ fn approach_and_read(number: usize) -> Vec<Step> {
 /// Generates the statements of one client. `own` and `other` are the two rows for which its round competes.
 struct Client<'a> {
     generator: &'a Generator<'a>,
+    state: &'a State,
     label: Label,
     own: &'a Key,
     other: &'a Key,
@@ -395,6 +412,10 @@ impl Client<'_> {
             (Workload::Overlaps, _) => approach_and_read(number),
             (Workload::ReadLegs, _) => self.read_and_write_legs(number),
             (Workload::LostLocks | Workload::WritesInFlight, _) => vec![increment(&airport(0))],
+            (Workload::StaleWrites, _) => vec![self.stale_write(number)],
+            (Workload::LostUpdates, _) => self.read_and_overwrite(number),
+            (Workload::DerivedReads, _) => self.derive_and_overwrite(number),
+            (Workload::Versions, _) => vec![self.versioned_write(number)],
             (Workload::LargeWrites, 0..5) if number == 0 => self.large_write(),
 
             (Workload::SnapshotOrder, _) if number == 0 => vec![read(other), self.change(own)],
@@ -555,6 +576,92 @@ impl Client<'_> {
             return Write::Delete { table, filter: by_key(&key) }.into();
         }
         insert(table, vec![row], OnConflict::Skip).into()
+    }
+
+    /// Each step takes back the change of the previous round, so a stale node finds no row or nothing to change.
+    fn stale_write(&self, number: usize) -> Step {
+        let rows = &self.generator.model.committed.rows;
+        let toggle = |key: &Key, [one, other]: [i64; 2]| {
+            let current = rows.get(key).and_then(|row| row[&MinimumGroundTime].number());
+            let next = if current == Some(one) { other } else { one };
+            (current.filter(|it| [one, other].contains(it)), (MinimumGroundTime, next.into()))
+        };
+
+        match number {
+            0 => update(&airport(0), toggle(&airport(0), [20, 21]).1),
+            1 => match toggle(&airport(1), [22, 23]) {
+                (None, next) => update(&airport(1), next),
+                (Some(current), (column, next)) => {
+                    let filter = vec![Condition::In(column, vec![current.into()])];
+                    let set = vec![(column, Expression::Constant(next))];
+                    Write::Update { table: Table::Airports, filter, set }.into()
+                }
+            },
+            2 => self.stale_row_step(3),
+            3 => increment(&airport(2)),
+            _ => read(&airport(self.generator.random.index(3))),
+        }
+    }
+
+    /// The second client only changes the row, so that it often commits between the statements of the others.
+    fn read_and_overwrite(&self, number: usize) -> Vec<Step> {
+        let (random, leg) = (self.generator.random, leg_key(LEGS[0]));
+        let is_leg = self.generator.step.is_multiple_of(2);
+        let (row, add) = if is_leg {
+            (leg, shift(&leg_key(LEGS[0]), -1))
+        } else {
+            (airport(0), increment(&airport(0)))
+        };
+        let (query, overwrite) = (read(&row), self.change(&row));
+
+        match (random.below(10), overwrite) {
+            (_, overwrite) if number == 1 => vec![overwrite],
+            (0..2, Step::Plain(update)) if is_leg => {
+                let revision = self.state.revisions.get(&row.1[0]).copied().unwrap_or(0);
+                vec![query, Step::AtRevision(update, revision + self.generator.below(2))]
+            }
+            (0..3, _) => vec![query, add],
+            (3..6, overwrite) => vec![query, add, overwrite],
+            (6, overwrite) => vec![query.clone(), query, overwrite],
+            (7, overwrite) => vec![query, lock(&row), overwrite],
+            (_, overwrite) => vec![query, overwrite],
+        }
+    }
+
+    fn derive_and_overwrite(&self, number: usize) -> Vec<Step> {
+        let Generator { random, step, .. } = self.generator;
+        let rounds = usize::try_from(*step).expect("a run is short");
+        let (derived, key) = (Derived::ALL[rounds % Derived::ALL.len()], leg_key(LEGS[3]));
+        let overwrite = if derived.column() == ArrivalTime {
+            let planned = leg(self.generator, LEGS[3])[&ArrivalTime].number().unwrap_or(0);
+            update(&key, (ArrivalTime, (planned + 1 + i64::from(self.label % 500)).into()))
+        } else {
+            self.change(&key)
+        };
+
+        let query = Step::ReadDerived(derived, LEGS[3]);
+        match random.below(5) {
+            _ if number == 1 => vec![overwrite],
+            // Only REPEATABLE READ and SERIALIZABLE fail for a leg that they do not write.
+            0 => vec![query, self.change(&leg_key(LEGS[0]))],
+            _ => vec![query, overwrite],
+        }
+    }
+
+    /// Two writes that each expect the version of the other's airport must not both commit.
+    fn versioned_write(&self, number: usize) -> Step {
+        let (target, other) = (airport(number % 2), airport(1 - number % 2));
+        let (clause, stream) = match self.generator.random.below(9) {
+            0 => return self.change(&target),
+            1 => (Clause::Where, target.clone()),
+            2 => (Clause::OnConflict, target.clone()),
+            3..5 => (Clause::From, other),
+            5..7 => (Clause::Subquery, other),
+            _ => (Clause::InsertSelect, other),
+        };
+        let version = self.state.versions.get(&stream.1[0]).copied().unwrap_or(0);
+        let (_, minutes) = Self::value(&target, 2 + i64::from(self.label));
+        Step::AtVersion(VersionedWrite { clause, stream, version, target, minutes })
     }
 
     fn insert_or_miss(&self, number: usize) -> Vec<Step> {

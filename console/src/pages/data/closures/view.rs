@@ -21,7 +21,7 @@ const SIGNATURE: &str = "planning_closures(airport, closes, opens, aircraft_type
 const HOUSE_RULE: &str = include_str!("house_rule.sql");
 
 /// Lets only one of several concurrent saves commit, on any nodes. Two replacements of a view would both succeed, and
-/// advisory locks are local to a node. A transaction does fail if another one has recreated a view that it drops.
+/// a cluster has no advisory locks. A transaction does fail if another one has recreated a view that it drops.
 /// Recreating `planning_closures` itself would lose its owner and its comments.
 const GUARD: &str = "DROP VIEW IF EXISTS console_closures_guard;
     CREATE OR REPLACE VIEW console_closures_guard AS
@@ -179,12 +179,10 @@ pub(super) async fn change(
     removed: String,
     added: Option<Closure>,
 ) -> Result<()> {
-    // The version must include a save through another node.
-    let mut settings = settings();
-    settings.insert("rotabase.consistency".to_owned(), "strong".to_owned());
+    // The version must be read after the guard, not from an earlier snapshot. The transaction locks no rows.
     let transaction = Transaction {
         begin: Some("BEGIN ISOLATION LEVEL READ COMMITTED"),
-        settings,
+        settings: settings(),
         is_preview: false,
         seen: None,
     };

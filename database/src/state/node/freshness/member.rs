@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::proofs::BARRIER_TIMEOUT;
 use super::{CUT_OFF_MAX, Proof};
-use crate::state::node::{Database, time_zones};
+use crate::state::node::{Database, lease};
 
 /// The interval between two proofs, unless one is requested. Each costs a request to every node that leads a shard.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -69,6 +69,6 @@ async fn barrier(database: &Database) -> Result<Positions> {
         let committed = &database.shared().freshness.committed;
         database.read_barrier().await.inspect(|positions| committed.lock().merge(positions))
     };
-    let (system, data) = tokio::join!(time_zones::renew_lease(database), data);
+    let (system, data) = tokio::join!(lease::renew(database), data);
     system.and(data)
 }

@@ -7,7 +7,8 @@ use rotabase_queries::catalog::setting_unit::SettingUnit;
 
 use super::support::Support;
 use super::table::{SETTINGS, Setting, SettingKind, display_name, is_for_superusers};
-use super::{SessionSettings, find};
+use super::{CONSISTENCY, SessionSettings, find};
+use crate::state::node::Consistency;
 
 impl SessionSettings {
     /// Adds the settings that describe the server, such as its port, as values and defaults.
@@ -85,8 +86,8 @@ fn description(setting: &Setting) -> String {
     }
 }
 
-/// Returns the definition of every setting, for `pg_settings`.
-pub(crate) fn catalog_rows() -> Vec<SettingRow> {
+/// Returns the definition of every setting, for `pg_settings`. `consistency` is the built-in default of this node.
+pub(crate) fn catalog_rows(consistency: Consistency) -> Vec<SettingRow> {
     let row = |it: &Setting| {
         let (kind, words, range) = match it.kind {
             SettingKind::Bool => ("bool", &[][..], None),
@@ -119,7 +120,8 @@ pub(crate) fn catalog_rows() -> Vec<SettingRow> {
             },
             words: words.iter().map(|word| (*word).to_owned()).collect(),
             range,
-            default: it.default.to_owned(),
+            default: if it.name == CONSISTENCY { consistency.name() } else { it.default }
+                .to_owned(),
             changeable: !matches!(it.kind, SettingKind::Fixed),
             for_superusers: is_for_superusers(it.name),
         }

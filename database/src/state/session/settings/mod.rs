@@ -37,17 +37,11 @@ use super::api::{Logged, StatementLog};
 use super::notices::MessageLevel;
 use crate::state::node::Consistency;
 
-/// The name of the setting that selects the [`Concurrency`].
-pub(crate) const CONCURRENCY: &str = "rotabase.concurrency";
+/// The settings that earlier releases had. Stored roles and configuration files can still name them.
+const REMOVED: [&str; 2] = ["rotabase.concurrency", "rotabase.validate_reads"];
 
-/// The way in which READ COMMITTED transactions that write the same row are ordered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Concurrency {
-    /// The second COMMIT fails.
-    Optimistic,
-    /// The second statement waits.
-    Locking,
-}
+/// The name of the setting that selects the [`Consistency`].
+pub(crate) const CONSISTENCY: &str = "rotabase.consistency";
 
 /// The name of the setting that selects the scenario.
 pub(crate) const SCENARIO: &str = "rotabase.scenario";
@@ -78,8 +72,6 @@ pub(crate) struct SessionSettings {
     pinned_scenario: Option<String>,
     /// The unsent warning that a rollback has reverted a `SET` of the scenario.
     reverted_scenario: Option<Box<SqlError>>,
-    validates_reads: bool,
-    concurrency: Concurrency,
     verdict: bool,
     read_only: bool,
     serializable: bool,
@@ -140,8 +132,6 @@ impl SessionSettings {
             scenario: None,
             pinned_scenario: None,
             reverted_scenario: None,
-            validates_reads: true,
-            concurrency: Concurrency::Optimistic,
             verdict: false,
             read_only: false,
             serializable: false,
@@ -449,16 +439,6 @@ impl SessionSettings {
         self.note.as_deref()
     }
 
-    /// `rotabase.validate_reads`.
-    pub(crate) fn validates_reads(&self) -> bool {
-        self.validates_reads
-    }
-
-    /// `rotabase.concurrency`.
-    pub(crate) fn concurrency(&self) -> Concurrency {
-        self.concurrency
-    }
-
     /// `rotabase.verdict`.
     pub(crate) fn wants_verdict(&self) -> bool {
         self.verdict
@@ -547,7 +527,7 @@ impl SessionSettings {
             "pg_stat_statements.track" => self.tracks_statements = value != "none",
             "client_min_messages" => self.message_level = MessageLevel::named(value),
             name if name.starts_with("log_") => self.parse_log(name, value),
-            "rotabase.consistency" => {
+            CONSISTENCY => {
                 self.consistency = match value {
                     "eventual" => Consistency::Eventual,
                     "strong" => Consistency::Strong,
@@ -556,9 +536,6 @@ impl SessionSettings {
             }
             "default_transaction_read_only" => self.read_only = value == "on",
             "default_transaction_isolation" => self.serializable = value == "serializable",
-            "rotabase.validate_reads" => self.validates_reads = value == "on",
-            CONCURRENCY if value == "locking" => self.concurrency = Concurrency::Locking,
-            CONCURRENCY => self.concurrency = Concurrency::Optimistic,
             "rotabase.verdict" => self.verdict = value == "on",
             SCENARIO => self.scenario = if_set(),
             "rotabase.note" => self.note = if_set(),
@@ -620,20 +597,31 @@ pub(crate) fn is_fixed(name: &str) -> bool {
     find(name).is_ok_and(|it| matches!(it.kind, SettingKind::Fixed))
 }
 
-/// Returns the canonical form of a setting's value. The value of an unknown setting is returned unchanged.
+/// Returns the canonical form of a setting's value. The value of an unknown setting is returned unchanged, unless
+/// the setting was removed.
 pub(crate) fn normalised(name: &str, value: &str, settings: &Settings) -> Result<String> {
     match find(name) {
         Ok(setting) => normalise(setting, value, settings),
+        Err(error) if is_removed(name) => Err(error),
         Err(_) => Ok(value.to_owned()),
     }
 }
 
-/// Checks that `name` and `value` are valid as a default for new sessions.
+/// Returns whether only earlier releases had a setting.
+pub(crate) fn is_removed(name: &str) -> bool {
+    REMOVED.iter().any(|it| it.eq_ignore_ascii_case(name))
+}
+
+/// Checks that `name` and `value` are valid as the server's default for new sessions. A removed setting passes, so that
+/// the server still starts after an upgrade.
 pub fn check_session_default(name: &str, value: &str) -> Result<()> {
+    if is_removed(name) {
+        return Ok(());
+    }
     check_default(name, value, &Settings::default())
 }
 
-/// Like [`check_session_default`], but interprets the value with the given `settings`.
+/// Checks that `name` and `value` are valid as a default. Interprets the value with the given `settings`.
 pub(crate) fn check_default(name: &str, value: &str, settings: &Settings) -> Result<()> {
     let setting = match find(name) {
         Ok(setting) => setting,
@@ -653,7 +641,13 @@ fn find(name: &str) -> Result<&'static Setting> {
 }
 
 fn unknown(name: &str) -> SqlError {
-    error!(UNDEFINED_OBJECT, "unrecognized configuration parameter \"{name}\"")
+    let error = error!(UNDEFINED_OBJECT, "unrecognized configuration parameter \"{name}\"");
+    if !is_removed(name) {
+        return error;
+    }
+    error
+        .with_detail("The setting was removed. READ COMMITTED always waits for other writers and prevents lost updates.")
+        .with_hint("Remove the setting. To validate all reads of a transaction, use REPEATABLE READ.")
 }
 
 #[cfg(test)]
@@ -696,6 +690,17 @@ mod tests {
         );
         settings.set("rotabase.consistency", "STRONG").expect("a word");
         assert_eq!(settings.consistency(), Consistency::Strong);
+    }
+
+    #[test]
+    fn removed_settings_pass_only_as_server_defaults() {
+        for name in REMOVED {
+            let error = session().set(name, "on").expect_err("removed");
+            assert_eq!(error.state, SqlState::UNDEFINED_OBJECT);
+            assert!(error.hint.as_ref().is_some_and(|it| it.starts_with("Remove the setting.")));
+            assert_eq!(check_default(name, "on", &Settings::default()), Err(error));
+            assert_eq!(check_session_default(name, "on"), Ok(()));
+        }
     }
 
     #[test]

@@ -5,8 +5,8 @@ use rotabase_queries::exec::Settings;
 use rotabase_queries::sql::no_effect;
 use rotabase_queries::types::functions::NumericLocale;
 
-use super::find;
 use super::value::normalise;
+use super::{find, is_removed};
 
 /// The values of a setting that Rotabase honours.
 #[derive(Clone, Copy)]
@@ -109,7 +109,12 @@ pub(crate) fn applies_within_statement(name: &str) -> bool {
 /// Logs a warning for each of the server's session defaults that has no effect.
 pub(crate) fn log_ignored_defaults(defaults: &[(String, String)]) {
     for (name, value) in defaults {
-        if let Some(warning) = initial_value_warning(name, value, &Settings::default()) {
+        if is_removed(name) {
+            tracing::warn!(
+                hint = "Remove it from session_defaults.",
+                "session_defaults: parameter \"{name}\" was removed, and is ignored"
+            );
+        } else if let Some(warning) = initial_value_warning(name, value, &Settings::default()) {
             tracing::warn!(
                 detail = warning.detail.as_deref(),
                 "session_defaults: {}",

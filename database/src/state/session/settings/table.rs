@@ -424,18 +424,11 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Point in time as of which queries read the schedule. Empty reads the current schedule.",
     ),
     setting(
-        super::CONCURRENCY,
-        "optimistic",
-        SettingKind::Word(&["optimistic", "locking"]),
-        false,
-        "Whether READ COMMITTED transactions that write the same row fail at COMMIT (optimistic) or wait for each other (locking).",
-    ),
-    setting(
-        "rotabase.consistency",
+        super::CONSISTENCY,
         "session",
         SettingKind::Word(&["session", "eventual", "strong"]),
         false,
-        "Read consistency level, which determines the writes that a SELECT waits for.",
+        "Read consistency level, which determines the writes that a SELECT waits for. The default is strong on cluster members, and otherwise session.",
     ),
     setting(
         "rotabase.correlation_id",
@@ -478,13 +471,6 @@ pub(super) const SETTINGS: &[Setting] = &[
         SettingKind::Text,
         true,
         "Scenario that statements read and change. Empty selects the plan.",
-    ),
-    setting(
-        "rotabase.validate_reads",
-        "on",
-        SettingKind::Bool,
-        false,
-        "Whether COMMIT fails after a concurrent change to a row that the transaction only queried. SERIALIZABLE always does.",
     ),
     setting(
         "rotabase.verdict",

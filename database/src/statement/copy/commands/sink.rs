@@ -25,7 +25,6 @@ use crate::state::session::notice_cause::NoticeCause;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::Outcome;
 use crate::transaction::StatementContext;
-use crate::transaction::stalled::StalledSnapshot;
 
 /// The maximum number of bad records listed in an error.
 const BAD_RECORDS_SHOWN: usize = 20;
@@ -63,7 +62,6 @@ pub(crate) struct CommandSink {
     /// The effects of the commands, whose privileges are checked at the end.
     pub(crate) effects: Effects,
     pub(crate) cause: LastCause,
-    pub(crate) stalled: StalledSnapshot,
     /// The trace of this input, if the session keeps traces.
     pub(crate) trace: Option<ImportTrace>,
     /// The rows of [`Self::keep`], or `None` outside a transaction. The limits on the size of an input bound them.
@@ -98,7 +96,6 @@ impl CommandSink {
             leg_ids: LegIdSource::Generated,
             effects: context.names.effects(),
             cause: context.cause.clone(),
-            stalled: StalledSnapshot::of(context),
             trace: context.import_traces.is_some().then(ImportTrace::default),
         }
     }
@@ -162,9 +159,6 @@ impl CommandSink {
     fn check_refusal(&mut self, line: u64, request: &Request<Schedule>) -> Result<bool> {
         let Some((finder, table)) = &mut self.refusals else { return Ok(false) };
         let Some(refusal) = finder.decide(line, request)? else { return Ok(false) };
-        if self.skipped.is_none() {
-            self.stalled.check_refusal(&refusal)?;
-        }
 
         // Only the first bad record can become the error of the statement.
         let cause = if self.faults.is_empty() { &self.cause } else { &LastCause::default() };

@@ -31,8 +31,6 @@ const NAMED_MAX: usize = 20;
 #[derive(Default)]
 pub(super) struct AirplaneRotations {
     names: RotationNames,
-    /// The names in the node's snapshot, if that of the transaction has stopped advancing.
-    newest_names: RotationNames,
     rows: Vec<AssignmentRow>,
 }
 
@@ -125,12 +123,6 @@ impl AirplaneRotations {
             return Ok(id);
         }
 
-        let stalled = &converter.output.stalled;
-        if let Some(newest) = stalled.newest()
-            && let Some(id) = self.newest_names.find(text, newest)?
-        {
-            stalled.check_lookup(|it| Ok(it.rotation(id)?.and_then(|row| row.name)))?;
-        }
         Err(error!(FOREIGN_KEY_VIOLATION, "rotation \"{text}\" does not exist")
             .with_hint("Import leg_rotations first."))
     }

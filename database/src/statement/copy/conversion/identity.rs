@@ -19,7 +19,6 @@ use uuid::{Builder, Uuid};
 use super::rotation_names::unused_id;
 use crate::statement::copy::commands::chunk::CONFLICT_HINT;
 use crate::statement::copy::commands::leg_warnings::LegList;
-use crate::transaction::stalled::StalledSnapshot;
 
 /// The number of rows that can share their identifying values.
 const GENERATIONS_MAX: u32 = 1 << 10;
@@ -77,12 +76,7 @@ impl RowIds {
     /// Returns the stored leg that a row denotes. Among several with its designator, the departure time decides.
     ///
     /// Without `ON_CONFLICT`, a row is a new leg, unless the same one is stored already.
-    pub(super) fn stored_leg(
-        &mut self,
-        line: u64,
-        leg: &Leg,
-        stalled: &StalledSnapshot,
-    ) -> Result<Option<Leg>> {
+    pub(super) fn stored_leg(&mut self, line: u64, leg: &Leg) -> Result<Option<Leg>> {
         if !self.has_stored_legs {
             return Ok(None);
         }
@@ -101,10 +95,7 @@ impl RowIds {
             )
         });
         let found = match (self.action, stored.as_slice(), same) {
-            (CopyConflict::Refuse, _, Some(same)) => {
-                stalled.check_lookup(|it| {
-                    Ok(it.leg(same.id)?.map(|row| (row.leg.designator, row.leg.block)))
-                })?;
+            (CopyConflict::Refuse, _, Some(_)) => {
                 return Err(error!(UNIQUE_VIOLATION, "leg {} already exists", leg.label())
                     .with_hint(CONFLICT_HINT));
             }

@@ -328,8 +328,6 @@ fn assign(
     let PendingRecord { line, designator, rotation } = waiting;
     let row = match legs {
         DesignatorLegs::None => {
-            let stalled = &converter.output.stalled;
-            stalled.check_lookup(|it| Ok(it.legs_by_designator(designator)?.is_empty()))?;
             return Err(error!(FOREIGN_KEY_VIOLATION, "leg {} does not exist", designator.label())
                 .with_hint("Import the schedule's SSIM file first."));
         }

@@ -130,7 +130,7 @@ impl TableRows {
             self.note_leg_id(converter, id)?;
         } else if self.target == Target::Legs && self.ids.is_some() {
             converter.output.leg_ids = converter.output.leg_ids.max(LegIdSource::FoundFree);
-            if !self.identify_leg(converter, line, &row, &mut change)? {
+            if !self.identify_leg(line, &row, &mut change)? {
                 given = None;
             }
         }
@@ -158,7 +158,6 @@ impl TableRows {
     /// Gives its id to the leg that `change` inserts. Returns whether that is the id of a stored leg.
     fn identify_leg(
         &mut self,
-        converter: &CopyConverter,
         line: u64,
         row: &[Option<Datum>],
         change: &mut RowChange,
@@ -168,7 +167,7 @@ impl TableRows {
         else {
             return Ok(false);
         };
-        let Some(stored) = ids.stored_leg(line, leg, &converter.output.stalled)? else {
+        let Some(stored) = ids.stored_leg(line, leg)? else {
             leg.id = ids.new_leg_id(leg)?;
             return Ok(false);
         };
@@ -203,7 +202,6 @@ impl TableRows {
             || (self.has_stored_legs && converter.snapshot.leg(id)?.is_some())
         {
             let refusal = Refusal::LegExists(id);
-            converter.output.stalled.check_refusal(&refusal)?;
             return Err(refused(&refusal));
         }
         Ok(())

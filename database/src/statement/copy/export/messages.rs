@@ -90,6 +90,9 @@ pub(super) async fn copy_messages_out(
     };
     let past = snapshot_as_of(context, since, &statement).await?;
     let exec = reading(context, PastReads::default(), &statement, Vec::new()).await?;
+    if let Some(reads) = &exec.reads {
+        reads.note_all_legs();
+    }
     let filter = filter.map(|filter| Evaluator::new(std::slice::from_ref(filter), &exec));
     let export = MessageExport {
         filter: filter.transpose()?,

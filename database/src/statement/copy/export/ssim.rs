@@ -61,6 +61,10 @@ pub(crate) async fn copy_ssim_out(
 
     context.transaction.note_unconditional_reads(&[AggregateKind::Rotation, AggregateKind::Flight]);
     let exec = reading(context, PastReads::default(), &statement, Vec::new()).await?;
+    // The scans of a selection record their own rows.
+    if let Some(reads) = exec.reads.as_ref().filter(|_| selection.is_none()) {
+        reads.note_all_legs();
+    }
     let legs = context.database.shared().relation("legs")?;
     let entry = context.database.shared().copies.begin(
         context.settings.shared().backend_pid,

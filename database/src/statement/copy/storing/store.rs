@@ -20,7 +20,6 @@ use crate::transaction::locked_writes::note_kept;
 use crate::transaction::open_write::{
     Attempt, AttemptResult, classify, failed, has_changed, in_one_write,
 };
-use crate::transaction::stalled::StalledSnapshot;
 use crate::transaction::{Commands, submit};
 
 /// Stores the commands of a source. In a transaction they are kept for COMMIT, like those of any statement.
@@ -157,9 +156,6 @@ async fn decide_in_transaction(
         refused = match submit(context, commands, statement).await {
             Ok(_) => None,
             Err(SubmitError::Write(error)) => {
-                if let WriteError::Refused { refusal, .. } = &error {
-                    StalledSnapshot::of(context).check_refusal(refusal)?;
-                }
                 Some(with_line(error, input.table, input.line_noun, &lines, &context.cause))
             }
             Err(SubmitError::Sql(error)) => Some(error),

@@ -5,6 +5,7 @@
 //! aggregates that it knows. A write of a row's current values emits no event, but is validated too. Two such writes do
 //! not conflict.
 
+mod lost_updates;
 mod predicates;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,24 +143,23 @@ impl Footprint<'_> {
         {
             return Ok(Some(Conflict::Aggregate(*id)));
         }
+        if let Some(version) = read.leg_times
+            && let Some(leg) = retimed_leg(id, version, newest)?
+        {
+            return Ok(Some(Conflict::Leg(leg)));
+        }
         changed_row(id, read, newest)
     }
 
     /// Finds a concurrent change to the rows that count as read because the read set has overflowed.
     fn changed_coarsely(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
-        let (reads, rows) = (self.reads, &self.reads.possibly_read);
-        let mut kinds = AggregateKind::OF_SCHEDULE.into_iter();
-        if rows.is_empty() && !kinds.any(|kind| reads.reads_whole(kind)) {
+        if !self.reads.has_overflowed() {
             return Ok(None);
         }
         let Some(changes) = newest.changes_after(self.first, cancel)? else {
             return Ok(Some(Conflict::Anything));
         };
-        if let Some(leg) = changes.legs.keys().find(|leg| rows.legs.contains(leg)) {
-            return Ok(Some(Conflict::Leg(*leg)));
-        }
-        let is_read =
-            |id: &AggregateId| reads.reads_whole(AggregateKind::of(id)) || rows.has_rows_of(id);
+        let is_read = |id: &AggregateId| self.reads.reads_whole(AggregateKind::of(id));
         Ok(changes.aggregates.into_iter().find(is_read).map(Conflict::Aggregate))
     }
 
@@ -179,6 +179,17 @@ impl Footprint<'_> {
             ConflictCheck { changes: &changes, own: self.bases, before: self.base, after: newest };
         Ok(touched(self.reads.conditions(), &judged, cancel)?.map(Conflict::Aggregate))
     }
+}
+
+/// Finds a leg that has entered or left a rotation, or has been retimed there, after `version`.
+fn retimed_leg(id: &AggregateId, version: Version, newest: &Snapshot) -> Result<Option<LegId>> {
+    for leg in newest.since(id, version, std::iter::empty())?.legs.into_keys() {
+        if changed_columns::of_leg(newest, id, leg, version)?.intersects(ColumnSet::of_leg_times())
+        {
+            return Ok(Some(leg));
+        }
+    }
+    Ok(None)
 }
 
 /// Finds a row of the aggregate `id` in which a column that was read has changed since.

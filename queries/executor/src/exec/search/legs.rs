@@ -16,6 +16,7 @@ use uuid::Uuid;
 use crate::exec::environment::Env;
 use crate::exec::reads::{READ_ROWS_MAX, Reads};
 use crate::exec::row_reads::{Part, RowRead};
+use crate::exec::tracked::Tracked;
 use crate::exec::tracked::{flight, rotation};
 use crate::relation::Relation;
 use crate::tables::changed_columns::ColumnSet;
@@ -77,8 +78,7 @@ impl LegReader {
             None => &context.snapshot,
         };
         let is_tracked = context.tracked_snapshot(relation.instant()).is_some();
-        let reads = context.reads.clone().filter(|it| is_tracked && !it.keeps_conditions());
-        let reads = reads.filter(|_| columns_read.is_some());
+        let reads = context.reads.clone().filter(|_| is_tracked && columns_read.is_some());
         let committed = reads.as_ref().map(|_| snapshot.committed()).filter(|it| !it.is(snapshot));
         let (snapshot, owners) = (snapshot.clone(), FxHashMap::default());
         Ok(Self {
@@ -221,7 +221,7 @@ impl LegReader {
                 unread.push((owner.id, owner.read_version, Part::Whole));
             }
         }
-        reads.note(unread);
+        reads.note_selected(Tracked::Legs, unread, ColumnSet::ALL);
         Ok(())
     }
 }

@@ -20,11 +20,13 @@ impl Binder<'_> {
         self.check_locks(query, &plan)?;
         let visible = plan.columns.len();
         let items = LockedItems::of(&query.body, &query.locks);
-        let unlocked = (query.locks.len() > 1).then(|| plan.clone());
-        let tables = append_keys(&mut plan, &items, name(first))?;
-        if tables.is_empty() || query.locks.len() > 1 {
-            self.warn_about_unused_locks(query, unlocked.as_ref().unwrap_or(&plan))?;
+        if self.has_futile_clause(query, &plan)? {
+            // The session fails a marker without tables, so that a stored view with such a clause still loads.
+            let locking = RowLocking { plan, visible, tables: Vec::new() };
+            return Ok(mark(locking, self.with.take_number()));
         }
+
+        let tables = append_keys(&mut plan, &items, name(first))?;
         if tables.is_empty() {
             return Ok(plan);
         }
@@ -41,17 +43,22 @@ impl Binder<'_> {
         Ok(mark(RowLocking { plan, visible, tables }, self.with.take_number()))
     }
 
-    /// Warns about each clause that applies to no table with lockable rows.
-    fn warn_about_unused_locks(&self, query: &ast::Query, plan: &Plan) -> Result<()> {
+    /// Returns whether a clause applies only to relations without lockable rows. No other session can change a temporary
+    /// table, so it counts as locked.
+    fn has_futile_clause(&self, query: &ast::Query, plan: &Plan) -> Result<bool> {
+        if !has_from(&query.body) {
+            return Ok(false);
+        }
         for lock in &query.locks {
             self.budget.check_interrupt()?;
             let items = LockedItems::of(&query.body, std::slice::from_ref(lock));
-            if append_keys(&mut plan.clone(), &items, name(lock))?.is_empty() {
-                let reason = "Only current rows of the schedule's tables can be locked, and not through a WITH query.";
-                self.remarks.ignore(&lock.to_string(), reason);
+            if append_keys(&mut plan.clone(), &items, name(lock))?.is_empty()
+                && !items.include_temporary_table(plan)
+            {
+                return Ok(true);
             }
         }
-        Ok(())
+        Ok(false)
     }
 
     fn check_locks(&mut self, query: &ast::Query, plan: &Plan) -> Result<()> {
@@ -87,6 +94,14 @@ impl Binder<'_> {
             }
         }
         Ok(())
+    }
+}
+
+fn has_from(body: &SetExpr) -> bool {
+    match body {
+        SetExpr::Select(select) => !select.from.is_empty(),
+        SetExpr::Query(inner) => has_from(&inner.body),
+        _ => false,
     }
 }
 

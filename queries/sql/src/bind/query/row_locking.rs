@@ -37,7 +37,7 @@ pub struct RowLocking {
     pub plan: Plan,
     /// The number of output columns without the keys.
     pub visible: usize,
-    /// The tables whose rows are locked.
+    /// The tables whose rows are locked. It is empty if a clause can lock nothing.
     pub tables: Vec<LockedTable>,
 }
 
@@ -98,6 +98,23 @@ impl LockedTable {
 }
 
 impl RowLocking {
+    /// Fails with 0A000 if a clause of the query can lock nothing.
+    pub fn check_lockable(&self) -> Result<()> {
+        if !self.tables.is_empty() {
+            return Ok(());
+        }
+        Err(SqlError::unsupported("FOR UPDATE and FOR SHARE cannot lock the rows of this query")
+            .with_detail(
+                "Derived relations, functions, catalogs, past states and WITH queries have no rows \
+                 to lock.",
+            )
+            .with_hint(format!(
+                "Lock the rows of the underlying table, in a WITH query itself if it reads one. \
+                 The tables are {}.",
+                Target::list(Target::ALL)
+            )))
+    }
+
     /// Returns the table columns of `table` from which the output columns `shown` are computed.
     pub fn returned_columns(
         &self,
@@ -206,6 +223,23 @@ impl LockedItems {
             }
             SetExpr::Query(inner) => Self::of(&inner.body, locks),
             _ => Self::of_name(None, locks),
+        }
+    }
+
+    /// Returns whether the clauses apply to a temporary table in `plan`.
+    pub(super) fn include_temporary_table(&self, plan: &Plan) -> bool {
+        match (self, &plan.node) {
+            (Self::None, _) => false,
+            (Self::Join(first, second), PlanNode::Join { left, right, .. }) => {
+                first.include_temporary_table(left) || second.include_temporary_table(right)
+            }
+            (_, PlanNode::Scan { relation, .. }) => relation.schema().is_temporary(),
+            (_, PlanNode::With { body, .. }) => self.include_temporary_table(body),
+            (_, node) => {
+                let mut is_found = false;
+                walk::inputs(node, &mut |input, _| is_found |= self.include_temporary_table(input));
+                is_found
+            }
         }
     }
 

@@ -12,6 +12,7 @@ use sqlparser::ast::{
     TableObject,
 };
 
+use super::conditions::Overwrite;
 use super::writable::target;
 use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::strip;
@@ -279,7 +280,8 @@ impl Binder<'_> {
                     })?),
                     None => None,
                 };
-            Ok(ConflictAction::Update { assignments, defaulted, condition })
+            let overwrite = Overwrite::of(schema, Some(&assignments), condition.as_ref());
+            Ok(ConflictAction::Update { assignments, defaulted, condition, overwrite })
         })?;
         Ok(OnConflict { index, action })
     }

@@ -12,6 +12,7 @@ use sqlparser::ast::{
     self, Expr as Ast, FromTable, TableFactor, TableWithJoins, UpdateTableFromKind,
 };
 
+use super::conditions::{Overwrite, equality, reads_derived_columns};
 use crate::bind::binder::{Binder, unsupported};
 use crate::bind::query::from::scan;
 use crate::bind::query::select::filtered;
@@ -61,12 +62,17 @@ impl Binder<'_> {
             let (assigned, defaulted) = binder.bind_all_assigned(assignments, &schema)?;
             Ok((assigned, defaulted, binder.bind_condition(selection.as_ref())?))
         })?;
-        let (columns, values) = assigned.into_iter().unzip();
+        let overwrite = Overwrite::of(&schema, Some(&assigned), predicate.as_ref());
+        let (columns, values): (_, Vec<Expr>) = assigned.into_iter().unzip();
+        let reads_derived = reads_derived_columns(&schema, values.iter().chain(&predicate));
         let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
         let plan = deduplicate_targets(plan, &schema, joined);
         let plan = with_values(plan, values);
         let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
+        let returned = returning.iter().flat_map(|it| &it.expressions);
         Ok(Update {
+            overwrite,
+            reads_derived: reads_derived || reads_derived_columns(&schema, returned),
             table,
             columns,
             defaulted,
@@ -105,10 +111,21 @@ impl Binder<'_> {
         let level = Level::new(names, Clause::Where);
         let (predicate, level) =
             self.with_level(level, |binder| binder.bind_condition(selection.as_ref()))?;
+        let overwrite = Overwrite::of(&schema, None, predicate.as_ref());
+        let reads_derived = reads_derived_columns(&schema, predicate.iter());
         let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
         let source = deduplicate_targets(plan, &schema, joined);
         let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
-        Ok(Delete { table, source, expected_version, returning, parameters: Vec::new() })
+        let returned = returning.iter().flat_map(|it| &it.expressions);
+        Ok(Delete {
+            overwrite,
+            reads_derived: reads_derived || reads_derived_columns(&schema, returned),
+            table,
+            source,
+            expected_version,
+            returning,
+            parameters: Vec::new(),
+        })
     }
 
     fn bind_condition(&mut self, condition: Option<&Ast>) -> Result<Option<Expr>> {
@@ -214,17 +231,11 @@ fn rename(named: &mut NamedRelation, alias: &str) {
 
 /// Returns `value` if the conjunct is `column = value` and the value does not depend on the row.
 fn equal_to(conjunct: &Expr, column: usize) -> Option<&Expr> {
-    let Expr::Call(call) = conjunct else { return None };
-    let [left, right] = call.arguments.as_slice() else { return None };
-    let is_equality = call.ty == PgType::Bool && call.function.name.ends_with("eq")
-        || call.function.name == "texteq";
+    let [left, right] = equality(conjunct)?;
     let is_column = |expr: &Expr| matches!(expr, Expr::Column(place, _) if *place == column);
     let fixed = |expr: &Expr| !matches!(expr, Expr::Subquery(_)) && !uses_row(expr);
-    match is_equality {
-        true if is_column(left) && fixed(right) => Some(right),
-        true if is_column(right) && fixed(left) => Some(left),
-        _ => None,
-    }
+    let mut sides = [(left, right), (right, left)].into_iter();
+    sides.find(|(column, value)| is_column(column) && fixed(value)).map(|(_, value)| value)
 }
 
 /// Whether conjuncts give a value to each column of a unique index.

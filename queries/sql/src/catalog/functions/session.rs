@@ -130,6 +130,7 @@ fn notify(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let is_superuser = || {
         crate::catalog::privileges::is_superuser(system(context).state(), &context.settings.user)
     };
+    system(context).state().check_channel(text(0)?)?;
     context.settings.notifications.request(text(0)?, text(1)?, is_superuser)?;
     Ok(Datum::Null)
 }

@@ -302,8 +302,12 @@ impl Source {
         let Some((tracked, reads, snapshot)) = self.row_tracking(env) else { return Ok(()) };
         let (width, wanted) = (self.read_width(env), self.columns.len());
         let tracked_columns = rows.chunks_exact(width).map(|row| &row[wanted..]);
-        let counts = self.recording == Recording::Rows
-            && self.columns.iter().any(|column| tracked.is_derived_from_legs(*column));
+        if self.recording == Recording::Rotations {
+            // The join above determines which of them match.
+            let reads = &reads.without_matching();
+            return tracked.note_rows(tracked_columns, self.columns_read, false, snapshot, reads);
+        }
+        let counts = self.columns.iter().any(|column| tracked.is_derived_from_legs(*column));
         tracked.note_rows(tracked_columns, self.columns_read, counts, snapshot, reads)
     }
 

@@ -1,13 +1,27 @@
-//! The checks that apply only with `rotabase.concurrency = locking`.
+//! The causes for which a transaction can fail with 40001 under READ COMMITTED, although it has kept its locks.
 
 use super::check::Attempt;
-use super::script::{Concurrency, Framing, Step};
-use super::state::State;
+use super::script::Step;
 use crate::model::schedule::Schedule;
 use crate::model::schema::{Column, Key, Table};
-use crate::model::statement::{Isolation, OnConflict, Statement, Write};
+use crate::model::statement::{OnConflict, Statement, Write};
 
-/// Whether the manual lets `rival` cause a 40001 in a locking transaction that has kept its locks.
+/// Whether a query of `attempt` can have missed a change to a row that the transaction then overwrote.
+pub(super) fn may_lose_update(attempt: &Attempt<'_>, rivals: &[&Attempt<'_>]) -> bool {
+    let script = attempt.script;
+    (0..script.steps.len()).any(|query| {
+        let is_local = script.reads_locally(query);
+        let changes_later = |rival: &Attempt<'_>, key: &Key| {
+            let began = attempt.response_to(query).began;
+            rival.script.may_change(key) && (is_local || !rival.has_ended_by(began))
+        };
+        script.overwritten_after(query, &attempt.replies).iter().any(|key| {
+            (is_local && attempt.session.is_stale) || rivals.iter().any(|it| changes_later(it, key))
+        })
+    })
+}
+
+/// Whether `rival` can have changed a stream whose version `attempt` expects, or invalidated a write that no lock protects.
 pub(super) fn may_conflict(
     attempt: &Attempt<'_>,
     rival: &Attempt<'_>,
@@ -21,6 +35,10 @@ pub(super) fn may_conflict(
         Step::Plain(Statement::Write(Write::Insert { on_conflict, .. })) => {
             *on_conflict != OnConflict::Fail
                 && step.keys().iter().any(|key| may_be_absent(key) && inserts_unlocked(rival, key))
+        }
+        // The lock of a written airport also keeps its version.
+        Step::AtVersion(write) => {
+            write.stream != write.target && rival.script.may_change(&write.stream)
         }
         _ => false,
     })
@@ -54,35 +72,5 @@ fn inserts_unlocked(rival: &Attempt<'_>, key: &Key) -> bool {
         }
         Step::Plain(Statement::Undo(_)) => !rival.script.is_locking(),
         _ => false,
-    })
-}
-
-/// Whether each query of one row shows all changes of that row that any node had acknowledged before the request. This
-/// must hold even if the transaction fails later.
-pub(super) fn reads_are_current(attempt: &Attempt<'_>, path: &[State]) -> bool {
-    let script = attempt.script;
-    if script.concurrency != Concurrency::Locking
-        || !matches!(script.isolation, Isolation::ReadCommitted)
-    {
-        return true;
-    }
-
-    attempt.replies.iter().enumerate().all(|(index, reply)| {
-        let (step, keys) = (&script.steps[index], script.steps[index].keys());
-        let [key] = keys.as_slice() else { return true };
-        let writes_row = |earlier: &Step| earlier.is_write() && earlier.keys().contains(key);
-        if step.is_write() || script.steps[..index].iter().any(writes_row) {
-            return true;
-        }
-
-        // Shards advance independently, so a change of another row implies nothing about this one.
-        let request = if script.framing == Framing::Explicit { index + 1 } else { 0 };
-        let row = |at: usize| path[at].database.committed.rows.get(key);
-        let is_required = |at: &usize| {
-            path[*at].acknowledged_at.is_some_and(|it| it < attempt.responses[request].began)
-                && row(*at) != row(*at - 1)
-        };
-        let oldest = (1..path.len()).rfind(is_required).unwrap_or(0);
-        path[oldest..].iter().any(|state| attempt.predict(state, index).as_ref() == Ok(reply))
     })
 }

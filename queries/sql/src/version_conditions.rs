@@ -1,0 +1,302 @@
+//! Finds the tables whose `version` a statement tests. Its commit requires the versions that it has matched.
+//!
+//! A column counts as tested if its value reaches a condition: `WHERE`, `HAVING`, a join, a `CASE` or the right side of
+//! `IN`. It can pass through any expression, view, subquery or `WITH` query on the way.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_executor::plan::{AggregateCall, Expr, JoinKind, Plan, PlanNode, SubqueryKind, walk};
+use rotabase_executor::tables::Target;
+use rotabase_values::error::{Result, SqlError};
+
+use crate::bind::write::conditions::equality;
+use crate::bound::{Bound, BoundQuery, ConflictAction, CopySource};
+
+/// The columns that identify the state of a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Role {
+    Version,
+    Revision,
+    /// `legs.rotation_id`, which names the stream of the leg's version.
+    Stream,
+}
+
+/// The columns from which a value is computed, each with the number of its scan.
+type Origins = BTreeSet<(usize, Role)>;
+
+/// The origins of each column of a row.
+type Row = Vec<Origins>;
+
+#[derive(Default)]
+struct Analysis {
+    /// The table of each scan.
+    scans: Vec<Target>,
+    ctes: BTreeMap<usize, Row>,
+    /// The rows of the enclosing queries, innermost last.
+    outer: Vec<Row>,
+    tested: Origins,
+    /// The columns that a condition compares for equality.
+    equated: Origins,
+    /// The scans of target tables whose commands carry the expected version themselves.
+    expected: BTreeSet<usize>,
+}
+
+impl Bound {
+    /// Returns the tables in which a write or a locking query must collect the streams that it matches. Fails with 0A000
+    /// for a condition on `legs.version` that names no stream.
+    pub fn tested_versions(&self) -> Result<Vec<Target>> {
+        let locks = matches!(self, Self::Query(BoundQuery { locking: Some(_), .. }));
+        if !(self.writes() || locks || self.has_locking_queries()) {
+            return Ok(Vec::new());
+        }
+        let mut analysis = Analysis::default();
+        analysis.statement(self);
+
+        let mut tables = Vec::new();
+        for (scan, &table) in analysis.scans.iter().enumerate() {
+            let is_expected = analysis.expected.contains(&scan);
+            if !is_expected && !analysis.tested.contains(&(scan, Role::Version)) {
+                continue;
+            }
+            if table == Target::Legs
+                && !analysis.tested.contains(&(scan, Role::Revision))
+                && !analysis.equated.contains(&(scan, Role::Stream))
+            {
+                return Err(version_without_stream());
+            }
+            if !is_expected && !tables.contains(&table) {
+                tables.push(table);
+            }
+        }
+        Ok(tables)
+    }
+}
+
+fn version_without_stream() -> SqlError {
+    SqlError::unsupported("a condition on legs.version must also test revision or rotation_id")
+        .with_detail(
+            "The version counts the events of the leg's rotation or flight. A leg that has moved \
+             can have the same number again.",
+        )
+        .with_hint(
+            "To detect a change of the leg, use \"AND revision = n\". To detect any change of its \
+             rotation, use \"AND rotation_id = … AND version = n\".",
+        )
+}
+
+impl Analysis {
+    fn statement(&mut self, bound: &Bound) {
+        match bound {
+            Bound::Query(query) => drop(self.plan(&query.plan)),
+            Bound::DeclareCursor(declare) => drop(self.plan(&declare.query.plan)),
+            Bound::CopyTo(copy) => {
+                if let CopySource::Plan(plan) = &copy.source {
+                    self.plan(plan);
+                }
+            }
+            Bound::Temporary(statement) => drop(statement.source().map(|it| self.plan(it))),
+            Bound::Update(update) => self.change(&update.source, update.expected_version.is_some()),
+            Bound::Delete(delete) => self.change(&delete.source, delete.expected_version.is_some()),
+            Bound::Insert(insert) => {
+                self.plan(&insert.source);
+                let table = Target::of_relation(insert.table.schema());
+                if let (Some(table), Some(conflict)) = (table, &insert.on_conflict) {
+                    self.conflict_action(table, &conflict.action);
+                }
+            }
+            Bound::With(with) => {
+                with.writes.iter().for_each(|write| self.statement(&write.statement));
+                self.statement(&with.body);
+            }
+            _ => {}
+        }
+    }
+
+    /// Analyses the source of an UPDATE or a DELETE, whose first scan after its CTEs reads the target.
+    fn change(&mut self, mut source: &Plan, expects_version: bool) {
+        while let PlanNode::With { ctes, body } = &source.node {
+            for (number, cte) in ctes {
+                self.cte(*number, cte);
+            }
+            source = body;
+        }
+        if expects_version {
+            self.expected.insert(self.scans.len());
+        }
+        self.plan(source);
+    }
+
+    fn conflict_action(&mut self, table: Target, action: &ConflictAction) {
+        let ConflictAction::Update { assignments, condition, .. } = action else { return };
+        let scan = self.scans.len();
+        let existing = self.scan(table, 0..table.columns().len());
+        for (_, value) in assignments {
+            self.value(value, &existing);
+        }
+        if let Some(condition) = condition {
+            self.condition(condition, &existing);
+        }
+        // The commands of an upsert expect the version of each row that its condition has accepted.
+        if self.tested.contains(&(scan, Role::Version)) {
+            self.expected.insert(scan);
+        }
+    }
+
+    fn scan(&mut self, table: Target, columns: impl Iterator<Item = usize>) -> Row {
+        let scan = self.scans.len();
+        self.scans.push(table);
+        let role = |column: usize| match (table, table.columns()[column]) {
+            (_, "version") => Some(Role::Version),
+            (Target::Legs, "revision") => Some(Role::Revision),
+            (Target::Legs, "rotation_id") => Some(Role::Stream),
+            _ => None,
+        };
+        columns.map(|column| role(column).map(|it| (scan, it)).into_iter().collect()).collect()
+    }
+
+    fn cte(&mut self, number: usize, plan: &Plan) {
+        let row = self.plan(plan);
+        self.ctes.insert(number, row);
+    }
+
+    /// Records the conditions of a plan, and returns the origins of its output. Missing columns have none.
+    fn plan(&mut self, plan: &Plan) -> Row {
+        let mut row = match &plan.node {
+            PlanNode::Scan { relation, columns, .. } => {
+                let table = Target::of_relation(relation.schema());
+                let current = table.filter(|_| relation.instant().is_none());
+                current.map(|it| self.scan(it, columns.iter().copied())).unwrap_or_default()
+            }
+            PlanNode::Project { input, expressions } => {
+                let input = self.plan(input);
+                expressions.iter().map(|it| self.value(it, &input)).collect()
+            }
+            PlanNode::Filter { input, predicate } => {
+                let input = self.plan(input);
+                self.condition(predicate, &input);
+                input
+            }
+            PlanNode::Join { left, right, kind, on, lateral } => {
+                let mut row = self.plan(left);
+                let width = row.len();
+                let right = if *lateral { self.nested(right, &row) } else { self.plan(right) };
+                row.extend(right);
+                if let Some(on) = on {
+                    self.condition(on, &row);
+                }
+                if matches!(kind, JoinKind::Semi | JoinKind::Anti) {
+                    row.truncate(width);
+                }
+                row
+            }
+            PlanNode::Aggregate { input, group, aggregates, .. } => {
+                let input = self.plan(input);
+                let mut row: Row = group.iter().map(|it| self.value(it, &input)).collect();
+                row.extend(aggregates.iter().map(|call| self.aggregate(call, &input)));
+                row
+            }
+            PlanNode::SetOperation { left, right, .. } => {
+                let left = self.plan(left);
+                merged(left, self.plan(right))
+            }
+            PlanNode::RecursiveUnion { cte, start, step, .. } => {
+                self.cte(*cte, start);
+                let step = self.plan(step);
+                merged(self.ctes[cte].clone(), step)
+            }
+            PlanNode::With { ctes, body } => {
+                for (number, cte) in ctes {
+                    self.cte(*number, cte);
+                }
+                self.plan(body)
+            }
+            PlanNode::CteScan { cte, .. } => self.ctes.get(cte).cloned().unwrap_or_default(),
+            PlanNode::Sort { input, .. }
+            | PlanNode::Limit { input, .. }
+            | PlanNode::Distinct { input, .. } => self.computed(plan, Some(input)).0,
+            PlanNode::Window { input, .. } => {
+                let (mut row, origins) = self.computed(plan, Some(input));
+                row.resize(plan.columns.len(), origins);
+                row
+            }
+            PlanNode::ProjectSet { input, .. } => {
+                vec![self.computed(plan, Some(input)).1; plan.columns.len()]
+            }
+            PlanNode::Values(_) | PlanNode::FunctionScan { .. } => {
+                vec![self.computed(plan, None).1; plan.columns.len()]
+            }
+        };
+        row.resize_with(plan.columns.len(), Origins::new);
+        row
+    }
+
+    fn aggregate(&mut self, call: &AggregateCall, input: &Row) -> Origins {
+        let mut origins = Origins::new();
+        walk::aggregate_expressions(call, &mut |it| origins.extend(self.value(it, input)));
+        origins
+    }
+
+    /// Returns the row of a node's input, and the origins of all the node's expressions together.
+    fn computed(&mut self, plan: &Plan, input: Option<&Plan>) -> (Row, Origins) {
+        let row = input.map(|it| self.plan(it)).unwrap_or_default();
+        let mut origins = Origins::new();
+        walk::expressions(&plan.node, &mut |it| origins.extend(self.value(it, &row)));
+        (row, origins)
+    }
+
+    /// Like [`Self::plan`], for a plan that can refer to the `enclosing` row.
+    fn nested(&mut self, plan: &Plan, enclosing: &Row) -> Row {
+        self.outer.push(enclosing.clone());
+        let row = self.plan(plan);
+        self.outer.pop();
+        row
+    }
+
+    fn condition(&mut self, condition: &Expr, row: &Row) {
+        for conjunct in walk::conjuncts_of(condition) {
+            let origins = self.value(conjunct, row);
+            let is_equality = equality(conjunct).is_some()
+                || matches!(conjunct, Expr::IsDistinct { negated: true, .. });
+            if is_equality {
+                self.equated.extend(&origins);
+            }
+            self.tested.extend(origins);
+        }
+    }
+
+    fn value(&mut self, expr: &Expr, row: &Row) -> Origins {
+        let mut origins = Origins::new();
+        match expr {
+            Expr::Column(column, _) => origins.extend(row.get(*column).into_iter().flatten()),
+            Expr::Outer { depth, column, .. } => {
+                let enclosing =
+                    self.outer.len().checked_sub(*depth).and_then(|it| self.outer.get(it));
+                origins.extend(enclosing.and_then(|it| it.get(*column)).into_iter().flatten());
+            }
+            Expr::Case { branches, otherwise, .. } => {
+                for (condition, result) in branches {
+                    self.condition(condition, row);
+                    origins.extend(self.value(result, row));
+                }
+                origins.extend(self.value(otherwise, row));
+                return origins;
+            }
+            Expr::Subquery(subquery) => {
+                let output = self.nested(&subquery.plan, row);
+                if !matches!(subquery.kind, SubqueryKind::Exists) {
+                    origins.extend(output.into_iter().flatten());
+                }
+            }
+            _ => {}
+        }
+        walk::parts(expr, &mut |part| origins.extend(self.value(part, row)));
+        origins
+    }
+}
+
+fn merged(mut row: Row, other: Row) -> Row {
+    for (origins, others) in row.iter_mut().zip(other) {
+        origins.extend(others);
+    }
+    row
+}
