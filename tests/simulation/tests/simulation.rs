@@ -142,7 +142,7 @@ fn accepts(sqlstate: &'static str, seconds: u64, incidents: &[Incident], at_comm
         |result| Response { began: Duration::ZERO, ended: Duration::from_secs(seconds), result };
 
     let successes = if at_commit { round.sessions[0].requests.len() - 1 } else { 1 };
-    let mut responses = vec![response(Ok(vec![(String::new(), Vec::new())])); successes];
+    let mut responses = vec![response(Ok(vec![("INSERT 0 1".to_owned(), Vec::new())])); successes];
     responses.push(response(Err(ErrorResponse {
         sqlstate,
         constraint: None,
@@ -380,7 +380,7 @@ const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::DeadVoterPreferred, 50),
     (Bug::MembersNotExchanged, 3),
     (Bug::ElectionsNotDelayed, 45),
-    (Bug::ReferenceFencesSkipped, 0),
+    (Bug::ReferenceFencesSkipped, 20),
     (Bug::AbsenceAssumedLocked, 12),
     (Bug::ExpectedLegOmitted, 7),
     (Bug::ShardsAwaitedAtOnce, 3),

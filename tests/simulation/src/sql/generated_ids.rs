@@ -7,8 +7,8 @@ use tokio::time::sleep;
 
 use super::session::{OpenSession, SUPERUSER};
 use super::{commit_fault, lag};
-use crate::Simulation;
 use crate::host::Role;
+use crate::{Simulation, Thresholds};
 
 /// The number of ids for which two transactions compete.
 const RACES: usize = 3;
@@ -67,8 +67,11 @@ async fn race(simulation: &Simulation, number: usize) -> Result<(), String> {
 
     let errors: Vec<_> =
         [&results.0, &results.1].into_iter().filter_map(|it| it.as_ref().err()).collect();
+    // Two writes can fill a shrunk queue.
+    let has_small_queues = simulation.options.thresholds == Thresholds::Shrunk;
     match errors[..] {
         [error] if error.sqlstate == "23505" => Ok(()),
+        _ if has_small_queues && errors.iter().any(|it| it.sqlstate == "53300") => Ok(()),
         _ if has_fault && errors.iter().any(|it| it.is_outage()) => Ok(()),
         _ => Err(format!("two inserts of the generated leg id {id} got {results:?}")),
     }

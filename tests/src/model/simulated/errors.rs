@@ -83,7 +83,7 @@ fn has_cause(
         }
         "40P01" => {
             response.duration() >= DEADLOCK_TIMEOUT
-                && (script.holds_locks() || others.iter().any(|it| it.script.holds_locks()))
+                && others.iter().any(|it| script.holds_locks() || it.script.holds_locks())
         }
         // A quorum is lost only together with connections. A leader change alone leaves no outcome unknown.
         OUTCOME_UNKNOWN => {
