@@ -6,7 +6,7 @@ use crate::model::Failure;
 use crate::model::client::LEADER_TIMEOUT;
 use crate::model::database::Database;
 use crate::model::schedule::Schedule;
-use crate::model::statement::{Label, Statement, Write, agree};
+use crate::model::statement::{Isolation, Label, Outcome, Reply, Statement, Write, agree};
 
 /// The SQLSTATEs that the model predicts. All others result from concurrency or are faults.
 pub(in crate::model) const PREDICTABLE: [&str; 8] =
@@ -14,6 +14,26 @@ pub(in crate::model) const PREDICTABLE: [&str; 8] =
 
 /// The SQLSTATE of a statement whose leader was lost, and which may or may not be stored.
 pub(in crate::model) const OUTCOME_UNKNOWN: &str = "08007";
+
+/// Whether a script is a READ COMMITTED transaction, whose writes lock their rows.
+pub(in crate::model) fn is_read_committed(script: &[Statement]) -> bool {
+    matches!(script.first(), Some(Statement::Begin(Isolation::ReadCommitted)))
+}
+
+/// Whether an UPDATE or DELETE of a READ COMMITTED transaction found no row. COMMIT does not validate such a statement.
+pub(in crate::model) fn wrote_nothing(
+    script: &[Statement],
+    statement: &Statement,
+    outcome: &Outcome,
+) -> bool {
+    use Write::{Delete, SetAirplaneRotation, Update};
+    is_read_committed(script)
+        && matches!(
+            statement,
+            Statement::Write(Update { .. } | Delete { .. } | SetAirplaneRotation { .. })
+        )
+        && matches!(outcome, Ok(Reply::Count(0)))
+}
 
 impl Attempt {
     /// The SQLSTATE that ended the attempt.
@@ -33,6 +53,9 @@ impl Attempt {
     fn replay(&self, model: &Database) -> Option<Database> {
         let mut model = model.clone();
         for (statement, outcome) in self.script.statements.iter().zip(&self.outcomes) {
+            if wrote_nothing(&self.script.statements, statement, outcome) {
+                continue;
+            }
             let prediction = model.execute(statement, self.script.label);
             // The only error of a stored attempt is an unknown outcome, which was a success.
             if !outcome.as_ref().map_or(prediction.is_ok(), |_| agree(&prediction, outcome)) {
@@ -40,6 +63,22 @@ impl Attempt {
             }
         }
         Some(model)
+    }
+
+    /// Whether each statement that [`wrote_nothing`] fits one of `states`, with or without the earlier statements.
+    fn explains_empty_writes(&self, states: &[Database]) -> bool {
+        let script = &self.script.statements;
+        let results: Vec<_> = script.iter().zip(&self.outcomes).collect();
+        let fits = |state: &Database, results: &[(&Statement, &Outcome)]| {
+            let mut model = state.clone();
+            results.iter().all(|it| agree(&model.execute(it.0, self.script.label), it.1))
+        };
+
+        let mut empty =
+            (0..results.len()).filter(|it| wrote_nothing(script, results[*it].0, results[*it].1));
+        empty.all(|last| {
+            states.iter().any(|it| fits(it, &results[..=last]) || fits(it, &results[last..=last]))
+        })
     }
 
     /// Whether each statement of an attempt that stored nothing fits one of `states` without changing it.
@@ -68,6 +107,7 @@ pub(super) fn check_errors(
 ) -> Result<(), Failure> {
     let mut statements = attempts.iter().flat_map(|attempt| &attempt.script.statements);
     let has_locks = statements.any(|it| matches!(it, Statement::Select { lock: Some(_), .. }));
+    let has_locks = has_locks || attempts.iter().any(|it| is_read_committed(&it.script.statements));
     for (client, attempt) in attempts.iter().enumerate() {
         let Some(sqlstate) = attempt.sqlstate() else { continue };
         let is_permitted = match sqlstate {
@@ -104,6 +144,9 @@ pub(super) fn find(
         return Err(format!("no serial order explains the last round, which changed {changes:?}"));
     };
     for (client, attempt) in attempts.iter().enumerate() {
+        if !attempt.explains_empty_writes(&states) {
+            return Err(format!("client {client} found no row, and no state explains that"));
+        }
         if !is_stored(attempt.script.label) && !attempt.is_explained_by(&states) {
             return Err(format!(
                 "client {client} stored nothing, and no state explains its results"

@@ -1,7 +1,7 @@
 //! The transactions with which clients compete.
 //!
-//! Below SERIALIZABLE, scripts address rows only by key. COMMIT checks such reads at every isolation level, so these
-//! transactions must be serializable too.
+//! Below SERIALIZABLE, scripts address rows only by key. READ COMMITTED locks those rows, and REPEATABLE READ validates
+//! them, so these transactions must be serializable too. Only a READ COMMITTED write that finds no row is unprotected.
 
 use crate::model::generator::{
     AIRPLANES, AIRPORTS, FIRST_DAY, Generator, ISOLATION_LEVELS, LEG_IDS, ROTATION_IDS,
@@ -306,17 +306,17 @@ fn locking_script(generator: &Generator<'_>, label: Label) -> Script {
     let set = |airport| set_ground_time(airport, label);
     let single =
         |write| Script { label, statements: vec![Statement::Write(write)], is_protected: false };
-    let (body, is_protected) = match random.below(20) {
+    let body = match random.below(20) {
         0..5 => return single(add(1000)),
         5..8 => return single(Write::Advance { leg: LEGS[3].into(), minutes: 1 }),
-        8..14 => (vec![lock(&own, Lock::Update), set(&own)], true),
-        14 => (vec![lock(&own, Lock::Update), lock(&other, Lock::Update), set(&other)], true),
-        15 => (vec![lock(&own, Lock::Share), set(&other)], false),
-        16..19 => (vec![lock(&own, Lock::Update), set(&other)], false),
-        _ => (vec![Statement::Write(add(2000))], false),
+        8..14 => vec![lock(&own, Lock::Update), set(&own)],
+        14 => vec![lock(&own, Lock::Update), lock(&other, Lock::Update), set(&other)],
+        15 => vec![lock(&own, Lock::Share), set(&other)],
+        16..19 => vec![lock(&own, Lock::Update), set(&other)],
+        _ => vec![Statement::Write(add(2000))],
     };
     let isolation =
         if random.chance(800) { Isolation::ReadCommitted } else { *random.pick(&ISOLATION_LEVELS) };
-    let is_protected = is_protected && matches!(isolation, Isolation::ReadCommitted);
+    let is_protected = matches!(isolation, Isolation::ReadCommitted);
     Script { label, statements: transaction(isolation, body), is_protected }
 }

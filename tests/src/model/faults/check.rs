@@ -5,17 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use super::definition::{Object, State};
-use super::operation::{Action, Operation, Plan, is_unavailable};
+use super::operation::{Action, Operation, is_unavailable};
 use super::orders::Orders;
 use super::round::History;
 use super::snapshot::Snapshot;
 use crate::model::Failure;
+use crate::model::concurrent::serial_order::{PREDICTABLE, is_read_committed, wrote_nothing};
 use crate::model::database::Database;
 use crate::model::harness::compare;
 use crate::model::schedule::Schedule;
 use crate::model::schema::{Key, Row, Table};
 use crate::model::sql::Ids;
-use crate::model::statement::{Isolation, Label, Outcome, Reply, Statement, Write, agree};
+use crate::model::statement::{Label, Outcome, Reply, Statement, Write, agree};
 
 pub(super) struct Finding {
     pub(super) summary: String,
@@ -135,7 +136,7 @@ impl Checker {
         let mut mismatches: Vec<_> = others.into_iter().filter_map(mismatch).collect();
         let wrong_locks = operations
             .iter()
-            .filter(|it| !explains_empty_locks(&orders, it) || !explains_empty_writes(&orders, it));
+            .filter(|it| !explains_locks(&orders, it) || !explains_empty_writes(&orders, it));
         mismatches.extend(wrong_locks.map(|it| (NO_STATE.to_owned(), Some(*it))));
         let wrong_conflicts = operations.iter().filter(|it| !explains_conflict(&orders, it));
         mismatches.extend(wrong_conflicts.map(|it| (NO_CAUSE.to_owned(), Some(*it))));
@@ -187,26 +188,15 @@ fn replay(rows: &Schedule, statements: &[Statement], outcomes: &[Outcome]) -> Op
 fn replay_validated(rows: &Schedule, operation: &Operation) -> Option<Schedule> {
     let results = operation.plan.statements().iter().cloned().zip(operation.outcomes.clone());
     let (statements, outcomes): (Vec<_>, Vec<_>) =
-        results.filter(|it| !wrote_nothing(&operation.plan, &it.0, &it.1)).unzip();
+        results.filter(|it| !wrote_nothing(operation.plan.statements(), &it.0, &it.1)).unzip();
     replay(rows, &statements, &outcomes)
-}
-
-/// Whether an UPDATE or DELETE of a locking transaction found no row. COMMIT does not validate such a statement.
-fn wrote_nothing(plan: &Plan, statement: &Statement, outcome: &Outcome) -> bool {
-    use Write::{Delete, SetAirplaneRotation, Update};
-    plan.is_locking()
-        && matches!(
-            statement,
-            Statement::Write(Update { .. } | Delete { .. } | SetAirplaneRotation { .. })
-        )
-        && matches!(outcome, Ok(Reply::Count(0)))
 }
 
 /// Whether each statement that [`wrote_nothing`] fits a state of its own, with or without the earlier statements.
 fn explains_empty_writes(orders: &Orders<'_, Schedule>, operation: &Operation) -> bool {
     let (plan, outcomes) = (&operation.plan, &operation.outcomes);
     let results = plan.statements().iter().zip(outcomes).enumerate();
-    results.filter(|(_, it)| wrote_nothing(plan, it.0, it.1)).all(|(last, _)| {
+    results.filter(|(_, it)| wrote_nothing(plan.statements(), it.0, it.1)).all(|(last, _)| {
         let fits = |rows: &Schedule, first: usize| {
             replay(rows, &plan.statements()[first..=last], &outcomes[first..=last]).is_some()
         };
@@ -215,9 +205,11 @@ fn explains_empty_writes(orders: &Orders<'_, Schedule>, operation: &Operation) -
     })
 }
 
-/// Whether a locking transaction either got no 40001, or ran while a row that it writes or locks has changed.
+/// Whether a READ COMMITTED transaction either got no 40001, or ran while a row that it writes or locks has changed.
 fn explains_conflict(orders: &Orders<'_, Schedule>, operation: &Operation) -> bool {
-    if !operation.plan.is_locking() || operation.error().is_none_or(|it| it.sqlstate != "40001") {
+    if !operation.plan.is_read_committed()
+        || operation.error().is_none_or(|it| it.sqlstate != "40001")
+    {
         return true;
     }
 
@@ -238,16 +230,20 @@ fn explains_conflict(orders: &Orders<'_, Schedule>, operation: &Operation) -> bo
 
 /// Whether a locking query of a READ COMMITTED transaction returned no row. COMMIT does not validate such a query.
 fn locked_nothing(script: &[Statement], statement: &Statement, outcome: &Outcome) -> bool {
-    matches!(script[0], Statement::Begin(Isolation::ReadCommitted))
+    is_read_committed(script)
         && matches!(statement, Statement::Select { lock: Some(_), .. })
         && matches!(outcome, Ok(Reply::Rows(rows)) if rows.is_empty())
 }
 
-/// Whether each query that [`locked_nothing`] fits a state of its own. The workloads lock before they write.
-fn explains_empty_locks(orders: &Orders<'_, Schedule>, operation: &Operation) -> bool {
+/// Whether each locking query of a READ COMMITTED transaction fits a state of its own. The workloads lock before they write.
+fn explains_locks(orders: &Orders<'_, Schedule>, operation: &Operation) -> bool {
     let script = operation.plan.statements();
     let results = script.chunks(1).zip(operation.outcomes.chunks(1));
-    results.filter(|it| locked_nothing(script, &it.0[0], &it.1[0])).all(|(query, outcome)| {
+    let is_lock = |(query, outcome): &(&[Statement], &[Outcome])| {
+        is_read_committed(script)
+            && matches!((query, outcome), ([Statement::Select { lock: Some(_), .. }], [Ok(_)]))
+    };
+    results.filter(is_lock).all(|(query, outcome)| {
         let states = orders.visible(operation.window(), Schedule::ne);
         states.iter().any(|rows| replay(rows, query, outcome).is_some())
     })
@@ -261,30 +257,33 @@ fn explains_unstored(orders: &Orders<'_, Schedule>, operation: &Operation) -> bo
     };
     let (statements, mut outcomes) = (operation.plan.statements(), operation.outcomes.as_slice());
     let last = outcomes.len() - 1;
-    if let Some(error) = operation.error() {
-        if is_unavailable(error) {
-            outcomes = &outcomes[..last];
-        } else if matches!(statements[last], Statement::Commit) {
-            // COMMIT reports a constraint that a statement would break after a concurrent write.
-            outcomes = &outcomes[..last];
-            let is_refuted = |rows: &&Schedule| replay(rows, statements, outcomes).is_none();
-            if !error.sqlstate.starts_with("23") || !states.iter().any(is_refuted) {
-                return false;
-            }
+    let Some(error) = operation.error() else {
+        // Each statement of a READ COMMITTED transaction may see another state.
+        return fits(statements, outcomes)
+            || (is_read_committed(statements)
+                && states.len() > 1
+                && statements.chunks(1).zip(outcomes.chunks(1)).all(|it| fits(it.0, it.1)));
+    };
+
+    // A constraint can fail later than its statement: after a concurrent write, or on a node that was behind.
+    let is_refuted = error.sqlstate.starts_with("23")
+        && states.iter().any(|rows| replay(rows, statements, &outcomes[..last]).is_none());
+    if is_unavailable(error) {
+        outcomes = &outcomes[..last];
+    } else if matches!(statements[last], Statement::Commit) {
+        if !is_refuted {
+            return false;
         }
+        outcomes = &outcomes[..last];
     }
     if fits(statements, outcomes) {
         return true;
     }
-    // Each statement of a READ COMMITTED transaction may see another state.
-    if !matches!(statements[0], Statement::Begin(Isolation::ReadCommitted)) || states.len() < 2 {
-        return false;
-    }
-    match operation.error() {
-        // The later statements saw the transaction's own writes on top of those states.
-        Some(error) => !error.sqlstate.starts_with("XX") && fits(&statements[..2], outcomes),
-        None => statements.chunks(1).zip(outcomes.chunks(1)).all(|it| fits(it.0, it.1)),
-    }
+
+    // The counts of a failed READ COMMITTED transaction were not final. Its later statements saw its own writes on top of
+    // several states.
+    let follows_write = last > 1 && states.len() > 1 && PREDICTABLE.contains(&&*error.sqlstate);
+    is_read_committed(statements) && (is_unavailable(error) || is_refuted || follows_write)
 }
 
 fn check_definition<'a>(operations: &[&'a Operation], end: State) -> Vec<Mismatch<'a>> {

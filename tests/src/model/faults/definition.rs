@@ -62,6 +62,8 @@ impl Object {
         let name = self.name(round);
         let value = usize::from(matches!(verb, Verb::Create(true) | Verb::Set(true)));
         let (zone, login) = (ZONES[value].0, ["NOLOGIN", "LOGIN"][value]);
+        // A query that reads no schedule data may use the last views of a member that is cut off.
+        let query = format!("SELECT {value} + 0 * count(*) AS n FROM airports");
         match (self, verb) {
             (Self::Zone, Verb::Create(_)) => {
                 format!("INSERT INTO airports (code, time_zone) VALUES ('{name}', '{zone}')")
@@ -86,9 +88,9 @@ impl Object {
                 format!("SELECT rolcanlogin::int FROM pg_roles WHERE rolname = '{name}'")
             }
             (Self::Role, Verb::Use) => format!("\\connect - {name}"),
-            (Self::View, Verb::Create(_)) => format!("CREATE VIEW {name} AS SELECT {value} AS n"),
+            (Self::View, Verb::Create(_)) => format!("CREATE VIEW {name} AS {query}"),
             (Self::View, Verb::Set(_)) => {
-                format!("CREATE OR REPLACE VIEW {name} AS SELECT {value} AS n")
+                format!("CREATE OR REPLACE VIEW {name} AS {query}")
             }
             (Self::View, Verb::Drop) => format!("DROP VIEW {name}"),
             (Self::View, Verb::Select | Verb::Use) => format!("SELECT n FROM {name}"),

@@ -19,10 +19,10 @@
 //!
 //! | Response | The state includes |
 //! | --- | --- |
-//! | Refusal, write without an effect, `strong` read, `locking` read on a member | Every write acknowledged before the request |
+//! | Refusal, write without an effect, `strong` read, default read on a member | Every write acknowledged before the request |
 //! | Derived UTC offset | Every such write that changed the zone |
 //! | `session` read | Every write that this server has acknowledged in the round |
-//! | Login | The same, and every write acknowledged before the server joined |
+//! | Login, a member's `pg_roles` | The same, and every write acknowledged before the server joined |
 //! | `eventual` read | Any writes that began before the response |
 //! | `eventual` read after `/readyz?max_lag=1` returned 200 | Every write acknowledged a second earlier |
 //! | `AS OF` | Every write acknowledged before the timestamp, and none that began after it |
@@ -30,8 +30,9 @@
 //! Reads outside a transaction are checked row by row. If their bound lies before the round, any earlier version of a
 //! row passes. A wrong response is printed with the writes of its round, and the run continues.
 //!
-//! Locking and optimistic transactions add to one row while the fault begins. Any round can lose locks, so a locking
-//! transaction may get 40001, but only if one of its own rows has changed.
+//! READ COMMITTED transactions add to one row while the fault begins. Any round can lose locks, so such a transaction
+//! may get 40001, but only if one of its own rows has changed. The count of one of its writes is final only at COMMIT,
+//! unless it is zero.
 //!
 //! The other nodes must respond to writes during every fault, and the failed server to a `strong` read afterwards. A
 //! run also fails if it stored no write during some kind of fault, or if 30 faults leave a kind of request without any

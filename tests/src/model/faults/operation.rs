@@ -9,6 +9,7 @@ use super::servers::{Address, REPLICA};
 use super::workload::select_all;
 use crate::http::try_ask_at;
 use crate::model::client::{Client, parse};
+use crate::model::concurrent::serial_order::is_read_committed;
 use crate::model::schema::{Kind, Table, Value};
 use crate::model::sql::{Ids, Request};
 use crate::model::statement::{Label, Outcome, Reply, ServerError, Statement, Write, describe};
@@ -29,7 +30,7 @@ pub(super) const CLOCK_ERROR: Duration = Duration::from_millis(20);
 pub(super) const KINDS: [&str; 13] = [
     "single write",
     "transaction",
-    "locking transaction",
+    "READ COMMITTED transaction",
     "change of a definition",
     "UTC offset",
     "login",
@@ -37,7 +38,7 @@ pub(super) const KINDS: [&str; 13] = [
     "eventual read",
     "session read",
     "strong read",
-    "locking read",
+    "default read",
     "read after /readyz",
     "AS OF read",
 ];
@@ -47,8 +48,8 @@ pub(super) enum Level {
     Eventual,
     Session,
     Strong,
-    /// `session` consistency with `rotabase.concurrency = locking`.
-    Locking,
+    /// No setting, which means `strong` on a member and `session` on the replica.
+    Default,
     /// An `eventual` read after `/readyz` has accepted [`MAX_LAG`].
     Ready,
     /// A `session` read of the state at this time before the request.
@@ -75,7 +76,7 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) fn kind(&self) -> &'static str {
         match (&self.action, self.level) {
-            _ if self.is_locking() => "locking transaction",
+            _ if self.is_read_committed() => "READ COMMITTED transaction",
             (Action::Script(statements), _) if statements.len() > 1 => "transaction",
             (Action::Script(_) | Action::InsertPair(_), _) => "single write",
             (Action::Define(_, verb), _) if verb.is_change() => "change of a definition",
@@ -85,7 +86,7 @@ impl Plan {
             (Action::Read(_), Level::Eventual) => "eventual read",
             (Action::Read(_), Level::Session) => "session read",
             (Action::Read(_), Level::Strong) => "strong read",
-            (Action::Read(_), Level::Locking) => "locking read",
+            (Action::Read(_), Level::Default) => "default read",
             (Action::Read(_), Level::Ready) => "read after /readyz",
             (Action::Read(_), Level::AsOf(_)) => "AS OF read",
         }
@@ -101,9 +102,8 @@ impl Plan {
         }
     }
 
-    /// Whether it is a locking transaction.
-    pub(super) fn is_locking(&self) -> bool {
-        self.level == Level::Locking && self.statements().len() > 1
+    pub(super) fn is_read_committed(&self) -> bool {
+        is_read_committed(self.statements())
     }
 
     fn is_login(&self) -> bool {
@@ -150,14 +150,13 @@ pub(super) fn timestamp(time: SystemTime) -> String {
 /// Returns the connection string of a session. Its changes get the note `note`.
 pub(super) fn conninfo(server: &Address, level: Level, note: &str) -> String {
     let consistency = match level {
-        Level::Eventual | Level::Ready => "eventual",
-        Level::Session | Level::Locking | Level::AsOf(_) => "session",
-        Level::Strong => "strong",
+        Level::Eventual | Level::Ready => "-c rotabase.consistency=eventual",
+        Level::Session | Level::AsOf(_) => "-c rotabase.consistency=session",
+        Level::Strong => "-c rotabase.consistency=strong",
+        Level::Default => "",
     };
-    let concurrency = if level == Level::Locking { "locking" } else { "optimistic" };
     format!(
-        "{} options='-c TimeZone=UTC -c statement_timeout=20s -c rotabase.consistency={consistency} \
-         -c rotabase.concurrency={concurrency} -c rotabase.note={note}'",
+        "{} options='-c TimeZone=UTC -c statement_timeout=20s {consistency} -c rotabase.note={note}'",
         server.conninfo
     )
 }
@@ -290,16 +289,19 @@ impl Operation {
     /// Returns the writes that the manual requires and permits the operation to see.
     pub(super) fn window(&self) -> Window {
         let (mut all_before, mut server, mut until) = (None, None, self.ended);
+        let is_member = self.server.number != REPLICA;
+        let reads_roles = matches!(self.plan.action, Action::Define(Object::Role, Verb::Select));
         match self.plan.level {
             _ if self.plan.is_write() => all_before = Some(self.started),
             Level::Ready => all_before = Some(earlier(self.started, MAX_LAG + CLOCK_ERROR)),
-            _ if self.plan.is_login() => {
+            // A member that is cut off keeps its last roles for logins and system views.
+            _ if self.plan.is_login() || (is_member && reads_roles) => {
                 all_before = Some(self.server.joined);
                 server = Some((self.server.number, self.started));
             }
             Level::Eventual => {}
-            Level::Locking if self.server.number != REPLICA => all_before = Some(self.started),
-            Level::Session | Level::Locking => server = Some((self.server.number, self.started)),
+            Level::Default if is_member => all_before = Some(self.started),
+            Level::Session | Level::Default => server = Some((self.server.number, self.started)),
             Level::Strong => all_before = Some(self.started),
             Level::AsOf(_) => {
                 if let Some([first, last]) = self.as_of {

@@ -40,9 +40,8 @@ fn stays_in_model(statement: &Statement) -> bool {
 fn write(random: &SplitMix, action: Action) -> Plan {
     if let Action::Script(statements) = &action
         && matches!(statements[0], Statement::Begin(Isolation::ReadCommitted))
-        && random.chance(700)
     {
-        return Plan { action, level: Level::Locking };
+        return Plan { action, level: *random.pick(&[Level::Default, Level::Session]) };
     }
 
     // Under `session`, a transaction that stores nothing may have read old rows.
@@ -136,7 +135,7 @@ pub(super) fn read(random: &SplitMix, level: Level) -> Plan {
 
 pub(super) fn levels(random: &SplitMix) -> [Level; 6] {
     let as_of = Level::AsOf(random.milliseconds(0, 300));
-    [Level::Eventual, Level::Session, Level::Strong, Level::Locking, Level::Ready, as_of]
+    [Level::Eventual, Level::Session, Level::Strong, Level::Default, Level::Ready, as_of]
 }
 
 pub(super) fn define(random: &SplitMix, object: Object, verb: Verb) -> Plan {

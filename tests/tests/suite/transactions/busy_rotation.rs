@@ -7,6 +7,8 @@ use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::Server;
 use tokio::task::JoinHandle;
 
+use super::reservation::{Reservation, SLEEP};
+
 const WRITERS: usize = 12;
 
 const SUCCESS: &str = "00000";
@@ -33,6 +35,14 @@ fn set_key(key: &str) -> String {
     format!("SET rotabase.idempotency_key = '{key}'")
 }
 
+/// The statement that has reserved the rotation.
+enum Holder {
+    /// On a single node, it waits for the observer's advisory lock, and then commits.
+    Waiting(JoinHandle<()>),
+    /// In a cluster, it sleeps, and is then cancelled.
+    Sleeping(Box<Reservation>),
+}
+
 /// A rotation with a leg for each writer, and the nodes that the writers use in turn.
 struct Rotation<'s> {
     nodes: Vec<&'s Server>,
@@ -51,9 +61,15 @@ impl<'s> Rotation<'s> {
         Self { nodes, observer, holder: update(HELD_LEG) }
     }
 
-    /// Reserves the rotation until the observer releases its advisory lock. A statement computes `RETURNING` after its
-    /// commands are decided, and before they are stored.
-    async fn reserve(&self) -> JoinHandle<()> {
+    /// Reserves the rotation until [`Self::release`]. A statement computes `RETURNING` after its commands are decided, and
+    /// before they are stored.
+    async fn reserve(&self) -> Holder {
+        if self.nodes.len() > 1 {
+            let write = format!("{} RETURNING {SLEEP}", self.holder);
+            let reservation = Reservation::take(self.nodes[0], write, &uuid(0)).await;
+            return Holder::Sleeping(Box::new(reservation));
+        }
+
         self.observer.run("SELECT pg_advisory_lock(1)").await;
         let holder = TestClient::strong(self.nodes[0]).await;
         let write = format!("{} RETURNING pg_advisory_xact_lock(1)", self.holder);
@@ -61,12 +77,22 @@ impl<'s> Rotation<'s> {
 
         let blocked = "SELECT count(*) FROM pg_stat_activity WHERE pg_blocking_pids(pid) <> '{}';";
         self.nodes[0].wait_for_output(blocked, "1\n");
-        holding
+        Holder::Waiting(holding)
     }
 
-    async fn release(&self, holding: JoinHandle<()>) {
-        self.observer.run("SELECT pg_advisory_unlock(1)").await;
-        holding.await.unwrap();
+    /// Ends the reservation. Returns the number of log entries that its holder has stored.
+    async fn release(&self, holder: Holder) -> f64 {
+        match holder {
+            Holder::Waiting(holding) => {
+                self.observer.run("SELECT pg_advisory_unlock(1)").await;
+                holding.await.unwrap();
+                1.0
+            }
+            Holder::Sleeping(reservation) => {
+                reservation.cancel().await;
+                0.0
+            }
+        }
     }
 
     /// Sends the last statement of each script while the rotation is reserved. Returns the results of those statements,
@@ -87,10 +113,10 @@ impl<'s> Rotation<'s> {
         };
         let writes: Vec<_> = writers.into_iter().map(send).collect();
         self.wait_for_writers(writes.len());
-        self.release(holding).await;
+        let of_holder = self.release(holding).await;
 
         let results = join_all(writes).await.into_iter().map(Result::unwrap).collect();
-        (results, self.entries() - entries - 1.0)
+        (results, self.entries() - entries - of_holder)
     }
 
     fn wait_for_writers(&self, count: usize) {

@@ -5,8 +5,10 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use rotabase_tests::client::{TestClient, state};
 use rotabase_tests::cluster::Cluster;
-use rotabase_tests::server::{DEADLINE, Server};
+use rotabase_tests::server::Server;
 use tokio::time::{sleep, timeout};
+
+use super::reservation::{Reservation, SLEEP};
 
 /// The number of points in a statement's duration at which it is cancelled.
 const STEPS: u32 = 16;
@@ -106,25 +108,15 @@ async fn cancel_waiting_writes(server: &Server) {
 }
 
 async fn check_withdrawals(servers: &[&Server]) {
-    let (holder, gate) = (TestClient::to(servers[0]).await, TestClient::to(servers[0]).await);
+    let holder = TestClient::to(servers[0]).await;
     holder.run(&format!("INSERT INTO rotations (id) VALUES ({ROTATION})")).await;
-    gate.run("SELECT pg_advisory_lock(1)").await;
 
-    // The statement keeps its reservation while its query waits.
-    let reserve = "WITH u AS (UPDATE rotations SET name = 'held') SELECT pg_advisory_xact_lock(1)";
-    tokio::join!(holder.run(reserve), async {
-        let reserved = async {
-            while gate.rows("SELECT 1 FROM pg_locks WHERE NOT granted").await.is_empty() {
-                sleep(PAUSE).await;
-            }
-        };
-        timeout(DEADLINE, reserved).await.unwrap();
-
-        for server in servers {
-            cancel_waiting_writes(server).await;
-        }
-        gate.run("SELECT pg_advisory_unlock(1)").await;
-    });
+    let reserve = format!("WITH u AS (UPDATE rotations SET name = 'held') SELECT {SLEEP}");
+    let reservation = Reservation::take(servers[0], reserve, ROTATION.trim_matches('\'')).await;
+    for server in servers {
+        cancel_waiting_writes(server).await;
+    }
+    reservation.cancel().await;
 
     // This leg follows the cancelled ones in the queue, and would overlap each of them.
     holder.run(&add_leg("service_type", "'C'")).await;

@@ -10,6 +10,7 @@ use rotabase_tests::cluster::Cluster;
 use rotabase_tests::schedule::{R1, R2, leg, two_clients};
 use rotabase_tests::server::Server;
 
+use super::REPEATABLE;
 use super::lock_conflicts::PAUSE;
 
 const LEG_ROTATIONS: &str = "COPY leg_rotations FROM STDIN (FORMAT csv)";
@@ -102,7 +103,7 @@ async fn two_transactions_cannot_both_create_a_named_rotation() {
     // A renamed rotation frees its name.
     for round in 0..4 {
         for (talk, number) in [(&one, 1), (&other, 2)] {
-            talk.run("BEGIN").await;
+            talk.run(REPEATABLE).await;
             talk.copy(LEG_ROTATIONS, &line("N", 2 * round + number)).await.unwrap();
         }
         one.run("COMMIT").await;

@@ -92,6 +92,8 @@ async fn transact(
     dice: &SplitMix,
     next: &AtomicU32,
 ) -> Transaction {
+    // READ COMMITTED protects a row that it only reads if the query locks it.
+    let lock = if begin == "BEGIN" { "FOR SHARE" } else { "" };
     let mut operations = Vec::new();
     let ended = async {
         talk.0.batch_execute(begin).await?;
@@ -109,7 +111,8 @@ async fn transact(
                     talk.0.batch_execute(&add(set, value)).await?;
                 }
                 2 => {
-                    let name = format!("SELECT name FROM rotations WHERE id = '{}'", list_id(list));
+                    let id = list_id(list);
+                    let name = format!("SELECT name FROM rotations WHERE id = '{id}' {lock}");
                     operations.push(Operation::List(list, read(talk, &name).await?));
                 }
                 _ => {
@@ -196,7 +199,7 @@ async fn single_node_histories_satisfy_their_isolation_level() {
 #[ignore = "slow"]
 async fn cluster_histories_satisfy_their_isolation_level() {
     for (begin, forbids) in LEVELS {
-        let cluster = Cluster::start(3);
+        let cluster = Cluster::start_with_shards(3, 4);
         let servers = [cluster.node(1), cluster.node(2), cluster.node(3)];
         let history = history_of(&servers, begin).await;
         if let Err(why) = history.check(forbids) {

@@ -1,4 +1,4 @@
-//! Locking transactions wait, return and store the same as PostgreSQL's, in the cases of `tests/interleavings/`.
+//! READ COMMITTED transactions wait, return and store the same as PostgreSQL's, in the cases of `tests/interleavings/`.
 
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::files::{in_repository, read};
@@ -6,8 +6,8 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use rotabase_tests::transcript::interleaving::{self, CaseResult};
 
-/// PostgreSQL ignores the first setting. The timeout ends a wait that a case does not expect.
-const OPTIONS: &str = "-c rotabase.concurrency=locking -c statement_timeout=20s -c TimeZone=UTC";
+/// The timeout ends a wait that a case does not expect.
+const OPTIONS: &str = "-c statement_timeout=20s -c TimeZone=UTC";
 
 async fn run_cases(conninfos: &[String]) -> Vec<CaseResult> {
     let conninfos: Vec<_> =

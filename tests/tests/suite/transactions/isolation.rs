@@ -4,8 +4,9 @@ use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::schedule::{R1, R2, leg, shift, two_clients};
 
+use super::REPEATABLE;
+
 const SERIALIZABLE: &str = "BEGIN ISOLATION LEVEL SERIALIZABLE";
-const REPEATABLE: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
 const WRITE: &str = "INSERT INTO rotations (name) VALUES ('beside')";
 
 /// Returns equivalent queries that count the legs of two rotations.
@@ -32,7 +33,7 @@ fn looks(a: &str, b: &str) -> Vec<String> {
 
 /// Attempts write skew: two sessions each see both rotations empty, and each fills one. The second commit must fail.
 async fn skew(one: &TestClient, other: &TestClient) {
-    for begin in ["BEGIN", REPEATABLE, SERIALIZABLE] {
+    for begin in [REPEATABLE, SERIALIZABLE] {
         for (number, look) in looks(R1, R2).into_iter().enumerate() {
             for talk in [one, other] {
                 talk.run(begin).await;
@@ -59,7 +60,7 @@ async fn empty_reads_prevent_write_skew() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow"]
 async fn empty_reads_prevent_write_skew_across_nodes() {
-    let cluster = Cluster::start(3);
+    let cluster = Cluster::start_with_shards(3, 4);
     let (one, other) =
         (TestClient::to(cluster.node(1)).await, TestClient::to(cluster.node(2)).await);
     for talk in [&one, &other] {
@@ -81,7 +82,7 @@ async fn empty_reads_prevent_write_skew_across_nodes() {
     for round in 0..5 {
         let (mine, yours) = (100 + round, 200 + round);
         for (talk, looked) in [(&one, yours), (&other, mine)] {
-            talk.run("BEGIN").await;
+            talk.run(REPEATABLE).await;
             talk.run(&format!("SELECT * FROM legs WHERE id = '{}'", id(looked))).await;
         }
         one.run(&add(mine)).await;
@@ -217,19 +218,23 @@ async fn changes_to_different_legs_of_a_rotation_do_not_conflict() {
     let times = "SELECT string_agg(to_char(departure_time AT TIME ZONE 'UTC', 'HH24:MI'), ' ' ORDER BY flight_number) FROM legs";
     assert_eq!(one.one(times).await, "08:15 12:15 16:00");
     // Each change is valid alone, but together they make the legs overlap.
-    one.run_all(&["BEGIN", &retime(1, 110)]).await;
-    other.run_all(&["BEGIN", &retime(2, -110), "COMMIT"]).await;
-    let error = one.refused("COMMIT", "40001").await;
-    assert!(error.detail().unwrap_or_default().contains("overlap in time"), "{error:?}");
+    for (begin, state) in [("BEGIN", "23P01"), (REPEATABLE, "40001")] {
+        one.run_all(&[begin, &retime(1, 110)]).await;
+        other.run_all(&[begin, &retime(2, -110), "COMMIT"]).await;
+        let error = one.refused("COMMIT", state).await;
+        assert!(format!("{error:?}").contains("overlap"), "{error:?}");
+        other.run(&retime(2, 110)).await;
+    }
     // Two changes to the same leg conflict.
-    one.run_all(&["BEGIN", &retime(1, 1)]).await;
-    other.run_all(&["BEGIN", &retime(1, 1), "COMMIT"]).await;
+    one.run_all(&[REPEATABLE, &retime(1, 1)]).await;
+    other.run_all(&[REPEATABLE, &retime(1, 1), "COMMIT"]).await;
     let error = one.refused("COMMIT", "40001").await;
     let detail = error.detail().unwrap_or_default();
     assert!(detail.starts_with("Leg LH1/01MAR26 FRA-MUC ("), "{detail}");
     // A condition on `version` conflicts with any change to the rotation.
     let version = one.one("SELECT version FROM legs WHERE flight_number = 3").await;
-    one.run_all(&["BEGIN", &format!("{} AND version = {version}", retime(3, 1))]).await;
+    let versioned = format!("{} AND rotation_id = '{R1}' AND version = {version}", retime(3, 1));
+    one.run_all(&["BEGIN", &versioned]).await;
     other.run(&retime(1, 1)).await;
     one.refused("COMMIT", "40001").await;
 }
@@ -254,27 +259,30 @@ async fn only_rows_that_were_read_cause_conflicts() {
     let (_server, one, other) = two_clients().await;
     one.run(&leg(Some(R1), 2, 12, "MUC", "FRA")).await;
     let read = "SELECT * FROM legs WHERE flight_number = 1";
-    one.run_all(&["BEGIN", read, WRITE]).await;
+    one.run_all(&[REPEATABLE, read, WRITE]).await;
     other.run(&retime(2, 5)).await;
     one.run("COMMIT").await;
-    one.run_all(&["BEGIN", read, WRITE]).await;
+    one.run_all(&[REPEATABLE, read, WRITE]).await;
     other.run(&retime(1, 5)).await;
     one.refused("COMMIT", "40001").await;
     // Moving a leg into or out of a rotation changes its row.
-    one.run_all(&["BEGIN", read, WRITE]).await;
+    one.run_all(&[REPEATABLE, read, WRITE]).await;
     other.run("UPDATE legs SET rotation_id = NULL WHERE flight_number = 1").await;
     one.refused("COMMIT", "40001").await;
-    one.run_all(&["BEGIN", read, WRITE]).await;
+    one.run_all(&[REPEATABLE, read, WRITE]).await;
     other.run(&format!("UPDATE legs SET rotation_id = '{R1}' WHERE flight_number = 1")).await;
     one.refused("COMMIT", "40001").await;
-    one.run_all(&["BEGIN", read, WRITE]).await;
+    one.run_all(&[REPEATABLE, read, WRITE]).await;
     other.run(&retime(2, 5)).await;
     one.run("COMMIT").await;
-    // Reading a rotation's row does not conflict with retiming its legs.
-    one.run_all(&["BEGIN", "SELECT * FROM rotations WHERE name = 'R1'", WRITE]).await;
-    other.run(&retime(2, 5)).await;
-    one.run("COMMIT").await;
-    one.run_all(&["BEGIN", "SELECT * FROM rotations WHERE name = 'R1'", WRITE]).await;
+    // Retiming a leg conflicts with a read of its rotation's summaries, but not of the other columns.
+    for (columns, state) in [("id, name", "00000"), ("last_arrival", "40001")] {
+        let read = format!("SELECT {columns} FROM rotations WHERE name = 'R1'");
+        one.run_all(&[REPEATABLE, &read, WRITE]).await;
+        other.run(&retime(2, 5)).await;
+        assert_eq!(one.attempt("COMMIT").await, state, "{read}");
+    }
+    one.run_all(&[REPEATABLE, "SELECT * FROM rotations WHERE name = 'R1'", WRITE]).await;
     other.run("UPDATE rotations SET name = 'R1a' WHERE name = 'R1'").await;
     one.refused("COMMIT", "40001").await;
 }

@@ -7,6 +7,8 @@ use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 
+use super::REPEATABLE;
+
 /// Long enough for a statement that does not wait to end.
 pub(super) const PAUSE: Duration = Duration::from_millis(400);
 
@@ -40,7 +42,7 @@ fn leader(cluster: &Cluster, asked: usize) -> usize {
 /// Each session locks one airport, writes the next one and commits. Exactly one of them has to get 40P01.
 async fn commit_in_a_cycle(sessions: &[TestClient]) {
     for (talk, code) in sessions.iter().zip(CODES) {
-        talk.run_all(&["BEGIN", &lock(code)]).await;
+        talk.run_all(&[REPEATABLE, &lock(code)]).await;
     }
     for (number, talk) in sessions.iter().enumerate() {
         talk.run(&raise(CODES[(number + 1) % sessions.len()], 1)).await;
@@ -54,8 +56,8 @@ async fn commit_in_a_cycle(sessions: &[TestClient]) {
 
 /// One side of the cycle waits in COMMIT and the other one in `FOR UPDATE`. The victim sends no ROLLBACK.
 async fn commit_against_a_lock(one: &TestClient, other: &TestClient) {
-    one.run_all(&["BEGIN", &lock("FRA")]).await;
-    other.run_all(&["BEGIN", &lock("MUC")]).await;
+    one.run_all(&[REPEATABLE, &lock("FRA")]).await;
+    other.run_all(&[REPEATABLE, &lock("MUC")]).await;
     one.run(&raise("MUC", 1)).await;
     let second = lock("FRA");
     let mut states: [String; 2] =
@@ -91,7 +93,7 @@ async fn lock_timeout_ends_a_commit_that_waits_for_a_row() {
     let server = Server::start();
     let (one, other) = (TestClient::strong(&server).await, TestClient::strong(&server).await);
     one.run_all(&[AIRPORTS, "BEGIN", &lock("FRA")]).await;
-    other.run_all(&["SET lock_timeout = '100ms'", "BEGIN", &raise("FRA", 1)]).await;
+    other.run_all(&["SET lock_timeout = '100ms'", REPEATABLE, &raise("FRA", 1)]).await;
     other.refused("COMMIT", "55P03").await;
 }
 
@@ -162,8 +164,7 @@ async fn an_update_of_an_airplanes_rotation_conflicts_after_a_lost_lock() {
     for airplane in 0..cases.len() {
         let insert = format!("INSERT INTO airplanes (registration) VALUES ('D-RB{airplane}')");
         let holder = TestClient::strong(cluster.node(third)).await;
-        let locking = "SET rotabase.concurrency = locking";
-        holder.run_all(&[&insert, locking, "BEGIN", &assign(airplane, "own")]).await;
+        holder.run_all(&[&insert, "BEGIN", &assign(airplane, "own")]).await;
         holders.push(holder);
     }
 
@@ -199,7 +200,7 @@ async fn a_planned_assignment_conflicts_after_a_lost_lock() {
 
     let assign = "CALL assign_open_rotations()";
     let holder = TestClient::strong(cluster.node(third)).await;
-    holder.run_all(&["SET rotabase.concurrency = locking", "BEGIN", assign]).await;
+    holder.run_all(&["BEGIN", assign]).await;
 
     cluster.node(third).signal("-STOP");
     cluster.command(first, &["transfer-leader", "0", &second.to_string()]).expect_success();

@@ -1,22 +1,12 @@
-//! COPY, CALL and TRUNCATE in locking transactions: they wait for their rows, and report only their last run.
+//! COPY, CALL and TRUNCATE in READ COMMITTED transactions: they wait for their rows, and report only their last run.
 
 use rotabase_tests::client::{TestClient, state};
 use rotabase_tests::schedule::{shift, two_clients};
-use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{Record, file};
 
 use super::repeated_statements::{run_behind, run_when_blocking};
 
 const SSIM: &str = "COPY ssim FROM STDIN";
-
-async fn locking_clients() -> (Server, TestClient, TestClient) {
-    let (server, one, other) = two_clients().await;
-    for client in [&one, &other] {
-        client.run("SET rotabase.concurrency = locking").await;
-        client.notices();
-    }
-    (server, one, other)
-}
 
 /// Returns a file with flight RB7 from 1 March until `last_day`.
 fn season(last_day: &str, hour: u32) -> String {
@@ -41,7 +31,7 @@ fn notice_with(client: &TestClient, text: &str) -> String {
 
 #[tokio::test]
 async fn imports_and_edits_wait_for_each_other() {
-    let (_server, importer, editor) = locking_clients().await;
+    let (_server, importer, editor) = two_clients().await;
     importer.copy(SSIM, &season("03MAR26", 9)).await.unwrap();
     let one_leg = "carrier = 'RB' AND day_of_origin = '2026-03-02'";
 
@@ -59,9 +49,9 @@ async fn imports_and_edits_wait_for_each_other() {
 
 #[tokio::test]
 async fn imports_of_new_legs_wait_for_the_flight() {
-    let (_server, one, other) = locking_clients().await;
+    let (_server, one, other) = two_clients().await;
 
-    for (before, after) in [("BEGIN", "COMMIT"), ("RESET rotabase.concurrency", "SELECT")] {
+    for (before, after) in [("BEGIN", "COMMIT"), ("", "")] {
         one.run_all(&["TRUNCATE legs", "BEGIN"]).await;
         one.copy(SSIM, &season("02MAR26", 9)).await.unwrap();
 
@@ -75,7 +65,7 @@ async fn imports_of_new_legs_wait_for_the_flight() {
 
 #[tokio::test]
 async fn truncate_waits_for_an_import_that_only_adds_legs() {
-    let (_server, one, other) = locking_clients().await;
+    let (_server, one, other) = two_clients().await;
     one.copy(SSIM, &season("02MAR26", 9)).await.unwrap();
     one.run("BEGIN").await;
     one.copy(SSIM, &season("03MAR26", 9)).await.unwrap();
@@ -88,7 +78,7 @@ async fn truncate_waits_for_an_import_that_only_adds_legs() {
 
 #[tokio::test]
 async fn loads_wait_for_their_new_keys() {
-    let (_server, one, other) = locking_clients().await;
+    let (_server, one, other) = two_clients().await;
 
     for (action, code, report) in [
         ("update", "HAM", "existing rows: 1 changed, 0 unchanged"),
@@ -108,7 +98,7 @@ async fn loads_wait_for_their_new_keys() {
 
 #[tokio::test]
 async fn loads_share_a_new_rotation() {
-    let (_server, one, other) = locking_clients().await;
+    let (_server, one, other) = two_clients().await;
     let sql = "COPY leg_rotations FROM STDIN (FORMAT csv)";
     one.copy(SSIM, &season("02MAR26", 9)).await.unwrap();
     one.run("BEGIN").await;
@@ -122,7 +112,7 @@ async fn loads_share_a_new_rotation() {
 
 #[tokio::test]
 async fn a_waiting_load_obeys_its_timeout_and_its_revisions() {
-    let (_server, one, other) = locking_clients().await;
+    let (_server, one, other) = two_clients().await;
     let sql = "COPY airports (code, revision) FROM STDIN (FORMAT csv, ON_CONFLICT update)";
     one.run("BEGIN; UPDATE airports SET minimum_ground_time = '1 hour'").await;
 
@@ -136,7 +126,7 @@ async fn a_waiting_load_obeys_its_timeout_and_its_revisions() {
 
 #[tokio::test]
 async fn procedures_run_again_after_a_wait() {
-    let (_server, one, other) = locking_clients().await;
+    let (_server, one, other) = two_clients().await;
     let id = one.one("SELECT id FROM legs").await;
     let delay = format!("BEGIN; CALL delay_leg('{id}', '10 minutes')");
 
@@ -154,7 +144,7 @@ async fn procedures_run_again_after_a_wait() {
 
 #[tokio::test]
 async fn a_repeated_plan_creates_its_rotations_once() {
-    let (_server, one, other) = locking_clients().await;
+    let (_server, one, other) = two_clients().await;
     one.run("DELETE FROM rotations; UPDATE airplanes SET aircraft_type = '320'").await;
     one.run_all(&["UPDATE legs SET aircraft_type = '320'", "BEGIN", &shift(5, "true")]).await;
 
@@ -165,7 +155,7 @@ async fn a_repeated_plan_creates_its_rotations_once() {
 /// A transaction locks the homes of only its first 65,536 legs. An upsert into another rotation waits only at the home.
 #[tokio::test]
 async fn held_locks_do_not_count_again_towards_the_limits() {
-    let (_server, one, other) = locking_clients().await;
+    let (_server, one, other) = two_clients().await;
     one.run("INSERT INTO rotations (name) SELECT 'many' FROM generate_series(1, 1000)").await;
     let upsert = |rotation: &str| {
         format!(

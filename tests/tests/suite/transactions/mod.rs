@@ -6,6 +6,7 @@ mod busy_rotation;
 mod cancelled_writes;
 mod concurrent_definitions;
 mod concurrent_loads;
+mod expected_versions;
 mod histories;
 mod idempotency;
 mod interleavings;
@@ -15,9 +16,10 @@ mod large_writes;
 mod local_time;
 mod lock_conflicts;
 mod locking_imports;
-mod locking_members;
 mod locking_queries;
 mod long_rotations;
+mod many_inserts;
+mod member_defaults;
 mod model;
 mod multi_leg_updates;
 mod pending_definitions;
@@ -25,6 +27,8 @@ mod pipelines;
 mod races;
 mod references;
 mod repeated_statements;
+mod reservation;
+mod revoked_grants;
 mod row_locks;
 mod same_in_every_mode;
 mod sessions;
@@ -33,6 +37,10 @@ mod time_zone_changes;
 mod transaction_conflicts;
 mod transactions_random;
 mod unique_leg_ids;
+mod without_retries;
+
+/// Begins a transaction whose writes take no locks, and whose COMMIT validates all reads.
+const REPEATABLE: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
 
 super::transcripts! {
     airplane_rotations, commands, concurrency_setting, earlier_parts, idempotency,

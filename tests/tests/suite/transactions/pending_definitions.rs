@@ -6,6 +6,8 @@ use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
 use tokio::time::{Instant, sleep};
 
+use super::REPEATABLE;
+
 /// Waits until the catalog has a pending change, or has none. Discarding one takes up to two minutes.
 async fn wait_for_pending(cluster: &Cluster, is_wanted: bool) {
     let (file, started) = (cluster.data(1).join("catalog.json"), Instant::now());
@@ -22,7 +24,9 @@ async fn delayed_commit(cluster: &Cluster, meanwhile: impl Future<Output = ()>) 
     writer
         .run("CREATE ROLE planners; CREATE ROLE anna; INSERT INTO airports (code) VALUES ('AAA')")
         .await;
-    writer.run("BEGIN; GRANT planners TO anna; UPDATE airports SET time_zone = 'UTC'").await;
+    writer
+        .run_all(&[REPEATABLE, "GRANT planners TO anna; UPDATE airports SET time_zone = 'UTC'"])
+        .await;
     locker.run("BEGIN; SELECT code FROM airports FOR UPDATE NOWAIT").await;
     let release = async {
         wait_for_pending(cluster, true).await;

@@ -156,7 +156,7 @@ async fn no_update_is_lost_on_one_node_with_shards() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow"]
 async fn no_update_is_lost_on_three_nodes() {
-    let cluster = Cluster::start(3);
+    let cluster = Cluster::start_with_shards(3, 4);
     nothing_is_lost(&join_all([1, 2, 3, 1].map(|node| cluster.node(node).connect())).await).await;
 }
 

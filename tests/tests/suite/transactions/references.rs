@@ -1,13 +1,20 @@
 //! References between tables hold for every pair of a writer and a deleter, in both commit orders.
 
+use std::time::Duration;
+
+use futures::future::maybe_done;
 use rotabase_tests::client::{TestClient, state};
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::schedule::R1;
 use rotabase_tests::server::Server;
 
+use super::REPEATABLE;
 use super::lock_conflicts::PAUSE;
 
 const LEVELS: [&str; 3] = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"];
+
+/// The time after which a statement is assumed to wait for the other transaction.
+const BLOCKED_AFTER: Duration = Duration::from_millis(100);
 
 const DANGLING: &str = "SELECT
     (SELECT count(*) FROM airplane_rotations WHERE rotation_id NOT IN (SELECT id FROM rotations)),
@@ -87,13 +94,29 @@ impl Schedule {
 async fn overlap([one, other]: [&TestClient; 2], statements: [&str; 2], level: &str) {
     let case = format!("{level}: {statements:?}");
     let schedule = Schedule::reset(one).await;
-    for (talk, statement) in [one, other].into_iter().zip(statements) {
-        talk.run(&format!("BEGIN ISOLATION LEVEL {level}")).await;
-        assert_eq!(schedule.run(talk, statement).await, "00000", "{case}");
+    let begin = format!("BEGIN ISOLATION LEVEL {level}");
+    one.run(&begin).await;
+    assert_eq!(schedule.run(one, statements[0]).await, "00000", "{case}");
+    other.run(&begin).await;
+
+    if level == "READ COMMITTED" {
+        // The second statement may wait for the first transaction, whose COMMIT may in turn wait for the second's locks.
+        let mut second = std::pin::pin!(maybe_done(schedule.run(other, statements[1])));
+        let _ = tokio::time::timeout(BLOCKED_AFTER, &mut second).await;
+        let (first, last) = tokio::join!(one.attempt("COMMIT"), async {
+            second.as_mut().await;
+            other.attempt("COMMIT").await
+        });
+
+        let states = [first, second.take_output().unwrap(), last];
+        let permitted = ["00000", "40001", "40P01", "23503", "55000"];
+        assert!(states.iter().all(|it| permitted.contains(&&**it)), "{case}: {states:?}");
+    } else {
+        assert_eq!(schedule.run(other, statements[1]).await, "00000", "{case}");
+        one.run("COMMIT").await;
+        let second = other.attempt("COMMIT").await;
+        assert!(["00000", "40001"].contains(&second.as_str()), "{case}: {second}");
     }
-    one.run("COMMIT").await;
-    let second = other.attempt("COMMIT").await;
-    assert!(["00000", "40001"].contains(&second.as_str()), "{case}: {second}");
     assert_eq!(one.one(DANGLING).await, "0|0|0|0", "{case}");
 }
 
@@ -207,7 +230,7 @@ async fn a_concurrent_assignment_does_not_join_the_rotation_that_a_transaction_h
     one.run("INSERT INTO airplanes (registration) VALUES ('D-AIZA')").await;
     one.run("INSERT INTO rotations (name) VALUES ('a'), ('b'), ('c')").await;
 
-    one.run_all(&["BEGIN", &set("a")]).await;
+    one.run_all(&[REPEATABLE, &set("a")]).await;
     other.run(&set("b")).await;
 
     assert_eq!(one.rows(assigned).await, ["a"]);

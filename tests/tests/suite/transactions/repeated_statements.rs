@@ -169,7 +169,7 @@ async fn a_random_key_does_not_repeat_an_upsert_for_each_concurrent_write() {
 #[tokio::test]
 async fn steady_inserts_do_not_repeat_a_statement_for_ever() {
     let (_server, one, other) = two_clients().await;
-    one.run("SET rotabase.concurrency = locking; SET lock_timeout = '20s'; BEGIN").await;
+    one.run("SET lock_timeout = '20s'; BEGIN").await;
     other.run("SELECT pg_advisory_lock(n) FROM generate_series(1, 3) n").await;
 
     let inserts = async {
@@ -196,7 +196,7 @@ async fn a_delete_cascades_to_the_assignment_of_the_former_lock_holder() {
     let assign = format!("INSERT INTO airplane_rotations VALUES ('D-AIZA', '{R1}')");
     other.run_all(&["BEGIN; SELECT FROM rotations FOR UPDATE", &assign]).await;
 
-    one.run("SET rotabase.concurrency = locking; BEGIN").await;
+    one.run("BEGIN").await;
     run_behind((&one, "DELETE FROM rotations; COMMIT"), (&other, &["COMMIT"])).await;
     assert_eq!(one.one("SELECT count(*) FROM airplane_rotations").await, "0");
 }

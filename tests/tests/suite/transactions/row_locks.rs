@@ -150,7 +150,7 @@ async fn locking_clients_never_conflict_on_one_node() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow"]
 async fn locking_clients_never_conflict_on_three_nodes() {
-    let cluster = Cluster::start(3);
+    let cluster = Cluster::start_with_shards(3, 4);
     let clients = join_all([1, 2, 3, 1].map(|node| cluster.node(node).connect())).await;
     careful_programs_never_fail(&clients).await;
 }

@@ -1,7 +1,6 @@
 //! Checks two laws for random writes. `MODE_SEEDS=A..B` selects other seeds.
 //!
-//! 1. Autocommit, an optimistic and a locking transaction, a query string and a merged scenario give the same rows and
-//!    SQLSTATEs.
+//! 1. Autocommit, REPEATABLE READ, READ COMMITTED, a query string and a merged scenario give the same rows and SQLSTATEs.
 //! 2. A session without rivals never gets 40001.
 
 use std::collections::BTreeSet;
@@ -10,6 +9,8 @@ use std::ops::Range;
 use rotabase_tests::client::{TestClient, cells, sqlstate};
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
+
+use super::REPEATABLE;
 
 const STATEMENTS_PER_SEED: usize = 6;
 
@@ -175,8 +176,8 @@ fn expand(text: &str) -> String {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
     Autocommit,
-    Transaction,
-    Locking,
+    RepeatableRead,
+    ReadCommitted,
     QueryString,
     Scenario,
 }
@@ -211,8 +212,8 @@ async fn sorted_rows(talk: &TestClient, sql: &str) -> Result<Rows, String> {
 async fn run(talk: &TestClient, mode: Mode, sql: &str) -> Outcome {
     let (before, suffix, after): (&[&str], _, &[&str]) = match mode {
         Mode::Autocommit => (&[], "", &[]),
-        Mode::Transaction => (&["BEGIN"], "", &["COMMIT"]),
-        Mode::Locking => (&["BEGIN", "SET LOCAL rotabase.concurrency = locking"], "", &["COMMIT"]),
+        Mode::RepeatableRead => (&[REPEATABLE], "", &["COMMIT"]),
+        Mode::ReadCommitted => (&["BEGIN"], "", &["COMMIT"]),
         Mode::QueryString => (&[], "; SELECT WHERE false", &[]),
         Mode::Scenario => (
             &["SET rotabase.scenario = 'trial'"],
@@ -249,7 +250,7 @@ async fn check_seed(talk: &TestClient, seed: u64) -> Vec<String> {
         expected.push(outcome);
     }
 
-    for mode in [Mode::Transaction, Mode::Locking, Mode::QueryString, Mode::Scenario] {
+    for mode in [Mode::RepeatableRead, Mode::ReadCommitted, Mode::QueryString, Mode::Scenario] {
         talk.run(&expand(RESET)).await;
         for (index, sql) in statements.iter().enumerate() {
             let outcome = run(talk, mode, sql).await.comparable_in(mode);

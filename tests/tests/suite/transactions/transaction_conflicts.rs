@@ -4,6 +4,8 @@ use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::schedule::{R1, R2, leg, shift, two_clients, uuid};
 
+use super::REPEATABLE;
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow"]
 async fn retried_transaction_sees_the_conflicting_write() {
@@ -55,7 +57,7 @@ async fn transaction_keeps_its_own_writes_despite_concurrent_changes() {
     let (_server, one, other) = two_clients().await;
     // The transaction keeps seeing its own writes until the commit fails.
     one.run_all(&[
-        "BEGIN",
+        REPEATABLE,
         "UPDATE airports SET minimum_ground_time = '1 hour' WHERE code = 'FRA'",
     ])
     .await;
@@ -67,7 +69,7 @@ async fn transaction_keeps_its_own_writes_despite_concurrent_changes() {
     assert_eq!(one.one(seen).await, "02:00:00");
     one.refused("COMMIT", "40001").await;
     assert_eq!(other.one("SELECT count(*) FROM airports").await, "2");
-    // A large transaction stops refreshing its snapshot. It no longer sees other sessions' changes, and still commits.
+    // A large transaction still sees other sessions' changes.
     one.run("BEGIN").await;
     let rotations: Vec<String> = (0..1500).map(|number| format!("R{number}\n")).collect();
     let rotations = rotations.concat();
@@ -75,7 +77,7 @@ async fn transaction_keeps_its_own_writes_despite_concurrent_changes() {
     other.run("INSERT INTO airports (code) VALUES ('CDG')").await;
     assert_eq!(
         one.one("SELECT (SELECT count(*) FROM rotations), (SELECT count(*) FROM airports)").await,
-        "1502|2"
+        "1502|3"
     );
     one.run_all(&["DELETE FROM rotations WHERE name LIKE 'R1%'", "COMMIT"]).await;
     assert_eq!(
@@ -96,12 +98,12 @@ async fn large_read_set_escalates_to_the_aggregate_type() {
     one.copy("COPY airports (code) FROM STDIN", &codes.concat()).await.unwrap();
     let read = "SELECT max(minimum_ground_time) FROM airports";
     let write = "UPDATE airplanes SET aircraft_type = '320'";
-    one.run_all(&["BEGIN", read, write]).await;
+    one.run_all(&[REPEATABLE, read, write]).await;
     other.run(&leg(Some(R1), 5, 12, "FRA", "MUC")).await;
     one.run("COMMIT").await;
     // Repeat, because an acknowledged write may not have reached the feed yet.
     for _ in 0..sized(6, 30) {
-        one.run_all(&["UPDATE airplanes SET aircraft_type = '321'", "BEGIN", read, write]).await;
+        one.run_all(&["UPDATE airplanes SET aircraft_type = '321'", REPEATABLE, read, write]).await;
         other.run("INSERT INTO airports (code) VALUES ('AAA')").await;
         let error = one.refused("COMMIT", "40001").await;
         assert_eq!(
@@ -127,6 +129,8 @@ async fn cursor_read_after_a_newer_snapshot_prevents_a_lost_update() {
     .await;
     let shift_first = shift(5, &format!("id = '{}'", uuid(1)));
     let shift_last = shift(5, &format!("id = '{}'", uuid(2500)));
+    let overwrite_last =
+        format!("UPDATE legs SET departure_time = day_of_origin WHERE id = '{}'", uuid(2500));
 
     // The last leg lies beyond the cursor's first batch.
     let declare = "DECLARE c CURSOR FOR SELECT id, departure_time FROM legs";
@@ -134,7 +138,7 @@ async fn cursor_read_after_a_newer_snapshot_prevents_a_lost_update() {
     other.run(&shift_last).await;
 
     // The query moves the transaction to a newer snapshot, while the cursor keeps the old one.
-    one.run_all(&["SELECT 1 FROM airports LIMIT 1", "FETCH ALL c", &shift_last]).await;
+    one.run_all(&["SELECT 1 FROM airports LIMIT 1", "FETCH ALL c", &overwrite_last]).await;
     one.refused("COMMIT", "40001").await;
 }
 
@@ -146,7 +150,7 @@ async fn update_of_an_assignment_conflicts_only_with_its_removal() {
          VALUES ('D-AIZA', '{R1}'), ('D-AIZA', '{R2}')"
     ))
     .await;
-    let begin = ["BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1 FROM airports"];
+    let begin = [REPEATABLE, "SELECT 1 FROM airports"];
     let update = format!(
         "UPDATE airplane_rotations SET registration = registration WHERE rotation_id = '{R1}'"
     );
@@ -167,7 +171,8 @@ async fn rollback_to_a_savepoint_discards_a_required_version() {
     one.run(&leg(Some(R1), 2, 12, "MUC", "FRA")).await;
     let id = one.one("SELECT id FROM legs WHERE flight_number = 1").await;
     let version = one.one("SELECT version FROM legs WHERE flight_number = 1").await;
-    let versioned = shift(5, &format!("id = '{id}' AND version = {version}"));
+    let versioned =
+        shift(5, &format!("id = '{id}' AND rotation_id = '{R1}' AND version = {version}"));
     let unversioned = shift(5, &format!("id = '{id}'"));
 
     one.run_all(&["BEGIN", "SAVEPOINT s", &versioned, "ROLLBACK TO s", &unversioned]).await;
@@ -176,7 +181,8 @@ async fn rollback_to_a_savepoint_discards_a_required_version() {
 
     // A version that was required before the savepoint must still hold.
     let version = one.one("SELECT version FROM legs WHERE flight_number = 1").await;
-    let versioned = shift(5, &format!("id = '{id}' AND version = {version}"));
+    let versioned =
+        shift(5, &format!("id = '{id}' AND rotation_id = '{R1}' AND version = {version}"));
     one.run_all(&["BEGIN", &versioned, "SAVEPOINT s", &unversioned, "ROLLBACK TO s"]).await;
     other.run(&shift(5, "flight_number = 2")).await;
     one.refused("COMMIT", "40001").await;

@@ -163,7 +163,7 @@ async fn client(talk: TestClient, own: u64) -> Vec<Touches> {
     let mut random = Random(own * 7919 + 17);
     let mut committed = Vec::new();
     for round in 0..ROUNDS {
-        let level = if random.below(2) == 0 { "READ COMMITTED" } else { "SERIALIZABLE" };
+        let level = if random.below(2) == 0 { "REPEATABLE READ" } else { "SERIALIZABLE" };
         talk.run(&format!("BEGIN ISOLATION LEVEL {level}")).await;
         let mut transaction = Transaction { talk: &talk, touches: Touches::new(), torn: false };
         let unique = (own * ROUNDS + round) * 3 + 1;

@@ -13,6 +13,8 @@ use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim;
 
+use super::REPEATABLE;
+
 const COLUMNS: &str = "id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                        departure_time, arrival_time";
 
@@ -144,7 +146,7 @@ async fn the_second_transaction_to_commit_gets_a_unique_violation() {
 }
 
 async fn commit_one_id_twice(server: &Server) {
-    let (first, second) = (TestClient::to(server).await, TestClient::to(server).await);
+    let (first, second) = (TestClient::strong(server).await, TestClient::strong(server).await);
     create_rotations(&first).await;
     let mut number = 0;
     for level in ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"] {
@@ -255,7 +257,7 @@ async fn an_undo_of_a_delete_races_with_an_insert() {
         let delete = first.one("SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1").await;
         let (undo, again) = (format!("CALL undo('{delete}')"), insert(number, 1));
         if number == 0 {
-            first.run_all(&["BEGIN", &undo]).await;
+            first.run_all(&[REPEATABLE, &undo]).await;
             second.run(&again).await;
             first.refused("COMMIT", "40001").await;
         } else {
@@ -322,25 +324,33 @@ async fn take_generated_id(
 
 #[tokio::test]
 async fn commit_fails_if_its_generated_id_was_taken() {
-    for server in [Server::start(), Server::start_sharded()] {
+    for server in [Server::start(), Server::start_with_shards(16)] {
         let (generating, taking) = (TestClient::to(&server).await, TestClient::to(&server).await);
         create_rotations(&taking).await;
 
-        assert_eq!(take_generated_id(&generating, &taking, 1).await, Err("40001".to_owned()));
+        assert_eq!(take_generated_id(&generating, &taking, 1).await, Err("23505".to_owned()));
         assert_legs(&taking, 1).await;
     }
 }
 
-/// Only one of the full nodes leads a shard, but all detect the conflict. A write node's commit needs the repair.
 #[tokio::test]
-async fn generated_id_that_another_node_takes_hides_no_leg() {
-    let mut cluster = Cluster::start_with_shards(3, 1);
+async fn commit_fails_if_another_node_took_its_generated_id_in_the_only_shard() {
+    take_generated_ids_across_nodes(1).await;
+}
+
+#[tokio::test]
+async fn commit_fails_if_another_node_took_its_generated_id_in_another_shard() {
+    take_generated_ids_across_nodes(3).await;
+}
+
+async fn take_generated_ids_across_nodes(shards: u16) {
+    let mut cluster = Cluster::start_with_shards(3, shards);
     create_rotations(&TestClient::to(cluster.node(1)).await).await;
 
     for node in 1..=3 {
         let generating = TestClient::strong(cluster.node(node)).await;
         let taking = TestClient::strong(cluster.node(node % 3 + 1)).await;
-        assert_eq!(take_generated_id(&generating, &taking, node).await, Err("40001".to_owned()));
+        assert_eq!(take_generated_id(&generating, &taking, node).await, Err("23505".to_owned()));
     }
 
     let writer = cluster.add_with(&["--node-type", "write"]);
@@ -350,14 +360,8 @@ async fn generated_id_that_another_node_takes_hides_no_leg() {
     });
     let generating = TestClient::to(cluster.node(writer)).await;
     let taking = TestClient::strong(cluster.node(1)).await;
-    assert_eq!(take_generated_id(&generating, &taking, writer).await, Ok(0));
-
-    let stored: usize = 5;
-    eventually("all stored legs are visible", || {
-        let visible = cluster.node(1).run("SELECT count(*) FROM legs;");
-        (visible.trim() == stored.to_string()).then_some(()).ok_or(visible)
-    });
-    assert_legs(&TestClient::to(cluster.node(1)).await, stored).await;
+    assert_eq!(take_generated_id(&generating, &taking, writer).await, Err("23505".to_owned()));
+    assert_legs(&taking, 4).await;
 }
 
 /// The fixture is described in `tests/data/released/README.md`.

@@ -56,7 +56,9 @@ async fn write_that_changes_nothing_uses_its_key() {
     other.run_all(&[&airport("HAM"), "COMMIT"]).await;
     for key in 0..writes.len() {
         client.run(&set_key(&key.to_string())).await;
-        let detail = assert_duplicate(&client, delete).await;
+        let error = client.refused(delete, "55000").await;
+        assert_eq!(error.constraint(), Some("idempotency_key_without_change"));
+        let detail = error.detail().unwrap();
         let change =
             client.one(&format!("SELECT id FROM changes WHERE idempotency_key = '{key}'")).await;
         assert!(detail.contains(&change), "{detail}");
