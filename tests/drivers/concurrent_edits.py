@@ -1,17 +1,20 @@
-"""Eight SQLAlchemy sessions each list a day's legs, and then edit one that no other session edits."""
+"""Eight SQLAlchemy sessions each list a day's legs, and then edit one. None retries a serialization failure."""
 
 import asyncio
 import datetime
 import sys
+from collections.abc import Awaitable, Callable
 
 import sqlalchemy as sa
 from sqlalchemy.dialects.postgresql import UUID
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, create_async_engine
 from sqlalchemy.orm import declarative_base
+from sqlalchemy.orm.exc import StaleDataError
 
 CLIENTS = 8
 ROUNDS = 5
 DAY = datetime.date(2026, 3, 1)
+MINUTE = datetime.timedelta(minutes=1)
 
 
 class Leg(declarative_base()):
@@ -22,22 +25,68 @@ class Leg(declarative_base()):
     arrival_time = sa.Column(sa.DateTime(timezone=True))
 
 
-async def edit(engine: AsyncEngine, listed: tuple[object, ...], flight: int) -> None:
+class VersionedLeg(declarative_base()):
+    __tablename__ = "legs"
+    id = sa.Column(UUID(as_uuid=True), primary_key=True)
+    flight_number = sa.Column(sa.Integer)
+    arrival_time = sa.Column(sa.DateTime(timezone=True))
+    revision = sa.Column(sa.BigInteger, nullable=False)
+    __mapper_args__ = {"version_id_col": revision}
+
+
+Edit = Callable[[AsyncSession, int], Awaitable[None]]
+
+
+async def own_leg(session: AsyncSession, client: int) -> None:
+    leg = await session.scalar(sa.select(Leg).where(Leg.flight_number == client))
+    leg.arrival_time += MINUTE
+
+
+async def relative(session: AsyncSession, _client: int) -> None:
+    await session.execute(sa.update(Leg).where(Leg.flight_number == 1).values(arrival_time=Leg.arrival_time + MINUTE))
+
+
+async def locked(session: AsyncSession, _client: int) -> None:
+    query = sa.select(Leg).where(Leg.flight_number == 1).with_for_update()
+    leg = await session.scalar(query.execution_options(populate_existing=True))
+    leg.arrival_time += MINUTE
+
+
+async def versioned(session: AsyncSession, _client: int) -> None:
+    leg = await session.scalar(sa.select(VersionedLeg).where(VersionedLeg.flight_number == 1))
+    leg.arrival_time += MINUTE
+
+
+async def repeat(engine: AsyncEngine, edit: Edit, client: int) -> int:
+    """Returns the number of stored edits."""
+    stored = 0
     for _ in range(ROUNDS):
-        async with AsyncSession(engine) as session, session.begin():
-            rows = await session.execute(sa.select(*listed).where(Leg.day_of_origin == DAY))
-            assert len(rows.all()) == CLIENTS
-            await asyncio.sleep(0.02)
-            leg = await session.scalar(sa.select(Leg).where(Leg.flight_number == flight))
-            leg.arrival_time += datetime.timedelta(minutes=1)
+        try:
+            async with AsyncSession(engine) as session, session.begin():
+                rows = await session.execute(sa.select(Leg).where(Leg.day_of_origin == DAY))
+                assert len(rows.all()) == CLIENTS
+                await asyncio.sleep(0.02)
+                await edit(session, client)
+            stored += 1
+        except StaleDataError:
+            # The UPDATE found another revision, and changed no row.
+            assert edit is versioned
+    return stored
 
 
-async def run(role: str, listed: tuple[object, ...]) -> None:
-    engine = create_async_engine(f"postgresql+asyncpg://{role}@127.0.0.1:{sys.argv[1]}/rotabase", pool_size=CLIENTS)
-    await asyncio.gather(*(edit(engine, listed, flight) for flight in range(1, CLIENTS + 1)))
+async def total_delay(engine: AsyncEngine) -> datetime.timedelta:
+    async with engine.connect() as connection:
+        return await connection.scalar(sa.text("SELECT sum(arrival_time - departure_time) FROM legs"))
+
+
+async def main() -> None:
+    engine = create_async_engine(f"postgresql+asyncpg://rotabase@127.0.0.1:{sys.argv[1]}/rotabase", pool_size=CLIENTS)
+    for edit in (own_leg, relative, locked, versioned):
+        before = await total_delay(engine)
+        stored = sum(await asyncio.gather(*(repeat(engine, edit, client) for client in range(1, CLIENTS + 1))))
+        assert stored >= ROUNDS, (edit.__name__, stored)
+        assert await total_delay(engine) - before == stored * MINUTE, edit.__name__
     await engine.dispose()
 
 
-# The default setting suffices if the list omits the edited column. The role "application" has validate_reads off.
-asyncio.run(run("rotabase", (Leg.id, Leg.flight_number)))
-asyncio.run(run("application", (Leg,)))
+asyncio.run(main())

@@ -110,7 +110,9 @@ with psycopg.connect(sys.argv[1]) as connection, psycopg.connect(sys.argv[1], au
         connection.execute("INSERT INTO airports (code) VALUES ('SDD')")
     assert [there(code) for code in ("SAA", "SBB", "SCC", "SDD")] == [True, False, False, True]
 
-    # Somebody else was faster: repeat.
+    # REPEATABLE READ validates the read of another row, so the transaction needs a retry.
+    connection.commit()
+    connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
     for attempt in range(2):
         name = connection.execute("SELECT name FROM rotations WHERE id = %s", (first,)).fetchone()[0]
         if attempt == 0:

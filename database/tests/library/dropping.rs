@@ -49,6 +49,7 @@ async fn dropped_commit_stops_waiting_for_a_row_lock() {
     let [mut conn, holder, observer] = [(); 3].map(|()| db.connect().unwrap());
     holder.execute(ADD_AIRPORT, &[&"FRA"]).await.unwrap();
     let tx = conn.transaction().await.unwrap();
+    tx.batch_execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ").await.unwrap();
     assert_eq!(tx.execute("DELETE FROM airports", &[]).await.unwrap(), 1);
     holder.batch_execute("BEGIN; SELECT * FROM airports FOR UPDATE").await.unwrap();
 

@@ -78,6 +78,32 @@ async fn conflicting_commit_fails_with_40001() {
     assert!(airports(&conn).await.is_empty());
 }
 
+/// The runtime has one thread, so a wait that blocked it would keep the holder from committing.
+#[tokio::test(flavor = "current_thread")]
+async fn writer_waits_for_a_holder_on_the_same_thread() {
+    const RAISE: &str =
+        "UPDATE airports SET minimum_ground_time = minimum_ground_time + '1 minute'";
+    let db = Database::temporary().await.unwrap();
+    let [mut holder, mut waiter, observer] = [(); 3].map(|()| db.connect().unwrap());
+    holder.execute(ADD_AIRPORT, &[&"FRA"]).await.unwrap();
+    let holding = holder.transaction().await.unwrap();
+    holding.execute(RAISE, &[]).await.unwrap();
+
+    let waiting = async {
+        let tx = waiter.transaction().await.unwrap();
+        assert_eq!(tx.execute(RAISE, &[]).await.unwrap(), 1);
+        tx.commit().await.unwrap();
+    };
+    let releasing = async {
+        let waits = "SELECT count(*) = 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock'";
+        until(&observer, waits).await;
+        holding.commit().await.unwrap();
+    };
+    tokio::join!(waiting, releasing);
+
+    until(&observer, "SELECT minimum_ground_time = '47 minutes' FROM airports").await;
+}
+
 #[tokio::test]
 async fn dropped_future_cancels_and_rolls_back_its_statements() {
     let db = Database::temporary().await.unwrap();

@@ -18,8 +18,10 @@ EXECUTE flights ('SH');
 DEALLOCATE flights;
 --: covers Utility::Listen
 LISTEN schedule_violations;
+--: fails 0A000
 LISTEN planners;
 --: covers Utility::Notify
+--: fails 0A000
 NOTIFY planners, '{unique}';
 BEGIN;
 --: covers Utility::LockTable

@@ -19,7 +19,6 @@ BEGIN;
 --: covers Utility::SetTransaction
 SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;
 SET LOCAL rotabase.idempotency_key = '{unique}';
-SELECT pg_advisory_xact_lock(1);
 UPDATE legs SET itinerary_variation = itinerary_variation % 9 + 1 WHERE carrier = 'SH' AND flight_number = 3;
 COMMIT;
 BEGIN;

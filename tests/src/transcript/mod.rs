@@ -6,6 +6,7 @@ mod parse;
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 use futures::TryStreamExt as _;
 use tokio_postgres::SimpleQueryMessage;
@@ -14,6 +15,9 @@ use self::expectation::{Outcome, fields};
 use self::parse::{Statement, Step};
 use crate::client::{TestClient, type_letter};
 use crate::server::Server;
+
+/// Sessions take turns, so a statement that waits for another session's lock would never end.
+const STATEMENT_LIMIT: Duration = Duration::from_secs(180);
 
 /// Runs each case of a transcript on a new server. Panics with the first mismatch of every case that fails.
 pub async fn run(file: &Path) {
@@ -42,7 +46,9 @@ async fn run_case(steps: &[Step]) -> Result<(), String> {
                 }
                 let result =
                     run_statement(&sessions[&statement.session], statement, &mut variables);
-                result.await.map_err(|failure| format!("{}: {failure}", statement.location))?;
+                let result = tokio::time::timeout(STATEMENT_LIMIT, result).await;
+                let result = result.unwrap_or_else(|_| Err("the statement has not ended".into()));
+                result.map_err(|failure| format!("{}: {failure}", statement.location))?;
             }
         }
     }

@@ -125,6 +125,7 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
             assert_airport_codes_are_kept(&rows, &shown);
             continue;
         }
+        let rows = if path.ends_with("roles.csv") { without_removed_settings(&rows) } else { rows };
         let [shown, rows] = [shown, rows].map(|csv| match path.file_stem().unwrap().to_str() {
             _ if !BEFORE_0_1_4.contains(&release) => csv,
             Some("flight_series") => without_variations(&csv),
@@ -223,7 +224,10 @@ impl Fixture {
     fn check_writes(&self, server: &Server) {
         let script = format!("\\cd '{}'\n\\i write.sql\n", self.expected.display());
         let printed = server.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], &script);
-        assert_eq!(printed.expect_success(), read(&self.expected.join("write.txt")));
+        // The releases reported every duplicate of a key as stored.
+        let expected = read(&self.expected.join("write.txt"))
+            .replace("which changed nothing, again: 23505", "which changed nothing, again: 55000");
+        assert_eq!(printed.expect_success(), expected);
     }
 
     /// Checks a single node. It starts twice, so that the second start reads the files of the first.
@@ -341,6 +345,23 @@ async fn every_released_directory_opens_with_all_rows() {
         }
     }
     assert!(compared > 1000, "only {compared} rows were compared");
+}
+
+#[tokio::test]
+async fn roles_with_removed_settings_log_in_without_a_warning() {
+    let fixture = Fixture::new("8d74f22f", "restored");
+    let stored = read(&fixture.expected.join("questions/roles.csv"));
+    assert!(stored.contains("rotabase.concurrency") && stored.contains("rotabase.validate_reads"));
+    let server = Server::start_on(&fixture.data, &[]);
+
+    for role in ["waiter", "modeller"] {
+        server.run(&format!("ALTER ROLE {role} PASSWORD 'secret'"));
+        let conninfo = format!("{} user={role} password=secret", server.conninfo());
+        let session = TestClient::open(&conninfo).await;
+        let settings = "SELECT rolconfig FROM pg_roles WHERE rolname = current_user";
+        assert_eq!(session.rows(settings).await, [""]);
+        assert!(session.notices().is_empty());
+    }
 }
 
 #[test]
@@ -472,6 +493,11 @@ async fn clusters_of_all_releases_start_without_their_first_node() {
     for release in RELEASES.iter().copied().rev().take(sized(1, RELEASES.len())) {
         check_clusters_without_first_node(release).await;
     }
+}
+
+/// Removes the settings that no longer exist from the rows of `pg_roles`, which must hide them.
+fn without_removed_settings(csv: &str) -> String {
+    csv.replace("{rotabase.validate_reads=off}", "").replace("{rotabase.concurrency=locking}", "")
 }
 
 /// Removes `itinerary_variation` from the rows of `flight_series`. That column has the numbers of an export, which

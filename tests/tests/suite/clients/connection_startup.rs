@@ -79,6 +79,25 @@ fn default_database_names_connect_to_rotabase() {
 }
 
 #[test]
+fn removed_settings_fail_a_connection_but_not_the_start_of_the_server() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    assert!(Server::start_on(&data, &[]).terminate().success());
+    let defaults = r#"session_defaults = { "rotabase.concurrency" = "locking", work_mem = "8MB" }"#;
+    std::fs::write(data.join("rotabase.toml"), defaults).unwrap();
+
+    let server = Server::start_on(&data, &[]);
+    server.wait_for_log("parameter \"rotabase.concurrency\" was removed, and is ignored");
+    assert_eq!(server.run("SHOW work_mem"), "8MB\n");
+
+    for setting in ["rotabase.concurrency=locking", "rotabase.validate_reads=off"] {
+        let conninfo = format!("{} options='-c {setting}'", server.conninfo());
+        let refused = tool::run(Command::new("psql").args(["-X", &conninfo, "-c", "SELECT 1"]), "");
+        assert!(refused.err.contains("Remove the setting."), "{refused:?}");
+    }
+}
+
+#[test]
 fn roles_have_limits_and_defaults() {
     let server =
         Server::start_with(&["--set", "session_defaults={ work_mem = \"8MB\", jit = false }"]);

@@ -53,6 +53,7 @@ async fn strong_reads_and_tokens_see_the_latest_view() {
         for version in versions.by_ref().take(8) {
             writer.run(&format!("CREATE OR REPLACE VIEW latest AS SELECT {version} AS n")).await;
             let token = writer.one("SHOW rotabase.position").await;
+            by_token.run("SET rotabase.consistency = session").await;
             by_token.run(&format!("SET rotabase.read_after = '{token}'")).await;
             let reader = if version % 2 == 0 { &strong } else { &by_token };
             assert_eq!(reader.one("SELECT n FROM latest").await, version.to_string());
@@ -76,6 +77,24 @@ async fn logins_and_privileges_follow_changes_on_another_node() {
         clerk.refused("SELECT * FROM legs", "42501").await;
         writer.run("DROP ROLE clerk").await;
         assert!(!can_log_in(&replica, "clerk").await);
+    }
+}
+
+#[tokio::test]
+async fn an_acknowledged_grant_or_revoke_applies_on_another_member_at_every_level() {
+    let cluster = members(2);
+    let writer = TestClient::to(cluster.node(1)).await;
+    writer.run("CREATE ROLE clerk LOGIN").await;
+    let clerk = TestClient::open(&format!("{} user=clerk", cluster.node(2).conninfo())).await;
+
+    for level in ["strong", "session", "eventual"] {
+        clerk.run(&format!("SET rotabase.consistency = {level}")).await;
+        for statement in ["TABLE rotations", "INSERT INTO rotations DEFAULT VALUES"] {
+            writer.run("GRANT SELECT, INSERT ON rotations TO clerk").await;
+            clerk.run(statement).await;
+            writer.run("REVOKE ALL ON rotations FROM clerk").await;
+            clerk.refused(statement, "42501").await;
+        }
     }
 }
 

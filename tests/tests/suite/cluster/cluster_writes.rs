@@ -107,10 +107,6 @@ async fn check_writes_after_a_first_statement(cluster: &Cluster) {
             third.run(&format!("SET default_transaction_isolation = '{level}'")).await;
             third.run(&format!("SET rotabase.scenario = '{scenario}'")).await;
             for statement in FIRST_STATEMENTS {
-                if !scenario.is_empty() && statement.ends_with("FOR UPDATE") {
-                    continue;
-                }
-
                 number += 1;
                 if number % sized(4, 1) != 0 {
                     continue;
@@ -135,6 +131,7 @@ async fn only_transactions_that_may_write_ask_the_leader_for_their_snapshot() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     check_writes_after_a_first_statement(&cluster).await;
     let client = TestClient::to(cluster.node(3)).await;
+    client.run("SET rotabase.consistency = session").await;
     let count = "SELECT count(*) FROM airports";
     assert_eq!(client.one(count).await, "1");
     cluster.kill(1);

@@ -64,6 +64,7 @@ async fn member_with_a_full_disk_reports_that_it_is_behind() {
     wait_for_status(full, "/readyz?max_lag=2", "503");
     assert!(full.metric(LAG) > 2.0 && full.metric("rotabase_projection_lag_entries") >= 1.0);
     let (session, strong) = (TestClient::to(full).await, TestClient::strong(full).await);
+    session.run("SET rotabase.consistency = session").await;
     let lag = "SELECT max(lag) > '2 seconds', max(lag_events) FROM rotabase.projections";
     assert_eq!(session.one(lag).await, "t|1");
     let failures = async {

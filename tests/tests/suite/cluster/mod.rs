@@ -25,6 +25,7 @@ mod replica_connections;
 mod replica_faults;
 mod replication_view;
 mod rolled_back_disk;
+mod session_features;
 mod soak;
 mod tokens;
 mod unresponsive_node;

@@ -123,9 +123,8 @@ enum Role {
 
 impl Record {
     fn client(self: &Arc<Self>, server: &Server, clock: &Arc<Clock>, role: Role) -> JoinHandle<()> {
-        let strong = " options='-c rotabase.consistency=strong'";
-        let more = if role == Role::Strong { strong } else { "" };
-        let conninfo = format!("{}{more}", server.conninfo());
+        let level = if role == Role::Strong { "strong" } else { "session" };
+        let conninfo = format!("{} options='-c rotabase.consistency={level}'", server.conninfo());
         tokio::spawn(Arc::clone(self).run(conninfo, Arc::clone(clock), role))
     }
 

@@ -1,6 +1,6 @@
 //! Tests that every connection of a pool sees the writes acknowledged on any other.
 //!
-//! Each race runs on a single node, on one node of three, across three nodes with `strong` sessions as behind a load
+//! Each race runs on a single node, on one node of three at `session` consistency, across three nodes as behind a load
 //! balancer, and through PgBouncer in transaction mode. Statements use the simple query protocol, which such a pooler
 //! supports.
 
@@ -199,11 +199,11 @@ async fn pool_sees_acknowledged_writes_on_a_single_node() {
 #[ignore = "slow"]
 async fn pool_sees_acknowledged_writes_in_a_cluster() {
     let cluster = Cluster::start(3);
-    Place::new("of three", vec![cluster.node(2).conninfo()], ROUNDS.1).run().await;
-    let strong = |node| {
-        format!("{} options='-c rotabase.consistency=strong'", cluster.node(node).conninfo())
-    };
-    Place::new("balanced", (1..=3).map(strong).collect(), ROUNDS.1).run().await;
+    let session =
+        format!("{} options='-c rotabase.consistency=session'", cluster.node(2).conninfo());
+    Place::new("of three", vec![session], ROUNDS.1).run().await;
+    let members = (1..=3).map(|node| cluster.node(node).conninfo());
+    Place::new("balanced", members.collect(), ROUNDS.1).run().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

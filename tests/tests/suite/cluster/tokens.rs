@@ -62,7 +62,7 @@ const OF_FRANKFURT: &str = "aggregate_id = 'FRA'";
 const UNCHANGED: &[(&[&str], &str)] = &[
     (&[REPEAT_ALL], OF_AIRPORTS),
     (&["BEGIN", REPEAT_ALL, "COMMIT"], OF_AIRPORTS),
-    (&["SET rotabase.concurrency = locking", "BEGIN", REPEAT_ALL, "COMMIT"], OF_AIRPORTS),
+    (&["BEGIN ISOLATION LEVEL REPEATABLE READ", REPEAT_ALL, "COMMIT"], OF_AIRPORTS),
     (
         &["UPDATE airports SET minimum_ground_time =
            CASE code WHEN 'LHR' THEN interval '2 hours' ELSE '1 hour' END"],
@@ -81,7 +81,7 @@ const UNCHANGED: &[(&[&str], &str)] = &[
     (&["UPDATE airports SET minimum_ground_time = '1 hour' WHERE version < 0"], OF_AIRPORTS),
     (&[SKIP_ONE], OF_FRANKFURT),
     (&["BEGIN", SKIP_ONE, "COMMIT"], OF_FRANKFURT),
-    (&["SET rotabase.validate_reads = off", "BEGIN", SKIP_ONE, "COMMIT"], OF_FRANKFURT),
+    (&["BEGIN ISOLATION LEVEL REPEATABLE READ", SKIP_ONE, "COMMIT"], OF_FRANKFURT),
     (&["INSERT INTO airports (code) VALUES ('FRA'), ('CDG') ON CONFLICT DO NOTHING"], OF_FRANKFURT),
     (
         &["INSERT INTO airports (code) VALUES ('ORD'), ('ORD') ON CONFLICT DO NOTHING"],

@@ -61,6 +61,7 @@ async fn learner_without_readers_returns_a_sessions_own_writes() {
         }
     });
     let session = cluster.node(learner).connect().await;
+    session.batch_execute("SET rotabase.consistency = session").await.unwrap();
     let wanted = sized(2, 4);
     let mut checked = 0;
     for number in 0..100 {

@@ -92,6 +92,20 @@ fn concurrent_duplicates_of_a_change_are_stored_once() {
     assert_eq!(departure(&server), "10:10");
 }
 
+#[test]
+fn a_repeat_of_a_request_that_changed_nothing_is_not_reported_as_saved() {
+    let (server, client) = shuttle();
+    let sql = "DELETE FROM airplanes WHERE registration = 'D-LATE'";
+    let change = json!({ "key": "change", "statements": [{ "sql": sql }] });
+    let first = client.post("/api/change", &change);
+    assert!(first.status == 200 && first.json()["change"].is_null(), "{}", first.body);
+
+    asked(&server, "INSERT INTO airplanes (registration) VALUES ('D-LATE')");
+    let repeat = client.post("/api/change", &change);
+    assert!(repeat.body.contains("nothing was stored"), "{}", repeat.body);
+    assert_eq!(asked(&server, "SELECT count(*) FROM airplanes WHERE registration = 'D-LATE'"), "1");
+}
+
 /// Sends a POST request, and returns its connection without reading the response.
 fn start_post(client: &Client, path: &str, body: &str) -> TcpStream {
     let kind = if body.starts_with('{') { "application/json" } else { FORM.1 };

@@ -281,7 +281,7 @@ async fn assigning_conflicts_with_concurrent_changes_that_would_add_violations()
                 "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320'), \
                  ('D-B', '320')",
                 "INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-A', 'flown')",
-                "BEGIN",
+                "BEGIN ISOLATION LEVEL REPEATABLE READ",
                 "CALL assign_open_rotations()",
             ])
             .await;

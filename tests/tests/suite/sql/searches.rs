@@ -161,7 +161,7 @@ async fn searches_conflict_only_with_changes_to_their_rows() {
         "SELECT leg_sequence FROM legs WHERE day_of_origin = '2026-01-07' ORDER BY arrival_time LIMIT 100",
         "SELECT leg_sequence FROM legs WHERE carrier = 'LH' AND flight_number = 5 AND day_of_origin < '2026-01-08'",
     ];
-    for level in ["READ COMMITTED", "SERIALIZABLE"] {
+    for level in ["REPEATABLE READ", "SERIALIZABLE"] {
         for (read, day) in reads.iter().flat_map(|read| [(read, 7), (read, 8)]) {
             reader.run_all(&[&format!("BEGIN ISOLATION LEVEL {level}"), read]).await;
             let leg = format!("flight_number = 5 AND day_of_origin = '2026-01-0{day}'");
@@ -195,7 +195,10 @@ async fn a_scan_beyond_the_row_limit_conflicts_with_changes_to_its_aggregates() 
         .await;
     for (flight, airport) in [(1, "AAA"), (599, "BBB"), (600, "CCC")] {
         reader
-            .run_all(&["BEGIN", "SELECT sum(leg_sequence) FROM legs WHERE flight_number < 600"])
+            .run_all(&[
+                "BEGIN ISOLATION LEVEL REPEATABLE READ",
+                "SELECT sum(leg_sequence) FROM legs WHERE flight_number < 600",
+            ])
             .await;
         writer
             .run(&format!(

@@ -43,9 +43,8 @@ mod without_retries;
 const REPEATABLE: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
 
 super::transcripts! {
-    airplane_rotations, commands, concurrency_setting, earlier_parts, idempotency,
-    idempotent_statements, leg_moves,
-    local_time, locking_queries, modes, multi_leg_updates, no_effect, own_deletion,
-    serializable_reads, stale_refusals, transaction_blocks, transaction_conflicts, transactions,
-    validated_reads, written_rows,
+    airplane_rotations, commands, earlier_parts, expected_versions, idempotency,
+    idempotent_statements, leg_moves, local_time, locking_queries, lost_updates, modes,
+    multi_leg_updates, no_effect, own_deletion, read_committed, serializable_reads, stale_refusals,
+    transaction_blocks, transaction_conflicts, transactions, validated_reads, written_rows,
 }

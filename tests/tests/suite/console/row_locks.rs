@@ -1,4 +1,4 @@
-//! The console's forms and previews stay optimistic, even if the role's default is `locking`.
+//! The console's forms and previews take no row locks.
 
 use rotabase_tests::client::TestClient;
 use serde_json::json;
@@ -8,11 +8,7 @@ use super::{Client, asked, empty};
 #[tokio::test]
 async fn a_preview_waits_for_no_row_lock() {
     let (server, _) = empty();
-    asked(
-        &server,
-        "INSERT INTO airports (code) VALUES ('FRA'); CREATE ROLE anna LOGIN SUPERUSER;
-         ALTER ROLE anna SET rotabase.concurrency = locking",
-    );
+    asked(&server, "INSERT INTO airports (code) VALUES ('FRA'); CREATE ROLE anna LOGIN SUPERUSER");
     let client = Client::with_key(&server, "anna");
     let holder = TestClient::to(&server).await;
     holder.run("BEGIN; SELECT FROM airports FOR UPDATE").await;
@@ -21,7 +17,4 @@ async fn a_preview_waits_for_no_row_lock() {
     let preview =
         client.post("/api/change", &json!({"statements": [{"sql": sql}], "preview": true}));
     assert_eq!(preview.status, 200, "{}", preview.body);
-
-    let shown = client.post("/api/sql", &json!({"sql": "SHOW rotabase.concurrency"}));
-    assert_eq!(shown.json()["rows"][0][0], "locking");
 }
