@@ -6,6 +6,7 @@ use std::time::Duration;
 use rotabase_database::internal::env::SystemClock;
 use rotabase_engine::env::Clock as _;
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::exec::Settings;
 use rotabase_queries::types::context::ReadContext;
 use rotabase_queries::types::datetime::{self, DAY, zone};
 use rotabase_queries::types::{Datum, PgType};
@@ -14,23 +15,36 @@ fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-fn read(ty: PgType, text: &str) -> Result<Datum> {
-    let settings = rotabase_queries::exec::Settings::default();
-    let context = ReadContext { settings: &settings, now: SystemClock.now_microseconds() };
-    datetime::read(ty, text, &context)
-}
-
-/// Parses a timestamp into microseconds since 2000-01-01 UTC. The time zone defaults to UTC.
+/// Parses a timestamp with a time zone into microseconds since 2000-01-01 UTC.
 pub(crate) fn instant(text: &str) -> Result<i64> {
-    match read(PgType::TimestampTz, text)? {
-        Datum::TimestampTz(microseconds) => Ok(microseconds),
-        other => Err(invalid(format!("{other:?} is not a valid timestamp"))),
+    let now = SystemClock.now_microseconds();
+    let read_in = |zone: &str| {
+        let time_zone = zone::find(zone).expect("the time zone is bundled");
+        let settings = Settings { time_zone, ..Settings::default() };
+        match datetime::read(PgType::TimestampTz, text, &ReadContext { settings: &settings, now })?
+        {
+            Datum::TimestampTz(microseconds) => Ok(microseconds),
+            other => Err(invalid(format!("{other:?} is not a valid timestamp"))),
+        }
+    };
+
+    // Only a text without a zone depends on that of the session.
+    let in_utc = read_in("UTC")?;
+    if in_utc != read_in("Asia/Tokyo")? {
+        let hint = format!(
+            "For UTC, write '{}'. For local time, add its offset instead of Z.",
+            exactly(in_utc)
+        );
+        return Err(invalid(format!("timestamp \"{text}\" has no time zone")).with_hint(hint));
     }
+    Ok(in_utc)
 }
 
 /// Parses a non-negative interval. A month counts as 30 days.
 pub(crate) fn duration(text: &str) -> Result<Duration> {
-    let Datum::Interval(interval) = read(PgType::Interval, text)? else {
+    let context =
+        ReadContext { settings: &Settings::default(), now: SystemClock.now_microseconds() };
+    let Datum::Interval(interval) = datetime::read(PgType::Interval, text, &context)? else {
         return Err(invalid(format!("\"{text}\" is not a valid duration")));
     };
     let days = i64::from(interval.months) * 30 + i64::from(interval.days);
@@ -44,10 +58,13 @@ pub(crate) fn duration(text: &str) -> Result<Duration> {
 
 /// Formats a timestamp in UTC, truncated to seconds.
 pub(crate) fn show(microseconds: i64) -> String {
+    exactly(microseconds.div_euclid(datetime::SECOND) * datetime::SECOND)
+}
+
+fn exactly(microseconds: i64) -> String {
     let mut text = Vec::new();
-    let whole = microseconds.div_euclid(datetime::SECOND) * datetime::SECOND;
     let utc = zone::find("UTC").expect("the UTC time zone is always available");
-    datetime::write(&Datum::Timestamp(whole), &utc, &mut text);
+    datetime::write(&Datum::Timestamp(microseconds), &utc, &mut text);
     format!("{}Z", String::from_utf8_lossy(&text))
 }
 

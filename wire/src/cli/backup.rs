@@ -14,6 +14,7 @@ use rotabase_database::internal::env::{SystemClock, SystemRandom};
 use rotabase_database::internal::{Reread, backup_error, restore_with_revision};
 use rotabase_engine::env::Clock as _;
 use rotabase_engine::position::{SHARDS_MAX, catalog_revision};
+use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::types::wording::counted_plain;
 
 use super::directory::TemporaryDirectory;
@@ -58,10 +59,11 @@ pub(super) struct RestoreArguments {
     /// The data directory to create. It must be empty or not exist.
     #[arg(long, value_name = "DIRECTORY")]
     data: PathBuf,
-    /// Restore up to this timestamp, such as '2026-12-20 14:00Z', or up to this position from SHOW rotabase.barrier.
+    /// Restore up to this timestamp with a time zone, such as '2026-12-20 14:00Z', or up to this position from SHOW rotabase.barrier.
     #[arg(long, value_name = "TIMESTAMP|POSITION")]
     until: Option<String>,
-    /// Clamp later event timestamps to this one, keeping their order. Repairs a log written while a clock was ahead.
+    /// Clamp later event timestamps to this one, which needs a time zone, keeping their order. Repairs a log written while
+    /// a clock was ahead.
     #[arg(long, value_name = "TIMESTAMP")]
     latest_time: Option<String>,
     /// Cluster ID of the database to restore. Required if the location holds several databases.
@@ -365,7 +367,11 @@ fn until(text: &str) -> Result<RecoveryTarget, CliError> {
         }
         _ => {
             let hint = "--until takes a timestamp such as '2026-12-20 14:00Z', or the result of SHOW rotabase.barrier.";
-            Ok(RecoveryTarget::Instant(units::instant(text).map_err(|it| it.with_hint(hint))?))
+            let with_hint = |error: SqlError| match error.state {
+                SqlState::INVALID_PARAMETER_VALUE if error.hint.is_some() => error,
+                _ => error.with_hint(hint),
+            };
+            Ok(RecoveryTarget::Instant(units::instant(text).map_err(with_hint)?))
         }
     }
 }

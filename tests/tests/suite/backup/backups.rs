@@ -91,8 +91,13 @@ fn point_in_time_restore_reproduces_past_state() {
     assert!(
         restore(&nowhere, &world.path("x"), &[]).err.contains("no backup") && !nowhere.exists()
     );
-    let refused = restore(&backup, &world.path("x"), &["--until", "2100-01-01"]);
+    let refused = restore(&backup, &world.path("x"), &["--until", "2100-01-01 00:00Z"]);
     assert!(!refused.success && refused.err.contains("ends before"), "{}", refused.err);
+    for option in ["--until", "--latest-time"] {
+        let error = restore(&backup, &world.path("x"), &[option, "2026-12-20 14:00:00.5"]).err;
+        let has_remedy = error.contains("write '2026-12-20 14:00:00.5Z'");
+        assert!(error.contains("has no time zone") && has_remedy, "{error}");
+    }
 }
 
 /// Both verification and restore fail on a modified, truncated or missing file.
