@@ -9,7 +9,7 @@ use rotabase_queries::exec::{ExecContext, Part, evaluate};
 use rotabase_queries::plan::references::columns;
 use rotabase_queries::plan::{Expr, is_quick_expression};
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::sql::{ConflictAction, Insert, OnConflict};
+use rotabase_queries::sql::{ConflictAction, Insert, OnConflict, dump};
 use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{MissingZone, follow_clocks, legs};
 use rotabase_queries::types::Datum;
@@ -284,7 +284,16 @@ fn new_rows(
     if skips && looks_keys_up_first(context) {
         drop_known_keys(context, target, &mut changes, exec)?;
     }
+    check_new_rows(context, &changes.rows)?;
     Ok(changes)
+}
+
+/// Applies the rules for new rows. A dump is exempt, because its rows were stored before.
+pub(super) fn check_new_rows(context: &StatementContext, rows: &[ChangedRow]) -> Result<()> {
+    match rows.iter().try_for_each(|row| command::check_if_new(&row.change)) {
+        Err(_) if dump::is_restoring(&context.settings.shared()) => Ok(()),
+        checked => checked,
+    }
 }
 
 /// Executes INSERT … ON CONFLICT DO UPDATE, which updates existing rows and inserts the others.
@@ -374,6 +383,7 @@ fn upserted_rows(
             Some(KeyHolder::Stored(old)) => old,
             Some(KeyHolder::EarlierPart) => return Err(changed_twice(target)),
             None => {
+                check_new_rows(context, std::slice::from_ref(&inserted))?;
                 changes.missing_zone = changes.missing_zone.or(insertion.missing_zone);
                 changes.rows.push(inserted);
                 continue;

@@ -14,7 +14,7 @@ use rotabase_queries::tables::command::Target;
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
 
-use super::insert::{insert_changes, submit_inserts};
+use super::insert::{check_new_rows, insert_changes, submit_inserts};
 use super::rows::{StatementCommands, insert_rows, needs_time_zones};
 use super::submit::{row_error, warn_of_suspicious_values};
 use super::target::target_of;
@@ -126,7 +126,9 @@ async fn changes_of_run(
     let exec = exec_context(context, statement, parameters)?;
     let (values, exec) = collect(context, bound.rows()?, exec, statement).await?;
     let rows = insert_rows(target, insert, values, &exec)?;
-    insert_changes(context, target, &rows, false)
+    let changes = insert_changes(context, target, &rows, false)?;
+    check_new_rows(context, &changes.rows)?;
+    Ok(changes)
 }
 
 /// Executes one parameter set that does not write to exactly one aggregate, without pipelining.

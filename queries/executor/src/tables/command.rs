@@ -52,8 +52,20 @@ impl RowChange {
     }
 }
 
+/// Applies the rules that stored rows need not satisfy, if `change` inserts its row.
+pub fn check_if_new(change: &RowChange) -> Result<()> {
+    match change.requests.first().map(|it| &it.command) {
+        Some(Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg)) => {
+            legs::check_new_carrier(leg.carrier())
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Translates an inserted row into commands. `new_id` generates the id of a row that has none.
 /// `is_looked_at` is whether the caller reads [`RowChange::row`]. If it is false, that row is left empty for legs.
+///
+/// The caller must [`check_if_new`] once it knows that the row is neither a stored one nor part of a dump.
 pub fn insert(
     target: Target,
     row: &InsertRow,

@@ -4,8 +4,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{
-    AggregateId, BlockTime, Command, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg,
-    LegId, LegLabel, RotationId, ServiceType, Suffix, UtcTime,
+    AggregateId, BlockTime, Carrier, Command, DayOfOrigin, FlightDesignator, FlightId,
+    FlightNumber, Leg, LegId, LegLabel, RotationId, ServiceType, Suffix, UtcTime,
 };
 use rotabase_projection::column::ColumnKind;
 use rotabase_projection::count::Count;
@@ -362,6 +362,10 @@ pub(super) fn insert(row: &InsertRow, is_looked_at: bool, new_id: NewId<'_>) -> 
 pub(super) fn update(old: &[Datum], new: &[Datum]) -> Result<RowChange> {
     let (before, rotation_before) = read_leg(old)?;
     let (leg, rotation) = read_leg(new)?;
+    if leg.carrier() != before.carrier() {
+        check_new_carrier(leg.carrier())?;
+    }
+
     let is_changed = leg != before || rotation != rotation_before;
     let shown = Leg { revision: before.revision.wrapping_add(i64::from(is_changed)), ..leg };
     let requests = change_leg(&before, rotation_before, &leg, rotation);
@@ -372,6 +376,23 @@ pub(super) fn delete(old: &[Datum]) -> Result<RowChange> {
     let (leg, rotation) = read_leg(old)?;
     let requests = CommandRequests::from_iter([remove_leg(&leg, rotation)]);
     Ok(RowChange { requests, versioned_by: 0, row: old.to_vec() })
+}
+
+/// Fails if a carrier has a digit in third place. The flights X3 11 and X31 1 would both have the aggregate id `X311`.
+/// Stored legs can have such a carrier, so the rule applies only where a user introduces one.
+pub fn check_new_carrier(carrier: Carrier) -> Result<()> {
+    if !carrier.stored()[2].is_ascii_digit() {
+        return Ok(());
+    }
+
+    let mut error = error!(CHECK_VIOLATION, "carrier \"{carrier}\" has a digit in third place")
+        .with_detail("That digit cannot be told from the first digit of a flight number.")
+        .with_hint(
+            "Use the airline's IATA code of two characters, or its ICAO code of three letters.",
+        );
+    error.table = Some(Target::Legs.table().to_owned());
+    error.constraint = Some("legs_carrier_check".to_owned());
+    Err(error)
 }
 
 /// Returns the commands that change the leg `before` in rotation `from` into `leg` in rotation `to`. They are refused

@@ -15,6 +15,7 @@ use std::num::NonZeroUsize;
 
 use rotabase_engine::schedule::{Carrier, FlightDesignator, FlightId, Leg, LegId};
 use rotabase_executor::exec::Cancel;
+use rotabase_executor::tables::legs::check_new_carrier;
 use rotabase_projection::Snapshot;
 use rotabase_values::error::{Result, SqlError};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -130,6 +131,13 @@ impl<'a> SheetMerge<'a> {
         let mut attributes = FiledAttributes::new(snapshot, cancel);
         for legs in flights() {
             cancel.check()?;
+            let flight = legs[0].leg.designator.flight;
+            if let Err(error) = check_new_carrier(flight.carrier)
+                && !snapshot.flights_of_carrier(flight.carrier)?.contains(&flight)
+            {
+                return Err(SqlError { context: Some(format!("line {}", legs[0].line)), ..error });
+            }
+
             this.add_flight(legs, &mut attributes)?;
         }
         Ok(this)

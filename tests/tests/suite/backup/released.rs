@@ -307,6 +307,45 @@ pub(super) fn wait_until_ready(server: &Server) {
     });
 }
 
+/// Release 0.1.7 has stored the flights X3 11 and X31 1.
+#[test]
+fn stored_carrier_with_a_digit_in_third_place_stays_usable() {
+    const COLUMNS: &str = "id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
+        departure_time, arrival_time";
+    let fixture = Fixture::new("8d74f22f", "alone");
+    let server = Server::start_on(&fixture.data, &[]);
+    let flights =
+        "SELECT count(DISTINCT payload ->> 'carrier') FROM events WHERE aggregate_id = 'X311'";
+    assert_eq!(server.rows(flights), "2");
+
+    let legs =
+        "SELECT id, departure_time, arrival_time, rotation_id FROM legs WHERE carrier = 'X31'";
+    let file = fixture.data.with_file_name("legs.csv");
+    let (before, file) = (server.rows(legs), file.display());
+    server.run(&format!(
+        "INSERT INTO rotations (name) VALUES ('kept');
+         UPDATE legs SET arrival_time = arrival_time + interval '5 min' WHERE carrier = 'X31';
+         UPDATE legs SET rotation_id = (SELECT id FROM rotations WHERE name = 'kept') WHERE carrier = 'X31';
+         INSERT INTO legs ({COLUMNS}) SELECT {COLUMNS} FROM legs WHERE carrier = 'X31' ON CONFLICT DO NOTHING;
+         INSERT INTO legs ({COLUMNS}) SELECT {COLUMNS} FROM legs WHERE carrier = 'X31'
+             ON CONFLICT (id) DO UPDATE SET arrival_time = excluded.arrival_time;
+         SET rotabase.note = 'deleted';
+         DELETE FROM legs WHERE carrier = 'X31';
+         RESET rotabase.note;
+         SELECT id AS deletion FROM changes WHERE note = 'deleted' \\gset
+         CALL undo(:'deletion');
+         \\copy (SELECT id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
+             departure_time, arrival_time - interval '5 min' AS arrival_time, NULL AS rotation_id \
+             FROM legs WHERE carrier = 'X31') to '{file}' (format csv, header)
+         \\copy legs from '{file}' (format csv, header, on_conflict update)
+         \\copy (SELECT carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
+             departure_time, arrival_time FROM legs WHERE carrier = 'X31') to '{file}' (format csv, header)
+         \\copy schedule from '{file}' (partial, overwrite)
+        "
+    ));
+    assert!(!before.is_empty() && server.rows(legs) == before, "{before}");
+}
+
 /// Legs loaded by a release that kept no filings are matched to the next SSIM file.
 #[test]
 fn released_schedule_reloads_its_export_without_changes() {

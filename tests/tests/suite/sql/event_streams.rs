@@ -26,7 +26,7 @@ const ALL_TYPES: [&str; 11] = [
     "INSERT INTO legs (carrier, flight_number, suffix, day_of_origin, departure_airport,
         arrival_airport, departure_time, arrival_time)
      SELECT *, '2026-01-01', 'FRA', 'MUC', '2026-01-01 08:00Z', '2026-01-01 09:00Z'
-     FROM (VALUES ('LH', 41, ''), ('LH4', 1, ''), ('LH', 400, ''), ('LH', 400, 'D')) flights",
+     FROM (VALUES ('LH', 41, ''), ('LH', 400, ''), ('LH', 400, 'D')) flights",
     "INSERT INTO rotations (id, name)
      SELECT md5(n::text)::uuid, 'C' || n FROM generate_series(0, 79) n",
     "CALL create_scenario('draft')",

@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{Command, LegId, Refusal};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::{Count, TimeZones};
 use rotabase_queries::relation::Relation;
-use rotabase_queries::sql::CopyConflict;
+use rotabase_queries::sql::{CopyConflict, dump};
 use rotabase_queries::tables::order::moves_legs;
 use rotabase_queries::tables::{MissingZone, RowChange, Target, command, fill_in_offsets, legs};
 use rotabase_queries::types::Datum;
@@ -140,6 +140,12 @@ impl TableRows {
                 None => return Ok(false),
             }
         }
+        if let Err(error) = command::check_if_new(&change)
+            && !dump::is_restoring(&converter.fields.settings)
+        {
+            return Err(error);
+        }
+
         let missing_zone = &mut converter.output.missing_zone;
         *missing_zone = missing_zone.or_else(|| MissingZone::of_inserted(self.target, &row));
         self.suspicious_legs.note(&change.requests);
