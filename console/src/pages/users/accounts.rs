@@ -110,7 +110,7 @@ pub(super) enum Change {
     Remove,
 }
 
-/// The views of a demoted administrator, separated by commas, and the role that now owns them.
+/// The views of a demoted or removed administrator, separated by commas, and the role that now owns them.
 pub(super) struct PassedViews {
     pub(super) views: String,
     pub(super) owner: String,
@@ -172,9 +172,8 @@ pub(super) async fn apply(
                 return Err(stale(&format!("user {user}")));
             }
             let passed = match change {
-                Change::Level(Level::Administrator) => None,
-                Change::Level(_) => pass_views(session, &user).await?,
-                _ => None,
+                Change::Add(..) | Change::Password(_) | Change::Level(Level::Administrator) => None,
+                Change::Level(_) | Change::Remove => pass_views(session, &user).await?,
             };
             run(session, &user, change).await.map(|()| Applied::new(passed, None))
         })
@@ -232,6 +231,7 @@ async fn run(session: &mut Session, name: &str, change: Change) -> SqlResult<()>
             let mut statements = vec![
                 format!("ALTER ROLE {role} NOSUPERUSER NOCREATEROLE NOREPLICATION INHERIT"),
                 format!("REVOKE ALL ON ALL TABLES IN SCHEMA public FROM {role} CASCADE"),
+                format!("REVOKE CREATE ON SCHEMA public FROM {role} CASCADE"),
             ];
             statements
                 .extend(groups.iter().map(|it| format!("REVOKE {} FROM {role}", quote_ident(it))));
@@ -265,11 +265,14 @@ async fn run(session: &mut Session, name: &str, change: Change) -> SqlResult<()>
 
 /// Revokes the privileges that other roles than the owner have granted. Only its grantor can revoke each.
 async fn revoke_delegated_grants(session: &mut Session, name: &str) -> SqlResult<()> {
-    const GRANTS: &str = "SELECT DISTINCT quote_ident(pg_get_userbyid(grantor)), c.oid::regclass::text
-        FROM pg_class c, aclexplode(relacl) WHERE pg_get_userbyid(grantee) = $1 AND grantor <> relowner";
+    const GRANTS: &str = "SELECT quote_ident(pg_get_userbyid(grantor)), 'ALL ON ' || c.oid::regclass::text
+            FROM pg_class c, aclexplode(relacl) WHERE pg_get_userbyid(grantee) = $1 AND grantor <> relowner
+        UNION SELECT quote_ident(pg_get_userbyid(grantor)), 'CREATE ON SCHEMA public'
+            FROM pg_namespace, aclexplode(nspacl) WHERE pg_get_userbyid(grantee) = $1 AND grantor <> nspowner
+                AND nspname = 'public' AND privilege_type = 'CREATE'";
     let role = quote_ident(name);
-    for [grantor, relation] in fetch::<[String; 2]>(session, GRANTS, &bound(&[name])).await? {
-        let revoke = format!("REVOKE ALL ON {relation} FROM {role} CASCADE");
+    for [grantor, privilege] in fetch::<[String; 2]>(session, GRANTS, &bound(&[name])).await? {
+        let revoke = format!("REVOKE {privilege} FROM {role} CASCADE");
         ask(session, &format!("SET LOCAL ROLE {grantor}; {revoke}; RESET ROLE"), &[]).await?;
     }
     Ok(())
@@ -289,15 +292,14 @@ async fn verify(session: &mut Session, name: &str, level: Level) -> SqlResult<()
         .with_hint(format!("Revoke that privilege from PUBLIC, {group} or the user.")))
 }
 
-/// Returns the statements that replace the owner of views with a role of the same name that cannot log in.
+/// Returns the statements that replace an owner of views with a role of the same name that cannot log in. An
+/// administrator has already lost the views.
 ///
 /// The views need their owner's privileges. NOLOGIN would leave those to the user's open sessions, whereas the sessions
 /// of a dropped role lose them on all nodes.
 async fn replacement(session: &mut Session, name: &str) -> SqlResult<String> {
     const SUCCESSOR: &str = "rotabase_removed_user";
-    const TRANSFERS: [&str; 5] = [
-        "SELECT format('ALTER ROLE %I SUPERUSER', $2::text)
-            FROM pg_roles WHERE rolname = $1 AND rolsuper",
+    const TRANSFERS: [&str; 4] = [
         "SELECT format('GRANT %I TO %I', pg_get_userbyid(roleid), $2::text)
             FROM pg_auth_members JOIN pg_roles r ON r.oid = member
             WHERE rolname = $1 AND rolinherit",

@@ -203,7 +203,11 @@ fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>
             "Remove user",
             html! {
                 p { "The user is logged out at once. Their changes and scenarios are kept." }
-                @if let Some(views) = &user.views { p.notice { "A role of this name remains without a login, because it owns these SQL views: " (views) } }
+                @match (user.level, &user.views) {
+                    (Some(Level::Administrator), Some(views)) => { p.notice { "These SQL views of the user remain, and then run with a Viewer's privileges: " (views) } }
+                    (_, Some(views)) => { p.notice { "A role of this name remains without a login, because it owns these SQL views: " (views) } }
+                    (_, None) => {}
+                }
             },
         ),
         _ => (

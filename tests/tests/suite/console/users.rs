@@ -145,7 +145,7 @@ fn views_and_scenarios_outlast_their_user() {
     let user = add(&server, &admin, "kim", "Administrator");
     user.value("CREATE VIEW total AS SELECT count(*) FROM legs");
     add(&server, &admin, "lee", "Analyst").value("CALL create_scenario('x')");
-    admin.open("/users?command=remove&name=kim").shows(&["owns these SQL views: total"]);
+    admin.open("/users?command=remove&name=kim").shows(&["a Viewer's privileges: total"]);
     for name in ["kim", "lee"] {
         admin
             .submit_form("/scenario:x/users", &format!("command=remove&name={name}"))
@@ -154,6 +154,10 @@ fn views_and_scenarios_outlast_their_user() {
     }
     assert_eq!(user.get("/api/me").status, 401);
     assert_eq!(asked(&server, "SELECT count, created_by FROM total, scenarios"), "28|lee");
+    let superusers = "SELECT string_agg(rolname, ',') FROM pg_roles WHERE rolsuper";
+    assert_eq!(asked(&server, superusers), "rotabase");
+    let owner = "SELECT pg_get_userbyid(relowner) FROM pg_class WHERE relname = 'total'";
+    assert_eq!(asked(&server, owner), "rotabase_view_owner_1");
 }
 
 #[test]
@@ -291,11 +295,13 @@ fn changing_the_access_revokes_the_grants_of_other_grantors() {
     asked(
         &server,
         "CREATE ROLE chief; GRANT DELETE ON legs TO chief WITH GRANT OPTION;
-        SET ROLE chief; GRANT DELETE ON legs TO kim",
+        GRANT CREATE ON SCHEMA public TO chief WITH GRANT OPTION; GRANT CREATE ON SCHEMA public TO kim;
+        SET ROLE chief; GRANT DELETE ON legs TO kim; GRANT CREATE ON SCHEMA public TO kim",
     );
 
     admin.submit_form("/users", "command=change&name=kim&level=Viewer").shows(&["kim Viewer"]);
     assert_eq!(user.sql("DELETE FROM legs").status, 403);
+    assert_eq!(user.sql("CREATE VIEW planning_closures AS SELECT 1").status, 403);
 }
 
 #[test]
