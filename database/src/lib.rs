@@ -144,7 +144,7 @@ pub mod internal {
     pub use crate::api::{backup, database, health, metrics};
     pub use crate::session::connect::login_revision;
     pub use crate::session::house_rules::HouseRule;
-    pub use crate::session::log::{log_refused_login, logged_reason};
+    pub use crate::session::log::{log_missing_password, log_refused_login, logged_reason};
     pub use crate::session::script::{ScriptResult, run_script};
     pub use crate::session::transaction_control::pin_read_only;
     pub use crate::state::cluster::security::peer_security;

@@ -7,7 +7,6 @@ use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Form, Json};
 use maud::{Markup, html};
-use rotabase_database::internal::session::Backend as _;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -15,8 +14,7 @@ use super::common::{accepts_html, layout};
 use crate::error::HttpError;
 use crate::format::Address;
 use crate::sessions::{
-    AuthenticatedRequest, ConsoleState, LoginForm, PasswordPolicy, Peer, authentication,
-    local_redirect,
+    AuthenticatedRequest, ConsoleState, LoginForm, Peer, authentication, local_redirect,
 };
 
 /// The built-in role that every database has.
@@ -39,11 +37,9 @@ pub(super) async fn page(
     State(console): State<Arc<ConsoleState>>,
     Query(asked): Query<PageParams>,
 ) -> Response {
-    let trusts = console.options().proofs[0] != PasswordPolicy::Password;
-    let needs_password = console.options().proofs[0] != PasswordPolicy::Nothing
-        && console.database.login(OWNER).is_some_and(|it| it.verifier.is_some());
+    let trusts = authentication::admits_without_password(&console);
     let has_key = asked.key == console.key;
-    let may_continue = trusts && has_key && !needs_password;
+    let may_continue = trusts && has_key;
     let continue_link = html! {
         @if may_continue {
             form method="post" action=(Address::in_plan("/login")) {
@@ -105,18 +101,20 @@ pub(crate) async fn log_in(
     };
     match authentication::begin(&console, &peer, &claim, answer).await {
         Ok(answer) => answer,
-        Err(refusal) if is_page => login_again(&refusal, &claim),
+        Err(refusal) if is_page => login_again(&console, &refusal, &claim),
         Err(refusal) => refusal.into_response(),
     }
 }
 
 /// Renders the login page again, with the reason why the login failed.
-fn login_again(refusal: &HttpError, LoginForm { user, key, next, .. }: &LoginForm) -> Response {
+fn login_again(console: &ConsoleState, refusal: &HttpError, claim: &LoginForm) -> Response {
+    let LoginForm { user, key, next, .. } = claim;
+    let may_continue = !key.is_empty() && authentication::admits_without_password(console);
     let back = Address::in_plan("/login").and([("key", key), ("next", next)]);
     let body = card(&html! {
         (layout::error(refusal))
         (form(user, key, next))
-        @if !key.is_empty() { p.or { a href=(back) { "Continue without a password" } } }
+        @if may_continue { p.or { a href=(back) { "Continue without a password" } } }
     });
     (refusal.status, layout::bare(TITLE, body)).into_response()
 }

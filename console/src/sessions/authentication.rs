@@ -5,13 +5,13 @@ use std::time::Instant;
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rotabase_database::internal::log_refused_login;
 use rotabase_database::internal::scram::ScramVerifier;
 use rotabase_database::internal::session::Backend as _;
+use rotabase_database::internal::{log_missing_password, log_refused_login};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 
-use super::logins::{LOGIN_LIFETIME, Login};
+use super::logins::{LOGIN_LIFETIME, Login, Proof, superuser_has_password};
 use super::network::Peer;
 use super::request::AuthenticatedRequest;
 use super::state::{ConsoleState, PasswordPolicy, token};
@@ -38,7 +38,7 @@ pub(crate) async fn begin(
     claim: &LoginForm,
     answer: Response,
 ) -> Result<Response> {
-    let proved = check(console, peer, claim).await.inspect_err(|refusal| {
+    let proof = check(console, peer, claim).await.inspect_err(|refusal| {
         // The throttle limits the other refusals, but nothing limits its own.
         if refusal.status != StatusCode::TOO_MANY_REQUESTS {
             log_refused_login(&claim.user, Some(peer.address), Some("console"), &refusal.error);
@@ -49,7 +49,7 @@ pub(crate) async fn begin(
     Ok(register(
         console,
         peer,
-        Login::new(&console.database, claim.user.clone(), proved, peer),
+        Login::new(&console.database, claim.user.clone(), proof, peer),
         answer,
     ))
 }
@@ -65,7 +65,7 @@ pub(crate) fn renew(
     register(
         console,
         peer,
-        Login::new(&console.database, login.role.clone(), Some(verifier), peer),
+        Login::new(&console.database, login.role.clone(), Proof::Password(verifier), peer),
         answer,
     )
 }
@@ -97,6 +97,15 @@ pub(crate) fn end(request: &AuthenticatedRequest, answer: impl IntoResponse) -> 
     with_cookie(answer.into_response(), &cookie)
 }
 
+/// Returns whether a local client with the startup key can log in without a password, as `rotabase` at least.
+pub(crate) fn admits_without_password(console: &ConsoleState) -> bool {
+    match console.options().proofs[0] {
+        PasswordPolicy::Nothing => true,
+        PasswordPolicy::PasswordIfSet => !superuser_has_password(&console.database),
+        PasswordPolicy::Password => false,
+    }
+}
+
 /// Returns the authentication required of a client with the startup key. Unencrypted remote clients always need a
 /// password, because the key could have been intercepted.
 fn proof_with_key([local, remote]: [PasswordPolicy; 2], peer: &Peer) -> PasswordPolicy {
@@ -107,28 +116,34 @@ fn proof_with_key([local, remote]: [PasswordPolicy; 2], peer: &Peer) -> Password
     }
 }
 
-/// Authenticates a role. Returns its password verifier if a password was required.
-async fn check(
-    console: &ConsoleState,
-    peer: &Peer,
-    claim: &LoginForm,
-) -> Result<Option<ScramVerifier>> {
+/// Authenticates a role.
+async fn check(console: &ConsoleState, peer: &Peer, claim: &LoginForm) -> Result<Proof> {
     console.database.prepare_login().await;
     let login = console.database.login(&claim.user);
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
+    let is_password_set = verifier.is_some() || superuser_has_password(&console.database);
+
+    let has_key = claim.key == console.key;
     let proof = match proof_with_key(console.options().proofs, peer) {
-        _ if claim.key != console.key => PasswordPolicy::Password,
-        PasswordPolicy::PasswordIfSet if verifier.is_none() => PasswordPolicy::Nothing,
-        proof => proof,
+        PasswordPolicy::Nothing if has_key => Proof::Trusted,
+        PasswordPolicy::PasswordIfSet if has_key && !is_password_set => Proof::NoPasswordSet,
+        _ => {
+            let fits =
+                verify_password(console, peer, &claim.user, &claim.password, verifier.clone())
+                    .await?;
+            if login.is_some() && verifier.is_none() {
+                log_missing_password(&claim.user);
+            }
+
+            let is_valid = fits && login.as_ref().is_some_and(|login| !login.is_expired);
+            let Some(verifier) = verifier.filter(|_| is_valid) else {
+                let message = format!("password authentication failed for user \"{}\"", claim.user);
+                return Err(SqlError::new(SqlState::INVALID_PASSWORD, message).into());
+            };
+            Proof::Password(verifier)
+        }
     };
-    let is_expired = login.as_ref().is_some_and(|login| login.is_expired);
-    if proof != PasswordPolicy::Nothing
-        && (!verify_password(console, peer, &claim.user, &claim.password, verifier).await?
-            || is_expired)
-    {
-        let message = format!("password authentication failed for user \"{}\"", claim.user);
-        return Err(SqlError::new(SqlState::INVALID_PASSWORD, message).into());
-    }
+
     let refused = |reason: &str| {
         let message = format!("role \"{}\" {reason}", claim.user);
         HttpError::from(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message))
@@ -136,7 +151,7 @@ async fn check(
     match login {
         None => Err(refused("does not exist")),
         Some(login) if !login.can_login => Err(refused("is not permitted to log in")),
-        Some(login) => Ok(login.verifier.filter(|_| proof != PasswordPolicy::Nothing)),
+        Some(_) => Ok(proof),
     }
 }
 

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rotabase_database::Database;
 use rotabase_database::internal::login_revision;
+use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::scram::ScramVerifier;
 use rotabase_database::internal::session::{Backend as _, ClientInfo, Session};
 use tokio::sync::Semaphore;
@@ -50,13 +51,27 @@ pub(crate) struct FailedSave {
     pub(crate) error: HttpError,
 }
 
+/// The reason why a login was admitted.
+pub(crate) enum Proof {
+    /// The server is configured to require no password of this client.
+    Trusted,
+    /// Neither the role nor the superuser had a password.
+    NoPasswordSet,
+    /// The client knew the password with this verifier.
+    Password(ScramVerifier),
+}
+
+/// Returns whether the role `rotabase` has a password, after which `password-if-set` requires one of every role.
+pub(crate) fn superuser_has_password(database: &Database) -> bool {
+    database.login(BOOTSTRAP_ROLE).is_some_and(|it| it.verifier.is_some())
+}
+
 /// A browser that is logged in.
 pub(crate) struct Login {
     pub(crate) role: String,
     /// The revision of the role's credentials. Any change ends the login, even if it is reverted.
     revision: u64,
-    /// The verifier of the password used to log in, if one was required.
-    proved: Option<ScramVerifier>,
+    proof: Proof,
     client: ClientInfo,
     begun: Instant,
     used: Mutex<Instant>,
@@ -73,12 +88,7 @@ pub(crate) struct Login {
 
 impl Login {
     /// Creates a login for an authenticated role.
-    pub(crate) fn new(
-        database: &Database,
-        role: String,
-        proved: Option<ScramVerifier>,
-        peer: &Peer,
-    ) -> Self {
+    pub(crate) fn new(database: &Database, role: String, proof: Proof, peer: &Peer) -> Self {
         let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
         let client = ClientInfo {
             peer: Some(peer.address),
@@ -90,7 +100,7 @@ impl Login {
         Self {
             revision: login_revision(database, &role),
             role,
-            proved,
+            proof,
             client,
             begun: now,
             used: Mutex::new(now),
@@ -107,14 +117,18 @@ impl Login {
             || now.duration_since(*self.used.lock()) >= LOGIN_RESTS_MAX
     }
 
-    /// Returns whether the role may still log in and its password is unchanged and unexpired. A login opens new
-    /// sessions without authenticating again.
+    /// Returns whether the role may still log in with the same proof. A login opens new sessions without authenticating
+    /// again.
     fn is_admitted(&self, database: &Database) -> bool {
-        database.login(&self.role).is_some_and(|role| {
-            role.can_login
-                && self.revision == login_revision(database, &self.role)
-                && (self.proved.is_none() || self.proved == role.verifier && !role.is_expired)
-        })
+        let Some(role) = database.login(&self.role) else { return false };
+        let is_proof_valid = match &self.proof {
+            Proof::Trusted => true,
+            Proof::NoPasswordSet => !superuser_has_password(database),
+            Proof::Password(verifier) => {
+                role.verifier.as_ref() == Some(verifier) && !role.is_expired
+            }
+        };
+        role.can_login && is_proof_valid && self.revision == login_revision(database, &self.role)
     }
 
     /// Returns an idle session, or opens a new one.

@@ -20,7 +20,7 @@ use crate::files::Files;
 pub enum PasswordPolicy {
     /// No password is required.
     Nothing,
-    /// A password is required if the role has one.
+    /// A password is required if the role has one, or if the role `rotabase` has one.
     PasswordIfSet,
     /// A password is always required.
     #[default]

@@ -106,6 +106,15 @@ pub fn log_refused_login(
     );
 }
 
+/// Logs that a login must fail because its role has no password. The client is not told, as that would reveal the role.
+pub fn log_missing_password(user: &str) {
+    tracing::info!(
+        user = &*in_one_entry(user),
+        hint = "Set one with ALTER ROLE … PASSWORD.",
+        "the role has no password, but its login requires one"
+    );
+}
+
 impl Session {
     /// Writes a log entry of this session.
     pub(crate) fn write_log(&self, message: &str, detail: Option<&str>) {

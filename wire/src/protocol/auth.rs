@@ -5,6 +5,7 @@ use std::fmt;
 use pgwire::api::auth::sasl::scram::{ScramSecret, ScramServerAuth};
 use pgwire::error::PgWireError;
 use postgres_protocol::authentication::sasl::{SCRAM_SHA_256, SCRAM_SHA_256_PLUS};
+use rotabase_database::internal::log_missing_password;
 use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::scram::ScramVerifier;
 use rotabase_database::internal::session::Login;
@@ -21,7 +22,7 @@ use super::link::Link;
 pub enum AuthMethod {
     /// No password is required.
     Trust,
-    /// SCRAM is required for roles that have a password. Roles without one are trusted.
+    /// SCRAM is required for roles that have a password, and for all roles once `rotabase` has one.
     PasswordIfSet,
     /// SCRAM is always required, so a role without a password cannot log in.
     Scram,
@@ -29,10 +30,12 @@ pub enum AuthMethod {
 
 impl AuthMethod {
     /// Whether a client must prove a password to log in as a role, which may not exist.
-    fn requires_password(self, login: Option<&Login>) -> bool {
+    fn requires_password(self, login: Option<&Login>, bootstrap: Option<&Login>) -> bool {
         match self {
             Self::Trust => false,
-            Self::PasswordIfSet => login.is_some_and(|login| login.verifier.is_some()),
+            Self::PasswordIfSet => {
+                login.into_iter().chain(bootstrap).any(|it| it.verifier.is_some())
+            }
             Self::Scram => true,
         }
     }
@@ -99,8 +102,12 @@ pub(crate) async fn authenticate(
     }
 
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
-    let method = policy.method(is_local);
-    if method.requires_password(login.as_ref()) {
+    if policy.method(is_local).requires_password(login.as_ref(), bootstrap.as_ref()) {
+        // This precedes the exchange, because a client without a password disconnects at its start.
+        if login.is_some() && verifier.is_none() {
+            log_missing_password(user);
+        }
+
         let known = verifier.is_some() && login.as_ref().is_some_and(|login| !login.is_expired);
         // An unknown role also runs the exchange, so that it fails like a wrong password.
         let verifier = verifier.unwrap_or_else(|| ScramVerifier::mock(user, &policy.secret));
@@ -114,8 +121,8 @@ pub(crate) async fn authenticate(
     let Some(login) = login else {
         let mut error =
             error!(INVALID_AUTHORIZATION_SPECIFICATION, "role \"{user}\" does not exist");
-        // Name the role only to a client that can log in with it anyway.
-        if bootstrap.is_some_and(|it| it.can_login && !method.requires_password(Some(&it))) {
+        // This client needed no password, so it can log in with that role anyway.
+        if bootstrap.is_some_and(|it| it.can_login) {
             error = error.with_hint(format!(
                 "Connect as the role \"{BOOTSTRAP_ROLE}\": psql -U {BOOTSTRAP_ROLE}. It can add \
                  others with CREATE ROLE."

@@ -252,7 +252,7 @@ fn the_first_role_is_not_named_to_a_client_that_needs_its_password() {
     let altered = started.psql("ALTER ROLE rotabase PASSWORD 'secret'");
     assert!(altered.status.success(), "{}", text(&altered.stderr));
 
-    let conninfo = format!("host=127.0.0.1 port={} user=postgres", started.port());
+    let conninfo = format!("host=127.0.0.1 port={} user=postgres password=guess", started.port());
     let output = Command::new("psql").args(["-Xw", &conninfo]).output().expect("psql is installed");
     let error = text(&output.stderr);
     assert!(error.contains("\"postgres\"") && !error.contains("rotabase"), "{error}");

@@ -4,6 +4,7 @@ use axum::Form;
 use axum::extract::RawQuery;
 use axum::response::Response;
 use maud::{Markup, html};
+use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::session::Backend as _;
 use serde::Deserialize;
 
@@ -68,6 +69,7 @@ async fn body(request: &AuthenticatedRequest, message: Markup) -> Result<Markup>
                     input hidden autocomplete="username" value=(role);
                     @if has_password { label { "Current password" input name="current" type="password" required autofocus autocomplete="current-password"; } }
                     @else { p { "You have no password yet. Once you set one, every login asks for it, even through the link printed at startup." } }
+                    @if !has_password && role == BOOTSTRAP_ROLE { p.notice { "Every other user then needs a password too. Users without one are logged out." } }
                     @for (name, label) in [("new", "New password"), ("repeated", "Repeat the new password")] {
                         label { (label) input name=(name) type="password" required minlength=(PASSWORD_LENGTH_MIN) autocomplete="new-password"; }
                     }

@@ -8,7 +8,7 @@ use rotabase_tests::browser::Browser;
 use rotabase_tests::certificates;
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::http;
-use rotabase_tests::server::Server;
+use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 use rotabase_tests::tool;
 use serde_json::{Value, json};
 
@@ -347,4 +347,38 @@ fn loopback_address_does_not_authenticate() {
     let mut answer = String::new();
     socket.read_to_string(&mut answer).unwrap();
     assert!(answer.contains("location: /login?key=1"), "{answer}");
+}
+
+#[test]
+fn every_login_needs_a_password_once_the_superuser_has_one() {
+    let primary = Server::start_with(&SOCKET_IN_DATA);
+    primary.run("CREATE ROLE leaver LOGIN PASSWORD 'former'; ALTER ROLE leaver PASSWORD NULL");
+    let replica = Server::start_with(&["--replica-of", &primary.address()]);
+    replica.retry("SET ROLE leaver");
+    let logins = [&primary, &replica].map(|server| Client::with_key(server, "leaver"));
+    let psql = |conninfo: String| {
+        let conninfo = format!("{conninfo} user=leaver password=former");
+        tool::run(Command::new("psql").args(["-X", &conninfo]), "")
+    };
+
+    primary.run("ALTER ROLE rotabase PASSWORD 'secret'");
+    for conninfo in [primary.conninfo(), primary.local_conninfo(), replica.conninfo()] {
+        let error = psql(conninfo).err;
+        assert!(error.contains("password authentication failed for user \"leaver\""), "{error}");
+    }
+    for (server, login) in [&primary, &replica].into_iter().zip(logins) {
+        server.wait_for_log("the role has no password");
+        assert_eq!(login.get("/api/me").status, 401);
+        let refused = Client::claim(server, &format!("user=leaver&key={}", key(server)));
+        assert_eq!(refused.err().unwrap().json()["sqlstate"], "28P01");
+    }
+
+    // This is the way back from a lost password.
+    std::fs::write(primary.data().join("rotabase.toml"), "auth_local = 'trust'").unwrap();
+    primary.signal("-HUP");
+    eventually("local clients are trusted", || {
+        let printed = psql(primary.conninfo());
+        if printed.success { Ok(()) } else { Err(printed.err) }
+    });
+    assert_eq!(Client::with_key(&primary, "leaver").get("/api/me").status, 200);
 }
