@@ -31,6 +31,12 @@ pub struct Cluster {
 const HOST_SQL_PORT: u16 = 7432;
 const HOST_PEER_PORT: u16 = 7433;
 
+/// The shard count of a cluster whose test does not create the database. Most transactions then need two-phase commit.
+const SHARDS: u16 = 16;
+
+/// The variable that names the cluster key.
+pub const KEY_VARIABLE: &str = "ROTABASE_CLUSTER_KEY";
+
 /// Returns the host of a server on a virtual network.
 pub fn host(number: usize) -> u8 {
     u8::try_from(number).expect("a virtual network has at most 253 hosts")
@@ -66,7 +72,7 @@ pub fn free_port() -> u16 {
 }
 
 impl Cluster {
-    /// Starts a cluster in which every node votes in every shard.
+    /// Starts a cluster of 16 shards, in each of which every node votes.
     pub fn start(nodes: usize) -> Self {
         Self::start_with(nodes, &[])
     }
@@ -100,10 +106,14 @@ impl Cluster {
         cluster
     }
 
-    /// Creates a cluster without nodes on a virtual network. Its servers require no passwords.
+    /// Creates a cluster without nodes on a virtual network. Its servers require no passwords, and its nodes share a key.
     pub fn on_network(net: Net, more: &[&str]) -> Self {
         let mut cluster = Self { net: Some(net), ..Self::start_with(0, more) };
         cluster.set_variable("ROTABASE_AUTH_REMOTE", "trust");
+        let shared = cluster.directory().join("cluster.key");
+        cluster.set_variable(KEY_VARIABLE, command::text(&shared));
+        std::fs::write(shared, "the key of a cluster on a virtual network")
+            .expect("a writable directory");
         cluster
     }
 
@@ -145,6 +155,10 @@ impl Cluster {
             }
             None => format!("127.0.0.1:{}", free_port()),
         });
+        if number == 1 && !self.data(1).join("log").exists() {
+            command::init(&self.data(1), SHARDS);
+        }
+
         self.restart_with(number, extra);
         number
     }
@@ -254,6 +268,7 @@ impl Cluster {
             None => Command::new(binary()),
         };
         program.arg("cluster").args(arguments).args(peer);
+        program.envs(self.environment.get_key_value(KEY_VARIABLE));
         // The data directory provides the node's certificates, if any.
         tool::run(program.arg("--data").arg(self.data(number)), "")
     }

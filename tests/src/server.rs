@@ -77,10 +77,15 @@ impl Server {
 
     /// Starts a server with this number of shards on a temporary directory.
     pub fn start_with_shards(shards: u16) -> Self {
+        Self::init_and_start(shards, &[])
+    }
+
+    /// Creates a database in a temporary directory, and starts a server on it with extra arguments, such as `--peer`.
+    pub fn init_and_start(shards: u16, arguments: &[&str]) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let data = directory.path().join("data");
         command::init(&data, shards);
-        let mut server = Self::start_on(&data, &[]);
+        let mut server = Self::start_on(&data, arguments);
         server.directory_kept = Some(directory);
         server
     }

@@ -45,6 +45,14 @@ pub(crate) fn reached(text: &str, usual_port: u16) -> Result<String, String> {
     }
 }
 
+/// Returns whether a normalised address is on loopback. No other name than `localhost` counts, whatever it resolves to.
+pub(crate) fn is_loopback(address: &str) -> bool {
+    match address.parse::<SocketAddr>() {
+        Ok(address) => address.ip().to_canonical().is_loopback(),
+        Err(_) => address.rsplit_once(':').is_some_and(|it| it.0.eq_ignore_ascii_case("localhost")),
+    }
+}
+
 /// Splits an address into its host, without brackets, and its port.
 fn split(text: &str, usual_port: u16) -> Result<(&str, u16), String> {
     if !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit()) {
@@ -96,6 +104,16 @@ mod tests {
             ("localhost:0", "localhost:0"),
         ] {
             assert_eq!(reached(text, 7433).unwrap(), address, "{text}");
+        }
+    }
+
+    #[test]
+    fn only_loopback_addresses_and_localhost_are_on_loopback() {
+        for address in ["127.0.0.1:1", "127.0.1.1:1", "[::1]:1", "localhost:1"] {
+            assert!(is_loopback(address), "{address}");
+        }
+        for address in ["0.0.0.0:1", "[::]:1", "10.0.0.1:1", "db1:1", "localhost.example:1"] {
+            assert!(!is_loopback(address), "{address}");
         }
     }
 

@@ -7,14 +7,12 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_console::{Network, NetworkError};
 use rotabase_database::internal::backup::{ArchiveOptions, LocationError};
-use rotabase_database::internal::cluster::{NodeType, PeerTls, TlsError};
+use rotabase_database::internal::cluster::NodeType;
 use rotabase_raft::config::{ROUND_TRIP_DEFAULT_MS, ROUND_TRIP_MAX_MS};
-use rotabase_raft::net::{Plain, Security};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -91,8 +89,11 @@ pub struct Config {
     /// recorded type, and a new one is a full node.
     #[serde(with = "crate::node_type")]
     pub node_type: Option<NodeType>,
+    /// The file with the key that the nodes of a cluster share. Relative to the data directory. By default a node whose
+    /// `peer` is beyond loopback uses `cluster.key` there.
+    pub cluster_key: Option<PathBuf>,
     /// The PEM file with the certificate chain that this node presents to other nodes. Relative to the data directory.
-    /// By default connections between nodes use no TLS.
+    /// By default the nodes use the cluster key.
     pub peer_certificate: Option<PathBuf>,
     /// The PEM file with the private key of `peer_certificate`. Relative to the data directory.
     pub peer_key: Option<PathBuf>,
@@ -200,6 +201,7 @@ impl Default for Config {
             console_directory: None,
             peer: None,
             node_type: None,
+            cluster_key: None,
             peer_certificate: None,
             peer_key: None,
             peer_ca: None,
@@ -321,6 +323,7 @@ impl Config {
             &mut config.unix_socket_directory,
             &mut config.tls_certificate,
             &mut config.tls_key,
+            &mut config.cluster_key,
             &mut config.peer_certificate,
             &mut config.peer_key,
             &mut config.peer_ca,
@@ -382,6 +385,9 @@ impl Config {
         if peer.iter().any(|it| it.is_some()) && peer.iter().any(|it| it.is_none()) {
             let reason = "peer_certificate, peer_key and peer_ca must be set together";
             return unsound("peer_certificate", reason);
+        }
+        if self.cluster_key.is_some() && self.peer_certificate.is_some() {
+            return unsound("cluster_key", "cannot be combined with peer_certificate: remove one");
         }
 
         if let Err(error) = units::duration(&self.log_keep) {
@@ -458,23 +464,6 @@ impl Config {
         let Some(name) = &self.log_archive else { return Ok(None) };
         let keep = units::duration(&self.log_keep).expect("the value was validated");
         ArchiveOptions::open(name, data, keep, crate::environment::storage(name)?).map(Some)
-    }
-
-    /// How connections between nodes are secured.
-    pub fn node_security(&self) -> Result<Arc<dyn Security>, TlsError> {
-        Ok(match self.node_tls()? {
-            Some(tls) => Arc::new(tls),
-            None => Arc::new(Plain),
-        })
-    }
-
-    fn node_tls(&self) -> Result<Option<PeerTls>, TlsError> {
-        match (&self.peer_certificate, &self.peer_key, &self.peer_ca) {
-            (Some(certificate), Some(key), Some(authority)) => {
-                PeerTls::load(certificate, key, authority).map(Some)
-            }
-            _ => Ok(None),
-        }
     }
 
     /// The networks whose browsers may use the console without TLS.
@@ -682,6 +671,7 @@ mod tests {
             "message_bytes_max = 1",
             "tls_required = true",
             "tls_key = \"x\"",
+            "cluster_key = 'k'\npeer_certificate = 'c'\npeer_key = 'p'\npeer_ca = 'a'",
             "disk_reserve = -1",
             "clock_offset_max = 0",
             "peer_round_trip_ms = 201",

@@ -40,6 +40,7 @@ pub(crate) const SETTINGS: &[SettingInfo] = &[
     info("console_directory", None, true, "Directory from which the console's assets are served during development. If unset, the built-in assets are used.", Some("console/assets")),
     info("peer", None, true, "Address on which this node listens for other cluster nodes, and which it advertises to them.", Some("10.0.0.1:7433")),
     info("node_type", None, true, "Type with which a new node joins its cluster: full, or write for a node that stores only the shards in which it votes, and cannot read the schedule. An existing node keeps its type.", Some("full")),
+    info("cluster_key", None, true, "File with the key that all nodes of the cluster share. If unset, a node whose peer address is beyond loopback uses cluster.key in the data directory, unless it has peer_certificate.", Some("cluster.key")),
     info("peer_certificate", None, true, "PEM file with the certificate chain that this node presents to other nodes.", Some("node.crt")),
     info("peer_key", None, true, "PEM file with the private key of peer_certificate.", Some("node.key")),
     info("peer_ca", None, true, "PEM file with the certificate authority that signed the certificates of all nodes.", Some("nodes-ca.crt")),

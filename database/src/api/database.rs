@@ -13,9 +13,8 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::node::time_zones;
 pub use crate::state::node::{
     COMMAND_DEADLINE, Consistency, DATABASE_NAME, DIRECTORY_MODE, Database, DatabaseConfig,
-    HISTORY_RETENTION_DEFAULT, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, QUERIES_MAX,
-    SHARDS_OF_CLUSTER, SHARDS_OF_ONE_NODE, SessionDefaults, is_database_name, make_directory,
-    new_runtime, new_runtime_with_workers,
+    HISTORY_RETENTION_DEFAULT, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, QUERIES_MAX, SHARDS_DEFAULT,
+    SessionDefaults, is_database_name, make_directory, new_runtime, new_runtime_with_workers,
 };
 use crate::transaction::unique_keys::execute_for_node;
 

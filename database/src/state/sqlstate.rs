@@ -13,7 +13,7 @@ pub(crate) use rotabase_queries::planning::describe;
 use rotabase_queries::tables::Target;
 pub(crate) use rotabase_queries::types::wording::{date, utc};
 use rotabase_queries::types::{Datum, PgType};
-use rotabase_raft::net::{AddressConflict, Exclusion};
+use rotabase_raft::net::Exclusion;
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 use rotabase_raft::{KeyError, WriteError};
 
@@ -149,18 +149,6 @@ pub(crate) fn disk_full() -> SqlError {
         .with_detail("Nothing was stored. The remaining disk space is reserved (disk_reserve).")
         .with_hint(
             "Free some disk space. Writes then resume automatically, and reads are not affected.",
-        )
-}
-
-/// Returns the error for a node that runs at a cluster member's address without that member's data.
-pub(crate) fn wrong_data_directory(conflict: &AddressConflict) -> SqlError {
-    let message = "node cannot accept statements: its data directory does not belong to the cluster member at this address";
-    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
-        .with_detail(format!("{conflict}."))
-        .with_hint(
-            "The node was started on an empty directory and without --join. Mount its disk. \
-         If the disk is lost, move this directory aside, and start the node with --join, \
-         which replaces the lost member. The directory may hold writes that the cluster lacks.",
         )
 }
 

@@ -84,7 +84,8 @@ async fn a_panic_in_the_log_writer_poisons_the_database() {
 #[tokio::test]
 async fn a_panic_in_raft_poisons_a_cluster_member() {
     let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let peer = PeerOptions { address: address.to_string(), join: None, security: Arc::new(Plain) };
+    let (address, security) = (address.to_string(), Arc::new(Plain));
+    let peer = PeerOptions { address, join: None, security, new_key: None };
     poison_and_reopen("openraft", "openraft", Some(peer)).await;
 }
 

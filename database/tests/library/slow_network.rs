@@ -88,9 +88,13 @@ async fn leaders_are_stable_at_the_configured_round_trip_time() {
             1 => (seed.clone(), None),
             _ => ("127.0.0.1:0".to_owned(), Some(seed.clone())),
         };
-        config.peer = Some(PeerOptions { address, join, security: Arc::new(Delayed) });
+        if join.is_none() {
+            config.shards = Some(2);
+            Database::open_with(config.clone()).await.expect("a new database").close().await;
+        }
+        config.peer =
+            Some(PeerOptions { address, join, security: Arc::new(Delayed), new_key: None });
         config.peer_round_trip_ms = ROUND_TRIP_MS;
-        config.shards = Some(2);
         nodes.push(Database::open_with(config).await.expect("the node opens"));
     }
     let until = Instant::now() + DEADLINE;

@@ -20,7 +20,7 @@
 //! 0 . "whole_transactions"             empty: this converted log has no torn transactions
 //! 0 . "catalog"                        revision u64 of the last written catalog.json
 //! 0 . "restored"                       the cluster ID of the backup from which the log was restored
-//! 0 . "founded"                        1: this node bootstrapped a cluster without existing data
+//! 0 . "founded"                        written by 0.1, and ignored
 //! 0 . "spoken"                         in cluster/: count, then each node and its last protocol version, as varints.
 //!                                      The entry of node 0 is the level of the cluster
 //! 0 . "address"                        in cluster/: the peer address of the last start

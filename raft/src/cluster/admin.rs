@@ -261,17 +261,15 @@ impl AdminHandler for AdminService {
 
 impl Inner {
     async fn respond(&self, request: AdminRequest, version: u16) -> Result<AdminResponse, String> {
-        if let Some(conflict) = self.address_conflict.get()
-            && request != AdminRequest::Status
-        {
-            return Err(format!("{conflict}, but this node has lost its data: use another node"));
-        }
         // The log of such a node must not serve as the source of a repair. An exchange of members would lead the peers
         // back to it, and could displace its clone too.
         if let Some(exclusion) = self.final_exclusion()
             && !matches!(request, AdminRequest::Status | AdminRequest::Report)
         {
             return Err(format!("{exclusion}: use another node"));
+        }
+        if let Some(refusal) = self.keyless_refusal(&request).await {
+            return refusal;
         }
 
         match request {

@@ -96,6 +96,16 @@ pub fn replay_catalog<E: From<StoreError>>(
     Ok(())
 }
 
+/// Returns whether the system shard of a closed node has a catalog record.
+pub fn has_catalog(control: &DirectoryStore) -> Result<bool, StoreError> {
+    // An error without a cause ends the replay at the first record.
+    match replay_catalog::<Option<StoreError>>(control, |_| Err(None)) {
+        Ok(()) => Ok(false),
+        Err(None) => Ok(true),
+        Err(Some(error)) => Err(error),
+    }
+}
+
 /// The exclusive right to store the cluster's next catalog record. It ends when it is dropped, or with the leader's term.
 #[derive(Debug)]
 pub struct CatalogReservation(Write<Control>);

@@ -19,7 +19,6 @@
 //! This module is independent of the data's domain.
 
 mod address_book;
-mod address_conflict;
 mod admin;
 mod catalog;
 pub mod control;
@@ -30,6 +29,7 @@ pub(crate) mod early_election;
 mod exclusion;
 pub mod fitness;
 mod health_poll;
+mod keyless;
 pub(crate) mod leader_affinity;
 mod log_repair;
 mod logged_rows;
@@ -63,7 +63,9 @@ pub use self::admin::{
     AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, ask_within,
     join,
 };
-pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation, replay_catalog};
+pub use self::catalog::{
+    CatalogReader, CatalogRecord, CatalogReservation, has_catalog, replay_catalog,
+};
 use self::control::{ClusterId, ClusterState, Command, Control, Member};
 pub use self::discovery::KnownMembers;
 use self::disk_watch::DiskWatch;
@@ -76,7 +78,7 @@ pub use self::network::ClusterNetwork;
 use self::view::View;
 use self::voter_placement::{Placement, Voters};
 use crate::error::{NodeError, WriteError};
-use crate::net::{AddressConflict, AdminHandler, Members, Traffic};
+use crate::net::{AdminHandler, Members, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
 use crate::replica::type_config::{NodeAddress, NodeId};
@@ -145,8 +147,7 @@ struct Inner {
     tasks: Mutex<Vec<JoinHandle<()>>>,
     /// Whether this node was removed from the cluster.
     removed: watch::Sender<bool>,
-    /// The conflict with another cluster that has taken this node out of service, if any.
-    address_conflict: OnceLock<AddressConflict>,
+    keyless_check: OnceLock<keyless::KeylessCheck>,
     reporter: OnceLock<report::Reporter>,
     stop: watch::Sender<bool>,
 }
@@ -195,7 +196,7 @@ impl Cluster {
             data: Mutex::default(),
             tasks: Mutex::default(),
             removed: watch::Sender::new(false),
-            address_conflict: OnceLock::new(),
+            keyless_check: OnceLock::new(),
             reporter: OnceLock::new(),
             stop: watch::Sender::new(false),
         });
@@ -252,9 +253,6 @@ impl Cluster {
     /// node before this call.
     pub fn reconcile<D: Domain>(&self, node: &Node<D>) {
         *self.inner.data.lock() = Some(Arc::new(node.clone()));
-        if self.address_conflict().is_some() {
-            self.inner.retire_data();
-        }
         let tending = runtime::spawn(Arc::clone(&self.inner).reconcile());
         let retiring = runtime::spawn(Arc::clone(&self.inner).retire_replaced());
         self.inner.tasks.lock().extend([tending, retiring]);

@@ -10,10 +10,7 @@ use openraft::base::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::net::{
-    AddressConflict, AdminHandler, Divergence, Exclusion, Members, Network, Traffic,
-    VersionConflict,
-};
+use crate::net::{AdminHandler, Divergence, Exclusion, Members, Network, Traffic, VersionConflict};
 use crate::replica::type_config::NodeId;
 use crate::transport::Transport;
 
@@ -41,8 +38,10 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// Returns a watch that becomes `true` when a peer reports that this node was removed.
     fn removal_notice(&self) -> watch::Receiver<bool>;
 
-    /// Returns a watch that is set when another cluster contacts this node as one of its members.
-    fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>>;
+    /// Returns whether anyone who reaches this node's address may connect.
+    fn is_keyless(&self) -> bool {
+        false
+    }
 
     /// Returns the reason why this node has closed its peer links.
     fn exclusion(&self) -> Option<Exclusion> {
@@ -112,8 +111,8 @@ impl ClusterNetwork for Network {
         Self::removal_notice(self)
     }
 
-    fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>> {
-        Self::address_conflict(self)
+    fn is_keyless(&self) -> bool {
+        Self::is_keyless(self)
     }
 
     fn exclusion(&self) -> Option<Exclusion> {

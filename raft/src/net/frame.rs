@@ -30,6 +30,9 @@ pub(super) const READ_BUFFER_BYTES: usize = 16 << 10;
 
 const LENGTH_BYTES: usize = 4;
 
+const NO_CREDENTIALS: &str = "the other side requires a cluster key or a certificate: pass the \
+    cluster's key with --cluster-key, or set peer_certificate, peer_key and peer_ca";
+
 /// The message kinds. Their numbers are part of the protocol.
 pub(super) mod kind {
     pub(crate) const APPEND: u8 = 1;
@@ -94,12 +97,11 @@ pub(super) async fn read(
     let length = usize::try_from(header).unwrap_or(usize::MAX);
     if !(CHECKSUM_BYTES..=bytes_max).contains(&length) {
         // A TLS record starts with its type, here an alert or a handshake, and the major version 3.
-        return Err(malformed(match header.to_be_bytes() {
-            [0x15 | 0x16, 3, ..] => {
-                "the other side uses TLS, but this side has no certificate: set peer_certificate, peer_key and peer_ca"
-            }
-            _ => "frame has an invalid length",
-        }));
+        return Err(match header.to_be_bytes() {
+            // A retry cannot help, so the error has the kind of a rejection.
+            [0x15 | 0x16, 3, ..] => io::Error::other(NO_CREDENTIALS),
+            _ => malformed("frame has an invalid length"),
+        });
     }
     // Grow the buffer as bytes arrive, because the length is untrusted.
     let mut sealed = Vec::with_capacity(length.min(FRAME_BYTES_FULL));

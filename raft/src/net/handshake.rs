@@ -241,8 +241,8 @@ async fn greet(connection: &mut Connection, hello: &Hello, version: u16) -> io::
     .await
 }
 
-/// Performs the server's side of the handshake, and returns the client's greeting and version. `examine` sees every
-/// greeting, and may reject the client.
+/// Performs the server's side of the handshake, and returns the client's greeting and version. `examine` may
+/// reject a client of a supported version.
 pub(super) async fn welcome(
     connection: &mut Connection,
     versions: Versions,
@@ -261,15 +261,10 @@ pub(super) async fn welcome(
         let version = connection.read_u16().await?;
         let hello = frame::read(connection, GREETING_BYTES_MAX).await?;
 
-        let hello = unpack::<Hello>(&hello).map_err(|error| malformed(&error));
         let accepted = if versions.include(version) {
-            let hello = hello?;
+            let hello = unpack::<Hello>(&hello).map_err(|error| malformed(&error))?;
             examine(&hello, version).map_or(Ok(hello), Err)
         } else {
-            // A member of any release can show that this node has taken another's address.
-            if let Ok(hello) = hello {
-                examine(&hello, version);
-            }
             Err(Rejection::of_version(version, versions))
         };
 

@@ -234,9 +234,6 @@ impl Link {
                     .await
                     .unwrap_or_else(|_| Err(target.explain(io::ErrorKind::TimedOut.into())))
             };
-            if target.is_stale() {
-                shared.check_own_cluster(&target, dial).await?;
-            }
 
             let greeted = introduce(dial, &hello, shared.versions).await;
             let rejection = greeted.as_ref().err().and_then(|error| error.get_ref());

@@ -17,7 +17,6 @@
 //! - Every queue is bounded, and every call returns on a timeout or a lost connection.
 //! - The requests on one connection are delivered in order and at most once.
 
-mod address_conflict;
 mod comparison;
 mod connect_failures;
 mod divergence;
@@ -56,7 +55,6 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
-pub use self::address_conflict::{AddressConflict, CALLED_WITHIN};
 use self::comparison::ComparedLogs;
 use self::divergence::Differences;
 pub use self::divergence::Divergence;
@@ -91,7 +89,7 @@ pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
 
-/// Wraps TCP connections in TLS, if certificates are configured.
+/// Wraps TCP connections in TLS, if the nodes have a cluster key or certificates.
 pub trait Security: Debug + Send + Sync + 'static {
     /// Secures an outgoing connection to `address`.
     fn client(
@@ -102,6 +100,12 @@ pub trait Security: Debug + Send + Sync + 'static {
 
     /// Secures an incoming connection.
     fn server(&self, socket: TcpStream) -> BoxFuture<'static, io::Result<Connection>>;
+
+    /// Returns whether this is a server that requires no credentials of its peers. Its cluster changes only with the
+    /// consent of [`crate::cluster::Cluster::set_keyless_check`].
+    fn is_keyless(&self) -> bool {
+        false
+    }
 }
 
 /// Unencrypted connections, for trusted networks.
@@ -194,8 +198,6 @@ struct NetworkState {
     last: AtomicU32,
     /// Whether a peer has reported that this node was removed.
     removal_notice: watch::Sender<bool>,
-    /// The first attempt of another cluster to reach this node as its member.
-    address_conflict: watch::Sender<Option<AddressConflict>>,
     stop: watch::Sender<bool>,
 }
 
@@ -294,9 +296,9 @@ impl Network {
         self.shared.removal_notice.subscribe()
     }
 
-    /// Returns a watch that is set when another cluster contacts this node as one of its members.
-    pub fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>> {
-        self.shared.address_conflict.subscribe()
+    /// Returns whether anyone who reaches this node's address may connect. See [`Security::is_keyless`].
+    pub fn is_keyless(&self) -> bool {
+        self.shared.security.is_keyless()
     }
 
     /// Returns the cluster ID and the number of data shards.
@@ -425,7 +427,6 @@ impl NetworkState {
             pending_reads: PendingReads::default(),
             last: AtomicU32::new(0),
             removal_notice: watch::Sender::new(false),
-            address_conflict: watch::Sender::new(None),
             stop: watch::Sender::new(false),
         }
     }
@@ -459,7 +460,6 @@ impl NetworkState {
         let last = self.last.load(Ordering::Acquire);
         let mut removed = false;
         let reason = if theirs != ours {
-            self.note_address_conflict(hello);
             format!("this node belongs to cluster {ours}, not {theirs}")
         } else if hello.shards != self.shards {
             format!("the cluster has {} shards, not {}", self.shards, hello.shards)

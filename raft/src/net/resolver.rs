@@ -137,11 +137,6 @@ impl Resolved {
         Ok(socket)
     }
 
-    /// Returns whether the last lookup failed, so that the addresses may belong to another host by now.
-    pub(super) fn is_stale(&self) -> bool {
-        self.failure.is_some()
-    }
-
     /// Adds a failed lookup to the error of a connection, because the node may have moved since the last successful one.
     pub(super) fn explain(&self, error: io::Error) -> io::Error {
         let Some(failure) = &self.failure else { return error };

@@ -1,6 +1,5 @@
 //! The metadata records that identify the replica and node to which a shard's log belongs.
 
-use bytes::Bytes;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::position::ShardId;
 use rotabase_engine::writer::WriteTask;
@@ -12,25 +11,6 @@ use crate::storage::shard_log::{ShardLog, submit_and_wait};
 
 /// The name of the per-shard record with the replica and node ids. Read replicas have none.
 const REPLICA: &str = "replica";
-
-/// The name of the record that marks a cluster bootstrapped on an empty data directory.
-const FOUNDED: &str = "founded";
-
-/// The name of the record that marks a database derived from another, for example by a restore.
-const ORIGIN: &str = "origin";
-
-/// Records in new logs that this node bootstraps a cluster without existing data.
-pub(crate) async fn record_bootstrap(log: &dyn ShardLog) -> Result<(), StoreError> {
-    let value = Bytes::from_static(&[1]);
-    let note = |done| WriteTask::Meta { shard: ShardId(0), name: FOUNDED, value, done };
-    submit_and_wait(log, note).await
-}
-
-/// Returns whether the log was empty when this node bootstrapped its cluster.
-pub(crate) fn began_empty(log: &dyn ShardLog) -> Result<bool, StoreError> {
-    let has = |name| log.meta(ShardId(0), name).map(|record| record.is_some());
-    Ok(has(FOUNDED)? && !has(ORIGIN)?)
-}
 
 /// Returns the replica and node that own a shard's log, or `None` for a new log or a read replica.
 pub(crate) fn recorded(

@@ -141,11 +141,6 @@ impl DirectoryStore {
         Ok(self.node_id()?.is_none() && shards.into_iter().all(|it| self.log.last(it).is_none()))
     }
 
-    /// Records in new logs that this node bootstraps a cluster without existing data.
-    pub async fn record_bootstrap(&self) -> Result<(), StoreError> {
-        identity::record_bootstrap(&*self.log).await
-    }
-
     /// Raises the saved commit indexes to entries that are known to be committed. The shards must not be running.
     pub async fn record_committed(
         &self,
@@ -165,11 +160,6 @@ impl DirectoryStore {
             submit_and_wait(log, WriteTask::Sync).await?;
         }
         Ok(())
-    }
-
-    /// Returns whether this node bootstrapped its cluster on empty logs that do not derive from another database.
-    pub fn began_empty(&self) -> Result<bool, StoreError> {
-        identity::began_empty(&*self.log)
     }
 
     /// Returns the engine's log, for verification, rebuilding and reading past aggregate states.

@@ -132,19 +132,6 @@ async fn nodes_without_a_common_version_name_the_remedy_until_they_connect() {
     nodes.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn member_of_an_older_release_reveals_an_address_conflict() {
-    let mut nodes = Nodes::start(&[supports(4, 5); 2]).await;
-    nodes.networks[1].stop().await;
-    let listener = TcpListener::bind(&nodes.addresses[&NodeId(2)]).await.unwrap();
-    let stranger = Identity { cluster: Uuid::from_u128(2), shards: 1, node_id: NodeId(1) };
-    nodes.networks[1] = Network::start(&stranger, listener, Arc::new(Plain));
-
-    let conflict = nodes.networks[1].address_conflict();
-    eventually("the conflict is noted", || conflict.borrow().is_some()).await;
-    nodes.stop().await;
-}
-
 #[derive(Debug)]
 struct Echo;
 

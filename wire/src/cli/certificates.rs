@@ -11,7 +11,7 @@ use rotabase_database::internal::replica::UpstreamTls;
 use rotabase_database::internal::{
     CertificateFiles, CertificateLoader, CertificateReport, Credentials, peer_security,
 };
-use rotabase_raft::net::{Connection, Plain, Security};
+use rotabase_raft::net::{Connection, Security};
 use tokio::net::TcpStream;
 
 use crate::config::Config;
@@ -63,12 +63,9 @@ impl Certificates {
         }
     }
 
-    /// Returns the security of connections between nodes.
-    pub(super) fn node_security(&self) -> Arc<dyn Security> {
-        match &self.peers {
-            Some(loader) => peer_security(Arc::clone(loader)),
-            None => Arc::new(Plain),
-        }
+    /// Returns the security of connections between nodes, if there are peer certificates.
+    pub(super) fn node_security(&self) -> Option<Arc<dyn Security>> {
+        self.peers.clone().map(peer_security)
     }
 
     /// Returns the security of a read replica without peer certificates. Each reload reads `authority` again.

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::cluster_warnings::{how_to_remove, warnings};
 use super::error::CliError;
-use super::{print, runtime};
+use super::{peer_security, print, runtime};
 use crate::address;
 use crate::config::{Config, PEER_PORT};
 
@@ -36,6 +36,9 @@ pub(crate) struct ClusterArguments {
     /// Peer address of the node to contact [default: `peer` of the data directory's rotabase.toml].
     #[arg(long, global = true, value_name = "HOST:PORT")]
     peer: Option<String>,
+    /// File with the cluster's key [default: cluster.key in the data directory, unless the peer address is on loopback].
+    #[arg(long, global = true, value_name = "FILE")]
+    cluster_key: Option<PathBuf>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -111,16 +114,19 @@ const PEER_HINT: &str = "hint: Only members of a cluster have a peer address, an
 
 /// Runs a `rotabase cluster` subcommand.
 pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
-    let config = Config::load(&arguments.data, None, crate::environment::settings()?, &[])?;
+    let flags = Vec::from_iter(arguments.cluster_key.as_deref().map(peer_security::flag_setting));
+    let config = Config::load(&arguments.data, None, crate::environment::settings()?, &flags)?;
     let Some(peer) = arguments.peer.as_ref().or(config.peer.as_ref()) else {
         return Err(CliError::Cluster(format!(
             "specify a node with --peer HOST:PORT\n{PEER_HINT}"
         )));
     };
     let peer = address::reached(peer, PEER_PORT).map_err(CliError::Cluster)?;
-    let security = config.node_security()?;
     let request = match arguments.command {
-        ClusterCommand::Add => return print(&how_to_add(&peer)),
+        ClusterCommand::Add => {
+            let has_key = peer_security::key_file(&config, &arguments.data, &peer).is_some();
+            return print(&how_to_add(&peer, has_key));
+        }
         ClusterCommand::Status => AdminRequest::Status,
         ClusterCommand::Remove { node } => AdminRequest::Remove(NodeId(node)),
         ClusterCommand::TransferLeader { shard, node } => {
@@ -139,6 +145,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         | ClusterCommand::MoveShard { no_wait, .. } => !no_wait,
         _ => false,
     };
+    let security = peer_security::of_command(&config, &arguments.data, &peer)?;
     let runtime = runtime::new()?;
     let answer = runtime.block_on(async {
         let answer = match request {
@@ -292,9 +299,10 @@ fn check_moves(request: &AdminRequest, status: &ClusterStatus) -> Result<(), Cli
     Ok(())
 }
 
-fn how_to_add(peer: &str) -> String {
+fn how_to_add(peer: &str, has_key: bool) -> String {
+    let key = if has_key { " --cluster-key FILE" } else { "" };
     format!(
-        "rotabase start --data DIRECTORY --peer HOST:PORT --join {peer}  # run on the new host, with an empty directory"
+        "rotabase start --data DIRECTORY --peer HOST:PORT --join {peer}{key}  # run on the new host, with an empty directory"
     )
 }
 

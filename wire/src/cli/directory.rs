@@ -5,6 +5,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as 
 use std::path::{Path, PathBuf};
 
 use rotabase_database::Contents;
+use rotabase_database::internal::cluster::{is_marked_for_repair, is_member, missing_database};
 use rotabase_database::internal::database::{
     DIRECTORY_MODE, Database, LOG_DIRECTORY, make_directory,
 };
@@ -116,6 +117,16 @@ pub(crate) fn is_database(data: &Path) -> bool {
     Db::exists(&data.join(LOG_DIRECTORY)) || has_marker
 }
 
+/// Fails if a node that neither joins a cluster nor has a database would have to create one.
+pub(super) fn check_has_database(data: &Path) -> Result<(), CliError> {
+    // The log is missing between the two renames of a repair.
+    if is_database(data) || is_marked_for_repair(data) {
+        return Ok(());
+    }
+    refuse_other_files(data)?;
+    Err(missing_database(data).into())
+}
+
 /// Fails if the directory contains an unfinished restore or unrelated files, and no database.
 fn refuse_other_files(data: &Path) -> Result<(), CliError> {
     if data.join(UNFINISHED_DIRECTORY).exists() && !is_database(data) {
@@ -191,7 +202,7 @@ fn is_within(path: &Path, directory: &Path) -> bool {
 
 /// Logs a summary of the opened database, so that an operator notices a wrong directory immediately.
 pub(crate) fn log_contents(data: &Path, was_there: bool, join: Option<&str>, database: &Database) {
-    let is_member = rotabase_database::internal::cluster::is_member(data);
+    let is_member = is_member(data);
     let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
     let data = data.display();
 

@@ -1,6 +1,6 @@
 //! Startup warnings for a server that is reachable from the network without TLS or passwords.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 use rotabase_database::internal::database::Database;
 
@@ -25,13 +25,6 @@ fn warnings(config: &Config, address: SocketAddr, has_passwords: bool) -> Vec<St
             ));
         }
     }
-    if let Some(peer) = config.peer.as_deref().filter(|peer| !is_loopback(peer))
-        && config.peer_certificate.is_none()
-    {
-        warnings.push(format!(
-            "any host that can reach {peer} can act as a cluster node: set peer_certificate, peer_key and peer_ca"
-        ));
-    }
     warnings
 }
 
@@ -55,12 +48,6 @@ fn without_password(
     }
 }
 
-fn is_loopback(peer: &str) -> bool {
-    let host = peer.rsplit_once(':').map_or(peer, |(host, _)| host);
-    let host = host.trim_start_matches('[').trim_end_matches(']');
-    host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -71,13 +58,12 @@ mod tests {
 
     #[test]
     fn only_non_loopback_addresses_cause_warnings() {
-        let mut config = Config { peer: Some("localhost:7433".to_owned()), ..Config::default() };
+        let mut config = Config::default();
         assert_eq!(count(&config, "127.0.0.1:1", false), 0);
         assert_eq!(count(&config, "0.0.0.0:1", false), 2);
         config.tls_certificate = Some("server.crt".into());
         assert_eq!(count(&config, "0.0.0.0:1", true), 0);
         config.auth_remote = AuthMethod::Trust;
-        config.peer = Some("10.0.0.1:7433".to_owned());
-        assert_eq!(count(&config, "[::]:1", true), 2);
+        assert_eq!(count(&config, "[::]:1", true), 1);
     }
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rotabase_database::internal::backup::{ArchiveOptions, attach_archive, check_archive_readable};
+use rotabase_database::internal::cluster::ClusterKey;
 use rotabase_database::internal::database::{
     Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY,
 };
@@ -20,7 +21,7 @@ use super::error::CliError;
 use super::{directory, password, print, runtime};
 use crate::config::Config;
 
-/// Creates a new, empty database, or completes one that still lacks its password.
+/// Creates a new, empty database with a cluster key, or completes one that still lacks its password.
 pub(crate) fn init(data: &Path, shards: u16, password: Option<&str>) -> Result<(), CliError> {
     if directory::is_database(data) && !password::is_pending(data) {
         return Err(CliError::Directory(format!(
@@ -29,6 +30,9 @@ pub(crate) fn init(data: &Path, shards: u16, password: Option<&str>) -> Result<(
         )));
     }
     directory::prepare(data, None)?;
+    ClusterKey::generate().store_in(data).map_err(|error| {
+        CliError::io(format!("write the cluster key to \"{}\"", data.display()), error)
+    })?;
     if password.is_some() {
         password::mark_pending(data)?;
     }

@@ -20,6 +20,7 @@ mod maintain;
 mod manual;
 mod notify;
 mod password;
+mod peer_security;
 mod promote;
 mod reload;
 mod runtime;
@@ -69,9 +70,9 @@ impl Arguments {
 /// The subcommands of `rotabase`.
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Create an empty database in a directory.
+    /// Create an empty database and a cluster key in a directory.
     Init(InitArguments),
-    /// Start the server, creating the data directory if it does not exist.
+    /// Start the server. Without a peer address, it creates the database if necessary.
     Start(StartArguments),
     /// Start a temporary server or cluster with a sample schedule. Its data is deleted on exit.
     Demo(demo::DemoArguments),
@@ -133,7 +134,7 @@ struct InitArguments {
     data: DataArguments,
     /// The number of shards, which only `restore --shards` can change later. Use 1 for up to three nodes, or 16 if the
     /// cluster may grow.
-    #[arg(long, value_name = "N", default_value_t = rotabase_database::internal::database::SHARDS_OF_ONE_NODE,
+    #[arg(long, value_name = "N", default_value_t = rotabase_database::internal::database::SHARDS_DEFAULT,
           value_parser = clap::value_parser!(u16).range(1..=i64::from(rotabase_engine::position::SHARDS_MAX)))]
     shards: u16,
     /// A file whose first line becomes the password of the role `rotabase`.
@@ -148,12 +149,17 @@ struct StartArguments {
     data: DataArguments,
     #[command(flatten)]
     server: ServerArguments,
-    /// Address on which this node listens for other nodes. Enables cluster mode.
+    /// Address on which this node listens for other nodes. Enables cluster mode, and requires an existing
+    /// database or --join.
     #[arg(long, value_name = "HOST:PORT")]
     peer: Option<String>,
     /// Peer address of a member of the cluster to join. Joining requires an empty data directory.
     #[arg(long, value_name = "HOST:PORT")]
     join: Option<String>,
+    /// File with the key that all nodes of the cluster share [default: cluster.key in the data directory, unless the peer
+    /// address is on loopback].
+    #[arg(long, value_name = "FILE")]
+    cluster_key: Option<PathBuf>,
     /// Type with which a new node joins its cluster. A write node stores only the shards in which it votes. It
     /// accepts most INSERTs, but cannot read the schedule. Without this option, an existing node keeps its type and a
     /// new node is a full node.
@@ -178,6 +184,7 @@ impl StartArguments {
     fn settings(&self) -> Vec<(String, String)> {
         let mut settings = self.server.settings();
         settings.extend(self.peer.iter().map(|peer| ("peer".to_owned(), peer.clone())));
+        settings.extend(self.cluster_key.as_deref().map(peer_security::flag_setting));
         settings.extend(self.node_type.iter().map(|it| ("node_type".to_owned(), it.clone())));
         settings
     }
@@ -210,14 +217,13 @@ impl ReplicaArguments {
     /// Returns the replica options, or `None` if no upstream is specified.
     fn options(
         &self,
-        config: &crate::config::Config,
         certificates: &mut certificates::Certificates,
     ) -> Result<Option<ReplicaOptions>, CliError> {
         let named = self.replica_of.iter().filter(|node| !node.trim().is_empty());
         let nodes = named.map(|node| address::reached(node, LISTEN_PORT));
         let nodes = nodes.collect::<Result<Vec<_>, _>>().map_err(CliError::Cluster)?;
-        let security: Arc<dyn Security> = match (&config.peer_certificate, &self.replica_ca) {
-            (Some(_), None) => certificates.node_security(),
+        let security: Arc<dyn Security> = match (certificates.node_security(), &self.replica_ca) {
+            (Some(security), None) => security,
             (None, authority) => certificates.upstream_security(authority.as_deref())?,
             (Some(_), Some(_)) => {
                 let message = "--replica-ca cannot be combined with peer_certificate: peer_ca verifies the upstream";

@@ -287,8 +287,17 @@ pub(super) fn free_port(address: SocketAddr) -> SocketAddr {
     }
 }
 
-/// Binds the TCP port for PostgreSQL clients, and the Unix socket if one is configured.
-pub(super) async fn listen(config: &Config) -> Result<Listeners, CliError> {
+/// Binds the TCP port for PostgreSQL clients, and the Unix socket if one is configured. With `only_socket`, it binds only
+/// the socket in that directory, whose name has the configured port.
+pub(super) async fn listen(
+    config: &Config,
+    only_socket: Option<&Path>,
+) -> Result<Listeners, CliError> {
+    if let Some(directory) = only_socket {
+        let port = Some(config.listen.port()).filter(|port| *port != 0).unwrap_or(LISTEN_PORT);
+        return bind_socket(directory, port).await.map(Listeners::Local);
+    }
+
     let tcp = bind(config.listen).await?;
     let Some(directory) = &config.unix_socket_directory else { return Ok(tcp.into()) };
     // The socket's name contains the actual port, which the OS may have just assigned.
@@ -296,21 +305,13 @@ pub(super) async fn listen(config: &Config) -> Result<Listeners, CliError> {
     Ok(Listeners::Tcp(tcp, Some(bind_socket(directory, address.port()).await?)))
 }
 
-/// Binds only the Unix socket. The configured port is part of its name.
-pub(super) async fn listen_in(directory: &Path, config: &Config) -> Result<Listeners, CliError> {
-    let port = Some(config.listen.port()).filter(|port| *port != 0).unwrap_or(LISTEN_PORT);
-    bind_socket(directory, port).await.map(Listeners::Local)
-}
-
-/// Fails if the server could not bind its ports or its socket.
+/// Fails if the server could not bind its ports or its socket. It releases them again, because clients would
+/// otherwise hang in their backlog while the database opens.
 pub(super) async fn check_listeners(
     config: &Config,
     only_socket: Option<&Path>,
 ) -> Result<(), CliError> {
-    let _clients = match only_socket {
-        Some(directory) => listen_in(directory, config).await?,
-        None => listen(config).await?,
-    };
+    let _clients = listen(config, only_socket).await?;
     bind(config.http).await.map(drop)
 }
 

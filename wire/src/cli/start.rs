@@ -9,9 +9,8 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_database::internal::cluster::PeerOptions;
 use rotabase_database::internal::database::{
-    Database, DatabaseConfig, LOG_DIRECTORY, SHARDS_OF_CLUSTER, needs_repair,
+    Database, DatabaseConfig, LOG_DIRECTORY, needs_repair,
 };
 use rotabase_database::internal::env::{SystemClock, SystemRandom};
 use rotabase_engine::db::Db;
@@ -20,9 +19,9 @@ use super::certificates::Certificates;
 use super::cluster::needs_peer;
 use super::error::CliError;
 use super::reload::Source;
-use super::serve::{Probes, Serving, check_listeners, listen, listen_in};
+use super::serve::{Probes, Serving, check_listeners, listen};
 use super::signals::{hangups, stop_signal_or_end_of_input};
-use super::{StartArguments, announce, directory, logging, password, runtime};
+use super::{StartArguments, announce, directory, logging, password, peer_security, runtime};
 use crate::address;
 use crate::config::{Config, PEER_PORT};
 use crate::descriptors::DescriptorBudget;
@@ -42,13 +41,23 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     let only_socket = arguments.no_tcp.then(|| socket_directory(&config)).transpose()?;
     logging::start(&config)?;
     password::check_not_pending(data)?;
+    if let Some((address, join)) = &peer {
+        if join.is_none() {
+            directory::check_has_database(data)?;
+        }
+        peer_security::check_has_key(&config, data, address, join.as_deref())?;
+    }
+
     let was_there = directory::is_database(data);
     directory::prepare(data, Some(&config))?;
     DescriptorBudget::now().fit(&mut config);
 
+    // Relative paths start at the data directory, so it must exist by now.
     let mut certificates = Certificates::load(&config)?;
-    let security = certificates.node_security();
-    let peer = peer.map(|(address, join)| PeerOptions { address, join, security });
+    let peer = peer.map(|(address, join)| {
+        peer_security::node_options(&config, data, &certificates, address, join)
+    });
+    let peer = peer.transpose()?;
 
     let mut addresses = None;
     let served = runtime::new()?.block_on(async {
@@ -57,7 +66,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         let random = Arc::new(SystemRandom::new());
         let mut asked_to_stop = std::pin::pin!(asked_to_stop);
         let database_config = DatabaseConfig {
-            replica: replica.options(&config, &mut certificates)?,
+            replica: replica.options(&mut certificates)?,
             peer,
             node_type: config.node_type,
             archive: config.archive_of(data)?,
@@ -85,14 +94,8 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             return Ok(());
         }
         directory::log_contents(data, was_there, join.as_deref(), &opened);
-        if !was_there && config.peer.is_some() && join.is_none() {
-            advise_on_shards();
-        }
         probes.stop().await;
-        let listeners = match &only_socket {
-            Some(directory) => listen_in(directory, &config).await?,
-            None => listen(&config).await?,
-        };
+        let listeners = listen(&config, only_socket.as_deref()).await?;
         let serving =
             Serving::start(opened, listeners, &config, &source, certificates, random).await?;
         addresses = Some(serving.addresses());
@@ -125,14 +128,6 @@ async fn answer_probes_during_repair(
     }
     *probes = Probes::start(config.http, config).await;
     std::future::pending().await
-}
-
-/// Logs the shard count that a new cluster got by default, because changing it later needs downtime.
-fn advise_on_shards() {
-    tracing::info!(
-        "the new cluster has {SHARDS_OF_CLUSTER} shards; if it will keep three nodes, create it with \
-         `rotabase init --shards 1` instead, which makes transactions faster"
-    );
 }
 
 /// Re-executes the program in this process with the same addresses, so that reopening the database repairs the

@@ -363,11 +363,6 @@ impl Health for DatabaseHealth {
                 if let Some(seconds) = self.database.excessive_clock_offset() {
                     return Err(crate::state::sqlstate::wrong_clock(seconds).message);
                 }
-                if let Some(conflict) = self.database.address_conflict() {
-                    return Err(format!(
-                        "{conflict}, but this data directory does not contain that node's data"
-                    ));
-                }
                 if let Some(shard) = self.leaders.lock().missed() {
                     return Err(missing_leader(shard, self.database.shared().membership()));
                 }

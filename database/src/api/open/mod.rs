@@ -1,5 +1,6 @@
 //! Opens and closes a database: assembles its components, and starts and stops its background tasks.
 
+mod checks;
 mod peer_messages;
 pub(crate) mod repair;
 pub(crate) mod simulated;
@@ -14,7 +15,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use rotabase_backup::Archive;
-use rotabase_engine::db::{Db, DbOptions, DiskReserve, StoreError};
+use rotabase_engine::db::{Db, DiskReserve, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{Identity, LogStore};
 use rotabase_engine::position::Positions;
@@ -25,7 +26,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::{
     Folded, ProjectionOptions, Projections, Retention, delete_projections,
 };
-use rotabase_raft::cluster::{BOOTSTRAP_NODE, Cluster};
+use rotabase_raft::cluster::Cluster;
 use rotabase_raft::router::Router;
 use rotabase_raft::{
     DirectoryStore, Environment, Node, NodeConfig, NodeError, NodeType, schedule_node,
@@ -35,6 +36,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
+use super::open::checks::{CheckedDirectory, check_beside_log};
 use super::open::repair::{Corruption, repair, wait_until_released};
 use crate::api::backup::promotion::{convert_to_single_node, is_left_torn};
 use crate::state::env::are_on_one_disk;
@@ -316,11 +318,11 @@ impl Database {
         super::open::upgrade_notices::announce(&config);
         let reserve = files::reserve(&config)?;
 
-        let (store, membership) = match &config.peer {
+        let (store, member) = match &config.peer {
             Some(peer) => {
-                let (store, membership) =
+                let member =
                     crate::state::cluster::open(&config, &reserve, &failures, peer).await?;
-                (store, Some(membership))
+                (Arc::clone(&member.store), Some(member))
             }
             None => (open_store(&config, &reserve, &failures).await?, None),
         };
@@ -331,20 +333,26 @@ impl Database {
             .clone()
             .map(|options| Replica::new(options, log.identity(), config.random.next_u64()));
 
-        let archive = match store.node_type()? {
-            NodeType::Full => crate::api::backup::archive::attach(&log, config.archive.as_ref())?,
-            NodeType::Write => None,
-        };
-        if let Some(archive) = &archive {
-            archive.scale_cache(config.memory_scale());
-        }
-
-        // The checks precede every write to the log, so that a refused start keeps the directory's format.
+        // The checks precede every write to the logs, so that a refused start keeps the directory's format.
         let options = db_options(&config, &reserve, &failures);
-        let objects = check_beside_log(&config, &store, &options, membership.as_ref()).await;
+        let CheckedDirectory { archive, objects, applied, is_only_copy } =
+            match check_beside_log(&config, &store, &options, member.as_ref()) {
+                Ok(checked) => checked,
+                Err(error) => {
+                    store.close();
+                    if let Some(member) = member {
+                        member.close();
+                    }
+                    return Err(error);
+                }
+            };
 
-        let may_convert = objects.is_ok() && is_only_copy(&config, membership.as_ref());
-        if may_convert && is_left_torn(&store).await? {
+        let membership = match member {
+            Some(member) => Some(member.start(&config, &reserve, &failures, &applied).await?),
+            None => None,
+        };
+
+        if is_only_copy && is_left_torn(&store).await? {
             tracing::warn!(
                 "an earlier recovery left torn transactions in the log; repeating the recovery"
             );
@@ -363,18 +371,12 @@ impl Database {
         }
 
         // Each failure stops the running parts, because the next attempt needs the stores and the peer port.
-        let node = match &objects {
-            Ok(_) => open_node(&config, store, membership.as_ref()).await,
-            Err(error) => {
-                store.close();
-                Err(error.clone())
-            }
-        };
+        let node = open_node(&config, store, membership.as_ref()).await;
 
         let assembled = node.clone().and_then(|node| {
             let membership = membership.clone();
             log.raise_format()?;
-            let objects = objects?.recorded_in(&log);
+            let objects = objects.recorded_in(&log);
             Self::assemble(
                 config,
                 Parts { reserve, failures, replica, membership, log, archive, objects, node },
@@ -533,6 +535,7 @@ impl Database {
     async fn start_cluster_tasks(&self, membership: Cluster) -> Result<()> {
         // A founder admits other nodes from the second call on, and must have logged its catalog by then.
         crate::state::cluster::open_catalog(self, &membership).await?;
+        crate::state::cluster::guard_changes(self, &membership);
         schedule_node::reconcile(&membership, &self.shared.node);
         self.spawn_task(crate::state::cluster::exchange_catalog);
         time_zones::start(self);
@@ -625,39 +628,6 @@ impl Database {
     }
 }
 
-/// Checks that the projections and the catalog belong to the log, before the node appends to it. Returns the catalog.
-async fn check_beside_log(
-    config: &DatabaseConfig,
-    store: &DirectoryStore,
-    options: &DbOptions,
-    membership: Option<&Cluster>,
-) -> Result<ObjectStore> {
-    let log = store.log_store();
-    let applied =
-        files::check_projections(&config.path, log, options, is_only_copy(config, membership))?;
-    if membership.is_some() {
-        // After a crash, only the projections may show that these entries are committed. A leader with another history
-        // could overwrite them in the log, while their rows stay visible.
-        store.record_committed(&applied).await?;
-    }
-
-    // A member's file is only a copy of the catalog in its system shard.
-    let mut objects = ObjectStore::open(&config.path)?;
-    let is_logged = match membership {
-        Some(cluster) => {
-            cluster.state().catalog_revision > 0 || cluster.node_address().id != BOOTSTRAP_NODE
-        }
-        None => crate::state::cluster::is_member(&config.path),
-    };
-    if !is_logged {
-        objects.check_current(log)?;
-        if is_only_copy(config, membership) {
-            objects.supersede_recorded(log)?;
-        }
-    }
-    Ok(objects)
-}
-
 /// Opens the Raft node as a single node, a cluster member or a read replica.
 async fn open_node(
     config: &DatabaseConfig,
@@ -684,16 +654,6 @@ async fn open_node(
     })?;
     warn_of_times_ahead(config, &node);
     Ok(node)
-}
-
-/// Returns whether this node is writable and no other member has its log.
-fn is_only_copy(config: &DatabaseConfig, membership: Option<&Cluster>) -> bool {
-    match membership {
-        Some(cluster) => {
-            cluster.node_address().id == BOOTSTRAP_NODE && cluster.state().members.len() == 1
-        }
-        None => config.replica.is_none() && !crate::state::cluster::is_member(&config.path),
-    }
 }
 
 /// Logs a warning if the log contains future timestamps, which means that the clock was or is wrong.

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use rotabase_engine::db::{Db, DbOptions, DiskReserve};
 use rotabase_engine::log::{Identity, LogOptions};
+use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_raft::cluster::{
     AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ClusterStatus,
-    ask, ask_time, join, known_members,
+    ask, ask_time, has_catalog, join, known_members,
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{self, Members, Network};
@@ -19,8 +20,11 @@ use rotabase_raft::{DirectoryStore, NodeConfig, is_read_replica, names_other_nod
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
+use super::keyed::missing_key;
 use super::options::PeerOptions;
-use super::start_checks::{check_can_join, check_not_cloned, warn_of_loopback_name};
+use super::start_checks::{
+    check_can_join, check_not_cloned, missing_database, warn_of_loopback_name,
+};
 use crate::state::node::creation::NewStore;
 use crate::state::node::{DatabaseConfig, FailurePolicy, LOG_DIRECTORY, open_log};
 use crate::state::sqlstate::utc;
@@ -57,13 +61,25 @@ pub(crate) fn single_node_config(store: &DirectoryStore, data: &Path) -> Result<
     })
 }
 
-/// Opens the node's log and its cluster membership. Bootstraps or joins a cluster if the node is not yet a member.
+/// A node whose stores are open, and whose system shard has not started. The shard's first write raises the directory's
+/// format, so every check that can refuse the start must precede it.
+pub(crate) struct UnstartedMember {
+    pub(crate) store: Arc<DirectoryStore>,
+    /// The store of the system shard, unless this is the node's first start as a member.
+    control: Option<Arc<DirectoryStore>>,
+    admission: Admission,
+    peer: PeerOptions,
+    listener: TcpListener,
+    address: String,
+}
+
+/// Opens the stores of a member, or of a database that is to bootstrap a cluster. A node without a log joins first.
 pub(crate) async fn open(
     config: &DatabaseConfig,
     reserve: &Arc<DiskReserve>,
     failures: &FailurePolicy,
     peer: &PeerOptions,
-) -> Result<(Arc<DirectoryStore>, Cluster)> {
+) -> Result<UnstartedMember> {
     if config.replica.is_some() {
         bail!(INVALID_PARAMETER_VALUE, "a read replica cannot be a cluster member");
     }
@@ -75,41 +91,113 @@ pub(crate) async fn open(
     warn_of_loopback_name(&address, &listener);
 
     let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
-    let Admission { cluster, shards, node_id, members, level } = admission;
-    let control = open_control(&config.path, failures, cluster).await?;
+    let control = is_member(&config.path).then(|| open_control_as(&config.path, failures, None));
+    let control = control.transpose()?;
+    Ok(UnstartedMember { store, control, admission, peer: peer.clone(), listener, address })
+}
 
-    let identity = net::Identity { cluster, shards, node_id };
-    check_not_cloned(&config.path, &control, &identity, &address, &*peer.security).await?;
-
-    let (security, control_log) = (Arc::clone(&peer.security), control.shard_log());
-    let network =
-        Network::start_member(&identity, listener, security, &control_log, &store.shard_log())?;
-    network.raise_level(level);
-    network.set_disk_reserve(Arc::clone(reserve));
-
-    let options = ClusterOptions {
-        node_address: NodeAddress { id: node_id, address },
-        members: members.into_iter().collect(),
-        timing: Timing::RoundTrip(config.peer_round_trip_ms),
-        clock_offset_max: config.clock_offset_max,
-    };
-    let clock = Arc::clone(&config.clock);
-    let random = Arc::clone(&config.random);
-    let system = Arc::clone(&control);
-    let cluster = Cluster::open(options, Arc::new(network), system, clock, random).await;
-    let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
-    cluster.watch_disks(&[&store, &control]);
-
-    if let Some(seed) = &peer.join {
-        cluster.set_seed(seed.clone());
+impl UnstartedMember {
+    /// Returns whether this is the first node of a cluster that has no other.
+    pub(crate) fn is_only_member(&self) -> Result<bool> {
+        match &self.control {
+            _ if self.admission.node_id != BOOTSTRAP_NODE => Ok(false),
+            None => Ok(true),
+            Some(control) => {
+                Ok(!names_other_nodes(control.log_store(), BOOTSTRAP_NODE)
+                    .map_err(control_error)?)
+            }
+        }
     }
 
-    if store.began_empty().map_err(SqlError::from)? {
-        // A node that began without events may be a member of another cluster that was started without its
-        // disk mounted. Watch for that cluster's attempts to reach it.
-        cluster.watch_address_conflicts().await;
+    /// Returns whether the cluster's system shard has the roles and views, so that this node's file is only a copy.
+    pub(crate) fn is_catalog_logged(&self) -> Result<bool> {
+        match &self.control {
+            _ if self.admission.node_id != BOOTSTRAP_NODE => Ok(true),
+            None => Ok(false),
+            Some(control) => has_catalog(control).map_err(control_error),
+        }
     }
-    Ok((store, cluster))
+
+    /// Closes the system shard's store and the peer port.
+    pub(crate) fn close(self) {
+        if let Some(control) = self.control {
+            control.close();
+        }
+    }
+
+    /// Starts the system shard, and bootstraps the cluster if necessary. `applied` has the newest entries that the
+    /// projections have applied.
+    pub(crate) async fn start(
+        self,
+        config: &DatabaseConfig,
+        reserve: &Arc<DiskReserve>,
+        failures: &FailurePolicy,
+        applied: &[(ShardId, LogIndex)],
+    ) -> Result<Cluster> {
+        let Self { store, control, admission, peer, listener, address } = self;
+        let Admission { cluster, shards, node_id, members, level } = admission;
+        let control = match control {
+            Some(control) => control,
+            None => {
+                store_new_key(&config.path, &peer, node_id)?;
+                let open = |create| open_control_as(&config.path, failures, create);
+                let identity = Identity { cluster, shards: 1 };
+                NewStore::SystemShard.create(&config.path, identity, open).await?
+            }
+        };
+
+        let identity = net::Identity { cluster, shards, node_id };
+        check_not_cloned(&config.path, &control, &identity, &address, &*peer.security).await?;
+
+        // After a crash, only the projections may show that these entries are committed. A leader with another history
+        // could overwrite them in the log, while their rows stay visible.
+        store.record_committed(applied).await?;
+
+        let (control_log, data_log) = (control.shard_log(), store.shard_log());
+        let network =
+            Network::start_member(&identity, listener, peer.security, &control_log, &data_log)?;
+        network.raise_level(level);
+        network.set_disk_reserve(Arc::clone(reserve));
+
+        let options = ClusterOptions {
+            node_address: NodeAddress { id: node_id, address },
+            members: members.into_iter().collect(),
+            timing: Timing::RoundTrip(config.peer_round_trip_ms),
+            clock_offset_max: config.clock_offset_max,
+        };
+        let clock = Arc::clone(&config.clock);
+        let random = Arc::clone(&config.random);
+        let system = Arc::clone(&control);
+        let cluster = Cluster::open(options, Arc::new(network), system, clock, random).await;
+        let cluster = cluster.map_err(control_error)?;
+        cluster.watch_disks(&[&store, &control]);
+
+        if let Some(seed) = peer.join {
+            cluster.set_seed(seed);
+        }
+        Ok(cluster)
+    }
+}
+
+/// Converts a failure of the system shard. It must not count as corruption, which would start a repair of the other log.
+fn control_error(error: impl ToString) -> SqlError {
+    SqlError::new(SqlState::IO_ERROR, error.to_string())
+}
+
+/// Writes the generated key of a node that bootstraps a cluster. A node that a cluster has admitted needs that cluster's.
+fn store_new_key(data: &Path, peer: &PeerOptions, node_id: NodeId) -> Result<()> {
+    match &peer.new_key {
+        Some(key) if node_id == BOOTSTRAP_NODE => {
+            let path = key.store_in(data).map_err(|error| {
+                let message = format!("could not write the cluster key to \"{}\"", data.display());
+                SqlError::from_file_error(&message, &error)
+            })?;
+            tracing::info!("wrote the key of the new cluster to \"{}\"", path.display());
+            Ok(())
+        }
+        Some(_) if !peer.security.is_keyless() => Err(missing_key(data, &peer.address)),
+        _ => Ok(()),
+    }
 }
 
 /// Returns the address to advertise to peers. Port 0 is replaced by the port that the OS assigned.
@@ -120,7 +208,7 @@ fn advertised_address(address: &str, listener: &TcpListener) -> String {
     }
 }
 
-/// Opens or creates the log, and returns it with this node's identity in the cluster.
+/// Opens the log, or creates that of a joining node. Returns it with this node's identity in the cluster.
 async fn open_data(
     config: &DatabaseConfig,
     reserve: &Arc<DiskReserve>,
@@ -129,8 +217,8 @@ async fn open_data(
     address: &str,
 ) -> Result<(Arc<DirectoryStore>, Admission)> {
     let open = |create| open_log(config, reserve, failures, create);
-    let exists = Db::exists(&config.path.join(LOG_DIRECTORY));
-    if let (false, Some(seed)) = (exists, &peer.join) {
+    if !Db::exists(&config.path.join(LOG_DIRECTORY)) {
+        let Some(seed) = &peer.join else { return Err(missing_database(&config.path)) };
         check_can_join(&config.path)?;
         let admission = ask_to_join(config, peer, seed, address).await?;
         let identity = Identity { cluster: admission.cluster, shards: admission.shards };
@@ -138,15 +226,11 @@ async fn open_data(
         return Ok((log.create(&config.path, identity, open).await?, admission));
     }
 
-    let store = if exists {
-        open(None)?
-    } else {
-        NewStore::Database.create(&config.path, config.identity_of_new(), open).await?
-    };
+    let store = open(None)?;
     let node_id = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
 
     check_cluster_state(&store, &config.path, node_id)?;
-    if exists && peer.join.is_some() && node_id == BOOTSTRAP_NODE && !is_member(&config.path) {
+    if peer.join.is_some() && node_id == BOOTSTRAP_NODE && !is_member(&config.path) {
         let data = config.path.display();
         let message = format!("data directory \"{data}\" already contains a database");
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).with_hint(
@@ -154,13 +238,6 @@ async fn open_data(
              a restore. The directory may hold the only copy of its data, so do not delete it. \
              To add a node to another cluster, pass a new directory with --data.",
         ));
-    }
-
-    // `rotabase init` and a start without a peer address leave log entries, but only events make a directory a database
-    // that is worth serving at another member's address.
-    let bootstraps = node_id == BOOTSTRAP_NODE && !is_member(&config.path);
-    if bootstraps && store.log_store().newest_event_time()?.is_none() {
-        store.record_bootstrap().await.map_err(SqlError::from)?;
     }
 
     let Identity { cluster, shards } = store.log_store().identity();
@@ -301,19 +378,7 @@ pub(super) fn others(data: &Path) -> Result<(Members, uuid::Uuid, NodeId)> {
     Ok((members, cluster, here))
 }
 
-/// Opens the system shard's storage, creating it if necessary.
-async fn open_control(
-    data: &Path,
-    failures: &FailurePolicy,
-    cluster: uuid::Uuid,
-) -> Result<Arc<DirectoryStore>> {
-    let open = |create| open_control_as(data, failures, create);
-    if is_member(data) {
-        return open(None);
-    }
-    NewStore::SystemShard.create(data, Identity { cluster, shards: 1 }, open).await
-}
-
+/// Opens the system shard's storage, or creates it with the identity `create`.
 pub(super) fn open_control_as(
     data: &Path,
     failures: &FailurePolicy,

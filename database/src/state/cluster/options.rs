@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use rotabase_raft::net::Security;
 
+use crate::state::tls::ClusterKey;
+
 /// The settings with which a node connects to its cluster peers.
 #[derive(Clone, Debug)]
 pub struct PeerOptions {
@@ -13,4 +15,6 @@ pub struct PeerOptions {
     pub join: Option<String>,
     /// How connections between nodes are secured.
     pub security: Arc<dyn Security>,
+    /// The key to write into the data directory, which has none, if this start bootstraps a cluster.
+    pub new_key: Option<ClusterKey>,
 }

@@ -18,8 +18,8 @@ use crate::state::tls::{
     CertificateFiles, CertificateLoader, Credentials, HandshakeLog, TlsError, explained, host_of,
 };
 
-static OUTGOING: HandshakeLog = HandshakeLog::new("a node");
-static INCOMING: HandshakeLog = HandshakeLog::new("a connecting node");
+pub(super) static OUTGOING: HandshakeLog = HandshakeLog::new("a node");
+pub(super) static INCOMING: HandshakeLog = HandshakeLog::new("a connecting node");
 
 /// How long a node waits for the client to close its side after a failed handshake.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -91,31 +91,36 @@ impl Security for PeerTls {
 
     fn server(&self, socket: TcpStream) -> BoxFuture<'static, io::Result<Connection>> {
         let (credentials, peer) = (self.loader.current(), socket.peer_addr().ok());
-        let acceptor = TlsAcceptor::from(credentials.server_config());
-        Box::pin(async move {
-            // A port probe sends nothing, and is no failed handshake.
-            if socket.peek(&mut [0]).await? == 0 {
-                return Err(io::Error::from(io::ErrorKind::UnexpectedEof));
-            }
+        Box::pin(accept(credentials.server_config(), socket, move |error| {
+            INCOMING.record(peer, error, credentials.files.authority.as_deref());
+        }))
+    }
+}
 
-            match acceptor.accept(socket).into_fallible().await {
-                Ok(stream) => {
-                    let connection: Connection = Box::new(stream);
-                    Ok(connection)
-                }
-                Err((error, socket)) => {
-                    INCOMING.record(peer, &error, credentials.files.authority.as_deref());
-                    close_after_alert(socket).await;
-                    Err(error)
-                }
-            }
-        })
+/// Performs the server's side of a handshake, and passes its failure to `log`.
+pub(super) async fn accept(
+    config: Arc<ServerConfig>,
+    socket: TcpStream,
+    log: impl FnOnce(&io::Error),
+) -> io::Result<Connection> {
+    // A port probe sends nothing, and is no failed handshake.
+    if socket.peek(&mut [0]).await? == 0 {
+        return Err(io::Error::from(io::ErrorKind::UnexpectedEof));
+    }
+
+    match TlsAcceptor::from(config).accept(socket).into_fallible().await {
+        Ok(stream) => Ok(Box::new(stream)),
+        Err((error, socket)) => {
+            log(&error);
+            close_after_alert(socket).await;
+            Err(error)
+        }
     }
 }
 
 /// Closes the socket of a failed handshake. Closing it with unread input would reset the connection, and the client
 /// might then miss the TLS alert that explains the failure.
-async fn close_after_alert(mut socket: TcpStream) {
+pub(super) async fn close_after_alert(mut socket: TcpStream) {
     let drain = async {
         socket.shutdown().await?;
         tokio::io::copy(&mut socket, &mut tokio::io::sink()).await

@@ -124,6 +124,17 @@ pub(super) fn warn_of_loopback_name(address: &str, listener: &TcpListener) {
     }
 }
 
+/// Returns the error of a node that has a peer address, but neither a database nor a cluster to join.
+pub fn missing_database(data: &Path) -> SqlError {
+    let data = data.display();
+    let hint = format!(
+        "If the node's disk is not mounted, mount it. To add or replace a node, pass --join with \
+         the peer address of a member. To create a new cluster, run `rotabase init --data {data}` \
+         first."
+    );
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "there is no database in \"{data}\"").with_hint(hint)
+}
+
 /// Fails if a directory without a log cannot hold a new member. After the admission, the same failure would leave a
 /// dead member in the cluster.
 pub(super) fn check_can_join(data: &Path) -> Result<()> {

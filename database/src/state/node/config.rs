@@ -43,12 +43,9 @@ pub const HISTORY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 360
 /// The default for [`DatabaseConfig::idempotency_key_retention`].
 const IDEMPOTENCY_KEY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// The default shard count of a single-node database. With one shard, concurrent commands share one log entry
-/// ("Batching" in `docs/internals/log.md`).
-pub const SHARDS_OF_ONE_NODE: u16 = 1;
-
-/// The default shard count of a cluster, large enough to spread leadership evenly over several nodes.
-pub const SHARDS_OF_CLUSTER: u16 = 16;
+/// The default shard count of a new database. With one shard, concurrent commands share one log entry ("Batching" in
+/// `docs/internals/log.md`), and no transaction needs two-phase commit.
+pub const SHARDS_DEFAULT: u16 = 1;
 
 /// The consistency level of reads: which writes a SELECT is guaranteed to see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,7 +104,7 @@ impl SessionDefaults {
 pub struct DatabaseConfig {
     /// The data directory. It is created if it does not exist.
     pub path: PathBuf,
-    /// The number of shards of a new database, 1 to 1024. Defaults to 1, or to 16 in a cluster.
+    /// The number of shards of a new database, 1 to 1024. Defaults to 1.
     pub shards: Option<u16>,
     /// The memory budget in bytes for the storage engine's block caches and write buffers. With 0, the default, it is a
     /// thirty-second of the memory limit, and at most 128 MiB.
@@ -167,9 +164,8 @@ pub struct DatabaseConfig {
 impl DatabaseConfig {
     /// Returns a new cluster ID, and the number of shards to use when creating the database.
     pub(crate) fn identity_of_new(&self) -> Identity {
-        let default = if self.peer.is_some() { SHARDS_OF_CLUSTER } else { SHARDS_OF_ONE_NODE };
         let cluster = self.random.uuid_v7(self.clock.now_microseconds());
-        Identity { cluster, shards: self.shards.unwrap_or(default) }
+        Identity { cluster, shards: self.shards.unwrap_or(SHARDS_DEFAULT) }
     }
 
     /// Returns the session defaults that apply when the database is opened, and logs those without effect.

@@ -23,7 +23,7 @@ use rotabase_queries::relation::Relation;
 use rotabase_queries::types::context::Cancel;
 use rotabase_queries::undo;
 use rotabase_raft::cluster::Cluster;
-use rotabase_raft::net::{AddressConflict, Exclusion, Traffic};
+use rotabase_raft::net::{Exclusion, Traffic};
 use rotabase_raft::{Node, ShardStatus, Subscription, WriteError, offload};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
@@ -298,18 +298,15 @@ impl Database {
         }
     }
 
-    /// Fails if this node must not accept statements: it is poisoned, its data directory was rolled back or is outdated,
-    /// or it runs at the address of another cluster's member without that member's data.
+    /// Fails if this node must not accept statements: it is poisoned, or its data directory was rolled back or is
+    /// outdated.
     pub(crate) fn check_data_directory(&self) -> Result<()> {
         self.shared.failures.check()?;
         let exclusion = self.shared.membership().and_then(Cluster::final_exclusion);
         if let Some(exclusion) = exclusion.filter(Exclusion::rejects_statements) {
             return Err(sqlstate::excluded(&exclusion));
         }
-        match self.address_conflict() {
-            Some(conflict) => Err(sqlstate::wrong_data_directory(&conflict)),
-            None => Ok(()),
-        }
+        Ok(())
     }
 
     /// Marks the log for repair at the next open. Returns `false`, without marking it, if no other node can supply the
@@ -322,11 +319,6 @@ impl Database {
             crate::state::cluster::mark_for_repair(self.shared.directory.stable_path(), what)?;
         }
         Ok(is_repaired)
-    }
-
-    /// Returns the conflict with another cluster over this node's address, if it is blocking statements.
-    pub(crate) fn address_conflict(&self) -> Option<AddressConflict> {
-        self.shared.membership().and_then(Cluster::address_conflict)
     }
 
     /// Waits until a read replica has the data that its upstream had at the first connection. Any other node has caught up

@@ -36,7 +36,7 @@ pub(crate) mod watch;
 pub(crate) use catalog_changes::schedule_resolve_pending;
 pub use config::{
     COMMAND_DEADLINE, Consistency, DATABASE_NAME, DatabaseConfig, HISTORY_RETENTION_DEFAULT,
-    QUERIES_MAX, SHARDS_OF_CLUSTER, SHARDS_OF_ONE_NODE, SessionDefaults, is_database_name,
+    QUERIES_MAX, SHARDS_DEFAULT, SessionDefaults, is_database_name,
 };
 pub(crate) use files::open_log;
 pub use files::{DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, make_directory};

@@ -35,6 +35,15 @@ pub enum TlsError {
     /// The certificates and key do not form a valid TLS configuration.
     #[error("could not use the certificate: {0}")]
     Config(#[from] tokio_rustls::rustls::Error),
+    /// No certificate could be derived from the cluster key.
+    #[error("could not derive a certificate from the cluster key: {0}")]
+    Issuing(String),
+}
+
+impl TlsError {
+    pub(super) fn issuing(cause: impl ToString) -> Self {
+        Self::Issuing(cause.to_string())
+    }
 }
 
 pub(super) fn unusable(path: &Path, reason: impl ToString) -> TlsError {

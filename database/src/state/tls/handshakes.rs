@@ -42,7 +42,8 @@ impl HandshakeLog {
     }
 }
 
-fn tls_cause(error: &io::Error) -> Option<&Error> {
+/// Returns the TLS error that has failed a handshake, unless the connection itself has failed.
+pub(crate) fn tls_cause(error: &io::Error) -> Option<&Error> {
     error.get_ref()?.downcast_ref()
 }
 

@@ -1,5 +1,6 @@
 //! Loads, renews and verifies the certificates of servers, peers, read replicas and backups.
 
+mod cluster_key;
 mod credentials;
 mod fields;
 mod files;
@@ -10,11 +11,13 @@ mod verifier;
 
 use std::sync::Arc;
 
+pub use cluster_key::{CLUSTER_KEY_FILE, ClusterKey};
+pub(crate) use cluster_key::{KeyConfigs, NODE_NAME};
 pub use credentials::{CertificateFiles, Credentials};
 pub use files::TlsError;
 pub(crate) use files::{Authority, KeyPair};
 pub use handshakes::HandshakeLog;
-pub(crate) use handshakes::explained;
+pub(crate) use handshakes::{explained, tls_cause};
 pub use loader::CertificateLoader;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 pub(crate) use verifier::{PinnedName, client_builder};

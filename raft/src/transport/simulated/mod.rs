@@ -35,7 +35,7 @@ use uuid::Uuid;
 use crate::cluster::{AdminRequest, AdminResponse, ClusterNetwork, DATA_SPACE};
 use crate::encoding::{decode, encode};
 use crate::net::handshake::PROTOCOL_VERSION;
-use crate::net::{AddressConflict, AdminHandler, Members, Traffic};
+use crate::net::{AdminHandler, Members, Traffic};
 use crate::remote::deciding_shard;
 use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
@@ -347,11 +347,6 @@ impl ClusterNetwork for Attachment {
     fn removal_notice(&self) -> watch::Receiver<bool> {
         let subscribe = |attached: &mut Attached| attached.removal_notice.subscribe();
         self.network.with(self.node_id, subscribe).expect("the requesting node is running")
-    }
-
-    fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>> {
-        // The simulation has only one cluster, so there are no conflicts.
-        watch::channel(None).1
     }
 
     fn identity(&self) -> (Uuid, u16) {

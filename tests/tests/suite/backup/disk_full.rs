@@ -151,6 +151,7 @@ fn node_with_full_disk_gives_up_leadership() {
     // Less than half of the reserve is used, so the node still replicates.
     let full = Some(free / 2 * 3);
     let peers: Vec<String> = (0..3).map(|_| format!("127.0.0.1:{}", free_port())).collect();
+    rotabase_tests::command::init(&directory.path().join("node0"), 16);
     let launch = |number, reserve| launch_node(directory.path(), &peers, number, reserve);
     let mut nodes: Vec<Server> = (0..3).map(|number| launch(number, None)).collect();
     let leaders =

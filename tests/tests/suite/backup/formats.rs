@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, thread};
 
 use futures::{StreamExt as _, TryStreamExt as _};
 use rotabase_tests::cluster::eventually;
-use rotabase_tests::command::{back_up, offline, rebuild, rotabase, text, verify};
+use rotabase_tests::command::{back_up, init, offline, rebuild, rotabase, text, verify};
 use rotabase_tests::files::{contents, read};
 use rotabase_tests::server::Server;
 
@@ -47,6 +47,7 @@ fn assert_start_is_refused(data: &Path, arguments: &[&str], cause: &str) {
 fn new_database_has_the_current_formats_after_a_crash() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
+    init(&data, 1);
     let mut server = Server::start_on(&data, &["--peer", "127.0.0.1:0"]);
     server.run("CREATE ROLE planner;");
     server.kill();
@@ -75,6 +76,13 @@ fn only_a_successful_start_raises_the_format_of_a_directory() {
     assert_is_kept("a member's start without the archive");
 
     fs::write(data.join("rotabase.toml"), "log_archive = \"archive\"").unwrap();
+    let aside = data.with_file_name("catalog.json");
+    fs::rename(&catalog, &aside).unwrap();
+    assert_start_is_refused(data, &["--peer", "127.0.0.1:0"], "catalog.json\" is missing");
+    fs::rename(&aside, &catalog).unwrap();
+    assert_is_kept("a member's start without the catalog");
+    assert!(!data.join("cluster.key").exists());
+
     let occupied = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = occupied.local_addr().unwrap();
     let error = Server::try_start_at(address.port(), data, &[]).unwrap_err();
@@ -114,6 +122,28 @@ fn recover_and_rebuild_raise_the_format_but_a_dry_run_does_not() {
     offline(&["recover", "--yes"], &recovered).expect_success();
     rebuild(&rebuilt);
     assert_eq!([store_format(&recovered, "log"), store_format(&rebuilt, "log")], [4, 4]);
+}
+
+#[test]
+fn refused_member_keeps_the_format_of_both_logs() {
+    let fixture = Fixture::new(LAST_OF_0_1, "cluster5");
+    let data = &fixture.data.join("node2");
+    let formats = || ["log", "cluster"].map(|store| store_format(data, store));
+    let (files, before) = (contents(data), formats());
+
+    assert_start_is_refused(data, &["--peer", "node2.invalid:7433"], "needs a cluster key");
+    assert!(contents(data) == files, "a start without a key has changed the directory");
+
+    // RocksDB reports a missing file as an I/O error, for which the node does not rebuild the projections.
+    let is_manifest = |file: &&PathBuf| {
+        file.components().any(|it| it.as_os_str() == "projections")
+            && file.file_name().is_some_and(|it| it.to_string_lossy().starts_with("MANIFEST"))
+    };
+    for file in files.keys().filter(is_manifest) {
+        fs::remove_file(data.join(file)).unwrap();
+    }
+    assert_start_is_refused(data, &["--peer", "127.0.0.1:0"], "rotabase rebuild");
+    assert_eq!(formats(), before);
 }
 
 #[test]

@@ -132,33 +132,11 @@ fn startup_logs_the_state_of_the_data_directory() {
 }
 
 #[test]
-fn only_a_default_shard_count_of_a_new_cluster_gets_advice() {
-    let advice = |server: &Server| -> Vec<String> {
-        let is_advice = |line: &&str| line.contains("rotabase init --shards 1");
-        server.log().lines().filter(is_advice).map(str::to_owned).collect()
-    };
-    let peer = || format!("127.0.0.1:{}", free_port());
-
-    let founder = peer();
-    let first = Server::start_with(&["--peer", &founder]);
-    first.wait_for_log("--shards 1");
-    assert!(matches!(&advice(&first)[..], [line] if line.contains("16 shards")), "{}", first.log());
-
-    let joined = Server::start_with(&["--peer", &peer(), "--join", &founder]);
-    let directory = tempfile::tempdir().expect("a directory");
-    let data = directory.path().join("data");
-    rotabase_tests::command::init(&data, 16);
-    for server in [joined, Server::start_on(&data, &["--peer", &peer()]), Server::start()] {
-        server.wait_for_log("accepting connections");
-        assert!(advice(&server).is_empty(), "{}", server.log());
-    }
-}
-
-#[test]
 fn crashed_member_logs_its_counts_as_provisional() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().join("data");
     let peer = format!("127.0.0.1:{}", free_port());
+    rotabase_tests::command::init(&data, 1);
     let mut server = Server::start_on(&data, &["--peer", &peer]);
     server.run("INSERT INTO airports (code) VALUES ('FRA');");
     server.kill();

@@ -150,6 +150,7 @@ fn as_of_fails_for_a_time_that_a_replica_has_missed() {
 fn node_with_wrong_clock_cannot_join_or_lead() {
     let clocks = Clocks::new();
     let peers: Vec<String> = (0..4).map(|_| format!("127.0.0.1:{}", free_port())).collect();
+    init(&clocks.path("node0"), 16);
     let mut nodes = Vec::new();
     for number in 0..3 {
         let name = format!("node{number}");

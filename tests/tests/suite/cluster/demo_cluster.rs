@@ -80,7 +80,7 @@ fn a_killed_node_fails_over_and_restarts() {
     replica.wait_for("SELECT pg_is_in_recovery()", "t");
 
     shell(&format!("kill -9 {}", first.pid)).expect_success();
-    second.wait_for("SELECT count(*) FROM rotabase.shards WHERE leader <> 1", "6");
+    second.wait_for("SELECT count(*) FROM rotabase.shards WHERE leader <> 1", "1");
     second.wait_for("INSERT INTO airports (code) VALUES ('ZZZ') ON CONFLICT DO NOTHING", "");
     let inserted = "SELECT code FROM airports WHERE code = 'ZZZ'";
     replica.wait_for(inserted, "ZZZ");

@@ -17,13 +17,14 @@ const CODES: &str = "SELECT code FROM airports";
 /// Kills first starts on new directories, each at a later storage operation, and passes each directory to `restart`.
 /// The last start is the control, which is only killed once it serves clients.
 fn kill_first_starts(
-    mut arguments: impl FnMut() -> Vec<String>,
+    mut arguments: impl FnMut(&Path) -> Vec<String>,
     mut restart: impl FnMut(&Path, &[&str]),
 ) {
     let interrupter = Interrupter::build();
     for operation in (0..).step_by(sized(29, 1)) {
         let directory = tempfile::tempdir().unwrap();
-        let (data, arguments) = (directory.path().join("data"), arguments());
+        let data = directory.path().join("data");
+        let arguments = arguments(&data);
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
 
         let mut program = Command::new(binary());
@@ -63,7 +64,11 @@ fn with_unfinished_log(directory: &Path, arguments: impl Fn() -> Vec<String>) ->
 
 #[test]
 fn first_node_starts_after_an_interrupted_creation() {
-    kill_first_starts(new_peer, |data, arguments| {
+    let initialised = |data: &Path| {
+        command::init(data, 1);
+        new_peer()
+    };
+    kill_first_starts(initialised, |data, arguments| {
         let server = Server::start_on(data, arguments);
         server.retry(&format!("{INSERT} ON CONFLICT DO NOTHING"));
         assert_eq!(server.rows(CODES), "FRA");
@@ -77,7 +82,8 @@ fn interrupted_join_completes_and_never_bootstraps() {
     cluster.command(1, &["voters", "1"]).expect_success();
     seed.run(INSERT);
 
-    let joining = || [new_peer(), vec!["--join".to_owned(), cluster.peer(1).to_owned()]].concat();
+    let joining =
+        |_: &Path| [new_peer(), vec!["--join".to_owned(), cluster.peer(1).to_owned()]].concat();
     kill_first_starts(joining, |data, arguments| {
         // The first pod of the Helm chart restarts without `--join`.
         let others = "SELECT node FROM rotabase.nodes WHERE NOT this_node";
@@ -97,7 +103,7 @@ fn interrupted_replica_completes_and_never_becomes_writable() {
     let upstream = Server::start();
     upstream.run(INSERT);
 
-    let following = || vec!["--replica-of".to_owned(), upstream.address()];
+    let following = |_: &Path| vec!["--replica-of".to_owned(), upstream.address()];
     kill_first_starts(following, |data, arguments| {
         if data.join("log/CURRENT").exists() {
             let error = Server::try_start_on(data, &[]).unwrap_err();

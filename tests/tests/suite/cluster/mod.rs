@@ -2,6 +2,7 @@
 
 mod catalog_replication;
 mod clocks;
+mod cluster_key;
 mod cluster_writes;
 mod demo_cluster;
 mod diverged_members;

@@ -110,10 +110,11 @@ fn nodes_reconnect_while_name_servers_are_silent_or_fail() {
 
     let peers = [1, 2, 3].map(|node| format!("node{node}.test:{}", free_port()));
     command::init(&data(&peers[0]), 1);
+    let key = data(&peers[0]).join("cluster.key");
     let start = |peer: &String| {
         let mut arguments = vec!["--peer", peer, "--set", "peer_round_trip_ms=60"];
         if *peer != peers[0] {
-            arguments.extend(["--join", &peers[0]]);
+            arguments.extend(["--join", &peers[0], "--cluster-key", command::text(&key)]);
         }
         Server::start_on(&data(peer), &arguments)
     };
@@ -147,35 +148,9 @@ fn nodes_reconnect_while_name_servers_are_silent_or_fail() {
 }
 
 #[test]
-#[ignore = "needs root"]
-fn another_database_at_the_last_address_of_a_name_keeps_serving() {
-    if std::env::var_os(ISOLATED).is_none() {
-        return rerun_isolated();
-    }
-    let (names, _second) = (name_server("127.0.0.53"), name_server("127.0.0.54"));
-    let directory = tempfile::tempdir().unwrap();
-    let data = |name: &str| directory.path().join(name);
-
-    let (seed, port) = (format!("127.0.0.1:{}", free_port()), free_port());
-    let first = Server::start_on(&data("first"), &["--peer", &seed]);
-    let peer = format!("node2.test:{port}");
-    let mut second = Server::start_on(&data("second"), &["--peer", &peer, "--join", &seed]);
-    second.retry("SELECT count(*) FROM airports");
-
-    *names.lock().unwrap() = Behaviour::Denies;
-    second.kill();
-    first.wait_for_log("failed to lookup");
-
-    // A start waits for the calls of another cluster.
-    let other = Server::start_on(&data("other"), &["--peer", &format!("127.0.0.1:{port}")]);
-    std::thread::sleep(PAUSE);
-    other.run("INSERT INTO airports (code) VALUES ('FRA')");
-}
-
-#[test]
 fn an_intended_loopback_address_causes_no_warning() {
     for peer in ["localhost:0", "127.0.0.1:0"] {
-        let log = Server::start_with(&["--peer", peer]).wait_for_log("created a new database");
+        let log = Server::init_and_start(1, &["--peer", peer]).wait_for_log("opened the database");
         assert!(!log.contains(LOOPBACK_WARNING), "{log}");
     }
 }

@@ -37,6 +37,7 @@ impl Lab {
         for host in [1, 2, 3, 11, 12] {
             lab.net.add(host);
         }
+        rotabase_tests::command::init(&lab.directory.path().join("host1"), 16);
         for node in 1..=3 {
             lab.launch(node);
             if node == 1 {
@@ -66,6 +67,16 @@ impl Lab {
         };
         let mut program = self.net.program(host, &binary());
         program.env("ROTABASE_REPLICA_PASSWORD", PASSWORD);
+        if rotabase_tests::binary::is_development_build() {
+            // With the default timeouts, unoptimised nodes on a busy host lose their leaders.
+            program.env("ROTABASE_PEER_ROUND_TRIP_MS", "60");
+        }
+        if host <= 3 {
+            program.env(
+                rotabase_tests::cluster::KEY_VARIABLE,
+                self.directory.path().join("host1/cluster.key"),
+            );
+        }
         let data = self.directory.path().join(format!("host{host}"));
         let server = Server::try_launch(program, "0.0.0.0", PORT, &data, &arguments);
         let server = server.unwrap_or_else(|printed| panic!("host {host}: {printed}"));

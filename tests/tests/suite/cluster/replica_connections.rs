@@ -100,7 +100,7 @@ fn a_client_without_tls_at_a_peer_port_gets_the_settings_to_add() {
     let settings = certificates::arguments(directory.path(), "node", "ours");
     let arguments: Vec<&str> =
         settings.iter().map(String::as_str).chain(["--peer", &peer]).collect();
-    let _node = Server::start_with(&arguments);
+    let _node = Server::init_and_start(1, &arguments);
     let mut status = Command::new(binary());
     status.current_dir(directory.path()).args(["cluster", "status", "--peer", &peer]);
     let printed = tool::run(&mut status, "");

@@ -218,6 +218,7 @@ const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
             "database/src/state/node/creation.rs",
             "database/src/state/replica/seeding.rs",
             "database/src/state/roles/mod.rs",
+            "database/src/state/tls/cluster_key.rs",
             "wire/src/cli",
         ],
     ),

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_database::internal::backup::Client;
-use rotabase_database::internal::database::DatabaseConfig;
 use rotabase_database::internal::env::SystemRandom;
 use rotabase_queries::error::SqlError;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask};
@@ -21,7 +20,7 @@ use crate::cli::serve::{free_port, reachable};
 use crate::cli::signals::{restart_requests, stop_signal_or_hangup};
 use crate::cli::start::database_config;
 use crate::cli::workload::{VALIDATION_SCRIPT, script_argument, shell_word};
-use crate::cli::{announce, demo_schedule, directory, notify};
+use crate::cli::{announce, demo_schedule, directory, notify, peer_security};
 use crate::config::Config;
 
 /// The address that selects a free port on loopback.
@@ -36,9 +35,6 @@ const STEP_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The number of voters with which a shard survives the loss of one.
 const FAILOVER_VOTERS: usize = 3;
-
-/// Every node leads some shards. More shards would only add heartbeats, since all nodes share one host.
-const SHARDS_PER_NODE: usize = 2;
 
 /// Doubles Raft's timeouts. With the defaults, unoptimised nodes on one busy host lose their leaders.
 const DEVELOPMENT_TIMING: &str = "--set=peer_round_trip_ms=60";
@@ -56,11 +52,7 @@ pub(super) async fn run(
     // The first node starts with the schedule, and the others copy it when they join.
     let data = data_directory(root, &node_name(1));
     directory::prepare(&data, Some(config))?;
-    let first = DatabaseConfig {
-        shards: u16::try_from(SHARDS_PER_NODE * arguments.nodes).ok(),
-        ..database_config(&data, config, random)
-    };
-    open_with_schedule(first, day).await?.close().await;
+    open_with_schedule(database_config(&data, config, random), day).await?.close().await;
     let mut cluster = DemoCluster { arguments, root, config, servers: Vec::new() };
     let running = async {
         cluster.start_nodes().await?;
@@ -81,6 +73,7 @@ pub(super) async fn run(
 fn check_settings(config: &Config) -> Result<(), CliError> {
     let settings = [
         ("peer", config.peer.is_some()),
+        ("cluster_key", config.cluster_key.is_some()),
         ("node_type", config.node_type.is_some()),
         ("log_archive", config.log_archive.is_some()),
     ];
@@ -170,7 +163,8 @@ impl DemoCluster<'_> {
     /// Waits until every shard has its voters. Before that, killing the first node would stop the cluster.
     async fn wait_for_voters(&mut self, seed: &str) -> Result<(), CliError> {
         let voters = if self.arguments.nodes < FAILOVER_VOTERS { 1 } else { FAILOVER_VOTERS };
-        let (security, begun) = (self.config.node_security()?, Instant::now());
+        let security = peer_security::of_command(self.config, self.root, seed)?;
+        let begun = Instant::now();
         loop {
             if let Ok(Ok(AdminResponse::Status(status))) =
                 ask(seed, &*security, &AdminRequest::Status).await
@@ -224,8 +218,8 @@ impl DemoCluster<'_> {
         let nodes = self.arguments.nodes;
         lines.push(match self.servers[nodes - 1].pid().filter(|_| nodes >= FAILOVER_VOTERS) {
             Some(pid) => format!(
-                "To watch a failover, open the first console's Cluster page and kill the last \
-                 node:\n  kill -9 {pid}"
+                "To watch the loss of a node, open the first console's Cluster page and kill the \
+                 last one:\n  kill -9 {pid}"
             ),
             None => format!("A failover needs --nodes {FAILOVER_VOTERS} or more."),
         });

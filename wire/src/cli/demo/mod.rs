@@ -117,7 +117,7 @@ pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
     runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_hangup()?;
         let database = open_with_schedule(database_config(data, &config, &random), day).await?;
-        let listeners = listen(&config).await?;
+        let listeners = listen(&config, None).await?;
         let certificates = super::certificates::Certificates::load(&config)?;
         let serving =
             Serving::start(database, listeners, &config, &source, certificates, random).await?;

@@ -109,6 +109,7 @@ fn peers_connect_once_an_expired_certificate_is_renewed() {
 #[test]
 fn a_working_certificate_outlasts_bad_renewals() {
     let site = Site::new();
+    rotabase_tests::command::init(&site.path("data"), 1);
     let server = site.start_member("data", &["--peer", "127.0.0.1:0"]);
     certificates::make(site.0.path(), "other", "unused");
 
@@ -290,6 +291,7 @@ fn errors_name_the_file_and_the_remedy() {
 #[test]
 fn commands_name_their_expired_certificate() {
     let (site, peer) = (Site::new(), format!("127.0.0.1:{}", free_port()));
+    rotabase_tests::command::init(&site.path("data"), 1);
     let server = site.start_member("data", &["--peer", &peer]);
     // The server keeps its valid certificate.
     site.issue("ca", -1, LOOPBACK);

@@ -39,7 +39,7 @@ fn a_write_node_starts_only_by_joining_a_cluster() {
     };
     for (arguments, reason) in [
         (&[][..], "first node"),
-        (&["--peer", &new_peer()], "first node"),
+        (&["--peer", &new_peer()], "pass --join"),
         (&["--replica-of", &upstream], "read replica"),
     ] {
         let error = refusal(arguments);

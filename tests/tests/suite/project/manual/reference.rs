@@ -166,6 +166,7 @@ fn metrics_page_is_current() {
     rotabase_tests::certificates::make(data.path(), "ca", "node");
     let settings = "tls_certificate = 'node.crt'\ntls_key = 'node.key'";
     std::fs::write(data.path().join("rotabase.toml"), settings).unwrap();
+    rotabase_tests::command::init(data.path(), 1);
     let server = Server::start_on(data.path(), &["--peer", &format!("127.0.0.1:{}", free_port())]);
     assert!(!server.psql("SELECT 1/0;").success);
     let backups = tempfile::tempdir().unwrap();

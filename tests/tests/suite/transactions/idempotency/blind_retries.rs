@@ -67,8 +67,12 @@ impl Nodes {
         // Long timeouts keep the nodes on a busy host from holding elections.
         let arguments = ["--set", "peer_round_trip_ms=100", "--peer", &own, "--join", &seed];
         let arguments = &arguments[..if node == 1 { 4 } else { 6 }];
-        let (program, data) =
+        let (mut program, data) =
             (self.net.program(node, &binary()), self.directory.path().join(node.to_string()));
+        program.env(
+            rotabase_tests::cluster::KEY_VARIABLE,
+            self.directory.path().join("1/cluster.key"),
+        );
         let server = Server::try_launch(program, "0.0.0.0", PORT, &data, arguments);
         let server = server.unwrap_or_else(|printed| panic!("node {node}: {printed}"));
         let options = format!(" password={PASSWORD} connect_timeout=5");
