@@ -1,12 +1,14 @@
 # A cluster of three nodes and a read replica on one host:
 #   packaging/release "$(packaging/build-portable)" dist
 #   head -c 18 /dev/urandom | base64 > packaging/rotabase-password
-#   INITIAL_SHARDS=1 docker compose -f packaging/compose.yaml up --build --detach
+#   head -c 32 /dev/urandom | base64 > packaging/rotabase-cluster-key
+#   docker compose -f packaging/compose.yaml run --build --rm node1 init
+#   docker compose -f packaging/compose.yaml up --detach
 #   psql "host=127.0.0.1 port=7432 user=rotabase dbname=rotabase"
 # The console is at http://127.0.0.1:7480, for the role rotabase with that password.
 #
-# The first start sets the shard count. One shard is fastest for three nodes. Omit INITIAL_SHARDS to get 16, which
-# write nodes need to share the load.
+# `init` runs once, and creates one shard, which is fastest for three nodes. Write nodes need `init --shards 12` to share
+# the load.
 #
 # `--profile write-nodes` adds three write nodes and turns the three full nodes into query nodes. Send INSERTs to
 #   psql "host=127.0.0.1,127.0.0.1,127.0.0.1 port=7632,7642,7652 user=rotabase dbname=rotabase"
@@ -17,10 +19,11 @@ x-node: &node
   image: rotabase
   restart: unless-stopped
   stop_grace_period: 90s
-  secrets: [rotabase-password]
-  environment: &environment
+  secrets: [rotabase-password, rotabase-cluster-key]
+  environment:
+    ROTABASE_CLUSTER_KEY: /run/secrets/rotabase-cluster-key
     # Browsers on this host connect through Docker's bridge networks.
-    ROTABASE_CONSOLE_PLAIN_NETWORKS: 172.16.0.0/12,192.168.0.0/16
+    ROTABASE_CONSOLE_PLAIN_NETWORKS: &bridges 172.16.0.0/12,192.168.0.0/16
 
 x-full-node: &full-node
   <<: *node
@@ -38,9 +41,6 @@ services:
       context: ..
       dockerfile: packaging/container/Containerfile
     command: [start, --peer, "node1:7433"]
-    environment:
-      <<: *environment
-      INITIAL_SHARDS: ${INITIAL_SHARDS:-16}
     ports: ["127.0.0.1:7432:7432", "127.0.0.1:7480:7480"]
     volumes: ["node1:/var/lib/rotabase"]
   node2:
@@ -56,6 +56,9 @@ services:
   replica:
     <<: *node
     command: [start, --replica-of, "node1:7432,node2:7432,node3:7432"]
+    secrets: [rotabase-password]
+    environment:
+      ROTABASE_CONSOLE_PLAIN_NETWORKS: *bridges
     ports: ["127.0.0.1:7532:7432", "127.0.0.1:7580:7480"]
     volumes: ["replica:/var/lib/rotabase"]
   write1:
@@ -78,6 +81,9 @@ services:
     profiles: [write-nodes]
     restart: on-failure
     entrypoint: [/usr/lib/rotabase/drain-full-nodes, "node1:7433", "3", "3"]
+    secrets: [rotabase-cluster-key]
+    environment:
+      ROTABASE_CLUSTER_KEY: /run/secrets/rotabase-cluster-key
     healthcheck: { disable: true }
 
 volumes:
@@ -92,3 +98,5 @@ volumes:
 secrets:
   rotabase-password:
     file: ./rotabase-password
+  rotabase-cluster-key:
+    file: ./rotabase-cluster-key

@@ -10,9 +10,8 @@ nodes: 3
 
 # The shard count of a new database. Upgrades and added nodes keep the stored count. To change it, restore into a new
 # release with `--shards` in `restore.arguments`.
-# If null, it is 1 for at most three nodes without write nodes, and otherwise 16. One shard needs the least CPU, but one
-# node then processes all writes. Choose 16 if you may add full nodes to spread the writes, or 12 if you may add write
-# nodes. Images of 0.1.4 and older ignore this value and create 16.
+# If null, it is 1, which needs the least CPU, but one node then processes all writes. Choose 16 if you may add full nodes
+# to spread the writes, or 12 for write nodes. An installation with write nodes must set it.
 shards: null
 
 # Write nodes accept INSERTs at the service RELEASE-rotabase-write. The full nodes (`nodes`) serve all statements at
@@ -25,7 +24,9 @@ writeNodes:
   # Runs a job that moves all votes to the write nodes, so that the full nodes become query nodes.
   drainFullNodes: true
 
-# A Secret whose key `password` holds the password of the role `rotabase`. If empty, a password is generated and kept.
+# A Secret with the entries `password`, for the role `rotabase`, and `cluster-key`, one line of at least 32 random characters
+# that the nodes share. Nodes with a peer certificate need no key. If empty, both are generated and kept. Set it if your
+# tool only renders the chart, because each rendering would generate other values.
 existingSecret: ""
 
 storage:

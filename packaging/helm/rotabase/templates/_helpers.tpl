@@ -15,8 +15,10 @@
 
 {{/* The shard count of a new database. */}}
 {{- define "rotabase.shards" -}}
-{{- $isSmall := and (le (int .Values.nodes) 3) (not (.Values.writeNodes).count) -}}
-{{ .Values.shards | default (ternary 1 16 $isSmall) }}
+{{- if and (or .Release.IsInstall .Values.found) (.Values.writeNodes).count (not .Values.shards) }}
+{{- fail "write nodes share the load only with several shards, and the count cannot change later: set shards, such as --set shards=12" }}
+{{- end -}}
+{{ .Values.shards | default 1 }}
 {{- end }}
 
 {{- define "rotabase.secret" -}}
@@ -61,6 +63,37 @@ helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version }}
 - name: ROTABASE_{{ upper $name }}
   value: {{ kindIs "string" $value | ternary $value (include "rotabase.toml" $value) | quote }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Non-empty if the nodes use the cluster key in the Secret. */}}
+{{- define "rotabase.hasKey" -}}
+{{- if not (or (.Values.settings).peer_certificate (.Values.settings).cluster_key) }}true{{ end }}
+{{- end }}
+
+{{/* The settings, the mount and the volume of the pods that use the peer port. Replicas and backups get no key. */}}
+{{- define "rotabase.peerSettings" -}}
+{{- include "rotabase.settings" . }}
+{{- if include "rotabase.hasKey" . }}
+- name: ROTABASE_CLUSTER_KEY
+  value: /etc/rotabase/key/cluster.key
+{{- end }}
+{{- end }}
+
+{{- define "rotabase.keyMount" -}}
+{{- if include "rotabase.hasKey" . -}}
+- { name: cluster-key, mountPath: /etc/rotabase/key, readOnly: true }
+{{- end }}
+{{- end }}
+
+{{- define "rotabase.peerVolumes" -}}
+{{ include "rotabase.volumes" . }}
+{{- if include "rotabase.hasKey" . }}
+- name: cluster-key
+  secret:
+    secretName: {{ include "rotabase.secret" . }}
+    items: [{ key: cluster-key, path: cluster.key }]
+    defaultMode: 0440
 {{- end }}
 {{- end }}
 
@@ -198,6 +231,7 @@ done
 - name: password
   secret:
     secretName: {{ include "rotabase.secret" . }}
+    items: [{ key: password, path: password }]
 {{- if .Values.certificatesSecret }}
 - name: certificates
   secret:

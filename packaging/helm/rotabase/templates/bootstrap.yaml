@@ -42,10 +42,11 @@ spec:
                   done
               done
           env:
-            {{- include "rotabase.settings" . | nindent 12 }}
+            {{- include "rotabase.peerSettings" . | nindent 12 }}
           volumeMounts:
             - { name: temporary, mountPath: /tmp }
             {{- include "rotabase.certificatesMount" . | nindent 12 }}
+            {{- include "rotabase.keyMount" . | nindent 12 }}
       volumes:
-        {{- include "rotabase.volumes" . | nindent 8 }}
+        {{- include "rotabase.peerVolumes" . | nindent 8 }}
 {{- end }}

@@ -28,11 +28,12 @@ spec:
       containers:
         - name: rotabase
           {{- include "rotabase.server" . | nindent 10 }}
+            {{- include "rotabase.keyMount" . | nindent 12 }}
             - { name: start, mountPath: /etc/rotabase/start, readOnly: true }
           command: [/bin/sh, /etc/rotabase/start/node]
           env:
             {{- include "rotabase.podIdentity" . | nindent 12 }}
-            {{- include "rotabase.settings" . | nindent 12 }}
+            {{- include "rotabase.peerSettings" . | nindent 12 }}
           ports:
             - { name: postgresql, containerPort: 7432 }
             - { name: peer, containerPort: 7433 }
@@ -42,7 +43,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
       volumes:
-        {{- include "rotabase.volumes" . | nindent 8 }}
+        {{- include "rotabase.peerVolumes" . | nindent 8 }}
         - name: start
           configMap:
             name: {{ $name }}

@@ -24,20 +24,24 @@ data:
     }
     # This name resolves only while the bootstrap job runs.
     may_bootstrap() { getent hosts "{{ $name }}-init.{{ .Release.Namespace }}.svc" > /dev/null; }
+    # The server completes a store that it was creating.
+    has_data() { [ -e "$ROTABASE_DATA/log/CURRENT" ] || grep -qs shards "$ROTABASE_DATA/CREATING"; }
     number=${POD##*-}
     join=$(address 0)
     if [ "$number" = 0 ]; then
         join=
-        # Without data, this pod either is new or has lost its disk. The server completes a store that it was creating.
-        while [ ! -e "$ROTABASE_DATA/log/CURRENT" ] && ! grep -qs shards "$ROTABASE_DATA/CREATING"; do
+        # Without data, this pod either is new or has lost its disk.
+        until has_data; do
             join=$(responding_node)
             if [ -n "$join" ] || may_bootstrap; then break; fi
             echo "waiting for another node or for the bootstrap job: see \`found\` in values.yaml" >&2
             sleep 2
         done
+        # Only `init` can set the password of a database that it was creating.
+        if [ -z "$join" ] && { ! has_data || [ -e "$ROTABASE_DATA/INITIALIZING" ]; }; then
+            /usr/lib/rotabase/entrypoint init --shards {{ include "rotabase.shards" . }}
+        fi
     fi
     own_host=$(host "$number")
     {{- include "rotabase.waitForName" . | nindent 4 }}
-    # The default changes with the number of nodes. In the pod template, such a change would restart every node.
-    export INITIAL_SHARDS={{ include "rotabase.shards" . }}
     exec /usr/lib/rotabase/entrypoint start --peer "$(address "$number")" ${join:+--join "$join"} "$@"

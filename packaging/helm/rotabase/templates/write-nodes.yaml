@@ -63,6 +63,7 @@ spec:
       containers:
         - name: rotabase
           {{- include "rotabase.server" . | nindent 10 }}
+            {{- include "rotabase.keyMount" . | nindent 12 }}
           command:
             - /bin/sh
             - -ec
@@ -74,7 +75,7 @@ spec:
                   --join {{ include "rotabase.firstPeer" . }}
           env:
             {{- include "rotabase.podIdentity" . | nindent 12 }}
-            {{- include "rotabase.settings" . | nindent 12 }}
+            {{- include "rotabase.peerSettings" . | nindent 12 }}
           ports:
             - { name: postgresql, containerPort: 7432 }
             - { name: peer, containerPort: 7433 }
@@ -84,7 +85,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
       volumes:
-        {{- include "rotabase.volumes" . | nindent 8 }}
+        {{- include "rotabase.peerVolumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -124,11 +125,12 @@ spec:
             - {{ .Values.nodes | quote }}
             - {{ .Values.writeNodes.count | quote }}
           env:
-            {{- include "rotabase.settings" . | nindent 12 }}
+            {{- include "rotabase.peerSettings" . | nindent 12 }}
           volumeMounts:
             - { name: temporary, mountPath: /tmp }
             {{- include "rotabase.certificatesMount" . | nindent 12 }}
+            {{- include "rotabase.keyMount" . | nindent 12 }}
       volumes:
-        {{- include "rotabase.volumes" . | nindent 8 }}
+        {{- include "rotabase.peerVolumes" . | nindent 8 }}
 {{- end }}
 {{- end }}

@@ -56,12 +56,16 @@ exec chroot "$1/machine" sh -eu -c '
             env -i OPTIONS= PATH=/usr/bin:/bin sh -c "$before && exec $command" > /server.log 2>&1) &
         until grep -q port= /server.log; do kill -0 $! || { cat /server.log; exit 1; }; sleep 0.1; done
     }
-    ask() { psql -X "host=127.0.0.1 port=7432 user=rotabase dbname=rotabase" -v ON_ERROR_STOP=1 -Atc "$1"; }
+    ask() {
+        PGPASSWORD=$(cat "${2-/etc/rotabase/password}") \
+            psql -Xw "host=127.0.0.1 port=7432 user=rotabase dbname=rotabase" -v ON_ERROR_STOP=1 -Atc "$1"
+    }
     stop() { kill -TERM $!; wait $!; }
 
     dpkg --no-triggers --install /rotabase.deb
-    stat -c "%n %U %a" /var/lib/rotabase /etc/default/rotabase
+    stat -c "%n %U %a" /var/lib/rotabase /var/lib/rotabase/cluster.key /etc/default/rotabase /etc/rotabase/password
     start
+    ask "SELECT 1" /dev/null || echo "a password is required"
     readlink /var/lib/rotabase/rotabase.toml
     ask "INSERT INTO airports (code) VALUES (\$\$FRA\$\$)"
     stop
@@ -76,7 +80,7 @@ exec chroot "$1/machine" sh -eu -c '
     ask "SELECT code FROM airports"
     stop
     dpkg --no-triggers --purge rotabase
-    ls -d /etc/rotabase /var/lib/rotabase/log || true
+    ls -d /etc/rotabase/* /var/lib/rotabase/log | sed "s/^/kept /"
 '
 "#;
 
@@ -102,7 +106,10 @@ fn the_debian_package_installs_serves_and_leaves_the_data() {
     let told = tool::run(&mut shell, "").expect_success();
     for line in [
         "/var/lib/rotabase rotabase 700",
+        "/var/lib/rotabase/cluster.key rotabase 600",
         "/etc/default/rotabase root 600",
+        "/etc/rotabase/password root 600",
+        "a password is required",
         "/etc/rotabase/rotabase.toml",
         "INSERT 0 1",
         "rocksdb/LICENSE.leveldb",
@@ -110,12 +117,13 @@ fn the_debian_package_installs_serves_and_leaves_the_data() {
         "rotabase.toml",
         "FRA",
         "The database in /var/lib/rotabase and its user were kept. To delete them permanently:",
-        "/var/lib/rotabase/log",
+        "kept /etc/rotabase/password",
+        "kept /var/lib/rotabase/log",
     ] {
         assert!(told.lines().any(|it| it == line), "no {line:?} in\n{told}");
     }
     assert!(told.contains("-F _rotabase rotabase"), "{told}");
-    assert!(!told.lines().any(|it| it == "/etc/rotabase"), "{told}");
+    assert!(!told.lines().any(|it| it == "kept /etc/rotabase/rotabase.toml"), "{told}");
 }
 
 /// A server started through the container's entrypoint, which is killed when dropped.
@@ -177,6 +185,32 @@ fn container_sets_its_password_and_reports_readiness() {
     assert!(version.stdout.starts_with(b"rotabase "), "other commands are passed on");
 }
 
+#[test]
+fn container_creates_the_database_of_a_cluster_only_with_init() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("password"), "secret\n").unwrap();
+    let (data, peer) = (directory.path().join("volume/data"), "127.0.0.1:0");
+    let entrypoint = || script("entrypoint", directory.path(), (0, 0));
+
+    let settings = directory.path().join("rotabase.toml");
+    std::fs::write(&settings, format!("peer = '{peer}'")).unwrap();
+    for (arguments, variable) in [
+        (&["--peer", peer][..], None),
+        (&["--set", &format!("peer={peer}")], None),
+        (&["--config", settings.to_str().unwrap()], None),
+        (&[], Some(("ROTABASE_PEER", peer))),
+    ] {
+        let printed = tool::run(entrypoint().arg("start").args(arguments).envs(variable), "");
+        assert!(printed.err.contains("there is no database") && !data.exists(), "{printed:?}");
+    }
+
+    tool::run(entrypoint().args(["init", "--shards", "12"]), "").expect_success();
+    let server = Server::start_on(&data, &["--peer", peer]);
+    let shards = "SELECT count(*) FROM rotabase.shards";
+    assert!(!server.psql(shards).success);
+    assert_eq!(server.reached_at("127.0.0.1", " password=secret").rows(shards), "12");
+}
+
 /// The metrics that appear only after the server has served a backup, or if it has a certificate.
 const SOMETIMES: [&str; 2] =
     ["rotabase_backup_age_seconds", "rotabase_certificate_expiry_timestamp_seconds"];
@@ -184,7 +218,7 @@ const SOMETIMES: [&str; 2] =
 #[test]
 fn alerts_and_dashboard_use_only_existing_metrics() {
     // A cluster node also exports the metrics of peer connections.
-    let server = Server::start_with(&["--peer", &format!("127.0.0.1:{}", free_port())]);
+    let server = Server::init_and_start(1, &["--peer", &format!("127.0.0.1:{}", free_port())]);
     let refused = server.psql("SELECT 1/0;");
     assert!(!refused.success, "an error is counted");
     let (_, page) = server.http("/metrics");

@@ -1,6 +1,6 @@
 {{- if not .Values.existingSecret }}
 {{- $name := include "rotabase.name" . }}
-{{- $kept := dig "data" "password" "" (lookup "v1" "Secret" .Release.Namespace $name | default dict) }}
+{{- $kept := lookup "v1" "Secret" .Release.Namespace $name | default dict }}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -11,5 +11,6 @@ metadata:
     # The volumes survive `helm uninstall`, and the database on them keeps this password.
     helm.sh/resource-policy: keep
 data:
-  password: {{ $kept | default (randAlphaNum 24 | b64enc) }}
+  password: {{ dig "data" "password" "" $kept | default (randAlphaNum 24 | b64enc) }}
+  cluster-key: {{ dig "data" "cluster-key" "" $kept | default (randAlphaNum 44 | b64enc) }}
 {{- end }}
