@@ -17,7 +17,7 @@ use crate::bound::{Bound, BoundQuery, ConflictAction, CopySource};
 enum Role {
     Version,
     Revision,
-    /// `legs.rotation_id`, which names the stream of the leg's version.
+    /// A column that identifies a rotation. In `legs`, it names the stream of the leg's version.
     Stream,
 }
 
@@ -35,8 +35,10 @@ struct Analysis {
     /// The rows of the enclosing queries, innermost last.
     outer: Vec<Row>,
     tested: Origins,
-    /// The columns that a condition compares for equality.
-    equated: Origins,
+    /// The scans with a [`Role::Stream`] column that a condition equates with a value of the client.
+    named: BTreeSet<usize>,
+    /// The scans whose [`Role::Stream`] columns each condition equates with each other. That alone matches any rotation.
+    joined: Vec<BTreeSet<usize>>,
     /// The scans of target tables whose commands carry the expected version themselves.
     expected: BTreeSet<usize>,
 }
@@ -51,6 +53,7 @@ impl Bound {
         }
         let mut analysis = Analysis::default();
         analysis.statement(self);
+        analysis.name_joined_streams();
 
         let mut tables = Vec::new();
         for (scan, &table) in analysis.scans.iter().enumerate() {
@@ -60,7 +63,7 @@ impl Bound {
             }
             if table == Target::Legs
                 && !analysis.tested.contains(&(scan, Role::Revision))
-                && !analysis.equated.contains(&(scan, Role::Stream))
+                && !analysis.named.contains(&scan)
             {
                 return Err(version_without_stream());
             }
@@ -148,7 +151,9 @@ impl Analysis {
         let role = |column: usize| match (table, table.columns()[column]) {
             (_, "version") => Some(Role::Version),
             (Target::Legs, "revision") => Some(Role::Revision),
-            (Target::Legs, "rotation_id") => Some(Role::Stream),
+            (Target::Legs, "rotation_id") | (Target::Rotations, "id" | "name") => {
+                Some(Role::Stream)
+            }
             _ => None,
         };
         columns.map(|column| role(column).map(|it| (scan, it)).into_iter().collect()).collect()
@@ -254,13 +259,31 @@ impl Analysis {
 
     fn condition(&mut self, condition: &Expr, row: &Row) {
         for conjunct in walk::conjuncts_of(condition) {
-            let origins = self.value(conjunct, row);
-            let is_equality = equality(conjunct).is_some()
-                || matches!(conjunct, Expr::IsDistinct { negated: true, .. });
-            if is_equality {
-                self.equated.extend(&origins);
+            let sides = match conjunct {
+                Expr::IsDistinct { left, right, negated: true, .. } => Some([&**left, &**right]),
+                _ => equality(conjunct),
+            };
+            let Some(sides) = sides else {
+                let origins = self.value(conjunct, row);
+                self.tested.extend(origins);
+                continue;
+            };
+
+            let sides = sides.map(|side| self.value(side, row));
+            let [left, right] = sides.each_ref().map(streams);
+            if left.is_empty() || right.is_empty() {
+                self.named.extend(&left | &right);
+            } else {
+                self.joined.push(&left | &right);
             }
-            self.tested.extend(origins);
+            self.tested.extend(sides.into_iter().flatten());
+        }
+    }
+
+    /// Adds the scans that are joined to a named rotation, directly or through other scans.
+    fn name_joined_streams(&mut self) {
+        while let Some(at) = self.joined.iter().position(|it| !it.is_disjoint(&self.named)) {
+            self.named.extend(self.joined.swap_remove(at));
         }
     }
 
@@ -292,6 +315,11 @@ impl Analysis {
         walk::parts(expr, &mut |part| origins.extend(self.value(part, row)));
         origins
     }
+}
+
+/// Returns the scans whose rotation a value identifies.
+fn streams(origins: &Origins) -> BTreeSet<usize> {
+    origins.iter().filter(|(_, role)| *role == Role::Stream).map(|(scan, _)| *scan).collect()
 }
 
 fn merged(mut row: Row, other: Row) -> Row {

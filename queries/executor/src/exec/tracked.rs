@@ -34,7 +34,8 @@ pub(crate) enum Tracked {
     Changes,
     /// A relation whose rows count as reads of the table rows behind them. For a predicate, it is like [`Self::Other`].
     Derived(Derived),
-    /// Any other relation, such as the event history or one derived from several tables. Every change may affect it.
+    /// Any other relation, such as one derived from several tables. Every change may affect it. Under READ COMMITTED, it
+    /// counts as a read of all legs.
     Other,
 }
 
@@ -42,11 +43,12 @@ pub(crate) enum Tracked {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Derived {
     FlightSeries,
+    LegDetails,
     LegHistory,
     RotationHistory,
     AirplaneHistory,
     AirportHistory,
-    /// The payloads of `events`, which count as a read of all legs under READ COMMITTED.
+    /// The payloads of `events`, which count as a read of all rows under READ COMMITTED.
     Events,
 }
 
@@ -81,6 +83,7 @@ impl Tracked {
             "changes" => Self::Changes,
             "events" => Self::Derived(Derived::Events),
             "flight_series" => Self::Derived(Derived::FlightSeries),
+            "leg_details" => Self::Derived(Derived::LegDetails),
             "leg_history" => Self::Derived(Derived::LegHistory),
             "rotation_history" => Self::Derived(Derived::RotationHistory),
             "airplane_history" => Self::Derived(Derived::AirplaneHistory),
@@ -109,7 +112,7 @@ impl Tracked {
         if self.has_own_rows() || matches!(self, Self::Children(_) | Self::Derived(Derived::Events))
         {
             ColumnSet::of(columns.iter().copied().chain([0]))
-        } else if self == Self::Derived(Derived::FlightSeries) {
+        } else if matches!(self, Self::Derived(Derived::FlightSeries | Derived::LegDetails)) {
             ColumnSet::of_leg_values()
         } else {
             ColumnSet::ALL
@@ -210,6 +213,8 @@ impl Tracked {
             if self == Self::Derived(Derived::Events)
                 && columns.intersects(ColumnSet::of([PAYLOAD]))
             {
+                reads.note_all_rows();
+            } else if self == Self::Other {
                 reads.note_all_legs();
             }
             return self.note_tested_row(access, columns, snapshot, reads);
@@ -380,9 +385,10 @@ impl Tracked {
             (Self::Derived(Derived::RotationHistory), [id, Datum::Null]) => {
                 itself(rotation(id), &Datum::Null)
             }
-            (Self::Derived(Derived::LegHistory | Derived::RotationHistory), [.., leg]) => {
-                note_held(std::slice::from_ref(leg), snapshot, note)
-            }
+            (
+                Self::Derived(Derived::LegDetails | Derived::LegHistory | Derived::RotationHistory),
+                [.., leg],
+            ) => note_held(std::slice::from_ref(leg), snapshot, note),
             (Self::Derived(Derived::AirplaneHistory), [registration]) => {
                 itself(airplane(registration), &Datum::Null)
             }

@@ -89,18 +89,21 @@ pub(crate) fn of_aggregate(
     id: &AggregateId,
     version: Version,
 ) -> Result<ColumnSet> {
-    let mut changed = match id {
+    let counters = match id {
         AggregateId::Airport(_) => ColumnSet::of([airports::REVISION, airports::VERSION]),
         AggregateId::Airplane(_) => ColumnSet::of([airplanes::REVISION, airplanes::VERSION]),
         AggregateId::Rotation(_) => ColumnSet::of([rotations::REVISION]),
         _ => return Ok(ColumnSet::ALL),
     };
+
+    let mut changed = ColumnSet::default();
     // An airplane's event repeats its unchanged attribute, so it must be compared with its predecessor.
     let mut later_attributes = None;
     snapshot.visit_events_backward(id, None, &mut |event_version, event| {
         let is_later = event_version > version;
-        if is_later {
-            changed = changed.union(set_by(event));
+        // A period or a rule changes only its owner's `version`, which alone is no conflict.
+        if is_later && event.child_key().is_none() {
+            changed = changed.union(counters).union(set_by(event));
         }
         if let Event::AirplaneRegistered { aircraft_type, minimum_ground_time }
         | Event::AirplaneChanged { aircraft_type, minimum_ground_time } = *event
@@ -131,7 +134,7 @@ fn set_by(event: &Event) -> ColumnSet {
         }
         Event::RotationRenamed { .. } => ColumnSet::of([rotations::NAME]),
         Event::AirplaneChanged { .. } | Event::Revised { .. } => ColumnSet::default(),
-        _ if event.leg_id().is_some() || event.child_key().is_some() => ColumnSet::default(),
+        _ if event.leg_id().is_some() => ColumnSet::default(),
         _ => ColumnSet::ALL,
     }
 }

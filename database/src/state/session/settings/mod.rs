@@ -646,8 +646,8 @@ fn unknown(name: &str) -> SqlError {
         return error;
     }
     error
-        .with_detail("The setting was removed. READ COMMITTED always waits for other writers and prevents lost updates.")
-        .with_hint("Remove the setting. To validate all reads of a transaction, use REPEATABLE READ.")
+        .with_detail("The setting was removed. Writers now wait, and lose no update.")
+        .with_hint("Remove the setting. To validate all reads, use REPEATABLE READ.")
 }
 
 #[cfg(test)]
