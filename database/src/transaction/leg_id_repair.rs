@@ -1,8 +1,7 @@
 //! Gives a new id to each leg that is hidden by another leg with the same id.
 //!
-//! Older releases stored such legs. A write can also still take an id that an open transaction has generated, if that
-//! transaction's node does not see its key lock in time. Every full node repairs them when it starts, and whenever its
-//! projections show one. The repair is an ordinary change, so replicas and backups receive it.
+//! Older releases stored such legs. Every full node repairs them when it starts, and whenever its projections show one.
+//! The repair is an ordinary change, so replicas and backups receive it.
 
 use std::time::Duration;
 
