@@ -45,7 +45,7 @@ pub(crate) fn reached(text: &str, usual_port: u16) -> Result<String, String> {
     }
 }
 
-/// Returns whether a normalised address is on loopback. No other name than `localhost` counts, whatever it resolves to.
+/// Returns whether a normalised address is on loopback. Names are not resolved, so only `localhost` counts.
 pub(crate) fn is_loopback(address: &str) -> bool {
     match address.parse::<SocketAddr>() {
         Ok(address) => address.ip().to_canonical().is_loopback(),

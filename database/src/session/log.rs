@@ -106,7 +106,7 @@ pub fn log_refused_login(
     );
 }
 
-/// Logs that a login must fail because its role has no password. The client is not told, as that would reveal the role.
+/// Logs that a login must fail because its role has no password. The client's error omits that, to hide the role.
 pub fn log_missing_password(user: &str) {
     tracing::info!(
         user = &*in_one_entry(user),

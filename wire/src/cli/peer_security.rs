@@ -86,7 +86,7 @@ pub(super) fn key_file(config: &Config, data: &Path, address: &str) -> Option<Pa
     config.cluster_key.clone().or_else(|| is_required.then(|| data.join(CLUSTER_KEY_FILE)))
 }
 
-/// Returns the setting that `--cluster-key` stands for. Unlike the setting's path, the flag's starts at the working
+/// Returns the setting that equals `--cluster-key`. Unlike the setting's path, the flag's starts at the working
 /// directory.
 pub(super) fn flag_setting(file: &Path) -> (String, String) {
     let file = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());

@@ -9,6 +9,7 @@ use rotabase_engine::db::Db;
 use rotabase_queries::projection::PROJECTION_VERSION;
 
 use crate::state::node::config::DatabaseConfig;
+use crate::state::node::creation::CREATION_MARKER;
 use crate::state::node::files::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 
 /// Logs each irreversible change that opening the database will make.
@@ -38,7 +39,9 @@ fn changes(data: &Path, is_member: bool) -> Vec<String> {
              then removed"
         ));
     }
-    if is_member && !crate::state::cluster::is_member(data) {
+    // An interrupted join is resumed, and converts nothing.
+    if is_member && !crate::state::cluster::is_member(data) && !data.join(CREATION_MARKER).exists()
+    {
         let change = "the database will become the first node of a cluster and will always need a peer address to start";
         changes.push(change.to_owned());
     }

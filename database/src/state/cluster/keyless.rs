@@ -19,7 +19,7 @@ use crate::state::roles::BOOTSTRAP_ROLE;
 /// The first byte of a TLS handshake.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// The response to a TLS handshake. It is no TLS record, so the client can tell this node from a stopping one.
+/// The response to a TLS handshake. It is no TLS record, so the client can distinguish this node from a stopping one.
 const NO_TLS: &[u8] = b"rotabase";
 
 const USES_TLS: &str = "the other side has a cluster key or a certificate, but this node has \

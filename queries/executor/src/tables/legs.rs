@@ -386,7 +386,7 @@ pub fn check_new_carrier(carrier: Carrier) -> Result<()> {
     }
 
     let mut error = error!(CHECK_VIOLATION, "carrier \"{carrier}\" has a digit in third place")
-        .with_detail("That digit cannot be told from the first digit of a flight number.")
+        .with_detail("That digit could also be the first digit of a flight number.")
         .with_hint(
             "Use the airline's IATA code of two characters, or its ICAO code of three letters.",
         );

@@ -578,7 +578,7 @@ impl Client<'_> {
         insert(table, vec![row], OnConflict::Skip).into()
     }
 
-    /// Each step takes back the change of the previous round, so a stale node finds no row or nothing to change.
+    /// Each step reverts the change of the previous round, so a stale node finds no row or nothing to change.
     fn stale_write(&self, number: usize) -> Step {
         let rows = &self.generator.model.committed.rows;
         let toggle = |key: &Key, [one, other]: [i64; 2]| {
