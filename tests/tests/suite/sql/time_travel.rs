@@ -222,5 +222,5 @@ fn a_single_node_names_the_slow_write_that_delays_a_read() {
         failed.unwrap_or_default()
     });
     assert!(error.contains("57P03: timed out waiting for earlier writes"), "{error}");
-    assert_eq!(server.run(read), "FRA\n");
+    assert_eq!(server.run(read), "SET\nFRA\n");
 }
