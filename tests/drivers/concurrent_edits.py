@@ -31,7 +31,7 @@ class VersionedLeg(declarative_base()):
     flight_number = sa.Column(sa.Integer)
     arrival_time = sa.Column(sa.DateTime(timezone=True))
     revision = sa.Column(sa.BigInteger, nullable=False)
-    __mapper_args__ = {"version_id_col": revision}
+    __mapper_args__ = {"version_id_col": revision}  # noqa: RUF012 (SQLAlchemy only reads it)
 
 
 Edit = Callable[[AsyncSession, int], Awaitable[None]]

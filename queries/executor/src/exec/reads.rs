@@ -243,7 +243,9 @@ impl Reads {
     /// Records a read of every row of every table.
     pub(super) fn note_all_rows(&self) {
         let mut set = self.set.lock();
-        AggregateKind::OF_SCHEDULE.into_iter().for_each(|kind| set.read_whole(kind));
+        for kind in AggregateKind::OF_SCHEDULE {
+            set.read_whole(kind);
+        }
     }
 
     /// Records the rows that a scan of `relation` has selected.
