@@ -71,8 +71,6 @@ def standard_text(licence: str, holders: str) -> str:
     if "MIT" in choices:
         _, start, rest = read(ROOT / "queries/airports/data/LICENSE").partition("Permission is hereby granted")
         return f"Copyright (c) {holders}\n\n{start}{rest}"
-    if licence == "MPL-2.0":
-        return "The Mozilla Public License 2.0 applies to this source code: https://mozilla.org/MPL/2.0/"
     sys.exit(f"error: {holders} use the licence {licence}, whose text is missing. Add it to packaging/notices.py.")
 
 

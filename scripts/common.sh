@@ -122,7 +122,6 @@ is_present() {
         libpostgresql-jdbc-java) [ -e /usr/share/java/postgresql.jar ] ;;
         default-jdk-headless) has_program javac ;;
         chromium-driver) has_program chromedriver ;;
-        node-typescript) has_program tsc ;;
         *) has_program "$1" ;;
     esac
 }

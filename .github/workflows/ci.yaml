@@ -18,10 +18,13 @@ jobs:
     timeout-minutes: 90
     # The test command installs Debian 12 packages. Tests create network namespaces and mount small file systems.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v7
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: rustup component add clippy rustfmt
       - uses: taiki-e/install-action@nextest
       - uses: Swatinem/rust-cache@v2

@@ -17,7 +17,7 @@ jobs:
     timeout-minutes: 120
     # The tests install Debian 12 packages, create network namespaces and mount small file systems.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     env:
       ROTABASE: target/portable/build/release/rotabase

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 300
     # The tests install Debian 12 packages, create network namespaces and mount small file systems.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v7

@@ -52,7 +52,7 @@ use pages::Samples;
 use sessions::{ConsoleState, Logins, Steps, Submissions, Throttle, scope, token};
 
 /// Responses smaller than this are not compressed.
-const COMPRESSED_BYTES_MIN: u16 = 1024;
+const COMPRESSED_BYTES_MIN: u64 = 1024;
 
 /// The interval between checks for expired logins and idle sessions.
 const TIDY_EVERY: Duration = Duration::from_secs(20);

@@ -8,7 +8,7 @@ use std::hash::Hash;
 use smallvec::SmallVec;
 
 /// The events that one command emits, usually one.
-pub type Events<D> = SmallVec<[<D as Domain>::Event; 1]>;
+pub type Events<D> = SmallVec<<D as Domain>::Event, 1>;
 
 /// The [part](Domain::changed_part) that is the aggregate's own row.
 pub const OWN_PART: u128 = 0;

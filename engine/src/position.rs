@@ -140,12 +140,12 @@ impl fmt::Display for Version {
 /// The text form is the position token of `SHOW rotabase.position`: comma-separated `shard:position` pairs. Shards at
 /// the start are omitted, and the token is `0` if none remain.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Positions(SmallVec<[Position; 2]>);
+pub struct Positions(SmallVec<Position, 2>);
 
 impl Positions {
     /// Creates watermarks at [`Position::START`] for `shards` shards.
     pub fn start(shards: u16) -> Self {
-        Self(SmallVec::from_elem(Position::START, usize::from(shards)))
+        Self(smallvec::from_elem(Position::START, usize::from(shards)))
     }
 
     /// Returns the watermark of `shard`, or [`Position::START`] if none was set.

@@ -34,7 +34,7 @@ fn summary(rows: &[String]) -> String {
         return error.clone();
     }
     let mut hash: u64 = 0xCBF2_9CE4_8422_2325;
-    for byte in rows.iter().flat_map(|row| row.bytes().chain([b'\n'])) {
+    for byte in rows.iter().flat_map(|row| row.bytes().chain(*b"\n")) {
         hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01B3);
     }
     format!("{} {hash:016x}", rows.len())

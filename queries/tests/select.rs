@@ -42,8 +42,7 @@ fn failures(file: &str) -> String {
         if found != expected {
             let detail = common::query(&catalog, &case.query)
                 .err()
-                .map(|error| format!("{error:?}"))
-                .unwrap_or_default();
+                .map_or_default(|error| format!("{error:?}"));
             writeln!(
                 failures,
                 "{}\nexpected:\n{}\nfound:\n{}\n{detail}\n",

@@ -96,7 +96,7 @@ impl HybridClock {
         let next = |met| Some(Timestamp(met).tick(now).0);
         let before = self
             .met
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, next)
+            .try_update(Ordering::AcqRel, Ordering::Acquire, next)
             .expect("the update closure always returns a value");
         Timestamp(before).tick(now)
     }

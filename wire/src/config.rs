@@ -499,7 +499,7 @@ pub fn template() -> String {
     for setting in SETTINGS {
         let example = setting.example.map(|example| toml::Value::String(example.to_owned()));
         let value = defaults.get(setting.name).cloned().or(example);
-        let value = value.map(|value| value.to_string()).unwrap_or_default();
+        let value = value.map_or_default(|value| value.to_string());
         let _ = writeln!(text, "# {}\n# {} = {value}\n", setting.description, setting.name);
     }
     text

@@ -80,7 +80,7 @@ pub(crate) fn rows(config: &Config) -> Vec<ServerSettingRow> {
     defaults.insert("consistency".to_owned(), config.built_in_consistency().to_owned());
     let row = |setting: &SettingInfo| ServerSettingRow {
         name: setting.name.to_owned(),
-        value: values.get(setting.name).map(|value| without_secret(value)).unwrap_or_default(),
+        value: values.get(setting.name).map_or_default(|value| without_secret(value)),
         description: setting.description.to_owned(),
         unit: setting.unit,
         default: defaults.get(setting.name).cloned(),

@@ -17,7 +17,7 @@ const VERSION_MIN: u32 = 18;
 /// Returns the name and version of the PostgreSQL in a directory, unless it is missing or too old.
 pub(crate) fn version(programs: &Path) -> Result<String, String> {
     let output = Command::new(programs.join("postgres")).arg("--version").output();
-    let output = output.map(|it| it.stdout).unwrap_or_default();
+    let output = output.map_or_default(|it| it.stdout);
     let output = String::from_utf8_lossy(&output);
 
     let number = output.split_whitespace().nth(2).unwrap_or_default();

@@ -19,7 +19,7 @@ pub(crate) async fn answer(
     Query(Window { from, to }): Query<Window>,
 ) -> Result<SessionResult<AssignedByHand>> {
     let steps = &request.console.steps;
-    let in_steps = request.scenario.as_deref().map(|it| steps.by_hand(it)).unwrap_or_default();
+    let in_steps = request.scenario.as_deref().map_or_default(|it| steps.by_hand(it));
     let read = request.work(settings(), move |session| {
         Box::pin(async move {
             group_reads(session).await?;

@@ -98,7 +98,7 @@ fn read(
         let rotations = rotations
             .ok_or_else(|| SqlError::internal("the query for rotations returned no result"))?;
         Ok(json!({
-            "airports": ask_optional(session, AIRPORTS, &[]).await?.as_ref().map(rows).unwrap_or_default(),
+            "airports": ask_optional(session, AIRPORTS, &[]).await?.as_ref().map_or_default(rows),
             "airplanes": rows(&airplanes),
             "periods": ask_optional(session, PERIODS, &[]).await?.as_ref().map(rows),
             "rules": ask_optional(session, RULES, &[]).await?.as_ref().map(rows),

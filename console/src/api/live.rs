@@ -148,7 +148,7 @@ impl Notification {
             for of_aggregate in events.by_aggregate() {
                 let first = events.at(of_aggregate.start);
                 let user = committed.entry.metadata.get(usize::from(first.metadata));
-                let user = user.map(|it| it.user.clone()).unwrap_or_default();
+                let user = user.map_or_default(|it| it.user.clone());
                 match Schedule::decode_id(first.aggregate) {
                     Ok(AggregateId::Rotation(_)) if self.rotations.len() > ROTATIONS_MAX => {}
                     Ok(AggregateId::Rotation(id)) => {

@@ -271,7 +271,7 @@ pub(crate) fn other_verbs(row: &Difference) -> Vec<String> {
 
 /// Describes rows that have the same [`field_verbs`].
 fn shared_verbs(rows: &[&Difference]) -> Vec<String> {
-    let mut verbs = rows.first().copied().map(field_verbs).unwrap_or_default();
+    let mut verbs = rows.first().copied().map_or_default(field_verbs);
     for (verb, rotations) in assignments(rows) {
         verbs.push(format!("{verb} {}", counted(rotations, "rotation")));
     }

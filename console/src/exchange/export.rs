@@ -435,7 +435,7 @@ fn attachment(
     let plain = |it: &String| {
         format!("-scenario-{}", it.replace(|it: char| !it.is_ascii_alphanumeric(), "-"))
     };
-    let scenario = request.scenario.as_ref().map(plain).unwrap_or_default();
+    let scenario = request.scenario.as_ref().map_or_default(plain);
     let disposition = format!("attachment; filename=\"{name}{scenario}.{format}\"");
     let content_type = (header::CONTENT_TYPE, content_type.to_owned());
     ([content_type, (header::CONTENT_DISPOSITION, disposition)], body).into_response()

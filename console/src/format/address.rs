@@ -67,9 +67,9 @@ impl std::fmt::Display for Address {
     }
 }
 
-impl maud::Render for Address {
-    fn render_to(&self, out: &mut String) {
-        maud::Render::render_to(&self.to_string(), out);
+impl maud::ToHtml for Address {
+    fn append_html_to(&self, output: &mut maud::Output) {
+        output.push(maud::display(self));
     }
 }
 

@@ -1,7 +1,7 @@
 //! Formats dates (`Sat 26 Dec 2026`), times (`14:05`) and durations (`9:10`) for pages. A script converts the times of
 //! changes to the browser's time zone.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::types::datetime::calendar;
 
 pub(crate) const WEEKDAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
@@ -10,7 +10,7 @@ const MONTHS: [&str; 12] =
     ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 /// Renders the time of a change from PostgreSQL's UTC text, such as `2026-12-21 23:20:24.81+00`.
-pub(crate) fn done(at: &str) -> Markup {
+pub(crate) fn done(at: &str) -> Html {
     html! { @if at.len() >= 16 { time.done datetime=(instant(at)) { (day(at)) " " (clock(at)) " UTC" } } }
 }
 

@@ -6,7 +6,7 @@ use axum::extract::{Query, State};
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Form, Json};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -62,7 +62,7 @@ pub(super) async fn page(
     layout::bare(TITLE, body).into_response()
 }
 
-fn card(body: &Markup) -> Markup {
+fn card(body: &Html) -> Html {
     html! {
         main.login {
             h1 { "Rotabase" }
@@ -71,7 +71,7 @@ fn card(body: &Markup) -> Markup {
     }
 }
 
-fn form(user: &str, key: &str, next: &str) -> Markup {
+fn form(user: &str, key: &str, next: &str) -> Html {
     html! {
         form method="post" action=(Address::in_plan("/login")) {
             label { "User" input name="user" value=(user) autocomplete="username" autocapitalize="none" spellcheck="false" required

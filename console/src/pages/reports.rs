@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_sheets::tables::Kind;
 use serde::Deserialize;
 
@@ -50,11 +50,7 @@ async fn with_station(
     Ok(selection)
 }
 
-async fn body(
-    request: &AuthenticatedRequest,
-    selection: &Selection,
-    page: usize,
-) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, selection: &Selection, page: usize) -> Result<Html> {
     let (report, Selection { from, to, station, .. }) = (selection.report()?, selection);
     let rows: Vec<TextRow> = request
         .query(format!("{} {}", selection.query()?, listing::limit(page)), Vec::new())
@@ -107,7 +103,7 @@ impl FromRow for FleetRow {
 }
 
 /// Renders the number of aircraft that the whole schedule needs. A failure does not prevent the rest of the page.
-async fn season_fleet(request: &AuthenticatedRequest) -> Markup {
+async fn season_fleet(request: &AuthenticatedRequest) -> Html {
     let rows: Vec<FleetRow> = match request.rows(SEASON_FLEET.query, &[]).await {
         Ok(rows) => rows,
         Err(failure) => {
@@ -130,7 +126,7 @@ async fn season_fleet(request: &AuthenticatedRequest) -> Markup {
     }
 }
 
-fn table(report: &Report, rows: &[TextRow]) -> Markup {
+fn table(report: &Report, rows: &[TextRow]) -> Html {
     let table = html! {
         table.rows.report {
             thead { tr { @for column in report.columns { th.number[column.is_number()] { (column.name) } } } }

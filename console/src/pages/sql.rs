@@ -7,7 +7,7 @@ use axum::Form;
 use axum::extract::Query;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::{Reply, Session, SessionApi as _, TypedNotice};
 use rotabase_database::internal::{ScriptResult, pin_read_only, run_script};
 use rotabase_queries::error::{SqlError, SqlState, error};
@@ -223,7 +223,7 @@ async fn csv(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Respo
     Ok((headers, rows).into_response())
 }
 
-async fn show(request: &AuthenticatedRequest, asked: &PageParams, answer: Markup) -> Response {
+async fn show(request: &AuthenticatedRequest, asked: &PageParams, answer: Html) -> Response {
     let more = layout::script(request, "pages/sql.js");
     let tables = tables(request).await.unwrap_or_default();
     let body = html! {
@@ -240,7 +240,7 @@ async fn show(request: &AuthenticatedRequest, asked: &PageParams, answer: Markup
     layout::page(request, "/sql", "SQL", more, body).await
 }
 
-fn form(request: &AuthenticatedRequest, asked: &PageParams) -> Markup {
+fn form(request: &AuthenticatedRequest, asked: &PageParams) -> Html {
     html! {
         form #statement method="post" action=(request.link("/sql")) {
             textarea name="sql" rows="7" spellcheck="false" autocapitalize="none" autofocus aria-label="Statement"
@@ -263,7 +263,7 @@ fn group<'s>(
     request: &AuthenticatedRequest,
     title: &str,
     statements: impl Iterator<Item = (&'s str, &'s str, &'s str)>,
-) -> Markup {
+) -> Html {
     html! {
         section.group {
             h2 { (title) }
@@ -284,7 +284,7 @@ async fn tables(request: &AuthenticatedRequest) -> Result<Vec<[String; 3]>> {
     request.rows(TABLES, &[]).await
 }
 
-fn given(request: &AuthenticatedRequest, given: &Given) -> Markup {
+fn given(request: &AuthenticatedRequest, given: &Given) -> Html {
     html! {
         section #answer data-part {
             @for notice in &given.notices { (layout::notice(notice)) }
@@ -300,7 +300,7 @@ fn given(request: &AuthenticatedRequest, given: &Given) -> Markup {
 }
 
 /// Renders the results that preceded an error, and states which of them were committed.
-fn before_error(request: &AuthenticatedRequest, given: &Given, error: &SqlError) -> Markup {
+fn before_error(request: &AuthenticatedRequest, given: &Given, error: &SqlError) -> Html {
     let (committed, rest) = given.results.split_at(given.committed);
     let is_in_doubt = error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN;
     html! {
@@ -325,7 +325,7 @@ fn took(took: Duration) -> String {
     }
 }
 
-fn result(request: &AuthenticatedRequest, reply: &Reply, rows: &[TextRow]) -> Markup {
+fn result(request: &AuthenticatedRequest, reply: &Reply, rows: &[TextRow]) -> Html {
     let is_plan = reply.columns.len() == 1 && reply.columns[0].name == "QUERY PLAN";
     html! {
         @if is_plan {
@@ -345,7 +345,7 @@ fn result(request: &AuthenticatedRequest, reply: &Reply, rows: &[TextRow]) -> Ma
 }
 
 /// Renders the first lines of the output of a `COPY … TO STDOUT`, which a reply holds in chunks of bytes.
-fn copied(request: &AuthenticatedRequest, reply: &Reply) -> Markup {
+fn copied(request: &AuthenticatedRequest, reply: &Reply) -> Html {
     let chunks = reply
         .rows
         .iter()
@@ -359,7 +359,7 @@ fn copied(request: &AuthenticatedRequest, reply: &Reply) -> Markup {
     }
 }
 
-fn table(request: &AuthenticatedRequest, columns: &[OutputColumn], rows: &[TextRow]) -> Markup {
+fn table(request: &AuthenticatedRequest, columns: &[OutputColumn], rows: &[TextRow]) -> Html {
     let types: Vec<String> = columns.iter().map(|column| column.ty.to_string()).collect();
     let is_number = |at: usize| {
         matches!(
@@ -391,7 +391,7 @@ fn table(request: &AuthenticatedRequest, columns: &[OutputColumn], rows: &[TextR
 
 /// Renders an error and highlights its position in `sql`. `before` is the length of the prefix that was added to the
 /// statement. `earlier` has the results of the preceding statements.
-fn failed(sql: &str, error: &SqlError, before: usize, earlier: Option<Markup>) -> Markup {
+fn failed(sql: &str, error: &SqlError, before: usize, earlier: Option<Html>) -> Html {
     let place = error.position.and_then(|position| position.checked_sub(before + 1));
     let marked = place.and_then(|place| Marked::new(sql, place));
     html! {

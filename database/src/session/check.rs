@@ -18,7 +18,7 @@ impl Session {
 
     /// Removes and returns the traces of the last COPY, one for each sheet.
     pub fn take_import_traces(&mut self) -> Vec<ImportTrace> {
-        self.context.import_traces.as_mut().map(std::mem::take).unwrap_or_default()
+        self.context.import_traces.as_mut().map_or_default(std::mem::take)
     }
 
     /// Checks the whole schedule, and stores nothing. `files` has the name and the traces of each file, in the order of

@@ -171,7 +171,7 @@ impl Session {
             self.entry.row();
         let time = session_time(self.context.now().saturating_sub(connected_at));
         let host = client_address.unwrap_or_else(|| "[local]".to_owned());
-        let port = client_port.map(|port| format!(" port={port}")).unwrap_or_default();
+        let port = client_port.map_or_default(|port| format!(" port={port}"));
         self.write_log(
             &format!(
                 "disconnection: session time: {time} user={user} database={database} host={host}{port}"

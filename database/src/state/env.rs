@@ -83,11 +83,7 @@ impl Random for SystemRandom {
         let mut bytes = [0; STOCK_WORDS * 8];
         getrandom::fill(&mut bytes)
             .expect("the operating system provides randomness, which secure keys require");
-        stock.extend(
-            bytes.chunks_exact(8).map(|word| {
-                u64::from_be_bytes(word.try_into().expect("the slice has eight bytes"))
-            }),
-        );
+        stock.extend(bytes.as_chunks::<8>().0.iter().map(|word| u64::from_be_bytes(*word)));
         stock.pop().expect("the buffer was just filled")
     }
 }

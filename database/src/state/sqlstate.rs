@@ -351,7 +351,7 @@ fn with_names(mut error: SqlError, table: &str, constraint: &str) -> SqlError {
 /// Capitalises a message and appends a full stop.
 pub(crate) fn sentence(message: &str) -> String {
     let mut characters = message.chars();
-    let first = characters.next().map(|first| first.to_uppercase().to_string()).unwrap_or_default();
+    let first = characters.next().map_or_default(|first| first.to_uppercase().to_string());
     first + characters.as_str() + "."
 }
 

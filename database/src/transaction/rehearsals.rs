@@ -21,7 +21,7 @@ pub fn record_rehearsals() {
 
 /// Returns the transactions that have committed on this thread since the last call.
 pub fn take_rehearsals() -> Vec<Rehearsal> {
-    RECORDED.with_borrow_mut(|recorded| recorded.as_mut().map(std::mem::take).unwrap_or_default())
+    RECORDED.with_borrow_mut(|recorded| recorded.as_mut().map_or_default(std::mem::take))
 }
 
 pub(super) fn note(transaction: Uuid, events: &[PendingEvent]) {

@@ -241,7 +241,7 @@ async fn load(
         // The inspection takes longer for more files, so only this request can have a time limit.
         within(REQUEST_TIMEOUT, location, location.download_manifest(database)).await?;
         let mut folder = Folder::inspect(location, database).await?;
-        let end = folder.manifest.as_ref().map(Manifest::positions).unwrap_or_default();
+        let end = folder.manifest.as_ref().map_or_default(Manifest::positions);
         folder.roll_forward().await?;
 
         if let Some(found) = &folder.damage {

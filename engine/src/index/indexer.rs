@@ -231,7 +231,7 @@ impl Indexer {
 }
 
 /// Returns the ordinals of an entry's events, grouped by aggregate and ascending within each group.
-fn ordinals_by_aggregate(entry: &Entry) -> Vec<SmallVec<[usize; 2]>> {
+fn ordinals_by_aggregate(entry: &Entry) -> Vec<SmallVec<usize, 2>> {
     let mut numbers: FxHashMap<&[u8], usize> = FxHashMap::default();
     let mut groups = Vec::new();
     for ordinals in entry.events.by_aggregate() {

@@ -29,7 +29,7 @@ pub const DAMAGE_HINT: &str = "To repair repeated versions, stop the application
     \"rotabase backup\", and then \"rotabase restore\" into a new directory.";
 
 /// The highest version of each aggregate, by its encoded id.
-type Versions = FxHashMap<SmallVec<[u8; 24]>, Version>;
+type Versions = FxHashMap<SmallVec<u8, 24>, Version>;
 
 /// Compares the events that an indexer applies with the versions before them.
 #[derive(Debug)]

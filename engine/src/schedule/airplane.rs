@@ -23,7 +23,7 @@ pub struct Airplane {
 }
 
 /// The rotations of an airplane, by id. Most airplanes have one, or a few.
-pub(super) type Rotations = SmallVec<[RotationId; 1]>;
+pub(super) type Rotations = SmallVec<RotationId, 1>;
 
 /// The attributes of a registered airplane.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,7 +62,7 @@ impl Airplane {
     ) -> Result<Decision, Refusal> {
         match self.registered {
             Some(_) => Err(Refusal::AlreadyExists(id)),
-            None => Ok(Decision::from_buf([Event::AirplaneRegistered {
+            None => Ok(Decision::from([Event::AirplaneRegistered {
                 aircraft_type,
                 minimum_ground_time,
             }])),
@@ -123,7 +123,7 @@ impl Airplane {
             return Ok(Decision::new());
         }
         let beside = !current.rotations.is_empty();
-        Ok(Decision::from_buf([Event::RotationAssigned { rotation, beside }]))
+        Ok(Decision::from([Event::RotationAssigned { rotation, beside }]))
     }
 
     pub(super) fn assign_rotation(

@@ -60,7 +60,7 @@ impl Airport {
     ) -> Result<Decision, Refusal> {
         match self.minimum_ground_time {
             Some(_) => Err(Refusal::AlreadyExists(id)),
-            None => Ok(Decision::from_buf([Event::AirportRegistered { minimum_ground_time }])),
+            None => Ok(Decision::from([Event::AirportRegistered { minimum_ground_time }])),
         }
     }
 
@@ -72,9 +72,9 @@ impl Airport {
         match self.minimum_ground_time {
             None => Err(Refusal::Missing(id)),
             Some(current) if current == minimum_ground_time => Ok(Decision::new()),
-            Some(_) => Ok(Decision::from_buf([Event::AirportMinimumGroundTimeChanged {
-                minimum_ground_time,
-            }])),
+            Some(_) => {
+                Ok(Decision::from([Event::AirportMinimumGroundTimeChanged { minimum_ground_time }]))
+            }
         }
     }
 
@@ -86,7 +86,7 @@ impl Airport {
         match self.minimum_ground_time {
             None => Err(Refusal::Missing(id)),
             Some(_) if self.time_zone == time_zone => Ok(Decision::new()),
-            Some(_) => Ok(Decision::from_buf([Event::AirportTimeZoneChanged { time_zone }])),
+            Some(_) => Ok(Decision::from([Event::AirportTimeZoneChanged { time_zone }])),
         }
     }
 

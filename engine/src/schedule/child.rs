@@ -206,7 +206,7 @@ impl Children {
     pub(super) fn add(&self, id: AggregateId, row: &ChildRow) -> Result<Decision, Refusal> {
         match self.get(row.key()) {
             Some(_) => Err(Refusal::ChildExists(id, row.key())),
-            None => Ok(Decision::from_buf([row.clone().added()])),
+            None => Ok(Decision::from([row.clone().added()])),
         }
     }
 
@@ -219,7 +219,7 @@ impl Children {
 
     pub(super) fn remove(&self, id: AggregateId, key: ChildKey) -> Result<Decision, Refusal> {
         self.get(key).ok_or(Refusal::ChildMissing(id, key))?;
-        Ok(Decision::from_buf([key.removed()]))
+        Ok(Decision::from([key.removed()]))
     }
 
     /// Returns the events that remove all rows.

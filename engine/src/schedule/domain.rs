@@ -14,7 +14,7 @@ use super::{
 use crate::domain::{DecodeError, Domain, EventKind, Events, OWN_PART};
 
 /// The events of one command.
-pub(super) type Decision = SmallVec<[Event; 1]>;
+pub(super) type Decision = SmallVec<Event, 1>;
 
 /// The flight schedule: airports, airplanes, rotations and flights.
 #[derive(Clone, Copy, Debug)]
@@ -96,12 +96,12 @@ pub(super) fn revised(current: i64, revision: i64) -> Decision {
     if current == revision {
         return Decision::new();
     }
-    Decision::from_buf([Event::Revised { revision }])
+    Decision::from([Event::Revised { revision }])
 }
 
 fn record_key(id: AggregateId) -> Result<Decision, Refusal> {
     match id {
-        AggregateId::IdempotencyKey(_) => Ok(Decision::from_buf([Event::KeyRecorded])),
+        AggregateId::IdempotencyKey(_) => Ok(Decision::from([Event::KeyRecorded])),
         _ => Err(Refusal::WrongAggregate(id)),
     }
 }

@@ -101,14 +101,14 @@ impl Flight {
         if self.filing == *filing {
             return Ok(Decision::new());
         }
-        Ok(Decision::from_buf([Event::FlightFiled(filing.clone())]))
+        Ok(Decision::from([Event::FlightFiled(filing.clone())]))
     }
 
     pub(super) fn schedule(&self, leg: &Leg) -> Result<Decision, Refusal> {
         if self.legs.contains(&leg.id) {
             return Err(Refusal::LegExists(leg.id));
         }
-        Ok(Decision::from_buf([Event::OpenLegScheduled(Box::new(*leg))]))
+        Ok(Decision::from([Event::OpenLegScheduled(Box::new(*leg))]))
     }
 
     pub(super) fn reschedule(
@@ -127,12 +127,12 @@ impl Flight {
         let keeps_designator = before == leg.designator;
         let event =
             if keeps_designator { Event::OpenLegRescheduled } else { Event::OpenLegRedesignated };
-        Ok(Decision::from_buf([event(Box::new(changed))]))
+        Ok(Decision::from([event(Box::new(changed))]))
     }
 
     pub(super) fn cancel(&self, id: LegId, expected: Option<&Leg>) -> Result<Decision, Refusal> {
         Leg::check_expected(self.leg(id), id, expected)?;
-        Ok(Decision::from_buf([Event::OpenLegCancelled { id }]))
+        Ok(Decision::from([Event::OpenLegCancelled { id }]))
     }
 }
 

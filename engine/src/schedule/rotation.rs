@@ -110,7 +110,7 @@ impl Rotation {
         if self.exists {
             return Err(Refusal::AlreadyExists(id));
         }
-        Ok(Decision::from_buf([Event::RotationCreated { name: name.map(str::to_owned) }]))
+        Ok(Decision::from([Event::RotationCreated { name: name.map(str::to_owned) }]))
     }
 
     pub(super) fn rename(&self, id: AggregateId, name: Option<&str>) -> Result<Decision, Refusal> {
@@ -118,7 +118,7 @@ impl Rotation {
         if self.name() == name {
             return Ok(Decision::new());
         }
-        Ok(Decision::from_buf([Event::RotationRenamed { name: name.map(str::to_owned) }]))
+        Ok(Decision::from([Event::RotationRenamed { name: name.map(str::to_owned) }]))
     }
 
     pub(super) fn revise(&self, id: AggregateId, revision: i64) -> Result<Decision, Refusal> {
@@ -131,7 +131,7 @@ impl Rotation {
         if !self.legs.is_empty() {
             return Err(Refusal::RotationHasLegs(id));
         }
-        Ok(Decision::from_buf([Event::RotationRemoved]))
+        Ok(Decision::from([Event::RotationRemoved]))
     }
 
     pub(super) fn require(&self, id: AggregateId) -> Result<Decision, Refusal> {
@@ -144,7 +144,7 @@ impl Rotation {
             return Err(Refusal::LegExists(leg.id));
         }
         self.refuse_overlap(leg)?;
-        Ok(Decision::from_buf([Event::LegAdded(Box::new(*leg))]))
+        Ok(Decision::from([Event::LegAdded(Box::new(*leg))]))
     }
 
     pub(super) fn reschedule_leg(
@@ -161,7 +161,7 @@ impl Rotation {
         self.refuse_overlap(leg)?;
         let keeps_designator = current.is_some_and(|it| it.designator == leg.designator);
         let event = if keeps_designator { Event::LegRescheduled } else { Event::LegRedesignated };
-        Ok(Decision::from_buf([event(Box::new(changed))]))
+        Ok(Decision::from([event(Box::new(changed))]))
     }
 
     pub(super) fn remove_leg(
@@ -172,7 +172,7 @@ impl Rotation {
     ) -> Result<Decision, Refusal> {
         self.require(id)?;
         Leg::check_expected(self.leg(leg), leg, expected)?;
-        Ok(Decision::from_buf([Event::LegRemoved { id: leg }]))
+        Ok(Decision::from([Event::LegRemoved { id: leg }]))
     }
 
     fn refuse_overlap(&self, leg: &Leg) -> Result<(), Refusal> {

@@ -61,7 +61,7 @@ pub(super) fn decide(id: AggregateId, exists: bool, event: &Event) -> Result<Dec
     match (event, exists) {
         _ if !event.is_of_scenario() => Err(Refusal::WrongAggregate(id)),
         (Event::ScenarioCreated(_), true) => Err(Refusal::AlreadyExists(id)),
-        (Event::ScenarioCreated(_), false) | (_, true) => Ok(Decision::from_buf([event.clone()])),
+        (Event::ScenarioCreated(_), false) | (_, true) => Ok(Decision::from([event.clone()])),
         (_, false) => Err(Refusal::Missing(id)),
     }
 }

@@ -94,7 +94,11 @@ code!(
     /// assert_eq!(frankfurt.as_str(), "FRA");
     /// assert!("FR".parse::<AirportCode>().is_err());
     /// ```
-    AirportCode, "airport code", 3..=3, |byte| byte.is_ascii_uppercase(), "three letters"
+    AirportCode,
+    "airport code",
+    3..=3,
+    |byte| byte.is_ascii_uppercase(),
+    "three letters"
 );
 code!(
     /// An airplane's registration, also called its tail number.
@@ -103,7 +107,10 @@ code!(
     /// # use rotabase_engine::schedule::Registration;
     /// assert_eq!("d-aiza".parse::<Registration>().unwrap().as_str(), "D-AIZA");
     /// ```
-    Registration, "registration", 1..=10, |byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'-',
+    Registration,
+    "registration",
+    1..=10,
+    |byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'-',
     "1 to 10 letters, digits and hyphens"
 );
 code!(
@@ -114,7 +121,11 @@ code!(
     /// assert_eq!("lh".parse::<Carrier>().unwrap().as_str(), "LH");
     /// assert!("L".parse::<Carrier>().is_err());
     /// ```
-    Carrier, "carrier", 2..=3, |byte| byte.is_ascii_uppercase() || byte.is_ascii_digit(), "2 or 3 letters and digits"
+    Carrier,
+    "carrier",
+    2..=3,
+    |byte| byte.is_ascii_uppercase() || byte.is_ascii_digit(),
+    "2 or 3 letters and digits"
 );
 code!(
     /// An IATA aircraft type, such as `320` or `77W`.
@@ -123,7 +134,11 @@ code!(
     /// # use rotabase_engine::schedule::AircraftType;
     /// assert_eq!("77w".parse::<AircraftType>().unwrap().as_str(), "77W");
     /// ```
-    AircraftType, "aircraft type", 1..=4, |byte| byte.is_ascii_uppercase() || byte.is_ascii_digit(), "1 to 4 letters and digits"
+    AircraftType,
+    "aircraft type",
+    1..=4,
+    |byte| byte.is_ascii_uppercase() || byte.is_ascii_digit(),
+    "1 to 4 letters and digits"
 );
 code!(
     /// An SSIM service type, such as `J` for a scheduled passenger service.
@@ -132,7 +147,11 @@ code!(
     /// # use rotabase_engine::schedule::ServiceType;
     /// assert_eq!("J".parse::<ServiceType>().unwrap().as_str(), "J");
     /// ```
-    ServiceType, "service type", 1..=1, |byte| byte.is_ascii_uppercase(), "one letter"
+    ServiceType,
+    "service type",
+    1..=1,
+    |byte| byte.is_ascii_uppercase(),
+    "one letter"
 );
 
 /// The name of a time zone in the IANA database, such as `Europe/Berlin`. Case is preserved.

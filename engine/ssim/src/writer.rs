@@ -630,7 +630,7 @@ fn date(day: i32) -> [u8; 7] {
 
 fn six_digits(number: u32) -> [u8; 6] {
     let mut digits = [0; 6];
-    for (pair, power) in digits.chunks_exact_mut(2).zip([10_000, 100, 1]) {
+    for (pair, power) in digits.as_chunks_mut::<2>().0.iter_mut().zip([10_000, 100, 1]) {
         pair.copy_from_slice(&value::two_digits(number / power));
     }
     digits

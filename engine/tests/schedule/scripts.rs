@@ -47,17 +47,23 @@ struct Aggregates {
 }
 
 impl Runner for Aggregates {
-    fn run(&mut self, command: &goldenscript::Command) -> Fallible<String> {
+    type Command = goldenscript::Command;
+
+    fn run(
+        &mut self,
+        command: &goldenscript::Command,
+        _: &goldenscript::Context,
+    ) -> Fallible<String> {
         let mut args = command.consume_args();
-        let id = aggregate(&args.next_pos().ok_or("which aggregate?")?.value)?;
+        let id = aggregate(args.next_pos().ok_or("which aggregate?")?)?;
         let (state, version) =
             self.states.entry(id).or_insert_with(|| (Schedule::initial(&id), Version::default()));
         if command.name == "state" {
-            args.reject_rest()?;
+            args.reject_next()?;
             return Ok(state_text(state, *version));
         }
         let decided = domain_command(&command.name, &mut args)?;
-        args.reject_rest()?;
+        args.reject_next()?;
         let mut output = String::new();
         for event in Schedule::decide(&id, state, &decided)? {
             Schedule::evolve(state, &event);
@@ -78,7 +84,7 @@ fn domain_command(name: &str, args: &mut ArgumentConsumer) -> Fallible<Command> 
             Command::ChangeAirportMinimumGroundTime(ground_time(&text(args, "minutes")?)?)
         }
         "SetAirportTimeZone" => {
-            Command::SetAirportTimeZone(args.next_pos().map(|it| it.value.parse()).transpose()?)
+            Command::SetAirportTimeZone(args.next_pos().map(str::parse).transpose()?)
         }
         "RemoveAirport" => Command::RemoveAirport,
         "RegisterAirplane" => Command::RegisterAirplane {
@@ -89,8 +95,8 @@ fn domain_command(name: &str, args: &mut ArgumentConsumer) -> Fallible<Command> 
             aircraft_type: aircraft_type(args)?,
             minimum_ground_time: minimum(args)?,
             rotation: args
-                .lookup("rotation")
-                .map(|it| match it.value.as_str() {
+                .take_key("rotation")
+                .map(|it| match it {
                     "" => Ok(None),
                     id => rotation(id).map(Some),
                 })
@@ -100,11 +106,9 @@ fn domain_command(name: &str, args: &mut ArgumentConsumer) -> Fallible<Command> 
         "RemoveAirplane" => Command::RemoveAirplane,
         "AssignRotation" => Command::AssignRotation(rotation(&text(args, "rotation")?)?),
         "AddRotation" => Command::AddRotation(rotation(&text(args, "rotation")?)?),
-        "UnassignRotation" => {
-            Command::UnassignRotation(args.next_pos().map(|it| rotation(&it.value)).transpose()?)
-        }
-        "CreateRotation" => Command::CreateRotation(args.next_pos().map(|it| it.value.clone())),
-        "RenameRotation" => Command::RenameRotation(args.next_pos().map(|it| it.value.clone())),
+        "UnassignRotation" => Command::UnassignRotation(args.next_pos().map(rotation).transpose()?),
+        "CreateRotation" => Command::CreateRotation(args.next_pos().map(str::to_owned)),
+        "RenameRotation" => Command::RenameRotation(args.next_pos().map(str::to_owned)),
         "RemoveRotation" => Command::RemoveRotation,
         "RequireRotation" => Command::RequireRotation,
         "AddLeg" => Command::AddLeg(leg(args)?),
@@ -130,7 +134,7 @@ fn domain_command(name: &str, args: &mut ArgumentConsumer) -> Fallible<Command> 
 }
 
 fn text(args: &mut ArgumentConsumer, what: &str) -> Fallible<String> {
-    Ok(args.next_pos().ok_or_else(|| format!("{what} expected"))?.value.clone())
+    Ok(args.next_pos().ok_or_else(|| format!("{what} expected"))?.to_owned())
 }
 
 fn aggregate(text: &str) -> Fallible<AggregateId> {
@@ -167,14 +171,14 @@ fn ground_time(minutes: &str) -> Fallible<MinimumGroundTime> {
 }
 
 fn minimum(args: &mut ArgumentConsumer) -> Fallible<Option<MinimumGroundTime>> {
-    args.lookup("minutes").map(|it| ground_time(&it.value)).transpose()
+    args.take_key("minutes").map(ground_time).transpose()
 }
 
 /// Parses `type=320`, or `type=""` for no aircraft type.
 #[expect(clippy::option_option, reason = "an aircraft type may stay, change, or change to none")]
 fn aircraft_type(args: &mut ArgumentConsumer) -> Fallible<Option<Option<AircraftType>>> {
     let read = |text: &str| if text.is_empty() { Ok(None) } else { text.parse().map(Some) };
-    Ok(args.lookup("type").map(|it| read(&it.value)).transpose()?)
+    Ok(args.take_key("type").map(read).transpose()?)
 }
 
 const DAY: (i32, u8, u8) = (2026, 3, 29);
@@ -196,8 +200,8 @@ fn leg_of(id: LegId, args: &mut ArgumentConsumer) -> Fallible<Box<Leg>> {
     let flight = flight(&text(args, "flight")?)?;
     let departure_airport = text(args, "departure airport")?.parse()?;
     let arrival_airport = text(args, "arrival airport")?.parse()?;
-    let departure = time(&args.lookup("dep").ok_or("dep= expected")?.value)?;
-    let arrival = time(&args.lookup("arr").ok_or("arr= expected")?.value)?;
+    let departure = time(args.take_key("dep").ok_or("dep= expected")?)?;
+    let arrival = time(args.take_key("arr").ok_or("arr= expected")?)?;
     let day_of_origin = DayOfOrigin::from_calendar(DAY.0, DAY.1, DAY.2).ok_or("no day")?;
     Ok(Box::new(Leg {
         id,
@@ -206,18 +210,18 @@ fn leg_of(id: LegId, args: &mut ArgumentConsumer) -> Fallible<Box<Leg>> {
         block: BlockTime::new(departure, arrival).ok_or("arrival is not after departure")?,
         departure_utc_offset_minutes: 120,
         arrival_utc_offset_minutes: 120,
-        leg_sequence: args.lookup("sequence").map_or(Ok(1), |it| it.value.parse())?,
+        leg_sequence: args.take_key("sequence").map_or(Ok(1), str::parse)?,
         itinerary_variation: 1,
         service_type: "J".parse()?,
         aircraft_type: aircraft_type(args)?.flatten(),
         operating_carrier: None,
-        revision: args.lookup("revision").map_or(Ok(1), |it| it.value.parse())?,
+        revision: args.take_key("revision").map_or(Ok(1), str::parse)?,
     }))
 }
 
 /// Parses a leg. With `was=0800-0900`, also returns the expected leg, which differs only in these times.
 fn leg_and_before(args: &mut ArgumentConsumer) -> Fallible<(Box<Leg>, Option<Box<Leg>>)> {
-    let was = args.lookup("was").map(|it| it.value.clone());
+    let was = args.take_key("was").map(str::to_owned);
     let leg = leg(args)?;
     let Some(was) = was else { return Ok((leg, None)) };
     let (departure, arrival) = was.split_once('-').ok_or("was=0800-0900 expected")?;
@@ -229,13 +233,13 @@ fn leg_and_before(args: &mut ArgumentConsumer) -> Fallible<(Box<Leg>, Option<Box
 
 fn expected_leg(args: &mut ArgumentConsumer) -> Fallible<(LegId, Option<Box<Leg>>)> {
     let id = LegId(Uuid::from_u128(text(args, "leg")?.parse()?));
-    let expected = if args.lookup("expected").is_some() { Some(leg_of(id, args)?) } else { None };
+    let expected = if args.take_key("expected").is_some() { Some(leg_of(id, args)?) } else { None };
     Ok((id, expected))
 }
 
 fn leg_text(leg: &Leg) -> String {
     let (departure, arrival) = (leg.block.departure(), leg.block.arrival());
-    let aircraft_type = leg.aircraft_type.map(|it| format!(" {it}")).unwrap_or_default();
+    let aircraft_type = leg.aircraft_type.map_or_default(|it| format!(" {it}"));
     let number = leg.id.0.as_u128();
     format!(
         "{number} {} {departure} {} {arrival} {} sequence={}{aircraft_type}",

@@ -76,7 +76,7 @@ impl Filings {
         let filed = self.links.get(&(designator.flight, designator.departure_airport));
         let is_of_day =
             |(days, _): &&OnSomeDays| days.binary_search(&designator.day_of_origin).is_ok();
-        filed.into_iter().flatten().find(is_of_day).map(|(_, links)| *links).unwrap_or_default()
+        filed.into_iter().flatten().find(is_of_day).map_or_default(|(_, links)| *links)
     }
 }
 

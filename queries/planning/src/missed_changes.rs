@@ -145,7 +145,7 @@ pub fn returned_legs(
         }
         for absence in &mut absences {
             let day = days.get(&absence.now.designator.day_of_origin.0);
-            absence.note_filing(at, day.map(Vec::as_slice).unwrap_or_default());
+            absence.note_filing(at, day.map_or_default(Vec::as_slice));
         }
     })?;
 

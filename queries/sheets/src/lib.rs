@@ -263,7 +263,7 @@ pub fn given_days(option: &str, text: &str, options: &Options) -> Result<(i64, i
         calendar.date(text.trim()).map(|day| (day, day)).or_else(|| calendar.dates(text.trim()))
     };
     let days = match (read(DateOrder::Dmy), read(DateOrder::Mdy)) {
-        (Some(one), Some(other)) => Some(one).filter(|_| one == other),
+        (Some(one), Some(other)) => (one == other).then_some(one),
         (one, other) => one.or(other),
     };
     days.filter(|(first, last)| {

@@ -351,7 +351,7 @@ impl<'s> Sheet<'s> {
     fn check_converted_dates(&self, field: &Field<'_>) {
         let day = |value: &Distinct<'_>| {
             let date = moment(value.text(), &self.calendar)?.date?;
-            Some(civil(date)).filter(|_| !has_order(value.text()))
+            (!has_order(value.text())).then_some(civil(date))
         };
         let swappable = field.texts().find(|it| day(it).is_some_and(|it| it.day != it.month));
         let is_suspect =

@@ -117,7 +117,7 @@ impl Report {
                 at: field.at,
                 key: field.key.clone(),
                 text: field.heading.to_owned(),
-                sample: field.texts().next().map(|it| it.text().to_owned()).unwrap_or_default(),
+                sample: field.texts().next().map_or_default(|it| it.text().to_owned()),
                 column: field.column(),
             };
             let table = sheet.assignment.as_ref().map(|it| it.table).map_err(|reason| *reason);

@@ -335,8 +335,7 @@ impl<'g> Sheet<'g> {
         let example = field
             .texts()
             .next()
-            .map(|it| format!(", such as {},", self.example(field, it.row)))
-            .unwrap_or_default();
+            .map_or_default(|it| format!(", such as {},", self.example(field, it.row)));
         let text = format!("Read {}{example} as {}", field.name(), column.title());
         let own = layout_for(&[field], &ColumnLayout::named(column.name));
 

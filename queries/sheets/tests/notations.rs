@@ -103,7 +103,8 @@ fn styles() -> impl Strategy<Value = Style> {
 
 impl Leg {
     fn time(&self, end: usize) -> Timestamp {
-        let first = FIRST_DAY.to_zoned(jiff::tz::TimeZone::UTC).expect("a valid day").timestamp();
+        let first =
+            FIRST_DAY.to_zoned_datetime(jiff::tz::TimeZone::UTC).expect("a valid day").timestamp();
         first + (self.departure + [0, self.block][end]).minutes()
     }
 

@@ -170,7 +170,7 @@ impl Analysis {
             PlanNode::Scan { relation, columns, .. } => {
                 let table = Target::of_relation(relation.schema());
                 let current = table.filter(|_| relation.instant().is_none());
-                current.map(|it| self.scan(it, columns.iter().copied())).unwrap_or_default()
+                current.map_or_default(|it| self.scan(it, columns.iter().copied()))
             }
             PlanNode::Project { input, expressions } => {
                 let input = self.plan(input);
@@ -243,7 +243,7 @@ impl Analysis {
 
     /// Returns the row of a node's input, and the origins of all the node's expressions together.
     fn computed(&mut self, plan: &Plan, input: Option<&Plan>) -> (Row, Origins) {
-        let row = input.map(|it| self.plan(it)).unwrap_or_default();
+        let row = input.map_or_default(|it| self.plan(it));
         let mut origins = Origins::new();
         walk::expressions(&plan.node, &mut |it| origins.extend(self.value(it, &row)));
         (row, origins)

@@ -42,7 +42,7 @@ pub fn format_type(ty: PgType, typmod: i32) -> String {
         PgType::TimestampTz => format!("timestamp({typmod}) with time zone"),
         PgType::Interval => {
             let fields = IntervalFields::of(typmod);
-            let places = places_of_interval(typmod).map(|it| format!("({it})")).unwrap_or_default();
+            let places = places_of_interval(typmod).map_or_default(|it| format!("({it})"));
             format!("interval{}{places}", fields.name())
         }
         _ => ty.name().to_owned(),

@@ -386,7 +386,7 @@ impl Inner {
             voters: state.voters,
             members: state.members.iter().map(member).collect(),
             system: self.control.status(),
-            shards: data.map(|data| data.status()).unwrap_or_default(),
+            shards: data.map_or_default(|data| data.status()),
             placement: state.placement.clone(),
             removed: *self.removed.borrow(),
         }

@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 
 /// Encodes a message.
 pub(crate) fn encode<T: Serialize>(message: &T) -> Bytes {
-    postcard::to_stdvec(message).expect("every sequence of a message has a known length").into()
+    postcard::to_vec(message).expect("every sequence of a message has a known length").into()
 }
 
 /// Decodes a message, and rejects trailing bytes.

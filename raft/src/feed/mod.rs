@@ -361,7 +361,7 @@ fn happened(
 
 impl ShardFeed {
     fn open(log: &dyn ShardLog, shard: ShardId) -> Result<Self, StoreError> {
-        let committed = log.applied(shard).map(|applied| applied.index).unwrap_or_default();
+        let committed = log.applied(shard).map_or_default(|applied| applied.index);
         let voids = log.void_entries(shard)?.into_iter().collect();
         Ok(Self { committed, recent_after: committed, entries: VecDeque::new(), bytes: 0, voids })
     }

@@ -462,7 +462,7 @@ impl<D: Domain> LeaderTask<D> {
 
         self.shard.orphans.lock().remove(&attempt);
         let part = self.attempts.prepared.remove(&attempt);
-        let prepares = part.as_ref().map(|part| part.prepares.indexes()).unwrap_or_default();
+        let prepares = part.as_ref().map_or_default(|part| part.prepares.indexes());
 
         if let Some(write) = write {
             match self.parts.remove(&write) {

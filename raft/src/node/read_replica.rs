@@ -287,7 +287,7 @@ impl<D: Domain> Node<D> {
     /// Returns the positions from which a read replica resumes replication. They make the source resend each shard's
     /// entries from the last one with events, which are rejected if they differ.
     pub fn resume(&self) -> Positions {
-        self.inner.follower.as_ref().map(ReadReplica::resume).unwrap_or_default()
+        self.inner.follower.as_ref().map_or_default(ReadReplica::resume)
     }
 }
 

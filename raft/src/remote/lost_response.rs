@@ -51,7 +51,7 @@ impl<D: Domain> NodeInner<D> {
 
     /// Returns a committed index. It covers this node's earlier writes, in case a caller has reused a transaction id.
     fn known_commit(&self, shard: ShardId) -> LogIndex {
-        let applied = self.shard(shard).map(|here| here.applied_index()).unwrap_or_default();
+        let applied = self.shard(shard).map_or_default(|here| here.applied_index());
         let acknowledged = self.acknowledged[usize::from(shard.0)].load(Ordering::Acquire);
         applied.max(LogIndex(acknowledged)).max(self.announcements.commit(shard))
     }

@@ -99,10 +99,7 @@ impl<D: Domain> Table<D> {
         let transaction = request.transaction;
         let overtaken = LazyCell::new(|| {
             let mut graph = LazyGraph::default();
-            graph
-                .around(self, transaction)
-                .map(|it| it.waiting_for(transaction))
-                .unwrap_or_default()
+            graph.around(self, transaction).map_or_default(|it| it.waiting_for(transaction))
         });
 
         let keeps_order = self.keeps_order(request);

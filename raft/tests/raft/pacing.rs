@@ -166,7 +166,7 @@ impl TestCluster {
         for (seed, node) in (0..).zip(nodes.iter().cycle().take(clients).cloned()) {
             tasks.spawn(async move {
                 let random = Seeded::new(seed << 32);
-                for tag in seed << 32.. {
+                for tag in seed << 32..u64::MAX {
                     let account = u32::try_from(random.below(1000)).unwrap();
                     if execute(&node, vec![deposit(account, 1, tag)]).await.is_err() {
                         sleep(Duration::from_millis(10)).await;

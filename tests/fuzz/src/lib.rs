@@ -58,7 +58,7 @@ pub fn start() {
         std::fs::write(path, seed).expect("the corpus is writable");
     }
     std::panic::set_hook(Box::new(|panic| {
-        let location = panic.location().map(ToString::to_string).unwrap_or_default();
+        let location = panic.location().map_or_default(ToString::to_string);
         PANIC.set(PANIC.take().or_else(|| Some((location, panic.to_string()))));
     }));
 }

@@ -40,7 +40,7 @@ fn unzip(file: &[u8]) -> Vec<u8> {
 
 fn zip(parts: &[&[u8]]) -> Option<Vec<u8>> {
     let mut archive = ZipWriter::new(Cursor::new(Vec::new()));
-    for part in parts.chunks_exact(2) {
+    for part in parts.as_chunks::<2>().0 {
         let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
         archive.start_file(String::from_utf8_lossy(part[0]), options).ok()?;
         archive.write_all(part[1]).ok()?;

@@ -1,6 +1,5 @@
 //! Test support: a model that turns random actions into events with the real domain rules, and an in-memory feed.
 
-#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 #![expect(missing_docs, reason = "the names describe the test data")]
 
 use std::collections::BTreeMap;

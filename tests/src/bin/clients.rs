@@ -325,7 +325,6 @@ fn install(clients: &[Client]) {
 }
 
 /// Runs an installer and prints its output on failure. Packages that it fails to install are later reported as missing.
-#[expect(clippy::print_stderr, reason = "it is a program")]
 fn succeed(command: &mut Command) {
     let printed = tool::run(command, "");
     if !printed.success {
@@ -373,7 +372,6 @@ impl Options {
     }
 }
 
-#[expect(clippy::print_stdout, clippy::print_stderr, reason = "it is a program")]
 fn main() -> ExitCode {
     let clients = Options::given()
         .ok_or_else(|| USAGE.to_owned())

@@ -178,7 +178,6 @@ fn start_released(from: &Path, directory: &Path, origin: Origin<'_>) -> Vec<Node
 }
 
 /// Lets the clients write after a step, and prints and returns their longest wait since the previous step.
-#[expect(clippy::print_stdout, reason = "it is a program")]
 async fn finish_step(log: &WriteLog, step: &str, began: Instant) -> Duration {
     let took = began.elapsed();
     tokio::time::sleep(TOGETHER).await;
@@ -288,7 +287,6 @@ async fn convert(
     (write_nodes, longest)
 }
 
-#[expect(clippy::print_stdout, reason = "it is a program")]
 async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>, procedure: Procedure) {
     println!("{origin:?}, {procedure:?}");
     let directory = tempfile::tempdir().expect("a temporary directory");
@@ -340,7 +338,6 @@ async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>, procedure: Procedur
     }
 }
 
-#[expect(clippy::print_stderr, reason = "it is a program")]
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();

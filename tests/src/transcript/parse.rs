@@ -39,7 +39,7 @@ pub(super) fn cases(file: &Path) -> Vec<(String, Vec<Step>)> {
     let entries = entries(file);
     let name = |entry: &Entry| entry.text.strip_prefix("== ").map(str::to_owned);
     let mut bodies = entries.split(|entry| name(entry).is_some());
-    let setup = bodies.next().map(steps).unwrap_or_default();
+    let setup = bodies.next().map_or_default(steps);
 
     let mut cases = Vec::new();
     for (name, body) in entries.iter().filter_map(name).zip(bodies) {

@@ -35,6 +35,6 @@ pub(super) fn long_version() -> &'static str {
         "" => String::new(),
         commit => format!("\ncommit {commit}"),
     };
-    let build = development_build().map(|build| format!("\n{build}")).unwrap_or_default();
+    let build = development_build().map_or_default(|build| format!("\n{build}"));
     format!("{} (RocksDB {ROCKSDB_VERSION}){commit}{build}", env!("CARGO_PKG_VERSION")).leak()
 }

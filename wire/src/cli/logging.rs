@@ -47,7 +47,7 @@ fn start_with(config: &Config, filter: EnvFilter) {
         let _ = REFILTER.set(refilter);
     }
     panic::set_hook(Box::new(|panic| {
-        let place = panic.location().map(ToString::to_string).unwrap_or_default();
+        let place = panic.location().map_or_default(ToString::to_string);
         // A panic message can quote the statement.
         let text = &*without_password(panic.payload_as_str().unwrap_or("no message"));
         let backtrace = std::backtrace::Backtrace::capture();

@@ -165,9 +165,6 @@ fn shown_settings(config: &Config, server: &Reloader) -> Vec<(&'static str, Stri
         ("port", address.port().to_string()),
         ("ssl", ssl.to_owned()),
         ("superuser_reserved_connections", config.connections_reserved.to_string()),
-        (
-            "unix_socket_directories",
-            config.unix_socket_directory.as_deref().map(shown).unwrap_or_default(),
-        ),
+        ("unix_socket_directories", config.unix_socket_directory.as_deref().map_or_default(shown)),
     ]
 }

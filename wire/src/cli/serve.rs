@@ -130,7 +130,7 @@ impl Serving {
         let weak = Arc::downgrade(&reloader);
         database.set_reload_handler(Box::new(move || weak.upgrade().is_some_and(|it| it.reload())));
         let health: Arc<dyn Health> = Arc::<DatabaseHealth>::clone(&database_health);
-        let pages = console.as_ref().map(Console::router).unwrap_or_default();
+        let pages = console.as_ref().map_or_default(Console::router);
         let http = HttpServer::start(http_listener, metrics, health, pages, tls)
             .map_err(|error| CliError::io("start the HTTP server", error))?;
         let port_file = source.data.join(HTTP_PORT_FILE);
@@ -335,7 +335,7 @@ pub(super) fn server_config(
     random: &dyn Random,
 ) -> ServerConfig {
     let mut secret = [0; 32];
-    for part in secret.chunks_exact_mut(8) {
+    for part in secret.as_chunks_mut::<8>().0 {
         part.copy_from_slice(&random.next_u64().to_be_bytes());
     }
     ServerConfig {

@@ -437,13 +437,15 @@ fn read_formats(body: &mut Body<'_>) -> Result<GivenFormats> {
         }
         _ => {
             let codes = body.take(given * 2)?;
-            if codes.chunks_exact(2).all(|code| code == [0, 1]) {
+            if codes.as_chunks().0.iter().all(|code| *code == [0, 1]) {
                 Formats::Binary
             } else if codes.iter().all(|byte| *byte == 0) {
                 Formats::Text
             } else {
                 let each = codes
-                    .chunks_exact(2)
+                    .as_chunks::<2>()
+                    .0
+                    .iter()
                     .map(|code| is_binary(i16::from_be_bytes([code[0], code[1]])));
                 Formats::Mixed(each.collect::<Result<_>>()?)
             }

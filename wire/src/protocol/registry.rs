@@ -58,7 +58,7 @@ impl Registry {
     /// Registers a new connection and assigns its process id and cancel key.
     pub(crate) fn register(self: &Arc<Self>) -> Registration {
         let mut key = [0; CANCEL_KEY_BYTES];
-        for part in key.chunks_exact_mut(8) {
+        for part in key.as_chunks_mut::<8>().0 {
             part.copy_from_slice(&self.random.next_u64().to_be_bytes());
         }
         let mut known = self.known.lock();

@@ -48,7 +48,7 @@ impl Trap {
         // A statement can apply entries to the projections. That is background work, whose panic ends the process.
         if counts
             && Supervisor::current().handler().is_none()
-            && self.calls_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, decrement) == Ok(1)
+            && self.calls_left.try_update(Ordering::SeqCst, Ordering::SeqCst, decrement) == Ok(1)
         {
             // This bypasses the panic hook, which another test of this binary uses to count panics.
             std::panic::resume_unwind(Box::new("trap"));

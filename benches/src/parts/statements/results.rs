@@ -58,7 +58,7 @@ pub(super) fn section(options: &Options, mut timings: Vec<Timing<'_>>) -> Sectio
 fn means(timings: &[&Timing<'_>]) -> [String; 2] {
     [0, 1].map(|column| {
         let ratios: Vec<_> = timings.iter().map(|it| it.ratios()[column]).collect();
-        geometric_mean(&ratios).map(ratio).unwrap_or_default()
+        geometric_mean(&ratios).map_or_default(ratio)
     })
 }
 

@@ -3,7 +3,7 @@
 use axum::extract::Path;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::changes::{ChangeRow, Difference, Extent, LEGS_MAX, flight, history, text};
 use crate::error::Result;
@@ -28,7 +28,7 @@ pub(super) async fn page(
     layout::answer(&request, "/changes", "Change", html! {}, body).await
 }
 
-async fn body(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<Html> {
     let change = ChangeRow::find(request, id).await?;
     let may_undo = request.within(None).rights("legs").await?.update;
     let buttons = html! {
@@ -52,8 +52,8 @@ async fn body(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<
 pub(super) async fn facts(
     request: &AuthenticatedRequest,
     change: &ChangeRow,
-    buttons: &Markup,
-) -> Markup {
+    buttons: &Html,
+) -> Html {
     html! {
         (layout::title(&change.description(request).await, "", buttons))
         p.facts {
@@ -76,7 +76,7 @@ pub(super) async fn legs(
     layout::part(&request, &headers, "/changes", "Legs of a change", body).await
 }
 
-async fn read_legs(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<Markup> {
+async fn read_legs(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<Html> {
     const ROTATIONS: &str = "SELECT id, name FROM rotations WHERE id = ANY ($1::uuid[])";
     let change = ChangeRow::find(request, id).await?;
     let samples = history::sample(request, vec![(change.id, LEGS_MAX)], |_, rows| rows).await?;
@@ -118,7 +118,7 @@ fn row(
     times: Times,
     changed: &Difference,
     names: &RotationLabels,
-) -> Markup {
+) -> Html {
     let (Difference { key, before, after, .. }, leg) = (changed, changed.latest());
     let (day, format) = (text(leg, "day_of_origin"), RowFormat::new(times, changed.earliest()));
     html! {
@@ -144,7 +144,7 @@ fn row(
 
 /// Renders a link to the change's violations, which a script loads automatically or on a click. Renders plain text
 /// if the change is too large to analyse.
-pub(super) fn violations_link(change: &ChangeRow, text: &str) -> Markup {
+pub(super) fn violations_link(change: &ChangeRow, text: &str) -> Html {
     let Extent { legs, others: [_, airplanes, airports] } = change.extent;
     let fits = |at: usize| {
         legs <= LEGS_REPORTED_MAX[at] && airplanes + airports <= OTHERS_REPORTED_MAX[at]
@@ -156,7 +156,7 @@ pub(super) fn violations_link(change: &ChangeRow, text: &str) -> Markup {
 }
 
 /// Renders links to the change that undid this one, and to the changes that it undoes.
-pub(super) fn undo_links(change: &ChangeRow) -> Markup {
+pub(super) fn undo_links(change: &ChangeRow) -> Html {
     html! {
         @if let Some(undo) = &change.undone_by { a.badge href=(Address::of_change(undo, "")) { "undone" } " " }
         @for other in &change.undoes { a.badge href=(Address::of_change(other, "")) { "undo of an earlier change" } " " }
@@ -173,7 +173,7 @@ pub(super) async fn violations(
     layout::part(&request, &headers, "/changes", "Violations of a change", body).await
 }
 
-async fn effects(request: &AuthenticatedRequest, id: &str) -> Result<Markup> {
+async fn effects(request: &AuthenticatedRequest, id: &str) -> Result<Html> {
     const EFFECTS: &str = "SELECT kind, count(*) FILTER (WHERE effect = 'appeared'), count(*) FILTER (WHERE effect = 'ended')
         FROM violations_of_change($1::uuid) GROUP BY kind ORDER BY kind";
     let rows: Vec<(String, u64, u64)> = request.rows(EFFECTS, &[id]).await?;

@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::change::{undo_links, violations_link};
@@ -77,7 +77,7 @@ pub(super) async fn page(
     layout::answer(&request, "/changes", "Changes", more, body).await
 }
 
-async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Html> {
     const WANTED: &str = "WHERE changed_at < $1 AND changed_at > $2 AND ($3 = '' OR changed_by = $3)
             AND CASE $4 WHEN 'others' THEN changed_by <> current_user WHEN 'me' THEN changed_by = current_user ELSE true END
             AND ($5 = '' OR strpos(lower(note), lower($5)) > 0 OR id = ANY ($7::uuid[]))
@@ -135,7 +135,7 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Markup>
     })
 }
 
-fn bar(filter: &Filter) -> Markup {
+fn bar(filter: &Filter) -> Html {
     html! {
         div.bar {
             nav.tabs aria-label="Filter by user" {
@@ -164,7 +164,7 @@ fn row(
     (description, legs): &(String, u64),
     filter: &Filter,
     role: &str,
-) -> Markup {
+) -> Html {
     let is_undone = change.undone_by.is_some();
     html! {
         tr.ended[is_undone] data-other[change.by != role] {

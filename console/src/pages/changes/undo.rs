@@ -3,7 +3,7 @@
 use axum::Form;
 use axum::extract::Path;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::Cause;
 use rotabase_queries::error::SqlState;
 use serde::Deserialize;
@@ -86,7 +86,7 @@ async fn respond(
 }
 
 /// Renders the error of an undo. The page identifies the change, and a link takes the place of the hint about SQL.
-fn undo_error(mut refusal: HttpError) -> Markup {
+fn undo_error(mut refusal: HttpError) -> Html {
     if refusal.error.state == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE {
         let message = std::mem::replace(
             &mut refusal.error.message,

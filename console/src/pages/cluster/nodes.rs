@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::health::{StreamReport, UpstreamState};
 
 use super::problems::{Node, REPLICA_APPLICATION, votes_in_system_shard};
@@ -10,12 +10,12 @@ use super::upkeep;
 use crate::format::counted;
 use crate::pages::common::{LAG_MAX, is_lagging};
 
-fn unknown() -> Markup {
+fn unknown() -> Html {
     html! { span.quiet { "unknown" } }
 }
 
 /// Renders the table of nodes. `upstream` is set on a read replica.
-pub(super) fn table(nodes: &[Node], upstream: Option<&UpstreamState>) -> Markup {
+pub(super) fn table(nodes: &[Node], upstream: Option<&UpstreamState>) -> Html {
     let has_certificates =
         nodes.iter().flat_map(|it| &it.report).any(|it| !it.certificates.is_empty());
     html! {
@@ -47,7 +47,7 @@ pub(super) fn table(nodes: &[Node], upstream: Option<&UpstreamState>) -> Markup 
     }
 }
 
-fn state(node: &Node, upstream: Option<&UpstreamState>) -> Markup {
+fn state(node: &Node, upstream: Option<&UpstreamState>) -> Html {
     html! {
         @match upstream {
             Some(it) if it.rejection.is_some() => span.badge.bad { "replication stopped" },
@@ -63,7 +63,7 @@ fn state(node: &Node, upstream: Option<&UpstreamState>) -> Markup {
     }
 }
 
-fn report_cells(node: &Node) -> Markup {
+fn report_cells(node: &Node) -> Html {
     let Some(report) = &node.report else {
         return html! { td { (unknown()) } td.number { (unknown()) } td.number { (unknown()) } td { (unknown()) } };
     };
@@ -77,7 +77,7 @@ fn report_cells(node: &Node) -> Markup {
     }
 }
 
-fn commands(node: &Node) -> Markup {
+fn commands(node: &Node) -> Html {
     let drain = if node.is_draining { "undrain" } else { "drain" };
     html! {
         details {
@@ -88,12 +88,12 @@ fn commands(node: &Node) -> Markup {
 }
 
 /// Renders a shell command with a button that copies it.
-pub(super) fn command(text: &str) -> Markup {
+pub(super) fn command(text: &str) -> Html {
     html! { p.command { code { (text) } button.plain type="button" data-copy=(text) hidden { "Copy" } } }
 }
 
 /// Renders the upstream of this read replica.
-pub(super) fn upstream(upstream: &UpstreamState) -> Markup {
+pub(super) fn upstream(upstream: &UpstreamState) -> Html {
     html! {
         div.frame tabindex="0" role="region" aria-label="Upstream" {
             table.rows {
@@ -114,7 +114,7 @@ pub(super) fn upstream(upstream: &UpstreamState) -> Markup {
 }
 
 /// Renders the read replicas that follow any of the nodes. Only a superuser sees their addresses.
-pub(super) fn replicas(nodes: &[Node], is_superuser: bool) -> Markup {
+pub(super) fn replicas(nodes: &[Node], is_superuser: bool) -> Html {
     let streams = nodes
         .iter()
         .flat_map(|node| node.report.iter().flat_map(|it| &it.streams).map(move |it| (node, it)));

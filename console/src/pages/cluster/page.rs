@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::response::Response;
 use axum::{Extension, Form};
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use serde::Deserialize;
 
@@ -59,7 +59,7 @@ pub(super) async fn page(
     layout::answer(&request, "/cluster", title, more, body).await
 }
 
-async fn body(request: &AuthenticatedRequest, title: &str, samples: &Samples) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, title: &str, samples: &Samples) -> Result<Html> {
     // Use eventual consistency, so that the page also works on a partitioned node.
     let mut settings = settings();
     settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
@@ -127,7 +127,7 @@ struct Setting {
     needs_restart: bool,
 }
 
-fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {
+fn render_problems(problems: &[Problem], nodes: &[Node]) -> Html {
     let well = if is_replica(nodes) {
         "this read replica follows its upstream database, which accepts the writes.".to_owned()
     } else {
@@ -145,7 +145,7 @@ fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {
     }
 }
 
-fn sessions(request: &AuthenticatedRequest, rows: Vec<Activity>) -> Markup {
+fn sessions(request: &AuthenticatedRequest, rows: Vec<Activity>) -> Html {
     let (idle, busy): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.state == "idle");
     html! {
         @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (listing::frame("Running statements", &session_rows(request, &busy))) }
@@ -155,7 +155,7 @@ fn sessions(request: &AuthenticatedRequest, rows: Vec<Activity>) -> Markup {
     }
 }
 
-fn session_rows(request: &AuthenticatedRequest, rows: &[Activity]) -> Markup {
+fn session_rows(request: &AuthenticatedRequest, rows: &[Activity]) -> Html {
     html! {
         table.rows.sessions {
             thead { tr { th { "User" } th { "Application" } th { "Client" } th.number { "Duration" } th { "Statement" } (listing::unseen_heading("Actions")) } }
@@ -192,7 +192,7 @@ fn duration(seconds: u64) -> String {
     }
 }
 
-fn shards(shards: &[Shard], nodes: &[Node]) -> Markup {
+fn shards(shards: &[Shard], nodes: &[Node]) -> Html {
     let is_lost = |id: &str| nodes.iter().any(|node| node.id == id && !node.is_connected);
     html! {
         table.rows.sortable {
@@ -219,7 +219,7 @@ fn part_label(part: &str) -> String {
     wording::capitalised(if part == "past" { "history" } else { part })
 }
 
-fn storage(rows: Vec<(String, u64)>) -> Markup {
+fn storage(rows: Vec<(String, u64)>) -> Html {
     let total: u64 = rows.iter().map(|(_, bytes)| bytes).sum();
     html! {
         table.rows {
@@ -232,7 +232,7 @@ fn storage(rows: Vec<(String, u64)>) -> Markup {
     }
 }
 
-fn settings_of(rows: Vec<Setting>) -> Markup {
+fn settings_of(rows: Vec<Setting>) -> Html {
     let (other, usual): (Vec<_>, Vec<_>) =
         rows.into_iter().partition(|row| row.value != or_blank(&row.default));
     let table = |rows: &[Setting]| {

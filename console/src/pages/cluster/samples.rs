@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use parking_lot::Mutex;
 use rotabase_database::Database;
 use rotabase_database::internal::session::ClientInfo;
@@ -106,7 +106,7 @@ impl Samples {
     }
 
     /// Renders the samples as charts.
-    pub(super) fn charts(&self) -> Markup {
+    pub(super) fn charts(&self) -> Html {
         let samples: Vec<Sample> = self.0.lock().iter().copied().collect();
         let rate = |count: fn(&Sample) -> f64| -> Vec<f64> {
             let pairs = samples.iter().zip(samples.iter().skip(1));
@@ -141,7 +141,7 @@ impl Samples {
 /// The height of a chart in SVG units. Each sample is one unit wide.
 const HEIGHT: f64 = 30.0;
 
-fn chart(title: &str, values: &[f64]) -> Markup {
+fn chart(title: &str, values: &[f64]) -> Html {
     let most = values.iter().copied().fold(0.0, f64::max);
     html! {
         figure.chart {

@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::CertificateReport;
 use rotabase_database::internal::health::NodeReport;
 
@@ -31,7 +31,7 @@ fn expiry(certificate: &CertificateReport) -> String {
 }
 
 /// Renders the expiry of a node's certificates.
-pub(super) fn certificates(report: &NodeReport) -> Markup {
+pub(super) fn certificates(report: &NodeReport) -> Html {
     html! {
         @for certificate in &report.certificates { div { code { (certificate.setting) } " " (expiry(certificate)) } }
     }

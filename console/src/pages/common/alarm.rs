@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::health::{Connectivity, UpstreamState};
 
 use crate::sessions::{AuthenticatedRequest, ConsoleState, peek_login};
@@ -30,7 +30,7 @@ pub(crate) fn is_lagging(upstream: &UpstreamState) -> bool {
 }
 
 /// Renders the header's alarm. It runs no statement, so it neither delays a page nor needs a quorum.
-pub(crate) fn render(request: &AuthenticatedRequest) -> Markup {
+pub(crate) fn render(request: &AuthenticatedRequest) -> Html {
     let text = alarm_text(&request.console.database.connectivity());
     html! { @if let Some(text) = text { a.alarm href=(request.link("/cluster")) { (text) } } }
 }

@@ -1,6 +1,6 @@
 //! Renders the breaches of house rules.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::types::wording::counted;
 
 use super::listing;
@@ -10,7 +10,7 @@ use crate::format::{grouped, or_blank, time};
 use crate::sessions::AuthenticatedRequest;
 
 /// Renders the new and the ended breaches, and the rules that were not checked.
-pub(crate) fn changes(changes: &BreachChanges) -> Markup {
+pub(crate) fn changes(changes: &BreachChanges) -> Html {
     html! {
         (list("new", "warned", &changes.added))
         (list("ended", "good", &changes.ended))
@@ -19,7 +19,7 @@ pub(crate) fn changes(changes: &BreachChanges) -> Markup {
 }
 
 /// Renders the notice about a rule that was not checked.
-pub(crate) fn unchecked(UncheckedRule { rule, reason, .. }: &UncheckedRule) -> Markup {
+pub(crate) fn unchecked(UncheckedRule { rule, reason, .. }: &UncheckedRule) -> Html {
     html! { p.notice { b { "House rule " (rule) " not checked" } ": " (reason) "." } }
 }
 
@@ -28,7 +28,7 @@ pub(crate) fn table(
     request: Option<&AuthenticatedRequest>,
     label: &str,
     series: &[BreachSeries],
-) -> Markup {
+) -> Html {
     let table = html! {
         table.rows {
             thead { tr { th { "House rule" } th { "Flight" } th { "Breach" } th { "Period" } th.number { "Count" } } }
@@ -38,7 +38,7 @@ pub(crate) fn table(
     listing::frame(label, &table)
 }
 
-fn row(request: Option<&AuthenticatedRequest>, series: &BreachSeries) -> Markup {
+fn row(request: Option<&AuthenticatedRequest>, series: &BreachSeries) -> Html {
     html! {
         tr {
             td { (series.rule) }
@@ -53,7 +53,7 @@ fn row(request: Option<&AuthenticatedRequest>, series: &BreachSeries) -> Markup 
     }
 }
 
-fn list(adjective: &str, tone: &str, list: &BreachList) -> Markup {
+fn list(adjective: &str, tone: &str, list: &BreachList) -> Html {
     let one = format!("{adjective} breach");
     let title = counted(list.count, &one, &format!("{one}es")) + " of house rules";
     let omitted = list.count - list.series.iter().map(|it| it.count).sum::<usize>();

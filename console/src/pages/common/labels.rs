@@ -1,18 +1,18 @@
 //! Describes violations in a planner's terms, for the Violations page and for previews.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::changes::Pattern;
 use crate::format::{ViolationKind, time};
 
 impl Pattern {
     /// Renders the rule that is broken, as in `Ground time at DEL 1:45, minimum 2:00`.
-    pub(crate) fn description(&self) -> Markup {
+    pub(crate) fn description(&self) -> Html {
         self.description_up_to(self.ground)
     }
 
     /// Like [`Self::description`], for ground times and minimums that range up to `longest`.
-    pub(crate) fn description_up_to(&self, longest: Option<[i64; 2]>) -> Markup {
+    pub(crate) fn description_up_to(&self, longest: Option<[i64; 2]>) -> Html {
         let [flight, from, to] = &self.leg;
         let range = |least: i64, most: i64| {
             html! { (time::duration(least)) @if least != most { "–" (time::duration(most)) } }
@@ -31,7 +31,7 @@ impl Pattern {
     }
 
     /// Renders the legs of one violation of the series, given their days of origin.
-    pub(crate) fn legs(&self, day: &str, other_day: &str) -> Markup {
+    pub(crate) fn legs(&self, day: &str, other_day: &str) -> Html {
         let leg = |[flight, from, to]: &[String; 3], day: &str| {
             html! { span.tight { b { (flight) "/" (time::airline_day(day)) } " " (from) "–" (to) } }
         };
@@ -43,7 +43,7 @@ impl Pattern {
 }
 
 /// Renders the symbol of a kind of violation.
-pub(crate) fn sign(kind: &str) -> Markup {
+pub(crate) fn sign(kind: &str) -> Html {
     html! {
         @if let Some(ViolationKind { sign, colour, .. }) = ViolationKind::find(kind) {
             span.sign.{ (<&str>::from(*colour)) } aria-hidden="true" { (sign) }

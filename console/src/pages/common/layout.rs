@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use rotabase_database::internal::session::{Severity, TypedNotice};
 use rotabase_queries::error::{SqlError, SqlState};
 
@@ -43,7 +43,7 @@ struct Head {
     violations: u64,
     /// The number of legs that need an aircraft and have none.
     unassigned: u64,
-    alarm: Markup,
+    alarm: Html,
     scenarios: Selector,
 }
 
@@ -91,8 +91,8 @@ pub(crate) async fn page(
     request: &AuthenticatedRequest,
     path: &str,
     title: &str,
-    more: Markup,
-    body: Markup,
+    more: Html,
+    body: Html,
 ) -> Response {
     describe_save(&format!("Your change on the page \"{title}\""));
     let head = match head(request).await {
@@ -109,7 +109,7 @@ pub(crate) async fn page(
         (header(request, &head, path)) (head.scenarios.banner(request, path)) (unsaved::render(request)) (body)
     };
     let addresses = [files.address("style.css"), files.address("pages/icon.svg")];
-    let scenario = request.scenario.as_ref().map(|name| format!("[{name}] ")).unwrap_or_default();
+    let scenario = request.scenario.as_ref().map_or_default(|name| format!("[{name}] "));
     document(&format!("{scenario}{title} · Rotabase"), &addresses, &more, &body).into_response()
 }
 
@@ -118,8 +118,8 @@ pub(crate) async fn answer(
     request: &AuthenticatedRequest,
     path: &str,
     title: &str,
-    more: Markup,
-    body: Result<Markup>,
+    more: Html,
+    body: Result<Html>,
 ) -> Response {
     match body {
         Ok(body) => page(request, path, title, more, body).await,
@@ -152,7 +152,7 @@ pub(crate) async fn rejection(
     path: &str,
     title: &str,
     refusal: &HttpError,
-    body: Result<Markup>,
+    body: Result<Html>,
 ) -> Response {
     record_failure(request, Some(refusal));
     let mut response = answer(request, path, title, html! {}, body).await;
@@ -160,13 +160,18 @@ pub(crate) async fn rejection(
     response
 }
 
+/// Returns whether a part of a page has no content.
+pub(crate) fn is_empty(part: &Html) -> bool {
+    part.clone().into_string().is_empty()
+}
+
 /// Renders the title of a page, with a subtitle and the page's main buttons.
-pub(crate) fn title(title: &str, subtitle: &str, buttons: &Markup) -> Markup {
+pub(crate) fn title(title: &str, subtitle: &str, buttons: &Html) -> Html {
     html! {
         div.title {
             h1 { (title) }
             @if !subtitle.is_empty() { p { (subtitle) } }
-            @if !buttons.0.is_empty() { div.end { (buttons) } }
+            @if !is_empty(buttons) { div.end { (buttons) } }
         }
     }
 }
@@ -178,7 +183,7 @@ pub(crate) async fn part(
     headers: &HeaderMap,
     path: &str,
     title: &str,
-    body: Result<Markup>,
+    body: Result<Html>,
 ) -> Response {
     if !is_fragment_request(headers) {
         return answer(request, path, title, html! {}, body).await;
@@ -190,7 +195,7 @@ pub(crate) async fn part(
 }
 
 /// Renders the reason why a page cannot be shown, with advice for the user.
-pub(crate) fn refused(refusal: &HttpError, role: &str) -> Markup {
+pub(crate) fn refused(refusal: &HttpError, role: &str) -> Html {
     let (title, advice) = match refusal.status {
         _ if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => (
             format!("{role} does not have access to this page"),
@@ -208,7 +213,7 @@ pub(crate) fn refused(refusal: &HttpError, role: &str) -> Markup {
     html! { h1 { (title) } p { (advice) } (error(refusal)) }
 }
 
-fn header(request: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
+fn header(request: &AuthenticatedRequest, head: &Head, path: &str) -> Html {
     let entry = |(other, name): (&str, &str)| {
         html! {
             a href=(request.link(other)) aria-current=[(other == path).then_some("page")] {
@@ -261,7 +266,7 @@ fn header(request: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
     }
 }
 
-fn document(title: &str, [style, icon]: &[String; 2], more: &Markup, body: &Markup) -> Markup {
+fn document(title: &str, [style, icon]: &[String; 2], more: &Html, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -280,17 +285,17 @@ fn document(title: &str, [style, icon]: &[String; 2], more: &Markup, body: &Mark
 }
 
 /// Renders a page without the navigation bar, which needs no login.
-pub(crate) fn bare(title: &str, body: Markup) -> Markup {
+pub(crate) fn bare(title: &str, body: Html) -> Html {
     document(title, &[STYLE.to_owned(), ICON.to_owned()], &html! {}, &body)
 }
 
 /// Renders an error in a planner's terms.
-pub(crate) fn error(refusal: &HttpError) -> Markup {
+pub(crate) fn error(refusal: &HttpError) -> Html {
     sql_error(&wording::for_planners(refusal))
 }
 
 /// Renders an error's message, detail and hint.
-pub(crate) fn sql_error(error: &SqlError) -> Markup {
+pub(crate) fn sql_error(error: &SqlError) -> Html {
     html! {
         div.error role="alert" {
             p { b { (error.message) } }
@@ -319,12 +324,12 @@ fn failed(request: &AuthenticatedRequest, refusal: &HttpError) -> Response {
 }
 
 /// Renders the message for an empty schedule to a role that may add legs.
-fn no_legs(request: &AuthenticatedRequest) -> Markup {
+fn no_legs(request: &AuthenticatedRequest) -> Html {
     html! { "No legs yet. " a href=(request.link("/data")) { "Import a schedule" } " or " a href=(request.link("/flights/new")) { "create a flight" } "." }
 }
 
 /// Renders the message that pages show for an empty schedule, with the commands that the role may use.
-pub(crate) async fn empty_schedule(request: &AuthenticatedRequest) -> Markup {
+pub(crate) async fn empty_schedule(request: &AuthenticatedRequest) -> Html {
     if request.rights("legs").await.is_ok_and(|it| it.insert) {
         no_legs(request)
     } else {
@@ -333,7 +338,7 @@ pub(crate) async fn empty_schedule(request: &AuthenticatedRequest) -> Markup {
 }
 
 /// Renders a notice or warning.
-pub(crate) fn notice(TypedNotice { notice, .. }: &TypedNotice) -> Markup {
+pub(crate) fn notice(TypedNotice { notice, .. }: &TypedNotice) -> Html {
     let severity = match notice.severity {
         Severity::Warning => "Warning: ",
         _ => "",
@@ -353,6 +358,6 @@ pub(crate) fn named(name: &str) -> &str {
 }
 
 /// Renders the element that loads a page's script.
-pub(crate) fn script(request: &AuthenticatedRequest, path: &str) -> Markup {
+pub(crate) fn script(request: &AuthenticatedRequest, path: &str) -> Html {
     html! { script type="module" src=(request.console.files.address(path)) {} }
 }

@@ -1,6 +1,6 @@
 //! The parts of a paged table that the server sorts: its frame, column headings and page links.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::format::{Address, grouped};
 
@@ -26,12 +26,7 @@ pub(crate) fn limit(page: usize) -> String {
 }
 
 /// Renders a column heading that links to the first page sorted by that column, or to the reverse order.
-pub(crate) fn heading(
-    address: &Address,
-    sort: &str,
-    column: SortColumn,
-    is_number: bool,
-) -> Markup {
+pub(crate) fn heading(address: &Address, sort: &str, column: SortColumn, is_number: bool) -> Html {
     let (name, title, _) = column;
     let is_descending = sort.strip_prefix('-') == Some(name);
     let state = (sort == name).then_some("ascending").or(is_descending.then_some("descending"));
@@ -42,17 +37,17 @@ pub(crate) fn heading(
 }
 
 /// Renders the heading of a column that has no visible title.
-pub(crate) fn unseen_heading(title: &str) -> Markup {
+pub(crate) fn unseen_heading(title: &str) -> Html {
     html! { th { span.unseen { (title) } } }
 }
 
 /// Renders a table inside a frame that the keyboard can scroll sideways.
-pub(crate) fn frame(label: &str, table: &Markup) -> Markup {
+pub(crate) fn frame(label: &str, table: &Html) -> Html {
     html! { div.frame tabindex="0" role="region" aria-label=(label) { (table) } }
 }
 
 /// Renders the links to the adjacent pages. `read` is the number of rows that a query with [`limit`] returned.
-pub(crate) fn pages(address: &Address, page: usize, read: usize) -> Markup {
+pub(crate) fn pages(address: &Address, page: usize, read: usize) -> Html {
     let number = |row: usize| {
         grouped(u64::try_from(page.saturating_mul(ROWS).saturating_add(row)).unwrap_or(u64::MAX))
     };

@@ -4,7 +4,7 @@ use axum::Form;
 use axum::extract::rejection::FormRejection;
 use axum::extract::{FromRequest, Request};
 use axum::http::Method;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::form::key_field;
 use super::labels::sign;
@@ -32,7 +32,7 @@ impl<S: Send + Sync> FromRequest<S> for Submitted {
 
 impl Preview {
     /// Renders the form of the preview around `content`.
-    pub(crate) fn form(&self, request: &AuthenticatedRequest, content: &Markup) -> Markup {
+    pub(crate) fn form(&self, request: &AuthenticatedRequest, content: &Html) -> Html {
         html! { form.box.preview method="post" { @if self.rejected.is_some() { (outdated()) } (content) (key_field(request)) } }
     }
 
@@ -44,7 +44,7 @@ impl Preview {
         is_destructive: bool,
         reason: &str,
         back: &Address,
-    ) -> Markup {
+    ) -> Html {
         let note = self.rejected.as_ref().map_or(reason, |it| &it.note);
         html! {
             @if !self.facts.is_empty() { ul.effects { @for it in &self.facts { li.loss[it.is_loss] { (it.text) } " " } } }
@@ -62,21 +62,21 @@ impl Preview {
 }
 
 /// Renders the warning above a preview that replaces an outdated one.
-pub(crate) fn outdated() -> Markup {
+pub(crate) fn outdated() -> Html {
     html! {
         p.notice role="alert" { "Nothing was saved, because the outcome differs from the previous preview. Review the new preview." }
     }
 }
 
 /// Renders the warning for legs whose aircraft is not of the planned type, if there are any.
-pub(crate) fn type_mismatches(legs: u64) -> Markup {
+pub(crate) fn type_mismatches(legs: u64) -> Html {
     html! {
         @if legs > 0 { p.notice { b { "Type mismatch on " (counted(legs, "leg")) } ": the assigned aircraft is not of the planned type." } }
     }
 }
 
 /// Renders the violations that a change would add and resolve, or a message if there are none.
-pub(crate) fn violations(series: &ViolationSeries) -> Markup {
+pub(crate) fn violations(series: &ViolationSeries) -> Html {
     html! {
         (list("would be added", "warned", &series.added))
         (list("would be resolved", "good", &series.resolved))
@@ -84,7 +84,7 @@ pub(crate) fn violations(series: &ViolationSeries) -> Markup {
     }
 }
 
-fn list(outcome: &str, tone: &str, series: &DaysBySeries) -> Markup {
+fn list(outcome: &str, tone: &str, series: &DaysBySeries) -> Html {
     let title =
         format!("{} {outcome}", counted(series.values().map(Vec::len).sum::<usize>(), "violation"));
     let table = html! {

@@ -1,6 +1,6 @@
 //! The message that confirms a saved change and offers to undo it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::form::key_field;
 use super::layout;
@@ -9,7 +9,7 @@ use crate::format::Address;
 use crate::sessions::AuthenticatedRequest;
 
 /// Renders the success message for the change `id`, which the user has just saved. Renders nothing for an unknown id.
-pub(crate) async fn message(request: &AuthenticatedRequest, id: &str) -> Markup {
+pub(crate) async fn message(request: &AuthenticatedRequest, id: &str) -> Html {
     if request.scenario.is_some() {
         return saved_step(request, id);
     }
@@ -25,7 +25,7 @@ pub(crate) async fn message(request: &AuthenticatedRequest, id: &str) -> Markup 
 }
 
 /// Renders the success message for the step `id`, which the user has just saved. Renders nothing for an unknown id.
-fn saved_step(request: &AuthenticatedRequest, id: &str) -> Markup {
+fn saved_step(request: &AuthenticatedRequest, id: &str) -> Html {
     let Some(step) = request.step(id) else { return html! {} };
     let rows: Vec<Difference> = match step.rows.iter().map(Difference::of_entry).collect() {
         Ok(rows) => rows,

@@ -1,6 +1,6 @@
 //! The menu that starts and opens scenarios, and the banner that identifies the open one. Both are on every page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::form::key_field;
 use crate::format::Address;
@@ -39,7 +39,7 @@ impl Selector {
     }
 
     /// Renders the menu of the page at `path`.
-    pub(super) fn menu(&self, request: &AuthenticatedRequest, path: &str) -> Markup {
+    pub(super) fn menu(&self, request: &AuthenticatedRequest, path: &str) -> Html {
         html! {
             @if let Some(all) = &self.all {
                 details #scenarios {
@@ -61,7 +61,7 @@ impl Selector {
     }
 
     /// Renders the form that starts a scenario and opens `path` in it.
-    fn form(&self, request: &AuthenticatedRequest, path: &str) -> Markup {
+    fn form(&self, request: &AuthenticatedRequest, path: &str) -> Html {
         html! {
             @if let Some(name) = &self.proposed {
                 form method="post" action=(request.link("/scenarios")) {
@@ -76,7 +76,7 @@ impl Selector {
     }
 
     /// Renders the banner of the page at `path`, unless it shows the plan.
-    pub(super) fn banner(&self, request: &AuthenticatedRequest, path: &str) -> Markup {
+    pub(super) fn banner(&self, request: &AuthenticatedRequest, path: &str) -> Html {
         let Some(name) = &request.scenario else { return html! {} };
         let found = self.all.as_ref().map(|all| all.iter().find(|(other, _)| other == name));
         html! {

@@ -7,7 +7,7 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse as _, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use crate::format::Address;
@@ -40,7 +40,7 @@ impl Times {
     }
 
     /// Renders the buttons that choose the mode and then reload `page`. They are a form of their own.
-    pub(crate) fn switch(self, page: &Address) -> Markup {
+    pub(crate) fn switch(self, page: &Address) -> Html {
         html! {
             form.times method="post" action=(Address::in_plan("/times")) aria-label="Time mode" {
                 input type="hidden" name="next" value=(page);

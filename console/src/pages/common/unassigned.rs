@@ -4,7 +4,7 @@
 //! Both relations ignore grants on their name, because the owner of such a view could otherwise open the legs to other
 //! roles.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::sessions::AuthenticatedRequest;
 
@@ -19,7 +19,7 @@ pub(crate) const IS_SCHEDULE_OVER: &str =
 pub(crate) const PLAN_SEASON: &str = "/?do=season";
 
 /// Renders the button that opens that form, if the role may assign rotations.
-pub(crate) async fn plan_season_button(request: &AuthenticatedRequest) -> Markup {
+pub(crate) async fn plan_season_button(request: &AuthenticatedRequest) -> Html {
     let may_assign = request.rights("airplane_rotations").await.is_ok_and(|it| it.insert);
     html! { @if may_assign { a.button.main href=(request.link(PLAN_SEASON)) { "Plan season" } } }
 }

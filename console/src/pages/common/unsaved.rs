@@ -2,13 +2,13 @@
 
 use axum::extract::Path;
 use axum::http::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::error::SqlState;
 
 use super::wording;
 use crate::sessions::AuthenticatedRequest;
 
-pub(super) fn render(request: &AuthenticatedRequest) -> Markup {
+pub(super) fn render(request: &AuthenticatedRequest) -> Html {
     let saves = request.login.failed_saves.lock().clone();
     html! {
         @for save in saves {
@@ -24,7 +24,7 @@ pub(super) fn render(request: &AuthenticatedRequest) -> Markup {
 }
 
 /// Returns the messages to a page that was loaded before a save failed.
-pub(crate) async fn list(request: AuthenticatedRequest) -> Markup {
+pub(crate) async fn list(request: AuthenticatedRequest) -> Html {
     html! { section data-part { (render(&request)) } }
 }
 

@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::rows::{find_row, no_table};
@@ -107,7 +107,7 @@ async fn respond(
 }
 
 /// Renders the list of airplanes.
-fn choice(request: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<Candidate>) -> Markup {
+fn choice(request: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<Candidate>) -> Html {
     html! {
         @if fleet.is_empty() {
             p.empty.box { "The fleet is empty. " a href=(request.link("/data/airplanes")) { "Add an aircraft" } " first." }
@@ -134,7 +134,7 @@ fn choice(request: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<Candida
     }
 }
 
-fn render(request: &AuthenticatedRequest, preview: &Preview, registration: &str) -> Markup {
+fn render(request: &AuthenticatedRequest, preview: &Preview, registration: &str) -> Html {
     let ([_, legs], [_, mismatches]) = (preview.counts[0], preview.counts[1]);
     let released: Vec<&str> = preview.assignments[0].iter().map(|it| it.0.as_str()).collect();
     let content = html! {

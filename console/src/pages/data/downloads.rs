@@ -4,7 +4,7 @@
 use axum::extract::{Path, Query, RawQuery};
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::outcome::{ChangedFlight, Listed};
 use rotabase_queries::error::SqlState;
 use serde::Deserialize;
@@ -212,7 +212,7 @@ fn file_mark_notice(
     marks: &Marks,
     mark: &Mark,
     kept_time: Option<&str>,
-) -> Markup {
+) -> Html {
     html! {
         @if let Some(time) = kept_time {
             p.notice {
@@ -226,7 +226,7 @@ fn file_mark_notice(
     }
 }
 
-fn displaced_marks(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Markup {
+fn displaced_marks(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Html {
     let (_, dropped) = marks.cookie_with(request, next.clone());
     html! {
         @if !dropped.is_empty() {
@@ -240,7 +240,7 @@ fn displaced_marks(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -
 
 /// Warns of earlier downloads after which the partner can have values that these messages do not correct, and of
 /// the marks that this download displaces.
-fn mark_warnings(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Markup {
+fn mark_warnings(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Html {
     let overlapping: Vec<&Mark> = marks.overlapping(next).collect();
     html! {
         @if marks.is_from_other_database(next, &request.console.database.stamp_source()) {
@@ -288,9 +288,9 @@ fn confirmation(
     request: &AuthenticatedRequest,
     (options, mark): (&ExportOptions, &Mark),
     ExportSummary { legs, changed_flights, fingerprint, .. }: &ExportSummary,
-    warnings: &Markup,
+    warnings: &Html,
     query: &str,
-) -> Markup {
+) -> Html {
     html! {
         main.page {
             (layout::title(TITLE, "", &html! {}))
@@ -313,7 +313,7 @@ fn confirmation(
     }
 }
 
-fn flight_table(flights: &Listed<ChangedFlight>) -> Markup {
+fn flight_table(flights: &Listed<ChangedFlight>) -> Html {
     let table = html! {
         table.rows {
             thead { tr {

@@ -1,6 +1,6 @@
 //! Counts the breaches of house rules for the review of an export.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::types::wording::counted;
 
 use crate::changes::house_rules::{LONG_BUDGET, RuleCheck, check_all};
@@ -13,7 +13,7 @@ use crate::sessions::{AuthenticatedRequest, settings};
 pub(super) async fn warnings(
     request: &AuthenticatedRequest,
     options: &ExportOptions,
-) -> Result<Vec<Markup>> {
+) -> Result<Vec<Html>> {
     let mut warnings = Vec::new();
     for check in check_all(request, settings(), LONG_BUDGET).await?.value {
         warnings.extend(check.unchecked.as_ref().map(breaches::unchecked));

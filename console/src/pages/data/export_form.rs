@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::http::HeaderMap;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::export_cookies::remembered_options;
 use super::marks::{Mark, Marks};
@@ -14,7 +14,7 @@ use crate::sessions::AuthenticatedRequest;
 
 const MESSAGES: &str = "/data/export/schedule.ssm";
 
-pub(super) fn render(request: &AuthenticatedRequest, headers: &HeaderMap) -> Markup {
+pub(super) fn render(request: &AuthenticatedRequest, headers: &HeaderMap) -> Html {
     let button = |title: &str, name: &str, (format, label): (&str, &str)| {
         html! {
             button.main[name == "schedule" && format == "xlsx"] type="submit" formaction=(request.link(&format!("/data/export/{name}.{format}")))
@@ -57,7 +57,7 @@ pub(super) fn render(request: &AuthenticatedRequest, headers: &HeaderMap) -> Mar
     }
 }
 
-fn publishing(options: &PublishingOptions) -> Markup {
+fn publishing(options: &PublishingOptions) -> Html {
     let choice = |label: &str, name: &str, current: &str, choices: &[(&str, &str)]| {
         html! {
             label { span { (label) } select name=(name) {
@@ -85,7 +85,7 @@ fn publishing(options: &PublishingOptions) -> Markup {
     }
 }
 
-fn partner(Marks(marks): &Marks) -> Markup {
+fn partner(Marks(marks): &Marks) -> Html {
     // A partner's latest mark replaces the others.
     let partners: BTreeMap<&str, bool> =
         marks.iter().rev().map(|it| (it.partner.as_str(), it.omits_ferries)).collect();
@@ -95,7 +95,7 @@ fn partner(Marks(marks): &Marks) -> Markup {
     }
 }
 
-fn messages(request: &AuthenticatedRequest, Marks(marks): &Marks) -> Markup {
+fn messages(request: &AuthenticatedRequest, Marks(marks): &Marks) -> Html {
     html! {
         p.quiet { "Messages continue from the partner's previous SSIM file or messages." }
         div.export-filters.fields {
@@ -110,7 +110,7 @@ fn messages(request: &AuthenticatedRequest, Marks(marks): &Marks) -> Markup {
     }
 }
 
-pub(super) fn continuation(request: &AuthenticatedRequest, mark: &Mark) -> Markup {
+pub(super) fn continuation(request: &AuthenticatedRequest, mark: &Mark) -> Html {
     let Mark { partner, selection: [carrier, from, to, filter], time_mode, until, .. } = mark;
     let address = request.link(MESSAGES).and([
         ("check", "true"),
@@ -126,7 +126,7 @@ pub(super) fn continuation(request: &AuthenticatedRequest, mark: &Mark) -> Marku
 }
 
 /// Names the partner and the selection of a mark.
-pub(super) fn title(mark: &Mark) -> Markup {
+pub(super) fn title(mark: &Mark) -> Html {
     let [carrier, from, to, filter] = &mark.selection;
     html! {
         @if !mark.partner.is_empty() { (mark.partner) ": " }

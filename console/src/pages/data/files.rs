@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_sheets::tables::TABLES;
 
 use super::export_form;
@@ -26,7 +26,7 @@ pub(super) async fn page(Reader(request): Reader, headers: HeaderMap) -> Respons
     layout::answer(&request, "/data", TITLE, more, body).await
 }
 
-async fn body(request: &AuthenticatedRequest, host: &str, headers: &HeaderMap) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, host: &str, headers: &HeaderMap) -> Result<Html> {
     const STATE: &str = concat!(
         "SELECT ",
         may_write!("'legs'", "INSERT"),
@@ -66,7 +66,7 @@ async fn body(request: &AuthenticatedRequest, host: &str, headers: &HeaderMap) -
     })
 }
 
-fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: bool) -> Markup {
+fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: bool) -> Html {
     html! {
         form #load action=(request.link("/data/load")) {
             label.drop hidden {
@@ -157,7 +157,7 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
 }
 
 /// Renders the question for a sheet whose period has filed legs. The script fills in the dates and the cancellations.
-fn mode_question() -> Markup {
+fn mode_question() -> Html {
     html! {
         fieldset.question #mode-question data-for="ask" hidden {
             legend { "Is this file the complete schedule of its carriers?" }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::http::HeaderMap;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::Side;
 use rotabase_queries::error::SqlError;
@@ -92,7 +92,7 @@ pub(super) async fn part(Reader(request): Reader, headers: HeaderMap) -> Respons
 }
 
 /// Renders the form that registers `airports`, unless there are none.
-pub(super) fn form(airports: &[MissingAirport]) -> Markup {
+pub(super) fn form(airports: &[MissingAirport]) -> Html {
     let count = counted(airports.len(), "airport");
     let (shown, others) = airports.split_at(airports.len().min(AIRPORTS_MAX));
     html! {
@@ -133,7 +133,7 @@ pub(super) fn form(airports: &[MissingAirport]) -> Markup {
     }
 }
 
-fn time_zone_picker(code: &str, zone: &str, offsets: &str) -> Markup {
+fn time_zone_picker(code: &str, zone: &str, offsets: &str) -> Html {
     html! {
         input.zone value=(zone) list="time-zones" data-offsets=(offsets) placeholder="Search for a city" autocomplete="off" spellcheck="false"
             aria-label={ "Time zone of " (code) };
@@ -141,7 +141,7 @@ fn time_zone_picker(code: &str, zone: &str, offsets: &str) -> Markup {
 }
 
 /// Renders the form that sets the time zones of airports, and registers those that are missing.
-pub(super) fn time_zone_form<'c>(codes: impl IntoIterator<Item = &'c str>) -> Markup {
+pub(super) fn time_zone_form<'c>(codes: impl IntoIterator<Item = &'c str>) -> Html {
     html! {
         div.missing-airports data-updates {
             div.fields {

@@ -1,13 +1,13 @@
 //! The notice that leads from a schedule and a fleet to a planned season.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::format::counted;
 use crate::pages::common::{COUNT_UNASSIGNED, IS_SCHEDULE_OVER, PLAN_SEASON};
 use crate::sessions::{AuthenticatedRequest, may_write};
 
 /// Renders the next step towards a plan without unassigned legs and violations, if one is left.
-pub(super) async fn next_step(request: &AuthenticatedRequest) -> Markup {
+pub(super) async fn next_step(request: &AuthenticatedRequest) -> Html {
     const MAY_ASSIGN: &str = may_write!("'airplane_rotations'", "INSERT");
     // No assignment resolves a duplicate flight number.
     let sql = format!(

@@ -1,6 +1,6 @@
 //! Words the notices of imports and exports for planners. A notice without a typed cause keeps the database's text.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::outcome::Listed;
 use rotabase_database::internal::session::{Severity, TypedNotice};
 use rotabase_database::internal::{ExportProblem, NoticeCause};
@@ -50,7 +50,7 @@ impl Text {
     }
 }
 
-pub(super) fn render(typed: &TypedNotice) -> Markup {
+pub(super) fn render(typed: &TypedNotice) -> Html {
     let error = &typed.notice.error;
     let detail = error.detail.as_deref().unwrap_or_default();
     let hint = error.hint.as_deref().unwrap_or_default();
@@ -69,7 +69,7 @@ pub(super) fn render(typed: &TypedNotice) -> Markup {
 }
 
 /// Renders the legs that a partial schedule may replace, with a link to each on the `board`.
-pub(super) fn render_outdated(list: &FlightList, board: &Address) -> Markup {
+pub(super) fn render_outdated(list: &FlightList, board: &Address) -> Html {
     let lines = list.flights().take(FLIGHTS_MAX).map(|(flight, span)| {
         let more = usize::try_from(span.legs).unwrap_or(usize::MAX) - span.earliest.len();
         let (name, legs) = (AggregateId::Flight(*flight).to_string(), counted(span.legs, "leg"));
@@ -103,7 +103,7 @@ fn outdated(list: &FlightList) -> Text {
 }
 
 /// Like [`render`], for an export that omits only ferry flights from its period.
-pub(super) fn render_without_ferries(typed: &TypedNotice) -> Markup {
+pub(super) fn render_without_ferries(typed: &TypedNotice) -> Html {
     if !matches!(typed.cause.as_deref(), Some(NoticeCause::IncompletePeriod)) {
         return render(typed);
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use axum::extract::{Path, Query};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::error::SqlState;
 use serde::Deserialize;
 
@@ -133,7 +133,7 @@ pub(super) async fn find_row<T: FromRow>(
 }
 
 /// Renders the tabs of the Data page.
-pub(super) fn tabs(request: &AuthenticatedRequest, current: &str) -> Markup {
+pub(super) fn tabs(request: &AuthenticatedRequest, current: &str) -> Html {
     html! {
         nav.tabs aria-label="Tables" {
             a href=(request.link("/data")) aria-current=[current.is_empty().then_some("true")] { "Files" }
@@ -177,7 +177,7 @@ async fn body(
     asked: &PageParams,
     zone: Option<&str>,
     refused: Option<(&HttpError, &Fields)>,
-) -> Result<Markup> {
+) -> Result<Html> {
     let zone = usable_zone(request, table, zone).await?;
     let columns: Vec<SortColumn> =
         table.columns.iter().map(|it| (it.name, it.title_in(zone), it.name)).collect();
@@ -237,7 +237,7 @@ async fn body(
     };
     Ok(html! {
         main.page {
-            (layout::title(table.title, &zone.map(|it| format!("Times are in {it}")).unwrap_or_default(), &html! {}))
+            (layout::title(table.title, &zone.map_or_default(|it| format!("Times are in {it}")), &html! {}))
             div.bar {
                 (tabs(request, table.name))
                 form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="Find" aria-label="Find"; }
@@ -273,7 +273,7 @@ async fn unregistered(
     request: &AuthenticatedRequest,
     address: &Address,
     minimum: Option<&str>,
-) -> Markup {
+) -> Html {
     let sql = format!(
         "SELECT code, ({UNREGISTERED_DIGEST}) FROM unregistered_airports ORDER BY legs DESC, code"
     );
@@ -335,7 +335,7 @@ fn suggestion_query(table: &Table, column: &Column) -> Option<&'static str> {
 }
 
 /// Renders the lists of suggestions for the table's fields. A list that the role cannot read is empty.
-async fn suggestions(request: &AuthenticatedRequest, table: &Table) -> Markup {
+async fn suggestions(request: &AuthenticatedRequest, table: &Table) -> Html {
     html! {
         @for column in table.columns {
             @if let Some(sql) = suggestion_query(table, column) {
@@ -359,7 +359,7 @@ impl View<'_> {
         self.deleted.as_ref()?.get(column.name).map(String::as_str)
     }
 
-    fn deletion_notice(&self) -> Markup {
+    fn deletion_notice(&self) -> Html {
         html! {
             @if self.deleted.is_some() {
                 p.notice role="alert" {
@@ -372,12 +372,12 @@ impl View<'_> {
     }
 
     /// Renders the key of a form and the time zone of its times.
-    fn hidden_fields(&self) -> Markup {
+    fn hidden_fields(&self) -> Html {
         html! { (key_field(self.request)) @if let Some(zone) = self.zone { input type="hidden" name="zone" value=(zone); } }
     }
 
     /// Renders the form row for an insert.
-    fn new_row(&self) -> Markup {
+    fn new_row(&self) -> Html {
         html! {
             tr.editing {
                 @for (at, column) in self.table.columns.iter().enumerate() {
@@ -397,7 +397,7 @@ impl View<'_> {
         }
     }
 
-    fn field(&self, column: &Column, value: &str, form: &str) -> Markup {
+    fn field(&self, column: &Column, value: &str, form: &str) -> Html {
         let list = suggestion_query(self.table, column).map(|_| format!("suggest-{}", column.name));
         let title =
             (column.kind == Kind::Minutes).then_some("Hours and minutes (0:45), or minutes (45)");
@@ -409,7 +409,7 @@ impl View<'_> {
 
     /// Renders the field that edits the value `stored`. A rejected form keeps its input. After a conflict, its unedited
     /// fields follow the row, so that saving it again does not revert the other user's change.
-    fn edited_field(&self, column: &Column, stored: &str) -> Markup {
+    fn edited_field(&self, column: &Column, stored: &str) -> Html {
         let initial_name = format!("initial_{}", column.name);
         let initial = self.entered("update", &initial_name);
         let entered = self.entered("update", column.name);
@@ -428,7 +428,7 @@ impl View<'_> {
         }
     }
 
-    fn row(&self, StoredRow { key, revision, cells }: &StoredRow) -> Markup {
+    fn row(&self, StoredRow { key, revision, cells }: &StoredRow) -> Html {
         let Self { request, table, asked, rights, .. } = self;
 
         let first_seen = self.entered("update", "revision").filter(|_| !self.is_conflict);
@@ -479,7 +479,7 @@ impl View<'_> {
 
 /// Returns the address of the board on the day of the timestamp `at`, scrolled to an aircraft.
 fn board_at(request: &AuthenticatedRequest, registration: &str, at: &str) -> Address {
-    let start = at.get(..10).map(|day| format!("{day}T00:00")).unwrap_or_default();
+    let start = at.get(..10).map_or_default(|day| format!("{day}T00:00"));
     request.link("/").with("from", start).with("line", registration)
 }
 

@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::rows::{Fields, PageParams, no_table, rejected};
 use super::tables::{Kind, Table, given};
@@ -82,7 +82,7 @@ async fn run(
 }
 
 /// Returns the title and the content of the preview.
-fn render(request: &AuthenticatedRequest, preview: &Preview) -> Result<(String, Markup)> {
+fn render(request: &AuthenticatedRequest, preview: &Preview) -> Result<(String, Html)> {
     let [before, after] = &preview.assignments;
     let (registration, rotation) = before.first().or(after.first()).ok_or_else(stale_row)?;
     let is_removal = after.is_empty();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use axum::Form;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::error::{SqlError, SqlState};
 
 use super::tables::{Kind, given};
@@ -22,7 +22,7 @@ pub(super) async fn resolve(
     Reader(request): Reader,
     Form(entered): Form<BTreeMap<String, String>>,
 ) -> Response {
-    let part = |state: &str, content: Markup| {
+    let part = |state: &str, content: Html| {
         layout::bare("Time zones", html! { section data-part data-state=(state) { (content) } })
     };
     match fields(&request, &entered).await {
@@ -34,7 +34,7 @@ pub(super) async fn resolve(
 async fn fields(
     request: &AuthenticatedRequest,
     entered: &BTreeMap<String, String>,
-) -> Result<Markup> {
+) -> Result<Html> {
     const STORED: &str = "SELECT code, time_zone FROM airports WHERE time_zone IS NOT NULL";
     let zones = names(request).await?;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::extract::Query;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::error::error;
 use serde::Deserialize;
 
@@ -122,7 +122,7 @@ pub(super) async fn page(
     layout::answer(&request, "/flights", "Flights", html! {}, body).await
 }
 
-async fn body(request: &AuthenticatedRequest, filter: &Filter, times: Times) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, filter: &Filter, times: Times) -> Result<Html> {
     let (condition, parameters) = filter.condition(times)?;
     let sql = format!(
         "SELECT {} FROM flight_series WHERE {condition} ORDER BY {} {}",
@@ -172,7 +172,7 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter, times: Times) -> 
     })
 }
 
-fn filters(request: &AuthenticatedRequest, filter: &Filter) -> Markup {
+fn filters(request: &AuthenticatedRequest, filter: &Filter) -> Html {
     html! {
         form.box.fields method="get" action=(request.link("/flights")) aria-label="Filter" {
             label { span { "Flight or carrier" } input type="search" name="flight" value=(filter.flight) size="12"; }
@@ -195,7 +195,7 @@ fn row(
     rights: Rights,
     times: Times,
     back: &Address,
-) -> Markup {
+) -> Html {
     let leg = &series.first_leg;
     let form = |operation: &str| {
         request.link(&format!("/flights/{operation}")).with("leg", leg).with("back", back)

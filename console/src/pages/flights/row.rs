@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::error::SqlError;
 
 use crate::error::{Result, SqlResult};
@@ -92,7 +92,7 @@ impl End {
     }
 
     /// Renders the time in the chosen mode, with its distance from the series' date, and then in the other mode.
-    fn render(&self, times: Times, departure: &Self) -> Markup {
+    fn render(&self, times: Times, departure: &Self) -> Html {
         let minutes = self.utc_minutes().rem_euclid(1440);
         let utc = format!("{:02}:{:02}Z", minutes / 60, minutes % 60);
         let utc_day = |end: &Self| end.utc_minutes().div_euclid(1440);
@@ -174,7 +174,7 @@ impl Series {
         link: &Address,
         times: Times,
         unassigned: &BTreeSet<String>,
-    ) -> Markup {
+    ) -> Html {
         let Self { period: [first, last], departure, arrival, .. } = self;
         let unassigned = self.leg_ids.split(',').filter(|id| unassigned.contains(*id)).count();
         let flight = html! { b { (self.flight.concat()) } };

@@ -1,6 +1,6 @@
 //! Renders the groups of a scenario's entries: first its conflicts, then the changes that apply.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::groups::{Group, Heading};
 use crate::format::{counted, grouped, time};
@@ -13,13 +13,13 @@ pub(super) fn tables(
     groups: &[(&Heading, &Group)],
     times: Times,
     has_buttons: bool,
-) -> Markup {
+) -> Html {
     let (conflicts, changes) = groups.split_at(groups.partition_point(|it| !it.0.is_applied));
     let (changes, folded) = changes.split_at(changes.partition_point(|it| !it.0.is_folded));
     let folded_rows: usize = folded.iter().map(|(_, group)| group.keys.len()).sum();
     let [plan, scenario, departure] =
         ["Plan", "Scenario", "STD"].map(|it| format!("{it} ({})", fields::zone(times)));
-    let table = |name: &str, titles: [&str; 2], last: Markup, groups: &[(&Heading, &Group)]| {
+    let table = |name: &str, titles: [&str; 2], last: Html, groups: &[(&Heading, &Group)]| {
         let table = html! {
             table.rows.entries {
                 thead { tr {
@@ -53,7 +53,7 @@ fn row(
     heading: &Heading,
     group: &Group,
     has_buttons: bool,
-) -> Markup {
+) -> Html {
     let Heading { subject, route, departure, change, authors, versions, .. } = heading;
     let id = group.id(heading);
     // Restoring an edit is a step, which can be undone. Dropping entries is not.

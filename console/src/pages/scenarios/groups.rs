@@ -191,7 +191,7 @@ fn grouped(
             route,
             departure,
             change,
-            authors: author.map(|it| it.by.clone()).unwrap_or_default(),
+            authors: author.map_or_default(|it| it.by.clone()),
             versions: versions.unwrap_or_default(),
         };
         let group = groups.entry(heading).or_default();

@@ -2,7 +2,7 @@
 
 use axum::Form;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use crate::changes::scenarios;
@@ -15,7 +15,7 @@ pub(super) async fn page(Reader(request): Reader) -> Response {
     layout::answer(&request, "/scenarios", "Scenarios", html! {}, body(&request).await).await
 }
 
-async fn body(request: &AuthenticatedRequest) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest) -> Result<Html> {
     const ALL: &str = "SELECT name, comment, created_by, changed_at, changes FROM scenarios ORDER BY changed_at DESC";
     let plan = request.within(None);
     let rows: Vec<(String, Option<String>, String, String, u64)> = plan.rows(ALL, &[]).await?;
@@ -71,7 +71,7 @@ pub(super) async fn ask_delete(Reader(request): Reader) -> Response {
     layout::answer(&request, "/scenarios", "Delete scenario", html! {}, body).await
 }
 
-async fn deletion_form(request: &AuthenticatedRequest, message: Markup) -> Result<Markup> {
+async fn deletion_form(request: &AuthenticatedRequest, message: Html) -> Result<Html> {
     const STATE: &str = "SELECT changes, created_by, version FROM scenarios WHERE name = $1";
     let name = request.scenario_name()?;
     let state: Option<(u64, String, String)> = request.within(None).first(STATE, &[name]).await?;

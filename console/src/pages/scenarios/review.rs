@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::tables::Target;
 use serde::Deserialize;
 
@@ -43,7 +43,7 @@ async fn body(
     times: Times,
     view: &View,
     refusal: Option<&HttpError>,
-) -> Result<Markup> {
+) -> Result<Html> {
     const WRITABLE: &str = "SELECT 1 FROM unnest($1::text[]) name WHERE has_table_privilege(name, 'INSERT, UPDATE, DELETE')";
     let (changes, plan) = (groups::read(request, times).await?, request.within(None));
     let rights = plan.rights("scenarios").await?;
@@ -106,7 +106,7 @@ async fn totals(request: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>>
 }
 
 /// Renders the totals of the plan and of the request's scenario.
-pub(crate) async fn comparison(request: &AuthenticatedRequest) -> Result<Markup> {
+pub(crate) async fn comparison(request: &AuthenticatedRequest) -> Result<Html> {
     let plan = request.within(None);
     let (plan, scenario) = tokio::try_join!(totals(&plan), totals(request))?;
 

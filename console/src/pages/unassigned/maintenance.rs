@@ -1,6 +1,6 @@
 //! Names the aircraft that are in maintenance while unassigned legs of their type would fly.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -32,7 +32,7 @@ struct Period {
 impl Period {
     fn overlapping_legs(&self, times: &LegTimes) -> usize {
         let [departures, arrivals] =
-            times.each_ref().map(|it| it.as_array().map(Vec::as_slice).unwrap_or_default());
+            times.each_ref().map(|it| it.as_array().map_or_default(Vec::as_slice));
         let [start, end] = self.seconds.map(Some);
 
         let departed = departures.partition_point(|it| it.as_f64() < end);
@@ -87,7 +87,7 @@ impl Maintenance {
         aircraft_type: &str,
         times: &LegTimes,
         legs: usize,
-    ) -> Option<Markup> {
+    ) -> Option<Html> {
         let of_type = self.periods.iter().filter(|it| it.aircraft_type == aircraft_type);
         let found: Vec<_> =
             of_type.map(|it| (it, it.overlapping_legs(times))).filter(|it| it.1 > 0).collect();
@@ -119,9 +119,9 @@ impl Maintenance {
     }
 
     /// Renders the link that shows a period on the board, with its form if the role may edit it.
-    fn link(&self, request: &AuthenticatedRequest, period: &Period) -> Markup {
+    fn link(&self, request: &AuthenticatedRequest, period: &Period) -> Html {
         let Period { id, registration, airport, description, starts_at, .. } = period;
-        let from = starts_at.get(..10).map(|day| format!("{day}T00:00")).unwrap_or_default();
+        let from = starts_at.get(..10).map_or_default(|day| format!("{day}T00:00"));
         let mut board = request.link("/").with("from", from).with("line", registration);
         if self.may_edit {
             board = board.with("do", "maintenance").with("maintenance", id);

@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::maintenance::{LegTimes, Maintenance};
@@ -107,7 +107,7 @@ fn query(times: Times, asked: &PageParams) -> String {
     )
 }
 
-async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) -> Result<Html> {
     let rows: Vec<Flight> = request.query(query(times, asked), Vec::new()).await?;
     let rights = request.rights("legs").await?;
     let here = request.link(PATH).with("sort", &asked.sort);
@@ -167,7 +167,7 @@ struct View<'v> {
     back: Address,
 }
 
-fn row(view: &View<'_>, flight: &Flight) -> Markup {
+fn row(view: &View<'_>, flight: &Flight) -> Html {
     let View { request, times, rights, .. } = *view;
     let Flight { name, route, std, aircraft_type, first_legs, last_day, .. } = flight;
     let Flight { legs, has_departed, .. } = *flight;
@@ -201,7 +201,7 @@ fn row(view: &View<'_>, flight: &Flight) -> Markup {
     }
 }
 
-fn reason_and_remedy(view: &View<'_>, flight: &Flight) -> Markup {
+fn reason_and_remedy(view: &View<'_>, flight: &Flight) -> Html {
     let Flight { aircraft_type, reason, leg_times, .. } = flight;
     let periods = view.maintenance.as_ref().and_then(|it| {
         it.during(view.request, aircraft_type.as_ref()?, leg_times.as_ref()?, flight.legs)
@@ -220,7 +220,7 @@ fn reason_and_remedy(view: &View<'_>, flight: &Flight) -> Markup {
 }
 
 /// Advises replacing a ferry flight that departs `minutes` after the leg.
-fn ferry_remedy(flight: &str, std: &str, minutes: i64) -> Markup {
+fn ferry_remedy(flight: &str, std: &str, minutes: i64) -> Html {
     html! {
         "Ferry flight " (flight) " flies this route at " (std) ". To replace it, "
         @if minutes != 0 { "retime the leg by " (time::shift(minutes)) ", " }
@@ -234,7 +234,7 @@ fn remedy(
     reason: &str,
     aircraft_type: &str,
     has_maintenance: bool,
-) -> Markup {
+) -> Html {
     let fleet = request.link("/data/airplanes").with("aircraft_type", aircraft_type);
 
     html! {

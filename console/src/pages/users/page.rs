@@ -4,7 +4,7 @@ use axum::Form;
 use axum::extract::Query;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::Backend as _;
 use serde::Deserialize;
 
@@ -79,7 +79,7 @@ async fn execute(
     request: &AuthenticatedRequest,
     headers: &HeaderMap,
     fields: &Fields,
-) -> Result<Markup> {
+) -> Result<Html> {
     require_administrator(request)?;
     let name = if fields.command == Command::Add { fields.name.trim() } else { &fields.name };
     let level = fields.level.ok_or_else(|| HttpError::malformed("Choose an access level."));
@@ -120,7 +120,7 @@ async fn execute(
     })
 }
 
-async fn body(request: &AuthenticatedRequest, fields: &Fields, message: Markup) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, fields: &Fields, message: Html) -> Result<Html> {
     require_administrator(request)?;
     let is_replica = request.is_replica().await?;
     let users = User::list(request, fields.page).await?;
@@ -144,7 +144,7 @@ async fn body(request: &AuthenticatedRequest, fields: &Fields, message: Markup) 
     })
 }
 
-fn row(request: &AuthenticatedRequest, user: &User, page: usize, is_replica: bool) -> Markup {
+fn row(request: &AuthenticatedRequest, user: &User, page: usize, is_replica: bool) -> Html {
     let address = request.link(PATH).with("page", page).with("name", &user.name);
     let is_own = user.name == request.login.role;
     let has_password =
@@ -174,7 +174,7 @@ fn row(request: &AuthenticatedRequest, user: &User, page: usize, is_replica: boo
 }
 
 /// Renders the form of a command for the selected user, or else the form that adds a user.
-fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>) -> Markup {
+fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>) -> Html {
     let password = html! {
         label { "Password" input name="password" type="password" minlength=(PASSWORD_LENGTH_MIN) autocomplete="new-password" placeholder="Leave empty to generate one"; }
     };
@@ -238,7 +238,7 @@ fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>
     }
 }
 
-fn levels(chosen: Option<Level>) -> Markup {
+fn levels(chosen: Option<Level>) -> Html {
     html! {
         fieldset {
             legend.unseen { "Access" }

@@ -3,7 +3,7 @@
 use axum::Form;
 use axum::extract::RawQuery;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::session::Backend as _;
 use serde::Deserialize;
@@ -56,7 +56,7 @@ async fn change(request: &AuthenticatedRequest, fields: &Fields) -> Result<Respo
     Ok(authentication::renew(request, verifier, request.link("/password?changed").redirect()))
 }
 
-async fn body(request: &AuthenticatedRequest, message: Markup) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, message: Html) -> Result<Html> {
     let (role, is_replica) = (&request.login.role, request.is_replica().await?);
     let has_password = request.console.database.login(role).is_some_and(|it| it.verifier.is_some());
     Ok(html! {

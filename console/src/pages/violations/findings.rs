@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::Markup;
+use maud::Html;
 use rotabase_engine::sort::SharedSort as _;
 use serde::Deserialize;
 
@@ -344,7 +344,7 @@ pub(super) async fn occurrences(
 
 impl Series {
     /// Renders the rule that is broken.
-    pub(super) fn description(&self) -> Markup {
+    pub(super) fn description(&self) -> Html {
         self.pattern.description_up_to(self.longest)
     }
 }

@@ -4,7 +4,7 @@ use axum::Form;
 use axum::extract::Query;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use crate::changes::{Action, FIXES};
@@ -36,7 +36,7 @@ pub(super) async fn page(
     layout::part(&request, &headers, "/violations", "Fixes", body).await
 }
 
-async fn list(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
+async fn list(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Html> {
     let rows: Vec<[String; 2]> =
         request.rows(&format!("{FIXES} ORDER BY rank"), &[&asked.kind, &asked.leg]).await?;
     let may_apply = request.rights("legs").await?.update;

@@ -3,7 +3,7 @@
 use axum::extract::Query;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::planning::check::FindingKind;
 use serde::Deserialize;
 
@@ -21,7 +21,7 @@ const INLINE_LEGS_MAX: u64 = 10_000;
 
 /// The part of the Violations page that has the further findings.
 pub(super) struct FurtherFindings {
-    pub(super) section: Markup,
+    pub(super) section: Html,
     /// Whether a finding is a violation, or `None` if the findings have not been read.
     pub(super) has_violations: Option<bool>,
 }
@@ -71,7 +71,7 @@ pub(super) async fn page(
             main.page {
                 (layout::title("Violations", "", &html! {}))
                 div data-part {
-                    @if section.0.is_empty() { p.quiet { "No further findings." } }
+                    @if layout::is_empty(&section) { p.quiet { "No further findings." } }
                     (section)
                 }
             }
@@ -114,7 +114,7 @@ async fn read(request: &AuthenticatedRequest, page: usize) -> Result<FurtherFind
     Ok(FurtherFindings { section, has_violations })
 }
 
-fn row(request: &AuthenticatedRequest, finding: &Finding) -> Markup {
+fn row(request: &AuthenticatedRequest, finding: &Finding) -> Html {
     let Finding { is_violation, kind, message, period: [first_day, last_day], days, first_leg } =
         finding;
     let known = FindingKind::ALL.iter().find(|it| it.name() == kind);

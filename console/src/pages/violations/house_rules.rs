@@ -3,7 +3,7 @@
 use axum::extract::Query;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::offload;
 use rotabase_queries::types::wording::counted;
 use serde::Deserialize;
@@ -19,9 +19,9 @@ const TITLE: &str = "House rules";
 
 /// The part of the Violations page that has the house rules. It is empty if there are none.
 pub(super) struct RuleReport {
-    pub(super) section: Markup,
+    pub(super) section: Html,
     /// The notice for the top of the page, unless all rules are checked and have no breaches.
-    pub(super) warning: Option<Markup>,
+    pub(super) warning: Option<Html>,
 }
 
 /// The query parameters: the only rule whose breaches are listed, and the number of a page from 0.
@@ -79,7 +79,7 @@ pub(super) async fn page(
     layout::part(&request, &headers, "/violations", TITLE, body).await
 }
 
-fn section(request: &AuthenticatedRequest, checks: &[RuleCheck], selection: &Selection) -> Markup {
+fn section(request: &AuthenticatedRequest, checks: &[RuleCheck], selection: &Selection) -> Html {
     if checks.is_empty() {
         return html! {};
     }
@@ -105,7 +105,7 @@ fn section(request: &AuthenticatedRequest, checks: &[RuleCheck], selection: &Sel
     }
 }
 
-fn summary(request: &AuthenticatedRequest, check: &RuleCheck) -> Markup {
+fn summary(request: &AuthenticatedRequest, check: &RuleCheck) -> Html {
     html! {
         b { (check.rule.name) } ": "
         @if let Some(unchecked) = &check.unchecked { "not checked (" (unchecked.reason) ")" }

@@ -4,7 +4,7 @@
 use axum::extract::Query;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::findings::{COLUMNS, Filter, Group, Series, TIMES, Tally, count};
@@ -43,8 +43,8 @@ async fn body(
     request: &AuthenticatedRequest,
     times: Times,
     filter: &Filter,
-    saved: &Markup,
-) -> Result<Markup> {
+    saved: &Html,
+) -> Result<Html> {
     let total: u64 = request.row("SELECT count(*) FROM schedule_violations", &[]).await?;
     let rules = Box::pin(house_rules::first(request)).await;
     if total == 0 {
@@ -100,7 +100,7 @@ async fn body(
 }
 
 /// Renders the filter bar: a tab per kind, the active filters and the search field.
-fn kinds(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
+fn kinds(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Html {
     let rotation = all.iter().find(|it| it.rotation.as_ref() == Some(&filter.rotation));
     let rotation =
         rotation.map_or(filter.rotation.as_str(), |it| named(or_blank(&it.rotation_name)));
@@ -137,7 +137,7 @@ fn kinds(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Mark
     }
 }
 
-fn periods(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
+fn periods(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Html {
     html! {
         section.group {
             h2 { "Period" }
@@ -155,7 +155,7 @@ fn periods(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Ma
     }
 }
 
-fn group(request: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Markup {
+fn group(request: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Html {
     let selected = match group.name {
         "airport" => &filter.airport,
         "airplane" => &filter.airplane,
@@ -194,7 +194,7 @@ fn rows(
     series: &[Series],
     filter: &Filter,
     rights: Rights,
-) -> Markup {
+) -> Html {
     html! {
         table.rows.violations {
             thead {
@@ -208,7 +208,7 @@ fn rows(
     }
 }
 
-fn row(request: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: Rights) -> Markup {
+fn row(request: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: Rights) -> Html {
     let Series { pattern, nearest, period: [first, last], .. } = series;
     let cause = request.link("/violations/cause").and([
         ("kind", pattern.kind.as_str()),
@@ -275,7 +275,7 @@ pub(super) async fn cause(
     layout::part(&request, &headers, "/violations", "Show cause", body).await
 }
 
-async fn cause_of(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
+async fn cause_of(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Html> {
     const OF_ROTATION: &str =
         "SELECT change_id, changed_at, changed_by, note FROM violation_causes($1::uuid)
         WHERE kind = $2 AND (leg_id = $3 AND other_leg_id IS NOT DISTINCT FROM $4::uuid

@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::error::error;
 use serde::Deserialize;
 
@@ -109,7 +109,7 @@ async fn respond(
     Ok(layout::page(request, "/violations", TITLE, html! {}, body).await)
 }
 
-fn by_day(request: &AuthenticatedRequest, days: &[Occurrence], fixes: &[DayFix]) -> Markup {
+fn by_day(request: &AuthenticatedRequest, days: &[Occurrence], fixes: &[DayFix]) -> Html {
     let table = html! {
         table.rows {
             thead { tr { th { "Day" } th { "Fix" } } }

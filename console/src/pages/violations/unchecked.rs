@@ -1,6 +1,6 @@
 //! Lists the parts of the schedule that the validation rules cannot check, and the warnings that are not violations.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::format::counted;
 use crate::pages::common::{COUNT_UNASSIGNED, PLAN_SEASON};
@@ -75,8 +75,8 @@ async fn count(request: &AuthenticatedRequest, sql: &'static str) -> Result<u64,
 pub(super) async fn status(
     request: &AuthenticatedRequest,
     has_violations: Option<bool>,
-    rule_warning: Option<&Markup>,
-) -> Markup {
+    rule_warning: Option<&Html>,
+) -> Html {
     let mut items = Vec::new();
     for Gap { sql, subject: (noun, rest), consequence, remedy: (url, label, table) } in GAPS {
         match count(request, sql).await {

@@ -89,7 +89,7 @@ pub(crate) async fn run(
         };
         is_probed = probed.is_ok();
 
-        let revision = Some(database.catalog_revision()).filter(|_| database.writes_archive());
+        let revision = database.writes_archive().then_some(database.catalog_revision());
         let archiving = async {
             probed?;
             archive_once(&database, &log, &archive, &options, revision != archived_revision).await

@@ -238,7 +238,7 @@ fn client_config(options: &Options) -> Result<Config> {
         if !CLIENT_OPTIONS.contains(&keyword.as_str()) {
             let message = format!("connection option \"{keyword}\" is not supported");
             let variable = conninfo::variable_of(keyword);
-            let unset = variable.map(|name| format!(", and unset {name}")).unwrap_or_default();
+            let unset = variable.map_or_default(|name| format!(", and unset {name}"));
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
                 .with_hint(format!("Remove it from the connection string{unset}.")));
         }

@@ -144,7 +144,7 @@ impl Session {
         prepared: &Prepared<SessionStatement>,
         runs: &VecDeque<Vec<Datum>>,
     ) -> Observation {
-        self.observe(prepared, runs.front().map(Vec::as_slice).unwrap_or_default())
+        self.observe(prepared, runs.front().map_or_default(Vec::as_slice))
     }
 
     /// Counts executions that ran together, each with their mean duration. If that is slow, the first is logged.

@@ -69,7 +69,7 @@ pub(crate) fn thread_id() -> u32 {
 
 /// Returns how often a thread, or the whole process for `None`, has touched a page for the first time.
 pub(crate) fn page_faults(thread: Option<u32>) -> Option<u64> {
-    let task = thread.map(|id| format!("task/{id}/")).unwrap_or_default();
+    let task = thread.map_or_default(|id| format!("task/{id}/"));
     let stat = std::fs::read_to_string(format!("/proc/self/{task}stat")).ok()?;
     // The name may contain any character. The minor faults are the eighth field after it.
     stat.rsplit_once(')')?.1.split_whitespace().nth(7)?.parse().ok()

@@ -166,7 +166,7 @@ impl Registry {
     pub(crate) fn open<T: Default>(&self, pid: i32, look: impl FnOnce(&OpenObjects) -> T) -> T {
         let sessions = self.sessions.lock();
         let known = sessions.1.values().find(|known| known.pid == pid);
-        known.map(|known| look(&known.open.lock())).unwrap_or_default()
+        known.map_or_default(|known| look(&known.open.lock()))
     }
 
     /// Returns the signals of all running statements.
@@ -260,7 +260,7 @@ impl Drop for SessionEntry {
 impl SessionActivity {
     fn statement_text(&self) -> String {
         let statement = self.statement.lock().clone();
-        statement.map(|it| without_password(it.text()).into_owned()).unwrap_or_default()
+        statement.map_or_default(|it| without_password(it.text()).into_owned())
     }
 
     pub(crate) fn row(&self) -> SessionRow {

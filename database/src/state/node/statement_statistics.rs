@@ -178,7 +178,7 @@ impl StatementStatistics {
             texts.remove(key);
         }
 
-        for stripe in self.stripes.iter() {
+        for stripe in &self.stripes {
             stripe.lock().entries.retain(|key, counters| {
                 counters.usage -= counters.usage.div_ceil(CALL_USAGE);
                 texts.contains_key(key)
@@ -189,7 +189,7 @@ impl StatementStatistics {
     #[expect(clippy::iter_over_hash_type, reason = "the result is sorted")]
     fn totals(&self) -> BTreeMap<Key, Counters> {
         let mut totals = BTreeMap::<Key, Counters>::new();
-        for stripe in self.stripes.iter() {
+        for stripe in &self.stripes {
             for (key, counters) in &stripe.lock().entries {
                 totals.entry(*key).and_modify(|it| it.add(counters)).or_insert(*counters);
             }
@@ -207,7 +207,7 @@ impl StatementStatistics {
     pub(crate) fn reset(&self, role: Option<u32>, query_id: Option<i64>) {
         let mut texts = self.texts.lock();
         texts.retain(|key, _| *key != (role.unwrap_or(key.0), query_id.unwrap_or(key.1)));
-        for stripe in self.stripes.iter() {
+        for stripe in &self.stripes {
             stripe.lock().entries.retain(|key, _| texts.contains_key(key));
         }
     }
@@ -215,7 +215,7 @@ impl StatementStatistics {
     /// Returns the histogram of all statements since the node started.
     pub(crate) fn latencies(&self) -> Latencies {
         let mut all = Latencies::default();
-        for stripe in self.stripes.iter() {
+        for stripe in &self.stripes {
             let stripe = stripe.lock();
             all.sum += stripe.latencies.sum;
             for (total, count) in all.buckets.iter_mut().zip(stripe.latencies.buckets) {

@@ -162,7 +162,7 @@ impl RunningSystem {
     }
 
     fn with<T: Default>(&self, look: impl FnOnce(&DatabaseState) -> T) -> T {
-        self.shared.get().and_then(Weak::upgrade).map(|shared| look(&shared)).unwrap_or_default()
+        self.shared.get().and_then(Weak::upgrade).map_or_default(|shared| look(&shared))
     }
 }
 
@@ -195,7 +195,7 @@ impl SystemState for RunningSystem {
     }
 
     fn session_defaults(&self) -> Vec<String> {
-        self.objects().roles.get(PUBLIC_ROLE).map(settings_of).unwrap_or_default()
+        self.objects().roles.get(PUBLIC_ROLE).map_or_default(settings_of)
     }
 
     fn grants(&self) -> Vec<GrantRow> {
@@ -327,7 +327,7 @@ impl SystemState for RunningSystem {
 
     fn replicas(&self) -> Vec<ReplicaRow> {
         self.with(|shared| {
-            let placement = shared.membership().map(|it| it.status().placement).unwrap_or_default();
+            let placement = shared.membership().map_or_default(|it| it.status().placement);
             shared.node.status().iter().flat_map(|shard| copies(shard, &placement)).collect()
         })
     }

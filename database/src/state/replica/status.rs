@@ -112,7 +112,7 @@ impl Replica {
 
     /// Returns the ids of the replicas through which the log passes, ending with this one.
     pub(crate) fn chain(&self) -> Vec<u64> {
-        let mut chain = self.stream().map(|stream| stream.hello.chain).unwrap_or_default();
+        let mut chain = self.stream().map_or_default(|stream| stream.hello.chain);
         chain.push(self.id);
         chain
     }

@@ -466,7 +466,7 @@ impl SessionCatalog {
         subjects: Subjects,
         change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
     ) -> Result<Arc<System>> {
-        let mut changes = self.changed.as_ref().map(|own| own.changes.clone()).unwrap_or_default();
+        let mut changes = self.changed.as_ref().map_or_default(|own| own.changes.clone());
         if changes.len() >= CHANGES_MAX {
             let message =
                 format!("a transaction can change roles and views at most {CHANGES_MAX} times");

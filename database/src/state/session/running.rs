@@ -107,7 +107,7 @@ impl CancelState {
     pub(crate) fn cancel(&self) {
         // Set the flag first, then read `current`. A starting statement does the reverse, so at least one side sees the
         // other's write.
-        let _ = self.client.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |client| {
+        let _ = self.client.try_update(Ordering::SeqCst, Ordering::SeqCst, |client| {
             (client & ASKED != 0).then_some(client | CANCELLED)
         });
         if let Some(stop) = self.current.lock().as_ref() {

@@ -1,7 +1,7 @@
 //! Reads the fields of an X.509 certificate (RFC 5280, section 4.1) that rustls does not expose.
 
 use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
-use der::{Reader as _, SliceReader, Tagged as _};
+use der::{Reader as _, SliceReader, Tag, TagNumber, Tagged as _};
 
 /// Encoded object identifiers.
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
@@ -12,9 +12,9 @@ const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 29, 37];
 const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
 
 /// The tags of the optional fields `version`, `extensions` and `keyIdentifier`.
-const VERSION_TAG: u8 = 0xa0;
-const EXTENSIONS_TAG: u8 = 0xa3;
-const KEY_ID_TAG: u8 = 0x80;
+const VERSION_TAG: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
+const EXTENSIONS_TAG: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
+const KEY_ID_TAG: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(0) };
 
 /// The seconds between 1970 and 2000.
 const UNIX_TO_2000_SECONDS: i64 = 946_684_800;
@@ -32,18 +32,18 @@ impl<'c> Fields<'c> {
     /// Returns `None` if the certificate is malformed.
     pub(super) fn of(certificate: &'c [u8]) -> Option<Self> {
         let mut fields = items(first_content(first_content(certificate)?)?);
-        fields.retain(|field| field.tag().octet() != VERSION_TAG);
+        fields.retain(|field| field.tag() != VERSION_TAG);
         let [_serial, _algorithm, issuer, validity, subject, ..] = fields[..] else { return None };
         let [not_before, not_after] = items(validity.value())[..] else { return None };
 
-        let extensions = fields.iter().find(|field| field.tag().octet() == EXTENSIONS_TAG);
+        let extensions = fields.iter().find(|field| field.tag() == EXTENSIONS_TAG);
         let extensions = extensions.and_then(|field| first_content(field.value()));
         Some(Self {
             not_before: seconds(not_before)?,
             not_after: seconds(not_after)?,
             issuer: issuer.value(),
             subject: subject.value(),
-            extensions: extensions.map(items).unwrap_or_default(),
+            extensions: extensions.map_or_default(items),
         })
     }
 
@@ -69,7 +69,7 @@ impl<'c> Fields<'c> {
 
     fn issuer_key_id(&self) -> Option<&'c [u8]> {
         let fields = items(first_content(find(&self.extensions, AUTHORITY_KEY_ID)?)?);
-        fields.iter().find(|it| it.tag().octet() == KEY_ID_TAG).map(|it| it.value())
+        fields.iter().find(|it| it.tag() == KEY_ID_TAG).map(|it| it.value())
     }
 
     pub(super) fn has_extensions(&self) -> bool {

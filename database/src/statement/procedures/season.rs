@@ -125,7 +125,7 @@ fn fleet_ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
 
 fn overlap_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
     let place = |check: &Period| {
-        let airport = check.airport.map(|code| code.to_string()).unwrap_or_default();
+        let airport = check.airport.map_or_default(|code| code.to_string());
         format!("in {airport} at {}", check.starts())
     };
     let messages = report.remaining.displaced_checks.iter().map(|(missed, longer)| {
@@ -268,7 +268,7 @@ fn block_minutes(leg: &Leg) -> u64 {
 fn checks(periods: &[Period]) -> Listed<SeasonCheck> {
     let check = |period: &Period| SeasonCheck {
         registration: period.registration.to_string(),
-        airport: period.airport.map(|code| code.to_string()).unwrap_or_default(),
+        airport: period.airport.map_or_default(|code| code.to_string()),
         starts: period.starts().to_string(),
         is_position: false,
     };
@@ -305,7 +305,7 @@ fn broken_links(legs: &[Leg], broken: &[BrokenLink]) -> Links {
 }
 
 fn due(period: &Period) -> String {
-    let airport = period.airport.map(|code| format!(" in {code}")).unwrap_or_default();
+    let airport = period.airport.map_or_default(|code| format!(" in {code}"));
     format!("{} is due{airport} at {}", period.registration, period.starts())
 }
 

@@ -180,7 +180,7 @@ async fn lock_and_read(
                 continue;
             }
 
-            let beside = unlocked_reads.as_deref().map(Reads::get).unwrap_or_default();
+            let beside = unlocked_reads.as_deref().map_or_default(Reads::get);
             let of_locks = locked.iter().map(|((id, _), _)| id);
             if have_changed(
                 context,

@@ -191,7 +191,7 @@ impl ReplicationStream {
     }
 
     fn chain(&self) -> Vec<u64> {
-        self.database.replica().map(|replica| replica.chain()).unwrap_or_default()
+        self.database.replica().map_or_default(|replica| replica.chain())
     }
 
     /// Returns a message with the roles and views if they have changed since they were last sent.

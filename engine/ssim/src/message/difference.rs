@@ -247,7 +247,7 @@ impl Notation<'_> {
             format!("{airport}{dated}{passengers}")
         };
         let calls: Vec<String> = calls.into_iter().map(text).collect();
-        Some(calls.chunks_exact(2).map(|it| it.join(" ")).collect())
+        Some(calls.as_chunks::<2>().0.iter().map(|it| it.join(" ")).collect())
     }
 }
 

@@ -271,7 +271,7 @@ fn onward_flight(value: &str) -> String {
     let format = |flight: FlightId| {
         format!("{:3}{:4}{layover}{}", flight.carrier, flight.number.get(), flight.suffix)
     };
-    syntax::designator(designator).map(format).unwrap_or_default()
+    syntax::designator(designator).map_or_default(format)
 }
 
 /// Returns the index of the last leg of a line's segment, if that starts with the leg at index `board` of `routes`. A

@@ -318,7 +318,7 @@ impl Router<'_> {
                 ));
             }
             let (own, arrival) = self.leg_times(line, date, departure, known)?;
-            previous = Some(arrival).filter(|_| !allows_overlap);
+            previous = (!allows_overlap).then_some(arrival);
             times.push(own);
         }
         Ok(times)

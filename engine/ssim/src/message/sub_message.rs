@@ -278,7 +278,7 @@ impl<'a> SubMessage<'a> {
         use Action::{Cnl, Flt, Rev, Rin, Skd};
         self.has_elements |= !elements.is_empty();
         let (action, is_on_segment) = (self.current.action, points.is_some());
-        let points = points.map(|it| format!("{it} ")).unwrap_or_default();
+        let points = points.map_or_default(|it| format!("{it} "));
         elements.retain_mut(|element| {
             let text = format!("{points}{}/{}", element.number, element.value);
             if matches!(action, Cnl | Rin | Skd | Rev) || (action == Flt && is_on_segment) {

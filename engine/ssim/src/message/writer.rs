@@ -282,7 +282,7 @@ impl<'a> MessageWriter<'a> {
         let date = match (mode, change.before.first(), change.after.first()) {
             (TimeMode::Local, ..) => change.day,
             (TimeMode::Utc, Some(first), _) => {
-                Some(utc_date(&first.leg)).filter(|_| change.identity != Identity::Ambiguous)?
+                (change.identity != Identity::Ambiguous).then_some(utc_date(&first.leg))?
             }
             (TimeMode::Utc, None, first) => {
                 let shift = change.day - self.zone_date(&first?.leg);

@@ -57,7 +57,7 @@ impl Condition {
             eval: EvalContext { cancel: Cancel::default(), ..context.eval.clone() },
             ..context.clone()
         };
-        let mut conjuncts = filter.cloned().map(walk::conjuncts).unwrap_or_default();
+        let mut conjuncts = filter.cloned().map_or_default(walk::conjuncts);
         conjuncts.retain(is_self_contained);
         let filter = walk::conjunction(conjuncts);
         let version = tracked.shared_version();

@@ -136,7 +136,7 @@ fn depth(expr: &Expr) -> usize {
 /// Looks up the row with the source's key and appends it to `out`. Returns whether the row exists.
 fn find(source: &Source, env: &Env<'_>, out: &mut Vec<Datum>) -> Result<bool> {
     let CompiledAccess::Index { index, prefix, .. } = &source.access else { return Ok(false) };
-    let mut key: SmallVec<[Datum; 2]> = SmallVec::new();
+    let mut key: SmallVec<Datum, 2> = SmallVec::new();
     for expression in prefix {
         let value = expression.eval(&[], env)?.into_owned();
         if value.is_null() {

@@ -176,9 +176,9 @@ impl Reads {
     /// selects from `tables`.
     pub fn matching_versions(reads: Option<&Self>, tables: &[Target]) -> Self {
         Self {
-            set: reads.map(|it| Arc::clone(&it.set)).unwrap_or_default(),
+            set: reads.map_or_default(|it| Arc::clone(&it.set)),
             kind: reads.map_or(ReadKind::Nothing, |it| it.kind),
-            ignored: reads.map(|it| it.ignored.clone()).unwrap_or_default(),
+            ignored: reads.map_or_default(|it| it.ignored.clone()),
             matched: Some(MatchedVersions::new(tables)),
         }
     }

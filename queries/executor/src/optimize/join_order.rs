@@ -129,7 +129,7 @@ impl Graph {
             {
                 let mut outputs = self.flatten(*left, budget);
                 outputs.extend(self.flatten(*right, budget));
-                for mut condition in on.map(walk::conjuncts).unwrap_or_default() {
+                for mut condition in on.map_or_default(walk::conjuncts) {
                     references::substitute(&mut condition, &outputs);
                     self.conditions.push(condition);
                 }

@@ -111,7 +111,7 @@ impl<'p> NeighbourLookup<'p> {
     fn split(&self) -> (Plan, Vec<Expr>) {
         let (mut scan, mut rest) = (self.left.clone(), Vec::new());
         if let PlanNode::Scan { filter, .. } = &mut scan.node {
-            let conditions = filter.take().map(walk::conjuncts).unwrap_or_default();
+            let conditions = filter.take().map_or_default(walk::conjuncts);
             let whole;
             (whole, rest) = conditions
                 .into_iter()

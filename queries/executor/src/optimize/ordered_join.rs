@@ -216,7 +216,7 @@ fn ordered(mut plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> O
                     ordered(*left, keys, budget)?
                 };
             if !lateral {
-                let conditions: Vec<Expr> = on.take().map(walk::conjuncts).unwrap_or_default();
+                let conditions: Vec<Expr> = on.take().map_or_default(walk::conjuncts);
                 let conditions = lateral_conditions(&conditions, &|it| Side::right_of(width, it));
                 references::add_levels(&mut right, 1);
                 *right = pushdown::push(*right, conditions, budget);

@@ -34,7 +34,7 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -
             Plan { node: push(*input, conditions, budget).node, columns }
         }
         PlanNode::Scan { relation, columns: read, access, filter, alias, defers_reads } => {
-            let mut conditions = filter.map(walk::conjuncts).unwrap_or_default();
+            let mut conditions = filter.map_or_default(walk::conjuncts);
             conditions.extend(movable);
             let filter = walk::conjunction(sargable::complete(conditions, budget));
             Plan {
@@ -230,10 +230,8 @@ fn passing(
         }
         PlanNode::Aggregate { group, grouping_sets, .. } if !group.is_empty() => {
             let everywhere = |place: usize| grouping_sets.iter().all(|set| set.contains(&place));
-            let group = group
-                .iter()
-                .enumerate()
-                .map(|(place, expr)| Some(expr).filter(|_| everywhere(place)));
+            let group =
+                group.iter().enumerate().map(|(place, expr)| (everywhere(place)).then_some(expr));
             through(&Replacements::repeatable(group), conditions, budget)
         }
         PlanNode::Window { calls, .. } => {
@@ -345,7 +343,7 @@ fn push_join(
             let stays_above = |it: &Expr| {
                 references::uses_enclosing_row(it) && !is_of(it, &|column| column < left_width)
             };
-            let mut on = parts.on.take().map(walk::conjuncts).unwrap_or_default();
+            let mut on = parts.on.take().map_or_default(walk::conjuncts);
             let mut above: Vec<Expr> = on.extract_if(.., |it| stays_above(it)).collect();
             let mut conditions = conditions;
             above.extend(conditions.extract_if(.., |it| stays_above(it)));
@@ -401,7 +399,7 @@ fn push_ordered_join(
             above.push(condition);
         }
     }
-    let on = on.map(walk::conjuncts).unwrap_or_default();
+    let on = on.map_or_default(walk::conjuncts);
     // Each left row of a semi join has a match, so it inherits the restrictions of the right input.
     if kind == Semi && !lateral {
         let derived =

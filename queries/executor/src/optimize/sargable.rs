@@ -70,7 +70,7 @@ pub(super) fn implied(condition: &Expr) -> Vec<Expr> {
         Expr::Call(it) if it.function.name == "textlike" => of_pattern(&it.arguments),
         Expr::Call(_) => match with_integer_type(condition) {
             Some(equivalent) => vec![equivalent],
-            None => Compared::of(condition).map(of_comparison).unwrap_or_default(),
+            None => Compared::of(condition).map_or_default(of_comparison),
         },
         Expr::InList { input, items, negated: false } => of_list(input, items),
         Expr::Quantified { left, operator, array, all: false }
@@ -80,7 +80,7 @@ pub(super) fn implied(condition: &Expr) -> Vec<Expr> {
         }
         Expr::Or(branches) => of_branches(branches),
         Expr::Case { .. } | Expr::Let { .. } => {
-            weakened(condition).map(|it| restrictions(&it)).unwrap_or_default()
+            weakened(condition).map_or_default(|it| restrictions(&it))
         }
         _ => Vec::new(),
     }
@@ -276,7 +276,7 @@ pub(super) fn of_join_input(
         return Vec::new();
     }
     let derived = own_part(condition, is_own).filter(|it| may_copy(it, budget));
-    derived.map(simplify::conjuncts).unwrap_or_default()
+    derived.map_or_default(simplify::conjuncts)
 }
 
 /// Weakens a condition to the tests of the columns that `is_own` selects. The result is also evaluated for rows without

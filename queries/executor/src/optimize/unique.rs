@@ -33,7 +33,7 @@ fn matches_once(right: &Plan, on: Option<&Expr>, left_width: usize, depth: usize
 
 /// Returns the columns that a condition equates with a value that satisfies `is_given`.
 fn equated(condition: Option<&Expr>, is_given: &dyn Fn(&Expr) -> bool) -> Vec<usize> {
-    let conjuncts = condition.map(walk::conjuncts_of).unwrap_or_default();
+    let conjuncts = condition.map_or_default(walk::conjuncts_of);
     let equalities =
         conjuncts.into_iter().filter_map(Compared::equality).flat_map(Compared::both_ways);
     let given = equalities.filter(|it| is_given(it.right));

@@ -163,7 +163,7 @@ fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Ex
             Some((below, conditions, substituted(expressions, &picked, budget)?))
         }
         PlanNode::Scan { relation, columns, access, filter, alias, defers_reads } => {
-            let conditions = filter.map(walk::conjuncts).unwrap_or_default();
+            let conditions = filter.map_or_default(walk::conjuncts);
             let (correlated, own): (Vec<Expr>, Vec<Expr>) =
                 conditions.into_iter().partition(references::uses_enclosing_row);
             let filter = walk::conjunction(own);

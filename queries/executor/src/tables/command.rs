@@ -27,7 +27,7 @@ pub struct CommandRequest {
 }
 
 /// The commands for one row. Most rows need only one.
-pub type CommandRequests = SmallVec<[CommandRequest; 2]>;
+pub type CommandRequests = SmallVec<CommandRequest, 2>;
 
 /// The commands and the resulting row for one row of a write statement.
 #[derive(Clone, Debug)]

@@ -57,7 +57,7 @@ impl Selection {
 
     fn of_transaction(self, snapshot: &Snapshot, id: Uuid) -> Result<Self> {
         let at = snapshot.change(id)?.map(|change| change.timestamp);
-        let times = at.map(|at| at..Timestamp(at.0 + 1)).unwrap_or_default();
+        let times = at.map_or_default(|at| at..Timestamp(at.0 + 1));
         let only = ops::Bound::Included(id);
         Ok(Self { transactions: Some((only, only)), ..self.within(times) })
     }

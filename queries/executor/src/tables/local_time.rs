@@ -42,7 +42,7 @@ impl End {
             return None;
         };
         let is_finite = *time != i64::MIN && *time != i64::MAX;
-        Some((code.trim().parse().ok()?, UtcTime(*time))).filter(|_| is_finite)
+        is_finite.then_some((code.trim().parse().ok()?, UtcTime(*time)))
     }
 }
 

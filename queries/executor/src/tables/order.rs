@@ -176,11 +176,11 @@ fn moves(steps: &[LegCommand], blocked: &[(usize, usize)]) -> Vec<LegMove> {
 #[derive(Clone, Debug, Default)]
 struct WaitingLeg {
     /// The legs that initially occupied this leg's new slot.
-    waits_for: SmallVec<[usize; 2]>,
+    waits_for: SmallVec<usize, 2>,
     /// The number of legs in `waits_for` that have not left their old slots yet.
     in_its_way: usize,
     /// The legs whose new slots overlap this leg's old slot.
-    holds_up: SmallVec<[usize; 2]>,
+    holds_up: SmallVec<usize, 2>,
     /// Whether this leg has left its old slot.
     has_left: bool,
     /// Whether this leg has reached its new slot.

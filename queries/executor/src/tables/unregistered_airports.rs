@@ -153,7 +153,7 @@ fn used(legs: LegAirports, cancel: &Cancel) -> Result<FxHashMap<u32, i64>> {
                 cancel.check()?;
                 values.clear();
                 more = rows.next(BATCH_ROWS, &mut values)?;
-                for row in values.chunks_exact(AIRPORTS.len()) {
+                for row in values.as_chunks::<{ AIRPORTS.len() }>().0 {
                     if let [Datum::Text(from), Datum::Text(to)] = row
                         && let Some((from, to)) = code(from).zip(code(to))
                     {

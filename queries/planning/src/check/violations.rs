@@ -165,7 +165,7 @@ fn report_turn<'c>(
 }
 
 fn maintenance(violation: &MaintenanceViolation, leg: &Leg) -> String {
-    let place = violation.period.airport.map(|it| format!(" at {it}")).unwrap_or_default();
+    let place = violation.period.airport.map_or_default(|it| format!(" at {it}"));
     let flight = route(leg);
     match violation.problem {
         MaintenanceProblem::Overlap => format!("{flight} flies during maintenance{place}"),

@@ -37,7 +37,7 @@ impl FileLeg {
 
     /// Returns whether this leg has seats or a terminal that `filed` lacks, as the options of an export supply them.
     pub(super) fn adds_seats_or_terminal_to(&self, filed: &Self) -> bool {
-        let details = |leg: &Self| leg.decoded().map(|it| SsimDetails::of(&it)).unwrap_or_default();
+        let details = |leg: &Self| leg.decoded().map_or_default(|it| SsimDetails::of(&it));
         let new = details(self);
         let old = details(filed);
 

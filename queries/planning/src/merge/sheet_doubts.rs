@@ -102,7 +102,7 @@ pub(super) fn warn_of_inherited_values(
     {
         values.push(format!("the operating carrier {carrier}"));
     }
-    let code_shares = leg.decoded().map(|it| SsimDetails::of(&it).code_shares).unwrap_or_default();
+    let code_shares = leg.decoded().map_or_default(|it| SsimDetails::of(&it).code_shares);
     if !code_shares.is_empty() {
         values.push(format!("the code shares {}", code_shares.join(", ")));
     }

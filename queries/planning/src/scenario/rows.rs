@@ -132,7 +132,7 @@ impl State {
             Some(RowState::Filing(filing)) => Self::Filing(filing),
             Some(RowState::Child(_)) | None => Self::of(HistoricalState::unknown(subject_of(key))),
             Some(row) => {
-                let children = self.owner().map(|it| it.children.clone()).unwrap_or_default();
+                let children = self.owner().map_or_default(|it| it.children.clone());
                 Self::Owner(Some(OwnerRow { row, children }))
             }
         };

@@ -105,7 +105,7 @@ impl Plan {
         } else if now.is_some_and(|now| now.rotations() == back.rotations()) {
             return self.children(id, now.map(|it| &it.children), &back.children);
         }
-        let assigned = now.map(OwnerRow::rotations).unwrap_or_default();
+        let assigned = now.map_or_default(OwnerRow::rotations);
         for rotation in difference(assigned, back.rotations()) {
             self.then.push(request(id, Command::UnassignRotation(Some(*rotation))));
         }

@@ -66,7 +66,7 @@ const CACHED_NAME_BYTES_MAX: usize = 256;
 const CHUNK_ROWS_MAX: Threshold = Threshold::new(1024, 1);
 
 /// The airplanes assigned to a rotation, each with its minimum ground time.
-type Airplanes = SmallVec<[(Registration, MinimumGroundTime); 1]>;
+type Airplanes = SmallVec<(Registration, MinimumGroundTime), 1>;
 
 /// A cache of the airplanes assigned to each rotation.
 #[derive(Debug, Default)]

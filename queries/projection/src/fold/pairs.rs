@@ -275,7 +275,7 @@ impl<R: WriteRows> Fold<R> {
     pub(super) fn checked_airplanes(&mut self, rotation: RotationId) -> Result<SmallChecks> {
         let airplanes = self.airplanes_of(rotation)?;
         Ok(if airplanes.is_empty() {
-            SmallChecks::from_elem(None, 1)
+            SmallChecks::from([None])
         } else {
             airplanes.into_iter().map(Some).collect()
         })
@@ -349,4 +349,4 @@ impl<R: WriteRows> Fold<R> {
 }
 
 /// The airplanes to check ground times against. `None` checks only the airport's minimum.
-pub(super) type SmallChecks = smallvec::SmallVec<[TurnAirplane; 1]>;
+pub(super) type SmallChecks = smallvec::SmallVec<TurnAirplane, 1>;

@@ -167,7 +167,7 @@ impl<R: WriteRows> Fold<R> {
         };
 
         let row = self.airplane(registration)?;
-        let minimum = row.map(|row| row.minimum_ground_time).unwrap_or_default();
+        let minimum = row.map_or_default(|row| row.minimum_ground_time);
         let airport = &mut |leg: &RotationLeg| self.minimum_after(leg);
         let changes = steps.check(&mut StepCheck { registration, minimum, airport }, checks_all)?;
 

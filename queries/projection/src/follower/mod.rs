@@ -101,7 +101,7 @@ impl ShardRead {
 }
 
 /// The shards with unread entries, each with the log index that was committed when this step began.
-type LaggingShards = SmallVec<[(ShardId, LogIndex); 16]>;
+type LaggingShards = SmallVec<(ShardId, LogIndex), 16>;
 
 /// Applies the feed's entries to a projection store.
 #[derive(Debug)]

@@ -51,7 +51,7 @@ impl Extent {
 
     fn index_rows(&self, rotation: RotationId) -> BTreeMap<Key, Key> {
         let Some(Days { first, last }) = self.days else { return BTreeMap::new() };
-        let bits = u32::BITS - last.abs_diff(first).leading_zeros();
+        let bits = last.abs_diff(first).bit_width();
         let bits = u8::try_from(bits).expect("at most 32");
 
         let key = |airplane| index_of(airplane).bytes(&[bits]).int4(first).uuid(rotation.0);

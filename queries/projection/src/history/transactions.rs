@@ -72,7 +72,7 @@ impl TransactionRow {
                 airports: fields.uint8()?,
             };
             let reader = EntryReader::new(fields.0.to_vec().into());
-            let metadata = reader.map(EntryReader::into_metadata).unwrap_or_default().pop();
+            let metadata = reader.map_or_default(EntryReader::into_metadata).pop();
             let metadata = metadata.ok_or_else(|| corrupted("a transaction without metadata"))?;
             Ok(Self { timestamp, large: Some((touched, metadata)) })
         })

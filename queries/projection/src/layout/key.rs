@@ -156,7 +156,7 @@ pub const REGISTRATION_BYTES: usize = 10;
 
 /// A key or key prefix. Most are short enough to be stored inline.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Key(SmallVec<[u8; 64]>);
+pub struct Key(SmallVec<u8, 64>);
 
 impl std::borrow::Borrow<[u8]> for Key {
     fn borrow(&self) -> &[u8] {
@@ -180,7 +180,7 @@ impl std::ops::Deref for Key {
 
 impl From<&[u8]> for Key {
     fn from(bytes: &[u8]) -> Self {
-        Self(SmallVec::from_slice(bytes))
+        Self(SmallVec::from(bytes))
     }
 }
 
@@ -198,7 +198,7 @@ impl Key {
     #[must_use]
     #[inline]
     pub fn bytes(mut self, bytes: &[u8]) -> Self {
-        self.0.extend_from_slice(bytes);
+        self.0.extend(bytes);
         self
     }
 
@@ -208,7 +208,7 @@ impl Key {
     pub fn code(mut self, code: &str, width: usize) -> Self {
         debug_assert!(code.len() <= width, "a code fits its key");
         let end = self.0.len() + width;
-        self.0.extend_from_slice(code.as_bytes());
+        self.0.extend(code.as_bytes());
         self.0.resize(end, 0);
         self
     }

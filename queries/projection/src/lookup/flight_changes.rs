@@ -173,8 +173,7 @@ impl Snapshot {
 
             let mut histories: Vec<&[Row]> = rows.chunk_by(|a, b| a.subject == b.subject).collect();
             // The last leg can have more rows in the next chunk.
-            let unfinished =
-                histories.pop_if(|_| !left.is_empty()).map(last_rows).unwrap_or_default();
+            let unfinished = histories.pop_if(|_| !left.is_empty()).map_or_default(last_rows);
             histories.retain(|history| history.len() > 1 || is_own(&history[0]));
             let latest = histories.iter().filter_map(|history| history.last());
             superseded.extend(latest.filter(|row| is_own(row)).map(|row| (None, *row)));

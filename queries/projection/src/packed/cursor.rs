@@ -23,7 +23,7 @@ struct Walk {
     /// The unread positions in the index, or row numbers without one, in ascending order.
     spans: VecDeque<Range<u32>>,
     /// The columns whose constraints the spans enforce.
-    checked: SmallVec<[usize; 2]>,
+    checked: SmallVec<usize, 2>,
 }
 
 /// A search of one segment in progress.
@@ -69,7 +69,7 @@ impl Walk {
         let all = 0..column.cardinality();
         let ranges = filter.constraint(leading).map_or(std::slice::from_ref(&all), |it| &it.ranges);
 
-        let mut checked: SmallVec<[usize; 2]> = SmallVec::from_slice(&[leading]);
+        let mut checked: SmallVec<usize, 2> = SmallVec::from([leading]);
         let mut spans = VecDeque::new();
         if let Some((key, rows)) = &path.index
             && let Some(second) = filter.constraint(key.second).filter(|_| path.estimate.seeks)

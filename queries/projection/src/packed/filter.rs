@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use rotabase_values::compare::Comparison;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::column::{PackedColumn, Scalar, contains};
 use super::segment::Segment;
@@ -32,7 +32,7 @@ pub enum Test {
 }
 
 /// Ascending, non-empty ranges with gaps between them.
-pub(super) type Ranges = SmallVec<[Range<u32>; 2]>;
+pub(super) type Ranges = SmallVec<Range<u32>, 2>;
 
 /// The codes that a filter allows for one column.
 #[derive(Clone, Debug)]
@@ -49,7 +49,7 @@ pub(super) struct Constraint {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Filter {
     /// At most one constraint per column, the most selective first. Each rejects at least one row.
-    pub(super) constraints: SmallVec<[Constraint; 3]>,
+    pub(super) constraints: SmallVec<Constraint, 3>,
     /// The disjunctions that the constraints do not fully express.
     pub(super) disjunctions: Vec<Arc<[Filter]>>,
 }
@@ -66,7 +66,7 @@ impl Test {
                 let equal = column.codes_of(*value);
                 match comparison {
                     Comparison::Equal => one(equal),
-                    Comparison::NotEqual => union(smallvec![0..equal.start, equal.end..null]),
+                    Comparison::NotEqual => union([0..equal.start, equal.end..null].into()),
                     Comparison::Less => one(0..equal.start),
                     Comparison::LessOrEqual => one(0..equal.end),
                     Comparison::Greater => one(equal.end..null),

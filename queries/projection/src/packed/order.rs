@@ -19,7 +19,7 @@ pub struct OrderKey {
 }
 
 /// A row order, most significant column first. It is either empty, which allows any order, or ends with [`KEY`].
-pub type Order = SmallVec<[OrderKey; 4]>;
+pub type Order = SmallVec<OrderKey, 4>;
 
 impl OrderKey {
     /// Creates a key with nulls at the high end, as in an index.
@@ -88,9 +88,8 @@ pub(super) fn take_first(
     sorted: &mut Vec<u32>,
 ) {
     let count = if count < rows.len() / 4 { count } else { rows.len() };
-    let bits = |key: &OrderKey| {
-        u32::BITS - segment.column(key.column).cardinality().saturating_sub(1).leading_zeros()
-    };
+    let bits =
+        |key: &OrderKey| segment.column(key.column).cardinality().saturating_sub(1).bit_width();
 
     if let [only] = order {
         sort_prefix(

@@ -128,7 +128,7 @@ impl<'a> Goal<'a> {
     fn best_index(&self) -> Option<(IndexKey, Estimate)> {
         let constrained = self.filter.constraints.iter().take(CANDIDATES_MAX).map(|it| it.column);
         let ordered = self.order.iter().take(2).map(|key| key.column);
-        let columns: SmallVec<[usize; 8]> =
+        let columns: SmallVec<usize, 8> =
             constrained.chain(ordered).filter(|column| *column != KEY).collect();
         let mut best: Option<(IndexKey, Estimate)> = None;
         for first in columns.iter().copied() {
@@ -232,7 +232,7 @@ impl<'a> Goal<'a> {
         let found = |branch: &Filter| {
             let own = |it: &&Constraint| branch.constraint(it.column).is_none();
             let all = branch.constraints.iter().chain(self.filter.constraints.iter().filter(own));
-            let mut shares: SmallVec<[f64; 8]> = all.map(|it| self.share_of(it)).collect();
+            let mut shares: SmallVec<f64, 8> = all.map(|it| self.share_of(it)).collect();
             shares.sort_unstable_by(f64::total_cmp);
             rows * shares.iter().take(2).product::<f64>()
         };

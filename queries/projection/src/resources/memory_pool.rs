@@ -165,7 +165,7 @@ impl PoolShare {
         };
         let pool = &self.pool;
         let attempt =
-            || pool.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, resized).is_ok();
+            || pool.used.try_update(Ordering::Relaxed, Ordering::Relaxed, resized).is_ok();
         // Below the pool's own limit, the caller can spill instead.
         let is_resized =
             bytes == own || attempt() || (used_max == pool.max && pool.evict_cache() && attempt());
@@ -209,7 +209,7 @@ impl TemporaryShare {
 
         let max = pool.max - pool.max / 3;
         let grown = |held: usize| held.checked_add(bytes).filter(|held| *held <= max);
-        if pool.temporary.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grown).is_err() {
+        if pool.temporary.try_update(Ordering::Relaxed, Ordering::Relaxed, grown).is_err() {
             let detail =
                 format!("The temporary tables of this node can hold {} MB together.", max >> 20);
             return Err(error!(OUT_OF_MEMORY, "out of memory").with_detail(detail).with_hint(HINT));

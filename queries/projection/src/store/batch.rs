@@ -90,10 +90,8 @@ impl ShortKey {
 
 impl Hash for ShortKey {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        for eight in self.0.chunks_exact(8) {
-            state.write_u64(u64::from_le_bytes(
-                eight.try_into().expect("the slice has eight bytes"),
-            ));
+        for eight in self.0.as_chunks::<8>().0 {
+            state.write_u64(u64::from_le_bytes(*eight));
         }
     }
 }

@@ -35,7 +35,7 @@ impl Snapshot {
         if let Some((rotation, leg)) = row {
             let owner =
                 rotation.map_or(LegOwner::Flight(leg.designator.flight), LegOwner::Rotation);
-            let mut claimed = shown.map(|it| it.1).unwrap_or_default();
+            let mut claimed = shown.map_or_default(|it| it.1);
             // Another owner could lose a tie with a hidden claim.
             claimed.0 += u64::from(shown.is_some_and(|it| it.0 != owner));
             claims.insert(owner, (claimed, leg));

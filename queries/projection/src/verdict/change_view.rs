@@ -259,7 +259,7 @@ impl ChangeView {
         ids.sort_shared();
         ids.dedup();
         let states = self.legs(&ids)?;
-        let state = |id: LegId| ids.binary_search(&id).map(|at| states[at]).unwrap_or_default();
+        let state = |id: LegId| ids.binary_search(&id).map_or_default(|at| states[at]);
         for changed in batch.chunk_by(|a, b| a.0 == b.0) {
             self.visit_rotation(changed[0].0, changed, &state, visit)?;
         }

@@ -23,7 +23,7 @@ const PERIOD_BYTES: usize = map_entry_bytes::<PeriodId, Timeline<Option<Period>>
 const AIRPLANE_BYTES: usize = map_entry_bytes::<Registration, AirplaneHistory>() + 1024;
 
 /// Airplanes with their minimum ground times, ordered by registration.
-pub(super) type Assigned = SmallVec<[(Registration, MinimumGroundTime); 1]>;
+pub(super) type Assigned = SmallVec<(Registration, MinimumGroundTime), 1>;
 
 /// The timelines of one airplane's minimum ground time, rotation assignments and periods.
 #[derive(Debug, Default)]
@@ -73,7 +73,7 @@ impl AirplaneHistory {
 pub(super) struct Fleet {
     airplanes: BTreeMap<Registration, AirplaneHistory>,
     /// For each loaded rotation, the airplanes that were ever assigned to it, ordered by registration.
-    candidates: BTreeMap<RotationId, SmallVec<[Registration; 1]>>,
+    candidates: BTreeMap<RotationId, SmallVec<Registration, 1>>,
     memory: Reservation,
 }
 
@@ -112,8 +112,8 @@ impl Fleet {
 
             let own = airplanes::assignments(&histories.snapshot, rotation)?;
             let by_airplane = own.chunk_by(|a, b| a.registration == b.registration);
-            let candidates: SmallVec<_> = by_airplane.map(|it| it[0].registration).collect();
-            self.memory.grow(map_entry_bytes::<RotationId, SmallVec<[Registration; 1]>>())?;
+            let candidates: SmallVec<_, _> = by_airplane.map(|it| it[0].registration).collect();
+            self.memory.grow(map_entry_bytes::<RotationId, SmallVec<Registration, 1>>())?;
             self.memory.grow(candidates.len() * ASSIGNMENT_BYTES)?;
             self.candidates.insert(rotation, candidates);
 

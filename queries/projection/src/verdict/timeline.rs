@@ -64,7 +64,7 @@ impl Moment {
 
 /// The versions of a value. Before its first version, the value is `T::default()`.
 #[derive(Clone, Debug)]
-pub(super) struct Timeline<T>(SmallVec<[(Moment, T); 1]>);
+pub(super) struct Timeline<T>(SmallVec<(Moment, T), 1>);
 
 impl<T> Default for Timeline<T> {
     fn default() -> Self {
@@ -75,7 +75,7 @@ impl<T> Default for Timeline<T> {
 impl<T: Copy + Default + PartialEq> Timeline<T> {
     /// A value that never changes.
     pub(super) fn constant(value: T) -> Self {
-        Self(SmallVec::from_buf([(Moment::default(), value)]))
+        Self(SmallVec::from([(Moment::default(), value)]))
     }
 
     /// Sets the value from `moment` on. Only the last value of a moment is kept, so the intermediate states of a change
@@ -88,7 +88,7 @@ impl<T: Copy + Default + PartialEq> Timeline<T> {
             return Ok(());
         }
         let heap =
-            |versions: &SmallVec<_>| if versions.spilled() { versions.capacity() } else { 0 };
+            |versions: &SmallVec<_, _>| if versions.spilled() { versions.capacity() } else { 0 };
         let before = heap(&self.0);
         self.0.push((moment, value));
         memory.grow((heap(&self.0) - before) * size_of::<(Moment, T)>())
@@ -96,7 +96,7 @@ impl<T: Copy + Default + PartialEq> Timeline<T> {
 
     /// The value after the last change.
     pub(super) fn latest(&self) -> T {
-        self.0.last().map(|(_, value)| *value).unwrap_or_default()
+        self.0.last().map_or_default(|(_, value)| *value)
     }
 
     /// The versions, oldest first.

@@ -219,7 +219,7 @@ impl Violation {
 fn maintenance_detail(violation: &MaintenanceViolation, leg: LegLabel) -> String {
     let MaintenanceViolation { period, departure, problem, .. } = violation;
     let airplane = period.registration;
-    let place = period.airport.map(|airport| format!(" at {airport}")).unwrap_or_default();
+    let place = period.airport.map_or_default(|airport| format!(" at {airport}"));
     let maintenance = format!("maintenance{place} from {} to {}", period.starts(), period.ends());
     match problem {
         MaintenanceProblem::Overlap => {

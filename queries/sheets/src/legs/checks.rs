@@ -323,7 +323,7 @@ impl<'s> Checks<'s> {
                     text: "The times are in the other time mode".to_owned(),
                     answer: Answer::TimeMode(other),
                 };
-                choices.extend(Some(other).filter(|_| arrival.meaning.base.is_none()));
+                choices.extend(arrival.meaning.base.is_none().then_some(other));
                 let ignore = sheet.choice_to_ignore(arrival);
                 choices.push(Choice {
                     text: format!("{}, and add the block times to the departures", ignore.text),

@@ -80,7 +80,7 @@ fn warning(sheet: &Sheet<'_>, count: usize, first: &DatedLeg, line: u32) -> SqlE
     let warning = error!(WARNING, "numbered {legs} without a flight number")
         .with_detail(format!("For example, line {line} is flight {number} of {carrier}."));
     let column = sheet.table.get(ColumnId::FlightNumber).filter(|it| !sheet.has(it.id));
-    let fields = column.map(|it| sheet.fields_for(it, &[])).unwrap_or_default();
+    let fields = column.map_or_default(|it| sheet.fields_for(it, &[]));
     if fields.is_empty() {
         return warning;
     }

@@ -179,7 +179,7 @@ mod tests {
             ("Zürich", ""),
         ] {
             let flight = (FLIGHTS.plain)(text, &Calendar::default()).or_else(|| designator(text));
-            assert_eq!(flight.as_ref().map(FLIGHTS.show).unwrap_or_default(), expected, "{text}");
+            assert_eq!(flight.as_ref().map_or_default(FLIGHTS.show), expected, "{text}");
         }
     }
 

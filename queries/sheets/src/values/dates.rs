@@ -144,9 +144,8 @@ impl Calendar {
             _ => return None,
         };
         let day = self.day(year, month, digits(day).filter(|_| day.len() <= 2)?)?;
-        Some(day).filter(|_| {
-            !text.contains(':') && names.iter().all(|name| is_name_of(name, weekday(day)))
-        })
+        (!text.contains(':') && names.iter().all(|name| is_name_of(name, weekday(day))))
+            .then_some(day)
     }
 
     /// Parses two dates in one text, such as `02NOV26-29NOV26` or `2026-11-02/2026-11-29`.
@@ -171,7 +170,7 @@ mod tests {
     #[test]
     fn dates_have_many_forms() {
         let calendar = Calendar::default();
-        let read = |text| calendar.date(text).map(date_text).unwrap_or_default();
+        let read = |text| calendar.date(text).map_or_default(date_text);
         for text in [
             "2026-11-23",
             "46349",

@@ -200,7 +200,7 @@ fn timestamp(text: &str, calendar: &Calendar) -> Option<Moment> {
     if date < calendar::days(1900, 3, 1) || date == -calendar::UNIX_DAYS {
         return Some(Moment { base, ..time_of_day(time, "")? });
     }
-    Some(Moment::dated(date * DAY + time, base)).filter(|_| time <= DAY)
+    (time <= DAY).then_some(Moment::dated(date * DAY + time, base))
 }
 
 /// Parses the other forms that PostgreSQL accepts, such as `Mon Nov 23 14:05:00 2026 UTC`, if their month is unambiguous.
@@ -371,7 +371,7 @@ mod tests {
         ] {
             for text in texts {
                 assert_eq!(
-                    moment(text, &Calendar::default()).as_ref().map(shown).unwrap_or_default(),
+                    moment(text, &Calendar::default()).as_ref().map_or_default(shown),
                     expected,
                     "{text}"
                 );

@@ -174,8 +174,7 @@ pub(super) fn read(
     let mut file = Ods::new(BufReader::new(input)).map_err(unreadable)?;
     let sheets = file.sheets_metadata().to_vec();
     let sheets = worksheets(&sheets, selection, |at, name| {
-        let Outline { hidden, merged, .. } =
-            outlines.get_mut(at).map(std::mem::take).unwrap_or_default();
+        let Outline { hidden, merged, .. } = outlines.get_mut(at).map_or_default(std::mem::take);
         let mut sheet = SheetBuilder::new(merged);
         sheet.grid.hidden = hidden;
         let mut range = file.worksheet_range(name).map_err(unreadable)?;

@@ -120,7 +120,7 @@ impl Outline {
 fn appearance_of(style: &Style) -> Appearance {
     let format = style.number_format.as_ref();
     Appearance {
-        shown: format.map(|it| Shown::of_format(&it.format_code)).unwrap_or_default(),
+        shown: format.map_or_default(|it| Shown::of_format(&it.format_code)),
         is_struck: style.font.as_ref().is_some_and(|it| it.strikethrough),
     }
 }
@@ -162,7 +162,7 @@ pub(super) fn read(
                 Some(own) if styles.len() < STYLES_MAX => {
                     styles.entry(style).or_insert_with(|| appearance_of(own)).clone()
                 }
-                own => own.map(appearance_of).unwrap_or_default(),
+                own => own.map_or_default(appearance_of),
             };
             if uncomputed.binary_search(&position).is_ok() {
                 appearance.shown = Shown::Uncomputed;

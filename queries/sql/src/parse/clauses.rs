@@ -4,7 +4,6 @@
 //! | --- | --- |
 //! | `q AS (..) SEARCH DEPTH FIRST BY a, b SET s` | `q AS (..), "depth first" (a, b, s) AS (VALUES (0))` |
 //! | `q AS (..) CYCLE a SET m TO x DEFAULT y USING p` | `q AS (..), "cycle" (a, m, p) AS (VALUES (x, y))` |
-//! | `JOIN .. USING (a) AS j` | `JOIN .. USING (a, "j")` |
 //! | `GROUP BY DISTINCT a` | `GROUP BY "distinct", a` |
 //! | `GROUP BY ALL a` | `GROUP BY a` |
 //! | `GROUPING SETS (GROUPING SETS (..))` | `GROUPING SETS ("grouping sets"(..))` |
@@ -62,7 +61,7 @@ struct Rewriter<'a> {
 pub(super) fn rewrite_clauses<'a>(cursor: &TokenCursor<'a>) -> Result<Cow<'a, [TokenWithSpan]>> {
     let tokens = cursor.rest();
     let mut words = tokens.iter().filter_map(word_of);
-    if !words.any(|word| matches!(word, "search" | "cycle" | "using" | "group" | "fetch")) {
+    if !words.any(|word| matches!(word, "search" | "cycle" | "group" | "fetch")) {
         return Ok(Cow::Borrowed(tokens));
     }
     let cursor = cursor.over(tokens);
@@ -128,7 +127,6 @@ impl Rewriter<'_> {
             {
                 self.end_row_count(start)?;
             }
-            (_, Some("using"), _) => self.using()?,
             _ => self.copy(1),
         }
         Ok(())
@@ -214,33 +212,6 @@ impl Rewriter<'_> {
         } else {
             self.cursor.take("all");
         }
-    }
-
-    fn using(&mut self) -> Result<()> {
-        // `end` becomes the offset of the token after the last name in the `USING` list.
-        let mut end = 1;
-        let mut separator = Token::LParen;
-        while self.cursor.peek_nth(end) == Some(&separator) && self.is_name(end + 1) {
-            (end, separator) = (end + 2, Token::Comma);
-        }
-        let aliased = end > 1
-            && self.cursor.peek_nth(end) == Some(&Token::RParen)
-            && self.cursor.word_nth(end + 1) == Some("as");
-        if !aliased {
-            self.copy(1);
-            return Ok(());
-        }
-        self.copy(end);
-        self.cursor.advance();
-        self.cursor.advance();
-        if !self.is_name(0) {
-            return Err(self.cursor.error());
-        }
-        let alias = self.cursor.ident()?;
-        for token in [Token::Comma, marked(alias.value), Token::RParen] {
-            self.push(token, alias.span);
-        }
-        Ok(())
     }
 
     fn search(&mut self) -> Result<()> {

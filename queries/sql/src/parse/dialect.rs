@@ -105,6 +105,10 @@ impl Dialect for RotabaseDialect {
         POSTGRES.is_identifier_part(ch)
     }
 
+    fn is_interval_qualifier(&self, kw: Keyword) -> bool {
+        POSTGRES.is_interval_qualifier(kw)
+    }
+
     fn is_reserved_for_identifier(&self, kw: Keyword) -> bool {
         POSTGRES.is_reserved_for_identifier(kw)
     }
@@ -133,7 +137,8 @@ impl Dialect for RotabaseDialect {
         supports_order_by_using_operator, supports_set_names, supports_alter_column_type_using,
         supports_left_associative_joins_without_parens, supports_notnull_operator, supports_interval_options,
         supports_insert_table_alias, supports_create_table_like_parenthesized, supports_comma_separated_trim,
-        supports_xml_expressions, supports_aliased_function_args,
+        supports_xml_expressions, supports_aliased_function_args, supports_cte_materialization,
+        supports_comparison_in_between_low_bound, supports_tilde_like_match_operator,
     }
 
     fn get_next_precedence(&self, parser: &Parser) -> Option<Result<u8, ParserError>> {

@@ -40,7 +40,7 @@ pub(crate) fn check(
         // No operand follows the `UPDATE` of a locking clause.
         let locks =
             word == Some("update") && matches!(before.and_then(word_of), Some("for" | "key"));
-        before = Some(&token.token).filter(|_| !locks);
+        before = (!locks).then_some(&token.token);
     }
     Ok(())
 }

@@ -52,7 +52,6 @@ const CONSTRUCTS: &[(&str, &str, Option<&str>)] = &[
     ("where current ^of NAME", "WHERE CURRENT OF", Some("Identify the row by its primary key.")),
     ("on conflict ( ... ^(/collate", "an index expression in ON CONFLICT", Some("List the columns of the key.")),
     ("on conflict ( ... NAME ^NAME", "an operator class in ON CONFLICT", Some("List the columns of the key.")),
-    ("on conflict GROUP ^where", "an index predicate in ON CONFLICT", Some("Omit it: no index is partial.")),
     ("insert into NAME .? NAME? ( ... NAME ^[", "assignment to an element of a column", None),
     ("set ... NAME ^[", "assignment to an element of a column", None),
     ("^with local/cascaded? check option", "WITH CHECK OPTION", None),

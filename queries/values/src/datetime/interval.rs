@@ -156,8 +156,8 @@ enum Item {
 }
 
 /// Classifies the fields, and distributes the leading minus of the `sql_standard` style over them.
-fn items(parts: &[DateField], fields: IntervalFields, style: IntervalStyle) -> SmallVec<[Item; 8]> {
-    let mut items: SmallVec<_> =
+fn items(parts: &[DateField], fields: IntervalFields, style: IntervalStyle) -> SmallVec<Item, 8> {
+    let mut items: SmallVec<_, _> =
         parts.iter().map(|part| Item::parse(part, fields).unwrap_or_else(Item::Invalid)).collect();
 
     if style == IntervalStyle::SqlStandard

@@ -91,7 +91,7 @@ pub(crate) struct Typed<'a> {
     /// The values, without the types.
     pub(crate) values: &'a [Datum],
     /// The type of each value.
-    pub(crate) types: SmallVec<[PgType; 16]>,
+    pub(crate) types: SmallVec<PgType, 16>,
     /// Whether the last value was passed with `VARIADIC` and is therefore an array of the actual arguments.
     pub(crate) variadic: bool,
 }

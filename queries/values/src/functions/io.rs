@@ -173,7 +173,7 @@ pub(crate) fn apply(
         return Ok(Datum::Null);
     }
     let extra = step.extra.iter().map(|(literal, _)| literal.clone());
-    let arguments: SmallVec<[Datum; 4]> = std::iter::once(value).chain(extra).collect();
+    let arguments: SmallVec<Datum, 4> = std::iter::once(value).chain(extra).collect();
 
     let mut allowance = Allowance::default();
     allowance.cover(context, step.function.estimated_bytes(&arguments)?.unwrap_or(0))?;

@@ -184,7 +184,7 @@ fn name_of(entry: &Datum) -> &str {
 
 fn nested(entry: &Datum) -> RowFields {
     let Datum::Record(pair) = entry else { return RowFields::default() };
-    pair.get(1).map(|(_, fields)| RowFields::from_datum(fields)).unwrap_or_default()
+    pair.get(1).map_or_default(|(_, fields)| RowFields::from_datum(fields))
 }
 
 fn attach_names(value: &Datum, fields: &RowFields) -> Datum {

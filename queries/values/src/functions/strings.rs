@@ -23,9 +23,9 @@ const SHORT_BYTES: usize = 128;
 
 /// Concatenates two strings.
 fn joined(texts: [&str; 2]) -> Datum {
-    let mut bytes: SmallVec<[u8; SHORT_BYTES]> = SmallVec::new();
+    let mut bytes: SmallVec<u8, SHORT_BYTES> = SmallVec::new();
     for text in texts {
-        bytes.extend_from_slice(text.as_bytes());
+        bytes.extend(text.as_bytes());
     }
     Datum::text(str::from_utf8(&bytes).expect("concatenated UTF-8 strings are valid UTF-8"))
 }

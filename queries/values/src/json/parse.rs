@@ -109,7 +109,7 @@ struct Parser<'a> {
 
 impl Parser<'_> {
     fn tree(self, meter: &mut Meter<'_>) -> Result<Jsonb> {
-        let mut open: SmallVec<[Container; 8]> = SmallVec::new();
+        let mut open: SmallVec<Container, 8> = SmallVec::new();
         let mut root = Jsonb::Null;
 
         self.run(meter, |event, lexer, meter| {
@@ -159,7 +159,7 @@ impl Parser<'_> {
         mut emit: impl FnMut(Event, &mut Lexer<'_>, &mut Meter<'_>) -> Result<()>,
     ) -> Result<()> {
         // Whether each enclosing container is an object.
-        let mut open: SmallVec<[bool; 16]> = SmallVec::new();
+        let mut open: SmallVec<bool, 16> = SmallVec::new();
         self.lexer.advance()?;
 
         loop {

@@ -63,7 +63,6 @@ fn arguments() -> Option<Arguments> {
     Some(arguments)
 }
 
-#[expect(clippy::print_stdout, clippy::print_stderr, reason = "it is a program")]
 fn main() -> ExitCode {
     let Some(Arguments { seeds, planted, options }) = arguments() else {
         eprintln!("{USAGE}");

@@ -67,7 +67,7 @@ impl Checker {
                 None => self.check_rows(&part, &end, began),
             };
             for (reason, operation) in mismatches {
-                let subject = operation.map(|it| it.describe(began, ids)).unwrap_or_default();
+                let subject = operation.map_or_default(|it| it.describe(began, ids));
                 let mut lines = vec![match object {
                     Some(object) => {
                         format!("{object:?} at the end: {:?}", end.definitions[&object])

@@ -178,7 +178,6 @@ impl Run {
     }
 }
 
-#[expect(clippy::print_stdout, reason = "a long test shows its progress and findings at once")]
 fn report(text: &str) {
     println!("{text}");
 }

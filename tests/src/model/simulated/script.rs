@@ -225,7 +225,7 @@ impl Step {
                 vec![(Table::Legs, vec![Value::from(*leg)])]
             }
             Self::AtVersion(write) => vec![write.target.clone()],
-            _ => self.filter().map(|(table, filter)| keys(table, filter)).unwrap_or_default(),
+            _ => self.filter().map_or_default(|(table, filter)| keys(table, filter)),
         }
     }
 

@@ -66,7 +66,6 @@ async fn insert_until(
 }
 
 /// Lets 36 clients insert into 30 rotations through three nodes. `INSERT_SECONDS` sets the duration.
-#[expect(clippy::print_stdout, reason = "a long run reports its size")]
 async fn insert_concurrently(shards: u16) {
     let seconds = std::env::var("INSERT_SECONDS").map_or(sized(10, 25), |it| it.parse().unwrap());
     let mut cluster = Cluster::start_with_shards(3, shards);

@@ -32,7 +32,6 @@ fn kill_first_starts(
         let failure = Server::try_launch(program, "127.0.0.1", 0, &data, &arguments).err();
         assert!(failure.is_none() || interrupter.has_fired(), "{failure:?}");
 
-        #[expect(clippy::print_stdout, reason = "a panic does not name its case")]
         {
             println!("killed at operation {operation}");
         }

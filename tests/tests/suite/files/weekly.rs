@@ -241,7 +241,7 @@ fn edit_randomly(legs: &mut BTreeMap<Key, Leg>, dice: &mut Rng) -> String {
 fn expected_legs(legs: &BTreeMap<Key, Leg>) -> String {
     let mut lines = String::new();
     for ((flight, day), leg) in legs {
-        let rotation = leg.rotation.map(|it| format!("R{it}")).unwrap_or_default();
+        let rotation = leg.rotation.map_or_default(|it| format!("R{it}"));
         let FiledValues { departure, aircraft_type } = leg.said;
         writeln!(lines, "{flight}|{}|{departure}|{aircraft_type}|{rotation}", iso(*day)).unwrap();
     }

@@ -40,7 +40,7 @@ async fn run(client: &Client, add: &Statement, rotations: &[String], run: &Run) 
     let rotation = &rotations[run.rotation];
     match client.execute(add, &[rotation, &run.minute, &run.divisor]).await {
         Ok(rows) => rows.to_string(),
-        Err(error) => error.code().map(|state| state.code().to_owned()).unwrap_or_default(),
+        Err(error) => error.code().map_or_default(|state| state.code().to_owned()),
     }
 }
 

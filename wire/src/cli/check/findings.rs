@@ -105,7 +105,7 @@ impl Findings {
         let leg = self.report.findings.first().map(|series| series.first_leg);
         let time = leg.map(|it| it.block.departure()).or(self.report.busiest_day)?;
         let day = DayOfOrigin(i32::try_from(time.0.div_euclid(DAY)).ok()?);
-        let selection = leg.map(|it| format!("&leg={}", it.id.0)).unwrap_or_default();
+        let selection = leg.map_or_default(|it| format!("&leg={}", it.id.0));
         Some(format!("/?from={day}T00:00{selection}"))
     }
 

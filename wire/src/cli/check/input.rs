@@ -246,7 +246,7 @@ fn apply_layout(value: &str, files: &mut [InputFile]) -> Result<(), CliError> {
         file.has_sheets() && path.as_ref().is_none_or(|it| *it == resolved(&file.path))
     };
     if !files.iter().any(is_selected) {
-        let name = name.map(|name| format!(" \"{name}\"")).unwrap_or_default();
+        let name = name.map_or_default(|name| format!(" \"{name}\""));
         return Err(CliError::Usage(format!(
             "--layout is unused: no CSV file or workbook{name} is among the files"
         )));

@@ -249,7 +249,7 @@ async fn send(session: &mut Session, file: &InputFile, sql: &str) -> Result<Stri
 /// Shows the progress of the running COPY on standard error if that is a terminal, until the future is dropped.
 async fn show_progress(database: &Database, file: &InputFile) -> Infallible {
     let session = std::io::stderr().is_terminal().then(|| database.session(BOOTSTRAP_ROLE));
-    let Some(Ok(mut session)) = session else { return std::future::pending().await };
+    let Some(Ok(mut session)) = session else { std::future::pending().await };
     tokio::time::sleep(PROGRESS_INTERVAL).await;
     let style = ProgressStyle::with_template("{spinner} {elapsed} {wide_msg}")
         .expect("the template is valid");

@@ -28,8 +28,7 @@ pub(super) fn problems(files: &[InputFile], arguments: &ReadArguments) -> String
     for file in files {
         let (Some(error), name) = (&file.error, file.path.display()) else { continue };
         for question in file.open_questions() {
-            let sheet =
-                question.sheet.as_ref().map(|it| format!(", sheet \"{it}\"")).unwrap_or_default();
+            let sheet = question.sheet.as_ref().map_or_default(|it| format!(", sheet \"{it}\""));
             lines.push(format!("error: {name}{sheet}: {}", question.text));
             let choices = question.choices.iter();
             lines.extend(

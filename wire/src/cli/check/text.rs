@@ -68,7 +68,7 @@ pub(super) fn report(check: &Check, arguments: &CheckArguments) -> String {
 /// Returns the lines of the report's section "Violations".
 pub(super) fn violations(check: &Check, arguments: &CheckArguments) -> Vec<String> {
     let style = Style { is_verbose: arguments.verbose, file_names: FileNames::of(check) };
-    check.findings.as_ref().map(|it| style.findings(&it.report.findings).0).unwrap_or_default()
+    check.findings.as_ref().map_or_default(|it| style.findings(&it.report.findings).0)
 }
 
 fn section(title: &str, lines: Vec<String>) -> Option<String> {

@@ -34,7 +34,7 @@ pub(in crate::cli) fn plant(hub: &mut Hub, season: &Season) -> String {
     };
     let mut turnarounds: Vec<usize> = (0..schedule.legs.len() - 1).filter(is_turnaround).collect();
     random.shuffle(&mut turnarounds);
-    for (number, indexes) in turnarounds.chunks_exact(3).take(count).enumerate() {
+    for (number, indexes) in turnarounds.as_chunks::<3>().0.iter().take(count).enumerate() {
         key += &divert(schedule, indexes[0]);
         key += &shorten_ground_time(schedule, indexes[1], 1 + random.below(20));
         shorten_ground_time(schedule, indexes[2], 0);

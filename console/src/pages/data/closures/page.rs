@@ -3,7 +3,7 @@
 use axum::Form;
 use axum::extract::Query;
 use axum::response::Response;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 
 use super::view::{self, Closure, Closures, ROWS_MAX};
@@ -94,7 +94,7 @@ async fn body(
     request: &AuthenticatedRequest,
     asked: &PageParams,
     refused: Option<(&HttpError, &Fields)>,
-) -> Result<Markup> {
+) -> Result<Html> {
     let plan = request.within(None);
     let read = plan.work(settings(), |session| Box::pin(Closures::read(session))).await;
     let is_writer = request.is_administrator() && !request.is_replica().await?;
@@ -141,7 +141,7 @@ struct Table<'t> {
 impl Table<'_> {
     /// Renders the rows, of which the one with the key `edit` is a form. `entered` is the input of a rejected form. If
     /// another user has deleted its row, the form for a new row gets it.
-    fn render(&self, edit: &str, entered: Option<Closure>) -> Markup {
+    fn render(&self, edit: &str, entered: Option<Closure>) -> Html {
         let rows = &self.closures.rows;
         let edited = rows.iter().find(|it| self.may_edit && it.key() == edit);
         let (changed, new) = if edited.is_some() { (entered, None) } else { (None, entered) };
@@ -178,7 +178,7 @@ impl Table<'_> {
     }
 
     /// Renders the form for the row with `key`, or for a new row if that is empty.
-    fn form(&self, closure: &Closure, key: &str) -> Markup {
+    fn form(&self, closure: &Closure, key: &str) -> Html {
         html! {
             tr.editing {
                 @for ([name, title, example], value) in COLUMNS.into_iter().zip(cells(closure)) {
@@ -203,7 +203,7 @@ impl Table<'_> {
         }
     }
 
-    fn row(&self, closure: &Closure) -> Markup {
+    fn row(&self, closure: &Closure) -> Html {
         let Closure { airport, aircraft_type, registration, .. } = closure;
         let is_like =
             |wanted: &str, own: &str| wanted.is_empty() || wanted.eq_ignore_ascii_case(own);

@@ -1,12 +1,12 @@
 //! Lists the planners' edits and deletions whose flights an import changes without overruling them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::outcome::{EditOutcome, ImportOutcome};
 
 use crate::format::counted;
 use crate::pages::common::listing;
 
-pub(super) fn render(import: &ImportOutcome) -> Markup {
+pub(super) fn render(import: &ImportOutcome) -> Html {
     // The overruled edits have a list of their own, with their authors.
     let count = import.affected_edits.count - import.counts.overruled;
     let edits =

@@ -1,6 +1,6 @@
 //! Shows how an import has understood the sheets and headings of a file, and lets the user choose otherwise.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_sheets::tables::{TABLES, Table};
 use rotabase_sheets::{
     Answer, Choice, ColumnLayout, HeadingReport, Layout, Question, Report, SheetReport,
@@ -17,7 +17,7 @@ const SHOWN_MAX: usize = 40;
 
 /// Renders the choices. The script adds each changed one to the layout, under `data-sheet` and `data-heading`. The value
 /// of `data-maps` is its key in the parameter `mapping`.
-pub(super) fn render(report: &Report, is_unreadable: bool) -> Markup {
+pub(super) fn render(report: &Report, is_unreadable: bool) -> Html {
     let sheets = &report.sheets;
     let has_unknown = sheets
         .iter()
@@ -77,7 +77,7 @@ fn headings(sheets: &[SheetReport]) -> serde_json::Value {
     sheets.iter().map(described).collect()
 }
 
-fn table_choice(sheet: &SheetReport, name: &str) -> Markup {
+fn table_choice(sheet: &SheetReport, name: &str) -> Html {
     html! {
         p { label {
             b { "Sheet \"" (name) "\" " }
@@ -92,7 +92,7 @@ fn table_choice(sheet: &SheetReport, name: &str) -> Markup {
 }
 
 /// Renders the lists of a sheet's headings, starting with those that have a question.
-fn column_choices(report: &Report, sheet: &SheetReport, table: &Table) -> Markup {
+fn column_choices(report: &Report, sheet: &SheetReport, table: &Table) -> Html {
     let headings = sheet.headings.iter().take(HEADINGS_MAX).map(|heading| {
         (heading, report.questions.iter().find(|it| is_choice_of_column(it, sheet, heading)))
     });
@@ -107,7 +107,7 @@ fn column_choice(
     table: &Table,
     heading: &HeadingReport,
     question: Option<&Question>,
-) -> Markup {
+) -> Html {
     let shown = |text: &str| text.chars().take(SHOWN_MAX).collect::<String>();
     html! {
         label.asked[question.is_some()] {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::Side;
 use rotabase_engine::sort::SharedSort as _;
@@ -149,7 +149,7 @@ pub(super) fn changes<'f>(
 }
 
 /// Renders the series that differ as a table.
-pub(super) fn render(before: &Flights, after: &Flights) -> Markup {
+pub(super) fn render(before: &Flights, after: &Flights) -> Html {
     let changes = changes(before, after);
     let omitted = changes.len().saturating_sub(SERIES_MAX);
     html! {
@@ -169,7 +169,7 @@ pub(super) fn render(before: &Flights, after: &Flights) -> Markup {
     }
 }
 
-fn row((carrier, number, suffix, route): &Flight, effect: Effect, series: &Series) -> Markup {
+fn row((carrier, number, suffix, route): &Flight, effect: Effect, series: &Series) -> Html {
     let Series { period: [first, last], days, times, utc_offsets, aircraft_type, service, legs } =
         series;
     html! {

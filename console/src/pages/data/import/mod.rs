@@ -15,7 +15,7 @@ use axum::body::Body;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_database::internal::NoticeCause;
 use rotabase_database::internal::session::inspection::Side;
 use rotabase_database::internal::session::outcome::{Figure, ImportOutcome, Outcome};
@@ -95,7 +95,7 @@ pub(super) async fn answer(
     body: Body,
 ) -> Response {
     if let Some(file) = &form.file {
-        let reason = options.note.map(|it| format!(": {it}")).unwrap_or_default();
+        let reason = options.note.map_or_default(|it| format!(": {it}"));
         options.note = Some(format!("{IMPORT_NOTE}{file}{reason}"));
     }
     options.is_confirmed = form.seen.is_some();
@@ -148,7 +148,7 @@ struct Part {
     cancelled: Option<u64>,
     /// The page that the script opens next.
     board: Option<Address>,
-    content: Markup,
+    content: Html,
 }
 
 impl Part {
@@ -342,7 +342,7 @@ fn render(
     report: &Report,
     Imported { rows, notices, preview }: &Imported,
     ending: &Ending,
-    advice: &Markup,
+    advice: &Html,
     board: Option<Address>,
 ) -> Part {
     let summary = notices.iter().find_map(|it| it.outcome.as_deref());
@@ -403,8 +403,8 @@ fn render(
 }
 
 /// Renders the figures that a planner must not overlook, unless all are zero.
-fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>) -> Markup {
-    let figures = outcome.map(Outcome::figures).unwrap_or_default();
+fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>) -> Html {
+    let figures = outcome.map_or_default(Outcome::figures);
     let [cancelled, released, overruled, appeared] =
         LOSSES.map(|field| figures.iter().find(|it| it.field == field).map(|it| it.count));
     let added = |it: &Preview| it.violations.added.values().flatten().map(|_| 1).sum();
@@ -433,7 +433,7 @@ fn render_notices(
     notices: &[TypedNotice],
     report: &Report,
     preview: Option<&Preview>,
-) -> Markup {
+) -> Html {
     let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
     let is_among_questions = |it: &TypedNotice| {
         preview.is_some() && questions::applicable(report).any(|own| own.warning == it.notice.error)
@@ -487,11 +487,11 @@ fn changes(sheet: &SheetReport) -> Option<[String; 3]> {
     is_counted.then(|| [new, changed, rows.saturating_sub(new + changed)].map(grouped))
 }
 
-fn total(count: u64, noun: &str) -> Markup {
+fn total(count: u64, noun: &str) -> Html {
     figure(&grouped(count), &format!("{noun}{}", if count == 1 { "" } else { "s" }))
 }
 
-fn row_figures(sheet: &SheetReport) -> Markup {
+fn row_figures(sheet: &SheetReport) -> Html {
     let noun = if sheet.table.is_ok_and(|it| it.name == "timetable") { "leg" } else { "row" };
     html! {
         ul.figures {
@@ -503,13 +503,13 @@ fn row_figures(sheet: &SheetReport) -> Markup {
 }
 
 /// Renders the sheets beside the flights of a complete schedule, which its outcome does not count.
-fn other_tables(report: &Report) -> Markup {
+fn other_tables(report: &Report) -> Html {
     let others = report.sheets.iter().filter(|sheet| sheet.table.is_ok_and(|it| !it.has_legs()));
     let others: Vec<SheetReport> = others.cloned().collect();
     html! { @if !others.is_empty() { (sheet_table(&others)) } }
 }
 
-fn sheet_table(sheets: &[SheetReport]) -> Markup {
+fn sheet_table(sheets: &[SheetReport]) -> Html {
     let has_skipped = sheets.iter().any(|it| it.counts.skipped > 0);
     html! {
         div.frame tabindex="0" role="region" aria-label="Sheets" {
@@ -536,7 +536,7 @@ fn sheet_table(sheets: &[SheetReport]) -> Markup {
     }
 }
 
-fn figure(number: &str, label: &str) -> Markup {
+fn figure(number: &str, label: &str) -> Html {
     html! { li.quiet[number == "0"] { b { (number) } " " (label) } }
 }
 

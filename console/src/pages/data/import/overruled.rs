@@ -1,6 +1,6 @@
 //! Lists the planners' edits that an import would overrule.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::changes::Overruled;
 use crate::format::{counted, time};
@@ -14,7 +14,7 @@ pub(super) fn legs(Overruled(edits): &Overruled) -> u64 {
     edits.values().flatten().map(|_| 1).sum()
 }
 
-pub(super) fn render(overruled: &Overruled) -> Markup {
+pub(super) fn render(overruled: &Overruled) -> Html {
     let Overruled(edits) = overruled;
     let table = html! {
         table.rows.overruled {

@@ -1,6 +1,6 @@
 //! Shows the facts that a file leaves open, with their possible answers as choices.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_engine::schedule::AirportCode;
 use rotabase_sheets::tables::ColumnId;
 use rotabase_sheets::{Answer, Choice, HeadingReport, Question, Report, Suggestion};
@@ -12,7 +12,7 @@ use crate::pages::data::missing_airports::time_zone_form;
 
 /// Renders the questions that the grid of columns does not ask. The script adds those that the user has answered, so
 /// the container is never omitted.
-pub(super) fn render(report: &Report) -> Markup {
+pub(super) fn render(report: &Report) -> Html {
     let questions = report.questions.iter().filter(|it| !columns::asks(report, it));
     html! { div.questions { @for it in questions { (question(it)) } } }
 }
@@ -36,7 +36,7 @@ fn corrected<'r>(
 
 /// Renders a warning as a question that needs no answer. Its second choice undoes the first. Once the correction has
 /// ended the warning, the script shows `data-applied` in its place.
-pub(super) fn suggestion(report: &Report, suggestion: &Suggestion) -> Markup {
+pub(super) fn suggestion(report: &Report, suggestion: &Suggestion) -> Html {
     let name = format!("Warning: {}", capitalised(&suggestion.warning.message));
     let (mut title, mut detail) = (name.clone(), suggestion.warning.detail.as_deref());
     let (mut applied, mut correction) =
@@ -68,7 +68,7 @@ pub(super) fn suggestion(report: &Report, suggestion: &Suggestion) -> Markup {
     }
 }
 
-fn question(question: &Question) -> Markup {
+fn question(question: &Question) -> Html {
     let title = match &question.sheet {
         Some(sheet) => format!("Sheet \"{sheet}\": {}", question.text),
         None => capitalised(&question.text),
@@ -82,7 +82,7 @@ fn question(question: &Question) -> Markup {
 }
 
 /// Renders an answer as a radio button. An answer that only the user knows leads to its field instead.
-fn choice(Choice { text, answer, .. }: &Choice, group: &str) -> Markup {
+fn choice(Choice { text, answer, .. }: &Choice, group: &str) -> Html {
     let text = capitalised(text);
     html! {
         @match (answer, parameter_of(answer)) {

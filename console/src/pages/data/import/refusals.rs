@@ -1,6 +1,6 @@
 //! Words the refusals of an import for planners, who see the form's options and not those of COPY.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_sheets::Format;
 
@@ -8,7 +8,7 @@ use crate::error::HttpError;
 use crate::exchange::upload::with_location;
 use crate::pages::common::{layout, wording};
 
-pub(super) fn render(refusal: &HttpError, format: Option<Format>) -> Markup {
+pub(super) fn render(refusal: &HttpError, format: Option<Format>) -> Html {
     let mut error = with_form_hint(wording::for_planners(refusal), format);
     error.message = wording::capitalised(&error.message);
     if lacks_previous_version(&error) {

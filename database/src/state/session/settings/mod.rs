@@ -229,7 +229,7 @@ impl SessionSettings {
 
     /// Executes `SET LOCAL`. The value lasts until the transaction ends.
     pub(crate) fn set_local(&mut self, name: &str, value: &str) -> Result<()> {
-        let before = self.get(name).map(str::to_owned).unwrap_or_default();
+        let before = self.get(name).map_or_default(str::to_owned);
         self.set(name, value)?;
         self.replaced.entry(name.to_ascii_lowercase()).or_insert(before);
         Ok(())

@@ -135,7 +135,7 @@ fn integer(
         });
     }
     let name = display_name(setting.name);
-    let unit = unit.map(|unit| format!(" {}", unit.name())).unwrap_or_default();
+    let unit = unit.map_or_default(|unit| format!(" {}", unit.name()));
     Err(invalid(format!(
         "{number}{unit} is outside the valid range for parameter \"{name}\" ({least} .. {most})"
     )))

@@ -226,7 +226,7 @@ impl CommandSink {
     fn hint_at_findings(&mut self) {
         if let Some(summary) = self.notices.iter_mut().find(|it| it.outcome.is_some()) {
             let hint = &mut summary.notice.error.hint;
-            *hint = Some(hint.take().map(|it| it + " ").unwrap_or_default() + FINDINGS_HINT);
+            *hint = Some(hint.take().map_or_default(|it| it + " ") + FINDINGS_HINT);
             return;
         }
 
@@ -261,7 +261,7 @@ impl CommandSink {
         let mut first = self.faults.swap_remove(invalid.unwrap_or(0));
         if count > 1 {
             let all = first_lines(all, count + self.more_faults);
-            let own = first.detail.take().map(|detail| format!("{detail}\n")).unwrap_or_default();
+            let own = first.detail.take().map_or_default(|detail| format!("{detail}\n"));
             first.detail = Some(format!("{own}Bad records:\n{all}"));
         }
         Err(first)

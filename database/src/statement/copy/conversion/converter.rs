@@ -167,8 +167,7 @@ impl CopyConverter {
 
 /// Sets an error's context, such as `COPY legs, line 3, column carrier`.
 pub(crate) fn located(mut error: SqlError, table: &str, line: u64) -> SqlError {
-    let column =
-        error.column.as_ref().map(|column| format!(", column {column}")).unwrap_or_default();
+    let column = error.column.as_ref().map_or_default(|column| format!(", column {column}"));
     error.context = Some(format!("COPY {table}, line {line}{column}"));
     error
 }

@@ -127,7 +127,7 @@ pub(super) fn declare_periods(
 ) -> Result<SelectedDates> {
     let (condition, plan) = selection.unzip();
     let is_schedule = condition.is_none_or(selects_schedule);
-    let used = condition.map(references::columns).unwrap_or_default();
+    let used = condition.map_or_default(references::columns);
     let condition =
         condition.map(|it| Evaluator::new(std::slice::from_ref(it), exec)).transpose()?;
 

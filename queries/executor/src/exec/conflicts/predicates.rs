@@ -358,7 +358,7 @@ impl Condition {
 }
 
 /// The aggregate that changed and the primary key of an affected row.
-type ChangedKey = (AggregateId, SmallVec<[Datum; 2]>);
+type ChangedKey = (AggregateId, SmallVec<Datum, 2>);
 
 /// Returns the keys of the `airplanes` or `airplane_rotations` rows that changed airplanes and rotations may affect.
 fn keys_of_airplanes(tracked: Tracked, judged: &ConflictCheck<'_>) -> Result<Vec<ChangedKey>> {

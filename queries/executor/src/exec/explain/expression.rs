@@ -139,7 +139,7 @@ fn subscripted(expr: &Expr, names: &Names<'_>) -> String {
             format!("{}{}", show(array), indexes.concat())
         }
         Expr::Slice { array, bounds, .. } => {
-            let bound = |bound: &Option<Expr>| bound.as_ref().map(show).unwrap_or_default();
+            let bound = |bound: &Option<Expr>| bound.as_ref().map_or_default(show);
             let bounds: Vec<String> = bounds
                 .iter()
                 .map(|(lower, upper)| format!("[{}:{}]", bound(lower), bound(upper)))

@@ -284,7 +284,7 @@ impl CompiledCall {
             let values = [first.eval(row, env)?.into_owned(), second.eval(row, env)?.into_owned()];
             return self.apply(&values, env);
         }
-        let mut values: SmallVec<[Datum; 4]> = SmallVec::with_capacity(self.arguments.len());
+        let mut values: SmallVec<Datum, 4> = SmallVec::with_capacity(self.arguments.len());
         for argument in &self.arguments {
             values.push(argument.eval(row, env)?.into_owned());
         }

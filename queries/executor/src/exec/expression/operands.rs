@@ -13,7 +13,7 @@ use crate::exec::expression::Compiled;
 #[derive(Debug)]
 struct LazyOperands<'a> {
     expressions: &'a [Compiled],
-    values: SmallVec<[OnceLock<Datum>; 2]>,
+    values: SmallVec<OnceLock<Datum>, 2>,
     row: &'a [Datum],
     /// The environment around the `Let`, in which the operands are evaluated.
     env: Env<'a>,

@@ -104,7 +104,7 @@ struct RowSet {
     with_null: Vec<usize>,
     /// The numbers of the least and the greatest row and of a null row, as far as they exist. For one column, they
     /// decide each comparison that hashing does not.
-    extremes: OnceLock<SmallVec<[usize; 3]>>,
+    extremes: OnceLock<SmallVec<usize, 3>>,
 }
 
 impl RowSet {
@@ -195,7 +195,7 @@ impl SubqueryValue {
         if !self.repeatable {
             return self.run(state, &inside);
         }
-        let mut key: SmallVec<[Datum; 4]> = SmallVec::new();
+        let mut key: SmallVec<Datum, 4> = SmallVec::new();
         for (depth, column) in &self.references {
             key.push(memo_key(inside.outer(*depth, *column)?));
         }
@@ -317,7 +317,7 @@ impl QuantifiedRows {
     }
 
     fn test(&self, rows: &RowSet, row: &[Datum], env: &Env<'_>) -> Result<Option<bool>> {
-        let mut left: SmallVec<[Datum; 4]> = SmallVec::new();
+        let mut left: SmallVec<Datum, 4> = SmallVec::new();
         for expression in &self.left {
             left.push(expression.eval(row, env)?.into_owned());
         }

@@ -70,7 +70,7 @@ fn sort_entries(entries: &mut [u128], keys: &[NormalisedKey], compare: CompareRo
         }
         are_exact &= key.exact;
     }
-    let varying: SmallVec<[usize; KEY_BYTES]> =
+    let varying: SmallVec<usize, KEY_BYTES> =
         (0..KEY_BYTES).filter(|at| differences[*at] != 0).collect();
     if varying.is_empty() {
         if !are_exact {

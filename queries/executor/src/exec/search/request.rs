@@ -78,7 +78,7 @@ impl Search {
             return Ok(None);
         }
         let (mut terms, mut rest) = (Vec::new(), Vec::new());
-        for conjunct in filter.map(walk::conjuncts_of).unwrap_or_default() {
+        for conjunct in filter.map_or_default(walk::conjuncts_of) {
             match recognise(conjunct, &|position| Self::column(columns, position)) {
                 Some(found) => {
                     for term in found {

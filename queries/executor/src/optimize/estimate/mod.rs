@@ -196,7 +196,7 @@ fn joined(
     outer: OuterRows<'_>,
 ) -> Estimate {
     let width = left.columns.len();
-    let conditions = on.map(walk::conjuncts_of).unwrap_or_default();
+    let conditions = on.map_or_default(walk::conjuncts_of);
     let conditions = lateral_conditions(conditions, &|column| Side::right_of(width, column));
     let inner = of(right, if lateral { it.as_outer() } else { outer });
     let join = JoinEstimate::new(it.as_outer(), &inner, &conditions);

@@ -104,7 +104,7 @@ struct LegClaim {
 /// The state of one leg.
 #[derive(Debug, Default)]
 pub(super) struct LegState {
-    claims: SmallVec<[LegClaim; 1]>,
+    claims: SmallVec<LegClaim, 1>,
     /// Whether the claims result from all delivered events. Otherwise, they result from the newest change only.
     is_complete: bool,
     /// The timestamp of the newest applied event.

@@ -50,7 +50,7 @@ impl Transaction {
         let header = Arc::new(ChangeHeader {
             id: metadata.and_then(|it| it.transaction),
             timestamp: entry.timestamp,
-            user: metadata.map(|it| it.user.clone()).unwrap_or_default(),
+            user: metadata.map_or_default(|it| it.user.clone()),
         });
         let Some((attempt, entries)) = several_entries(&run.committed) else {
             let mut events = Vec::new();

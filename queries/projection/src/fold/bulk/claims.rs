@@ -61,7 +61,7 @@ pub(super) struct IndexChanges {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct LegClaims {
     shown: Option<LegRow>,
-    rivals: SmallVec<[LegRow; 1]>,
+    rivals: SmallVec<LegRow, 1>,
 }
 
 impl LegClaims {
@@ -227,7 +227,7 @@ impl LegClaimChanges {
         let come = after.rivals.iter().filter(|rival| !before.rivals.contains(rival));
         let gone = gone.map(|rival| (Key::rival(leg, rival.owner), None));
         let come = come.map(|rival| (Key::rival(leg, rival.owner), Some(rival)));
-        let mut changes: SmallVec<[(Key, Option<&LegRow>); 2]> = gone.chain(come).collect();
+        let mut changes: SmallVec<(Key, Option<&LegRow>), 2> = gone.chain(come).collect();
         changes.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         for (key, rival) in changes {
             match rival {

@@ -105,7 +105,7 @@ pub(super) struct Seeker<'r> {
     layers: &'r [&'r Runs],
     table: Option<u8>,
     /// The runs of `table`, newest first, each with the position of the previous key.
-    runs: SmallVec<[(&'r SortedChanges, usize); INLINE_RUNS]>,
+    runs: SmallVec<(&'r SortedChanges, usize), INLINE_RUNS>,
 }
 
 impl<'r> Seeker<'r> {
@@ -153,7 +153,7 @@ pub(super) struct Scan<'r> {
     /// The tables of the range that the scan has not reached yet.
     tables: std::ops::RangeInclusive<u8>,
     /// The runs of the current table that have changes left, newest first.
-    heads: SmallVec<[Head<'r>; INLINE_RUNS]>,
+    heads: SmallVec<Head<'r>, INLINE_RUNS>,
 }
 
 impl<'r> Scan<'r> {
@@ -194,7 +194,7 @@ impl<'r> Scan<'r> {
             self.heads.clear();
             return None;
         }
-        self.heads.retain(|head| head.change.0 != next.0 || head.advance(direction).is_some());
+        self.heads.retain_mut(|head| head.change.0 != next.0 || head.advance(direction).is_some());
         Some(next)
     }
 }

@@ -5,7 +5,7 @@ use rotabase_values::error::{Result, SqlError, SqlState, error, invalid};
 use rotabase_values::{PgType, typmod};
 use sqlparser::ast::{
     ArrayElemTypeDef, CharLengthUnits, CharacterLength, DataType, ExactNumberInfo, IntervalFields,
-    ObjectName, TimezoneInfo,
+    ObjectName, TimezoneInfo, TypeModifier,
 };
 
 use crate::bind::binder::{Binder, unsupported};
@@ -86,7 +86,7 @@ impl Binder<'_> {
         Ok((array, typmod))
     }
 
-    fn custom_type(&self, name: &ObjectName, modifiers: &[String]) -> Result<(PgType, i32)> {
+    fn custom_type(&self, name: &ObjectName, modifiers: &[TypeModifier]) -> Result<(PgType, i32)> {
         let parts: Vec<_> = name.0.iter().filter_map(|part| part.as_ident()).collect();
         let at = self.text.at_name(name);
         let (schema, ident) = match parts.as_slice() {
@@ -109,8 +109,13 @@ impl Binder<'_> {
             let full = parts.iter().map(|part| part.value.as_str()).collect::<Vec<_>>().join(".");
             return Err(no_such_type(&full).at(at));
         };
-        let modifiers =
-            modifiers.iter().map(|it| it.trim().parse::<i32>()).collect::<Result<Vec<_>, _>>();
+        let number = |modifier: &TypeModifier| match modifier {
+            TypeModifier::Number(text, _) | TypeModifier::String(text) => {
+                text.trim().parse::<i32>()
+            }
+            TypeModifier::Identifier(ident) => ident.value.parse(),
+        };
+        let modifiers = modifiers.iter().map(number).collect::<Result<Vec<_>, _>>();
         let modifiers = modifiers.map_err(|_| {
             error!(SYNTAX_ERROR, "type modifiers must be simple constants or identifiers").at(at)
         })?;

@@ -179,7 +179,7 @@ pub(crate) fn shown(
             None => value.ty().name().to_owned(),
         })
         .collect();
-    let schema = call.schema.map(|schema| format!("{schema}.")).unwrap_or_default();
+    let schema = call.schema.map_or_default(|schema| format!("{schema}."));
     format!("{schema}{}({})", call.name, shown.join(", "))
 }
 

@@ -6,7 +6,7 @@ use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::{
     KeyComparison, check_array_comparison, common_type, resolve_operator,
 };
-use sqlparser::ast::{self, BinaryOperator, Expr as Ast};
+use sqlparser::ast::{self, BinaryOperator, Expr as Ast, InTarget};
 
 use super::operands::SharedOperands;
 use super::operator::{is_comparison, operator_name};
@@ -21,10 +21,15 @@ impl Binder<'_> {
         Ok(Some(match expr {
             Ast::IsDistinctFrom(left, right) => self.bind_distinct(left, right, false)?,
             Ast::IsNotDistinctFrom(left, right) => self.bind_distinct(left, right, true)?,
-            Ast::InList { expr: input, list, negated } => {
+            Ast::In { expr: input, target: InTarget::List(list), negated, global: false } => {
                 self.bind_in_list(input, list, *negated)?
             }
-            Ast::InSubquery { expr: input, subquery, negated } => {
+            Ast::In {
+                expr: input,
+                target: InTarget::Subquery(subquery),
+                negated,
+                global: false,
+            } => {
                 let bound = self.bind_quantified_query(input, "=", subquery, false)?;
                 negate_if(bound, *negated)
             }

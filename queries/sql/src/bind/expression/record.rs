@@ -84,7 +84,7 @@ impl Binder<'_> {
             }
             Expr::Field { record, field, .. } => {
                 let fields = self.fields_at(record, base).list();
-                fields.into_iter().nth(*field).map(|it| it.fields).unwrap_or_default()
+                fields.into_iter().nth(*field).map_or_default(|it| it.fields)
             }
             Expr::Call(call) => match call.arguments.as_slice() {
                 [_, Expr::Literal(fields, _)] if carries_field_names(call.function) => {

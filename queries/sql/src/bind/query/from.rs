@@ -108,8 +108,7 @@ impl Binder<'_> {
         let (left, right, lateral) =
             self.beside(left, |binder| binder.bind_factor(&join.relation))?;
         if lateral && matches!(kind, JoinKind::Right | JoinKind::Full) {
-            let name =
-                left.1.relations.first().map(|relation| relation.name.clone()).unwrap_or_default();
+            let name = left.1.relations.first().map_or_default(|relation| relation.name.clone());
             let message = format!("invalid reference to FROM-clause entry for table \"{name}\"");
             return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message).with_detail(
                 "The combining JOIN type must be INNER or LEFT for a LATERAL reference.",
@@ -152,7 +151,7 @@ impl Binder<'_> {
                 let (on, level) = self.without_lateral(|binder| binder.with_level(level, bind))?;
                 (level.namespace, Some(on))
             }
-            JoinConstraint::Using(names) => {
+            JoinConstraint::Using(names) | JoinConstraint::UsingAlias(names, _) => {
                 let mut wanted = Vec::with_capacity(names.len());
                 for name in names {
                     match name.0.as_slice() {
@@ -164,12 +163,10 @@ impl Binder<'_> {
                         }
                     }
                 }
-                // The parser appends the alias of `USING (..) AS alias` to the list.
-                let alias = wanted.pop_if(|last| last.quote_style == Some(MARK));
                 let (mut names, on) = self.merge(left_names, right_names, kind, &wanted)?;
-                if let Some(alias) = alias {
+                if let JoinConstraint::UsingAlias(_, alias) = constraint {
                     let merged = names.columns[..wanted.len()].to_vec();
-                    let joined = Namespace::of(NamedRelation::of_join(alias.value, merged));
+                    let joined = Namespace::of(NamedRelation::of_join(alias.value.clone(), merged));
                     check_names(&names, &joined)?;
                     names.relations.extend(joined.relations);
                 }
@@ -211,7 +208,8 @@ impl Binder<'_> {
                 partitions,
                 json_path,
                 sample,
-                index_hints,
+                index_directives,
+                inheritance: _,
             } => {
                 if sample.is_some() {
                     return Err(unsupported("TABLESAMPLE").at(self.text.at_name(name)));
@@ -219,7 +217,7 @@ impl Binder<'_> {
                 if !with_hints.is_empty()
                     || !partitions.is_empty()
                     || json_path.is_some()
-                    || !index_hints.is_empty()
+                    || !index_directives.is_empty()
                 {
                     return Err(unsupported("this table option").at(self.text.at_name(name)));
                 }

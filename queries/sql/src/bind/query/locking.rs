@@ -85,7 +85,7 @@ impl Binder<'_> {
             }
             if let Some(of) = &lock.of {
                 let wanted = of.0.last().and_then(|part| part.as_ident());
-                let wanted = wanted.map(|ident| ident.value.as_str()).unwrap_or_default();
+                let wanted = wanted.map_or_default(|ident| ident.value.as_str());
                 if !select.from.iter().any(|table| names(table, wanted)) {
                     let message =
                         format!("relation \"{wanted}\" in {name} clause not found in FROM clause");

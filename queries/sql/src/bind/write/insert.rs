@@ -289,7 +289,11 @@ impl Binder<'_> {
     /// Returns the position of the unique index that a conflict target specifies.
     fn conflict_index(&self, target: &ConflictTarget, schema: &RelationSchema) -> Result<usize> {
         match target {
-            ConflictTarget::Columns(idents) => {
+            ConflictTarget::Columns { predicate: Some(_), .. } => {
+                Err(SqlError::unsupported("an index predicate in ON CONFLICT is not supported")
+                    .with_hint("Omit it: no index is partial."))
+            }
+            ConflictTarget::Columns { columns: idents, predicate: None } => {
                 let mut places = Vec::with_capacity(idents.len());
                 for ident in idents {
                     let place = schema.columns.iter().position(|column| column.name == ident.value);
@@ -392,8 +396,12 @@ fn check_insert(insert: &ast::Insert) -> Result<()> {
         multi_table_into_clauses,
         multi_table_when_clauses,
         multi_table_else_clause,
+        by_name,
+        overriding,
     } = insert;
     let foreign = or.is_some()
+        || *by_name
+        || overriding.is_some()
         || *ignore
         || *overwrite
         || !assignments.is_empty()

@@ -43,8 +43,16 @@ impl Binder<'_> {
             or,
             order_by,
             limit,
+            on_cluster,
+            settings,
         } = update;
-        if output.is_some() || or.is_some() || !order_by.is_empty() || limit.is_some() {
+        let has_options = on_cluster.is_some() || settings.is_some();
+        if has_options
+            || output.is_some()
+            || or.is_some()
+            || !order_by.is_empty()
+            || limit.is_some()
+        {
             return Err(syntax("syntax error in UPDATE"));
         }
         let from = match from {
@@ -96,11 +104,14 @@ impl Binder<'_> {
             output,
             order_by,
             limit,
+            on_cluster,
+            settings,
         } = delete;
         let (FromTable::WithFromKeyword(from), true) = (from, tables.is_empty()) else {
             return Err(syntax("syntax error in DELETE"));
         };
-        if output.is_some() || !order_by.is_empty() || limit.is_some() {
+        let has_options = on_cluster.is_some() || settings.is_some();
+        if has_options || output.is_some() || !order_by.is_empty() || limit.is_some() {
             return Err(syntax("syntax error in DELETE"));
         }
         let [table] = from.as_slice() else { return Err(syntax("syntax error at or near \",\"")) };
@@ -151,14 +162,15 @@ impl Binder<'_> {
                 json_path: None,
                 with_hints,
                 partitions,
-                index_hints,
+                index_directives,
+                inheritance: _,
             },
             [],
         ) = (&table.relation, table.joins.as_slice())
         else {
             return Err(unsupported("this target of a data-modifying statement"));
         };
-        if !with_hints.is_empty() || !partitions.is_empty() || !index_hints.is_empty() {
+        if !with_hints.is_empty() || !partitions.is_empty() || !index_directives.is_empty() {
             self.remarks.ignore("a table option", "Tables have no hints or partitions.");
         }
         let relation = self.writable(name, verb)?;

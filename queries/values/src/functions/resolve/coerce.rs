@@ -28,7 +28,7 @@ pub struct CoercionStep {
     /// The function.
     pub function: &'static ScalarFunction,
     /// The constant arguments that follow the value.
-    pub extra: SmallVec<[(Datum, PgType); 2]>,
+    pub extra: SmallVec<(Datum, PgType), 2>,
     /// The step's result type.
     pub result: PgType,
 }
@@ -37,7 +37,7 @@ pub struct CoercionStep {
 #[derive(Clone, Debug, Default)]
 pub struct Coercion {
     /// The steps, innermost first.
-    pub steps: SmallVec<[CoercionStep; 2]>,
+    pub steps: SmallVec<CoercionStep, 2>,
 }
 
 /// The classes of types that determine which casts exist without a row in `pg_cast`.
@@ -141,7 +141,7 @@ pub fn resolve_cast(from: PgType, to: PgType, context: CoercionContext) -> Optio
 fn cast_extras(
     function: &ScalarFunction,
     context: CoercionContext,
-) -> SmallVec<[(Datum, PgType); 2]> {
+) -> SmallVec<(Datum, PgType), 2> {
     let all = [
         (Datum::Int4(-1), PgType::Int4),
         (Datum::Bool(context == CoercionContext::Explicit), PgType::Bool),
@@ -180,7 +180,7 @@ impl Coercion {
     fn push(
         &mut self,
         function: &'static ScalarFunction,
-        extra: SmallVec<[(Datum, PgType); 2]>,
+        extra: SmallVec<(Datum, PgType), 2>,
         result: PgType,
     ) {
         self.steps.push(CoercionStep { function, extra, result });

@@ -271,7 +271,7 @@ fn resolved(
 /// Formats a call for error messages, as in `foo(integer, unknown)`.
 pub fn signature(schema: Option<&str>, name: &str, actual: &[PgType]) -> String {
     let types: Vec<&str> = actual.iter().map(|ty| ty.name()).collect();
-    let qualifier = schema.map(|schema| format!("{schema}.")).unwrap_or_default();
+    let qualifier = schema.map_or_default(|schema| format!("{schema}."));
     format!("{qualifier}{name}({})", types.join(", "))
 }
 

@@ -44,7 +44,7 @@ pub(super) fn to_number(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 /// Divides an integer by `10^shift`. The result is 0 if the factor `10^-shift` needs more places than the result has.
 fn shifted(value: &Numeric, shift: usize) -> Result<Numeric> {
     let spare_places = u32::try_from(shift).ok().and_then(|it| SHIFTED_SCALE.checked_sub(it));
-    value.mul(&Numeric::new(spare_places.map(power_of_ten).unwrap_or_default(), SHIFTED_SCALE))
+    value.mul(&Numeric::new(spare_places.map_or_default(power_of_ten), SHIFTED_SCALE))
 }
 
 /// The parts of the number that have been read.

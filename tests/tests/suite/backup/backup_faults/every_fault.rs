@@ -97,7 +97,6 @@ impl Fixture {
     }
 
     /// Runs a case on new copies of the files, and returns its name if it fails.
-    #[expect(clippy::print_stdout, reason = "a panic does not name its case")]
     fn failure(&self, name: String, case: impl FnOnce()) -> Option<String> {
         println!("case: {name}");
         copy_directory(&self.site.path("pristine"), &self.site.path("work"));

@@ -152,7 +152,6 @@ fn run(seed: u64) {
     ];
     while !steps.is_empty() {
         let step = steps.swap_remove(model.random.index(steps.len()));
-        #[expect(clippy::print_stdout, reason = "the output of a failed test shows its steps")]
         {
             println!("seed {seed}: {step:?}");
         }

@@ -1,11 +1,6 @@
 //! The soak test, which runs every kind of statement at once on a cluster and a replica. `tests/soak/README.md` describes
 //! its checks and scripts.
 
-#![expect(
-    clippy::print_stdout,
-    reason = "a long run reports its progress and the state at a failure"
-)]
-
 mod client;
 mod connection;
 mod coverage;

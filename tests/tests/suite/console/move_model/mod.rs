@@ -4,8 +4,6 @@
 //! The [`oracle`] predicts every row and conflict. Each merge and undo is also checked without it: no move doubles a row,
 //! every other doubled row is refused or gets a warning, and no uncontested edit is lost.
 
-#![expect(clippy::print_stdout, reason = "the output of a failed test shows its steps")]
-
 mod edits;
 mod oracle;
 

@@ -9,6 +9,7 @@ const CLASSES: &str = "booking classes";
 const SEGMENT_DATA: &str = "segment data";
 
 /// The names in the warning, and their bytes in a leg record. Messages carry terminals as segment data.
+#[expect(clippy::single_range_in_vec_init, reason = "a field is a list of ranges")]
 const FIELDS: [(&str, &[RangeInclusive<usize>]); 4] = [
     ("aircraft owner", &[129..=131]),
     (CLASSES, &[76..=100]),

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use super::write_stub;
 
 /// The programs that only record their call, and fail if it starts with `FAILING`.
-const RECORDED: [&str; 16] = [
+const RECORDED: [&str; 15] = [
     ".ci/dependent",
     ".ci/lint-scripts",
     ".ci/wheel",
@@ -21,7 +21,6 @@ const RECORDED: [&str; 16] = [
     "bin/promtool",
     "bin/python3",
     "bin/rustc",
-    "bin/tsc",
     "packaging/build-portable",
     "packaging/helm/test",
     "scripts/run.sh",
@@ -101,8 +100,7 @@ fn a_failed_check_ends_the_run_before_the_next_compilation() {
         ("cargo fmt", "python3"),
         ("tidy", "python3"),
         ("python3", "python3"),
-        ("lint-scripts", "tsc"),
-        ("tsc", "tsc"),
+        ("lint-scripts", "lint-scripts"),
         ("cargo clippy", "cargo clippy"),
         ("test.sh", "test.sh"),
         ("", "test.sh"),

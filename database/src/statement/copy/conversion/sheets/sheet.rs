@@ -51,8 +51,7 @@ impl SheetInput {
         memory: &Arc<PoolShare>,
     ) -> Self {
         let own = report.sheets.iter().find(|it| it.index == rows.sheet);
-        let (name, skipped) =
-            own.map(|it| (it.name.clone(), it.counts.skipped)).unwrap_or_default();
+        let (name, skipped) = own.map_or_default(|it| (it.name.clone(), it.counts.skipped));
         Self {
             rows,
             name,
@@ -85,7 +84,7 @@ impl SheetInput {
 
     pub(crate) fn convert(&self, mut converter: CopyConverter, entry: &Entry) -> Result<ReadRows> {
         let skipped = |converter: &CopyConverter| {
-            converter.output.skipped.as_ref().map(|it| (it.count, it.refused)).unwrap_or_default()
+            converter.output.skipped.as_ref().map_or_default(|it| (it.count, it.refused))
         };
         let (mut refused, mut cancelled) = Default::default();
         if self.rows.table.id == TableId::Timetable

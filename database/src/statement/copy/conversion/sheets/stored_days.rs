@@ -82,7 +82,7 @@ impl<'r> StoredDays<'r> {
                 if shift != 0 && distance > 0 {
                     self.retimed.add(|| format!("Leg {} matches line {}.", leg.label(), row.line));
                 }
-                return Ok(Some(day_of_origin).filter(|_| shift != 0));
+                return Ok((shift != 0).then_some(day_of_origin));
             }
         }
         if let Some(leg) = suspect.filter(|_| !has_own) {

@@ -108,7 +108,7 @@ impl GroupingSet {
         if self.total && self.keys.len() > 0 {
             return Ok(Some(0));
         }
-        let own: SmallVec<[Datum; 4]>;
+        let own: SmallVec<Datum, 4>;
         let key: &[Datum] = if self.absent.is_empty() {
             key
         } else {
@@ -137,8 +137,8 @@ impl GroupingSet {
         Ok(Some(number))
     }
 
-    fn own_key(&self, key: &[Datum]) -> SmallVec<[Datum; 4]> {
-        let mut key: SmallVec<_> = key.iter().cloned().collect();
+    fn own_key(&self, key: &[Datum]) -> SmallVec<Datum, 4> {
+        let mut key: SmallVec<_, _> = key.iter().cloned().collect();
         for absent in &self.absent {
             key[*absent] = Datum::Null;
         }

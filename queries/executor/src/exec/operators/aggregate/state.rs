@@ -148,7 +148,7 @@ impl CompiledAggregate {
                     let value = argument.eval(row, env)?;
                     self.feed(&mut **accumulator, std::slice::from_ref(&*value), env)?;
                 } else {
-                    let mut values: SmallVec<[Datum; 4]> = SmallVec::new();
+                    let mut values: SmallVec<Datum, 4> = SmallVec::new();
                     for argument in &self.arguments {
                         values.push(argument.eval(row, env)?.into_owned());
                     }

@@ -84,7 +84,7 @@ enum Sides {
 impl JoinCondition {
     /// Splits the condition of a join. The first `left_width` columns belong to the left side.
     pub(crate) fn split(on: Option<&Expr>, left_width: usize) -> Self {
-        Sides::Join(left_width).split(on.cloned().map(walk::conjuncts).unwrap_or_default())
+        Sides::Join(left_width).split(on.cloned().map_or_default(walk::conjuncts))
     }
 
     /// Splits predicates that compare a row with outer rows. The left row of the result has no columns.

@@ -149,7 +149,7 @@ impl RuntimeFilter {
             node => node,
         };
         if let PlanNode::Scan { filter, .. } = scan {
-            conjuncts.extend(filter.take().map(walk::conjuncts).unwrap_or_default());
+            conjuncts.extend(filter.take().map_or_default(walk::conjuncts));
             *filter = walk::conjunction(conjuncts);
         }
         histories::look_up_keys(scan);

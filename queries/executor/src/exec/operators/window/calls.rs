@@ -229,7 +229,7 @@ fn retain(value: Value<'_>, memory: &mut Reservation) -> Result<Datum> {
     if let Some(Cow::Owned(computed)) = &value {
         memory.grow(heap_bytes(computed))?;
     }
-    Ok(value.map(Cow::into_owned).unwrap_or_default())
+    Ok(value.map_or_default(Cow::into_owned))
 }
 
 /// Returns the bucket of the row at a position, in a partition of `rows` rows.

@@ -32,7 +32,7 @@ enum CompiledBound {
 /// The positions of a frame's rows, as ascending ranges that are neither empty nor adjacent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct FrameRows {
-    ranges: SmallVec<[Range<usize>; 3]>,
+    ranges: SmallVec<Range<usize>, 3>,
 }
 
 /// A frame definition with its offsets evaluated for one partition.
