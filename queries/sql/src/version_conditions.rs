@@ -39,13 +39,15 @@ struct Analysis {
     named: BTreeSet<usize>,
     /// The scans whose [`Role::Stream`] columns each condition equates with each other. That alone matches any rotation.
     joined: Vec<BTreeSet<usize>>,
+    /// The scans below `NOT EXISTS`, whose rows the statement needs to be absent.
+    negated: BTreeSet<usize>,
     /// The scans of target tables whose commands carry the expected version themselves.
     expected: BTreeSet<usize>,
 }
 
 impl Bound {
     /// Returns the tables in which a write or a locking query must collect the streams that it matches. Fails with 0A000
-    /// for a condition on `legs.version` that names no stream.
+    /// for a condition on `legs.version` that names no stream, and for one that no matching row can bind.
     pub fn tested_versions(&self) -> Result<Vec<Target>> {
         let locks = matches!(self, Self::Query(BoundQuery { locking: Some(_), .. }));
         if !(self.writes() || locks || self.has_locking_queries()) {
@@ -60,6 +62,9 @@ impl Bound {
             let is_expected = analysis.expected.contains(&scan);
             if !is_expected && !analysis.tested.contains(&(scan, Role::Version)) {
                 continue;
+            }
+            if analysis.negated.contains(&scan) {
+                return Err(negated_version());
             }
             if table == Target::Legs
                 && !analysis.tested.contains(&(scan, Role::Revision))
@@ -85,6 +90,12 @@ fn version_without_stream() -> SqlError {
             "To detect a change of the leg, use \"AND revision = n\". To detect any change of its \
              rotation, use \"AND rotation_id = … AND version = n\".",
         )
+}
+
+fn negated_version() -> SqlError {
+    SqlError::unsupported("a condition on version is not supported inside NOT EXISTS")
+        .with_detail("Only the version of a row that matches can be required until COMMIT.")
+        .with_hint("Use EXISTS with the opposite condition, such as \"version = n\".")
 }
 
 impl Analysis {
@@ -304,6 +315,12 @@ impl Analysis {
                 origins.extend(self.value(otherwise, row));
                 return origins;
             }
+            Expr::Not(negated) if is_exists(negated) => {
+                let first = self.scans.len();
+                self.value(negated, row);
+                self.negated.extend(first..self.scans.len());
+                return origins;
+            }
             Expr::Subquery(subquery) => {
                 let output = self.nested(&subquery.plan, row);
                 if !matches!(subquery.kind, SubqueryKind::Exists) {
@@ -315,6 +332,10 @@ impl Analysis {
         walk::parts(expr, &mut |part| origins.extend(self.value(part, row)));
         origins
     }
+}
+
+fn is_exists(expr: &Expr) -> bool {
+    matches!(expr, Expr::Subquery(subquery) if matches!(subquery.kind, SubqueryKind::Exists))
 }
 
 /// Returns the scans whose rotation a value identifies.

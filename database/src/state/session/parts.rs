@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{AggregateId, LegId, Schedule};
+use rotabase_queries::exec::Reads;
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::projection::{LegIdChanges, Snapshot};
 use rotabase_queries::tables::Target;
@@ -32,6 +33,8 @@ pub(crate) struct StatementParts {
     pub(crate) drafted: Option<DraftedCommands>,
     /// The rows that the statement has written, if it has to lock them.
     pub(crate) to_lock: Option<RowsToLock>,
+    /// The values that the query of a `WITH` has read in the statement's latest run. Only that run returns them.
+    pub(crate) queried: Option<Arc<Reads>>,
 }
 
 /// The commands that a statement has decided on its snapshot alone.

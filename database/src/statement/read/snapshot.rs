@@ -75,16 +75,18 @@ pub(super) async fn reading_no_table(
     }
 }
 
-/// Like [`exec_context`], for a query without a locking clause. The body of a `WITH` that writes to the schedule counts
-/// as a write.
+/// Like [`exec_context`], for a query without a locking clause.
 fn query_context(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<ExecContext> {
     let mut exec = exec_context(context, statement, parameters)?;
-    if context.parts.to_lock.is_none() {
-        exec.reads = context.transaction.open().and_then(OpenTransaction::query_reads);
+    exec.reads = context.transaction.open().and_then(OpenTransaction::query_reads);
+
+    if exec.reads.is_some() && context.parts.to_lock.is_some() && context.transaction.is_locking() {
+        context.parts.queried = Some(Arc::new(Reads::of_values(Vec::new())));
+        exec.reads.clone_from(&context.parts.queried);
     }
     Ok(exec)
 }

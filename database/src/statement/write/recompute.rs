@@ -22,6 +22,7 @@ use crate::state::session::running;
 use crate::transaction::StatementContext;
 use crate::transaction::drafted::StatementDraft;
 use crate::transaction::locked_writes::{Repeatable, lock_and_repeat, locks_written};
+use crate::transaction::open::OpenTransaction;
 use crate::transaction::open_write::{self, Attempt, AttemptResult};
 use crate::transaction::side_effects::SideEffects;
 
@@ -71,7 +72,14 @@ pub(crate) async fn with_row_locks(
     parameters: &[Datum],
     statement: &running::StatementGuard,
 ) -> Result<Execution> {
-    lock_and_repeat(context, statement, WriteStatement { bound, parameters }).await
+    let done = lock_and_repeat(context, statement, WriteStatement { bound, parameters }).await?;
+
+    if let Some(returned) = context.parts.queried.take()
+        && let Some(reads) = context.transaction.open().and_then(OpenTransaction::query_reads)
+    {
+        reads.extend(&returned);
+    }
+    Ok(done)
 }
 
 /// Returns whether an attempt has waited in vain for entries although the leaders are reachable, as with a full disk.

@@ -267,6 +267,12 @@ impl Source {
 
     /// Records a range that is read, if the transaction tracks individual rows.
     pub(crate) fn note_access(&self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
+        if self.relation.instant().is_some()
+            && let Some(reads) = &env.statement.context.reads
+        {
+            reads.note_past_rows();
+        }
+
         let Some((tracked, reads, snapshot)) = self.tracking(env) else { return Ok(()) };
         tracked.note_access(access, self.columns_read, snapshot, reads)
     }
