@@ -145,7 +145,7 @@ pub struct Positions(SmallVec<Position, 2>);
 impl Positions {
     /// Creates watermarks at [`Position::START`] for `shards` shards.
     pub fn start(shards: u16) -> Self {
-        Self(smallvec::from_elem(Position::START, usize::from(shards)))
+        Self(std::iter::repeat_n(Position::START, usize::from(shards)).collect())
     }
 
     /// Returns the watermark of `shard`, or [`Position::START`] if none was set.
