@@ -29,11 +29,7 @@ impl Difference {
     pub(crate) fn of_entry(
         ScenarioEntry { key, before, after }: &ScenarioEntry,
     ) -> SqlResult<Self> {
-        let [before, after] = [before, after].map(|row| {
-            let mut text = String::new();
-            row_json(row.as_ref()?, &mut text);
-            Some(text)
-        });
+        let [before, after] = [before, after].map(|row| row.as_ref().map(row_json));
         Self::new(ChangedRow { table: key.table(), key: key.to_string(), before, after })
     }
 

@@ -52,15 +52,37 @@ impl UtcTime {
 fn write_date(f: &mut fmt::Formatter<'_>, days: i64) -> Result<&'static str, fmt::Error> {
     let Civil { year, month, day } = civil(days);
     let (year, era) = if year > 0 { (year, "") } else { (1 - year, " BC") };
-    write!(f, "{year:04}-{month:02}-{day:02}")?;
+    write_digits(f, *b"0000-00-00", (year * 10_000 + month * 100 + day).cast_unsigned())?;
     Ok(era)
+}
+
+/// Writes the digits of `number` in place of the zeros of `pattern`. Any further digits precede it. Padding each part
+/// with `write!` would take longer than the rest of a leg's JSON.
+fn write_digits<const N: usize>(
+    f: &mut fmt::Formatter<'_>,
+    mut pattern: [u8; N],
+    mut number: u64,
+) -> fmt::Result {
+    for digit in pattern.iter_mut().rev().filter(|it| **it == b'0') {
+        *digit += u8::try_from(number % 10).expect("below 10");
+        number /= 10;
+    }
+
+    if number > 0 {
+        write!(f, "{number}")?;
+    }
+    f.write_str(str::from_utf8(&pattern).expect("the pattern is ASCII"))
 }
 
 /// Writes `08:25:00`, with the microseconds only if there are any.
 fn write_clock(f: &mut fmt::Formatter<'_>, microseconds: u64) -> fmt::Result {
     let seconds = microseconds / 1_000_000;
     let fraction = microseconds % 1_000_000;
-    write!(f, "{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60)?;
+    write_digits(
+        f,
+        *b"00:00:00",
+        seconds / 3600 * 10_000 + seconds / 60 % 60 * 100 + seconds % 60,
+    )?;
     if fraction != 0 {
         let digits = format!("{fraction:06}");
         write!(f, ".{}", digits.trim_end_matches('0'))?;
@@ -92,7 +114,8 @@ impl fmt::Display for UtcTime {
                 let era = write_date(f, microseconds.div_euclid(DAY_MICROSECONDS))?;
                 f.write_str("T")?;
                 write_clock(f, microseconds.rem_euclid(DAY_MICROSECONDS).cast_unsigned())?;
-                write!(f, "Z{era}")
+                f.write_str("Z")?;
+                f.write_str(era)
             }
         }
     }
@@ -141,6 +164,7 @@ mod tests {
         assert_eq!(DayOfOrigin(9584).to_string(), "2026-03-29");
         assert_eq!(DayOfOrigin(-730_119).to_string(), "0001-01-01");
         assert_eq!(DayOfOrigin(-730_120).to_string(), "0001-12-31 BC");
+        assert_eq!(DayOfOrigin(i32::MAX - 1).to_string(), "5881610-07-10");
         assert_eq!(UtcTime(-1).to_string(), "1999-12-31T23:59:59.999999Z");
         assert_eq!(UtcTime(1_500_000).to_string(), "2000-01-01T00:00:01.5Z");
         assert_eq!(UtcTime(i64::MAX).to_string(), "infinity");
@@ -156,6 +180,7 @@ mod tests {
         assert_eq!(text(0, 0, 0), "00:00:00");
         assert_eq!(text(0, 0, 2_700_000_000), "00:45:00");
         assert_eq!(text(0, 2, 3_600_000_000), "2 days 01:00:00");
+        assert_eq!(text(0, 0, 360_061_000_000), "100:01:01");
         assert_eq!(text(14, 0, 0), "1 year 2 mons");
         assert_eq!(text(1, -1, 1_500_000), "1 mon -1 days +00:00:01.5");
         assert_eq!(text(0, 1, -60_000_000), "1 day -00:01:00");

@@ -1,208 +1,310 @@
-//! Renders event payloads as JSON for `events.payload`. Keys are the SQL column names, in `jsonb` order (by length,
-//! then bytewise).
+//! Serialises event payloads, rows and legs as JSON. Keys are the SQL column names.
+//!
+//! The text is exactly as PostgreSQL prints `jsonb`, so a query sends it without parsing it. Every object must therefore
+//! write its keys in `jsonb` order: by length, then bytewise.
 
-use super::{Event, FiledLegs, FilingLayer, Leg, LegField, RotationId, RowKey, RowState};
+use std::fmt::Display;
+use std::io;
 
-/// Appends the payload of an event as a JSON object, in the form in which PostgreSQL prints `jsonb`.
-pub fn payload_json(event: &Event, out: &mut String) {
-    payload(event).write(out);
+use serde::ser::{Serialize, SerializeMap, Serializer};
+
+use super::{
+    ChildRow, Event, FiledLegs, Filing, FilingLayer, FlightDesignator, FlightId, GroundTimeRule,
+    Leg, MaintenancePeriod, Registration, RotationId, RowState,
+};
+
+/// The initial size of a text's buffer in bytes, which suffices for a leg.
+const EXPECTED_BYTES: usize = 640;
+
+/// Returns the payload of an event.
+pub fn payload_json(event: &Event) -> String {
+    jsonb_text(&AsObject(event))
 }
 
-fn payload(event: &Event) -> Object {
-    let mut object = Object { fields: Vec::new() };
-    match event {
-        Event::AirportRegistered { minimum_ground_time }
-        | Event::AirportMinimumGroundTimeChanged { minimum_ground_time } => {
-            object.text("minimum_ground_time", minimum_ground_time);
-        }
-        Event::AirportTimeZoneChanged { time_zone } => {
-            object.optional("time_zone", time_zone.as_ref());
-        }
-        Event::AirplaneRegistered { aircraft_type, minimum_ground_time }
-        | Event::AirplaneChanged { aircraft_type, minimum_ground_time } => {
-            object.optional("aircraft_type", aircraft_type.as_ref());
-            object.text("minimum_ground_time", minimum_ground_time);
-        }
-        Event::AirportRemoved
-        | Event::AirplaneRemoved
-        | Event::RotationRemoved
-        | Event::KeyRecorded
-        | Event::ScenarioMerged
-        | Event::ScenarioDropped => {}
-
-        Event::ScenarioCreated(scenario) => {
-            object.text("name", &scenario.name);
-            object.optional("comment", scenario.comment.as_ref());
-        }
-        Event::ScenarioEntryStored(entry) => {
-            object.row_key(entry.key);
-            object.row("before", entry.before.as_ref());
-            object.row("after", entry.after.as_ref());
-        }
-        Event::ScenarioEntryRemoved(key) => object.row_key(*key),
-
-        Event::RotationAssigned { rotation, .. } | Event::RotationUnassigned { rotation, .. } => {
-            object.text("rotation_id", rotation);
-        }
-        Event::RotationCreated { name } | Event::RotationRenamed { name } => {
-            object.optional("name", name.as_ref());
-        }
-
-        Event::LegAdded(leg)
-        | Event::LegRescheduled(leg)
-        | Event::OpenLegScheduled(leg)
-        | Event::OpenLegRescheduled(leg)
-        | Event::LegRedesignated(leg)
-        | Event::OpenLegRedesignated(leg) => {
-            leg_fields(leg, &mut object);
-        }
-        Event::Revised { revision } => object.number("revision", *revision),
-        Event::LegRemoved { id } | Event::OpenLegCancelled { id } => object.text("id", id),
-        Event::FlightFiled(filing) => {
-            let legs = filing.legs().expect("validated during decoding");
-            let legs: Vec<String> = legs.iter().map(filed_legs).collect();
-            object.fields.push(("legs", format!("[{}]", legs.join(", "))));
-        }
-
-        Event::MaintenancePeriodAdded(period) | Event::MaintenancePeriodChanged(period) => {
-            object.text("id", &period.id);
-            object.optional("airport", period.airport);
-            object.text("starts_at", &period.time.departure());
-            object.text("ends_at", &period.time.arrival());
-            object.optional("description", period.description.as_ref());
-            object.number("revision", period.revision);
-        }
-        Event::MaintenancePeriodRemoved { id } => object.text("id", id),
-        Event::GroundTimeRuleAdded(rule) | Event::GroundTimeRuleChanged(rule) => {
-            object.text("aircraft_type", &rule.aircraft_type);
-            object.text("minimum_ground_time", &rule.minimum_ground_time);
-            object.number("revision", rule.revision);
-        }
-        Event::GroundTimeRuleRemoved { aircraft_type } => {
-            object.text("aircraft_type", aircraft_type);
-        }
-    }
-    object
-}
-
-/// Appends a row in the form of the histories: the payload of the event that would create it, with its rotations or time
+/// Returns a row in the form of the histories: the payload of the event that would create it, with its rotations or time
 /// zone. The revision only counts changes, and is omitted.
-pub fn row_json(row: &RowState, out: &mut String) {
-    let mut object = payload(&match row.clone() {
-        RowState::Airport { minimum_ground_time, .. } => {
+pub fn row_json(row: &RowState) -> String {
+    jsonb_text(&AsObject(row))
+}
+
+/// Returns a leg in the form of the leg feed: all its fields, its rotation and any `related` values.
+pub fn leg_json(leg: &Leg, rotation: Option<RotationId>, related: Option<Related<'_>>) -> String {
+    jsonb_text(&AsObject(LegIn(leg, LegForm::Feed(rotation, related))))
+}
+
+/// The values of a leg that belong to other aggregates.
+#[derive(Clone, Copy, Debug)]
+pub struct Related<'a> {
+    /// The airplanes that have the leg's rotation.
+    pub registrations: &'a [Registration],
+    /// The seats in the filing of the leg's flight, if known.
+    pub filed_seats: Option<i32>,
+}
+
+/// Serialises a value with the spacing of `jsonb`. Its keys must be strings, in the order of `jsonb`.
+pub fn jsonb_text(value: &impl Serialize) -> String {
+    let mut text = Vec::with_capacity(EXPECTED_BYTES);
+    let mut serializer = serde_json::Serializer::with_formatter(&mut text, JsonbSpacing);
+    value.serialize(&mut serializer).expect("the keys are strings");
+    String::from_utf8(text).expect("JSON is UTF-8")
+}
+
+/// A value that is serialised as a JSON object. Domain types do not implement `Serialize`, because their stored and
+/// transmitted forms differ.
+struct AsObject<T>(T);
+
+/// Writes the fields of an object.
+trait Fields {
+    fn write<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error>;
+}
+
+impl<T: Fields> Serialize for AsObject<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(None)?;
+        self.0.write(&mut map)?;
+        map.end()
+    }
+}
+
+impl Fields for &Event {
+    fn write<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error> {
+        match self {
             Event::AirportRegistered { minimum_ground_time }
-        }
-        RowState::Airplane { aircraft_type, minimum_ground_time, .. } => {
+            | Event::AirportMinimumGroundTimeChanged { minimum_ground_time } => {
+                map.serialize_entry("minimum_ground_time", &Text(minimum_ground_time))
+            }
+            Event::AirportTimeZoneChanged { time_zone } => {
+                map.serialize_entry("time_zone", &time_zone.map(Text))
+            }
             Event::AirplaneRegistered { aircraft_type, minimum_ground_time }
-        }
-        RowState::Rotation { name, .. } => Event::RotationCreated { name },
-        RowState::Leg(_, leg) => Event::LegAdded(leg),
-        RowState::Child(row) => row.added(),
-        RowState::Filing(filing) => Event::FlightFiled(filing),
-    });
-    match row {
-        RowState::Airport { time_zone: Some(zone), .. } => object.text("time_zone", zone),
-        RowState::Airplane { rotations, .. } => {
-            // A history lists the oldest assignment first, so that assigning another rotation does not change this field.
-            object.optional("rotation_id", rotations.first());
-            if rotations.len() > 1 {
-                let ids: Vec<String> = rotations.iter().map(|id| quoted(&id.to_string())).collect();
-                object.fields.push(("rotations", format!("[{}]", ids.join(", "))));
+            | Event::AirplaneChanged { aircraft_type, minimum_ground_time } => {
+                map.serialize_entry("aircraft_type", &aircraft_type.map(Text))?;
+                map.serialize_entry("minimum_ground_time", &Text(minimum_ground_time))
+            }
+            Event::AirportRemoved
+            | Event::AirplaneRemoved
+            | Event::RotationRemoved
+            | Event::KeyRecorded
+            | Event::ScenarioMerged
+            | Event::ScenarioDropped => Ok(()),
+
+            Event::ScenarioCreated(scenario) => {
+                map.serialize_entry("name", &scenario.name)?;
+                map.serialize_entry("comment", &scenario.comment)
+            }
+            Event::ScenarioEntryStored(entry) => {
+                map.serialize_entry("key", &Text(entry.key))?;
+                map.serialize_entry("after", &entry.after.as_ref().map(AsObject))?;
+                map.serialize_entry("before", &entry.before.as_ref().map(AsObject))?;
+                map.serialize_entry("relation", entry.key.table())
+            }
+            Event::ScenarioEntryRemoved(key) => {
+                map.serialize_entry("key", &Text(key))?;
+                map.serialize_entry("relation", key.table())
+            }
+
+            Event::RotationAssigned { rotation, .. }
+            | Event::RotationUnassigned { rotation, .. } => {
+                map.serialize_entry("rotation_id", &Text(rotation))
+            }
+            Event::RotationCreated { name } | Event::RotationRenamed { name } => {
+                map.serialize_entry("name", name)
+            }
+
+            Event::LegAdded(leg)
+            | Event::LegRescheduled(leg)
+            | Event::OpenLegScheduled(leg)
+            | Event::OpenLegRescheduled(leg)
+            | Event::LegRedesignated(leg)
+            | Event::OpenLegRedesignated(leg) => LegIn(leg, LegForm::Payload).write(map),
+            Event::Revised { revision } => map.serialize_entry("revision", revision),
+            Event::LegRemoved { id } | Event::OpenLegCancelled { id } => {
+                map.serialize_entry("id", &Text(id))
+            }
+            Event::FlightFiled(filing) => write_filing(filing, map),
+
+            Event::MaintenancePeriodAdded(period) | Event::MaintenancePeriodChanged(period) => {
+                write_period(period, Some(period.revision), map)
+            }
+            Event::MaintenancePeriodRemoved { id } => map.serialize_entry("id", &Text(id)),
+            Event::GroundTimeRuleAdded(rule) | Event::GroundTimeRuleChanged(rule) => {
+                map.serialize_entry("revision", &rule.revision)?;
+                write_rule(rule, map)
+            }
+            Event::GroundTimeRuleRemoved { aircraft_type } => {
+                map.serialize_entry("aircraft_type", &Text(aircraft_type))
             }
         }
-        RowState::Leg(rotation, _) => object.optional("rotation_id", *rotation),
-        _ => {}
     }
-    object.fields.retain(|(key, _)| *key != "revision");
-    object.write(out);
 }
 
-/// Appends a leg with its rotation and all its fields, in the same form.
-pub fn leg_json(leg: &Leg, rotation: Option<RotationId>, out: &mut String) {
-    let mut object = Object { fields: Vec::new() };
-    all_leg_fields(leg, &mut object);
-    object.optional("rotation_id", rotation);
-    object.write(out);
-}
-
-fn all_leg_fields(leg: &Leg, object: &mut Object) {
-    object.text("id", &leg.id);
-    object.fields.extend(LegField::ALL.iter().map(|it| (it.name(), it.json(leg).to_string())));
-    object.number("revision", leg.revision);
-}
-
-fn leg_fields(leg: &Leg, object: &mut Object) {
-    all_leg_fields(leg, object);
-    // Omit default values, so that events written before these fields existed render as before.
-    let defaults = [("operating_carrier", "null"), ("revision", "1")];
-    object.fields.retain(|(key, value)| !defaults.contains(&(*key, value.as_str())));
-}
-
-/// Renders a run as its first leg plus its last day and number of days.
-fn filed_legs(filed: &FiledLegs) -> String {
-    let mut object = Object { fields: Vec::new() };
-    leg_fields(&filed.leg, &mut object);
-    object.optional("last_day_of_origin", filed.days.last());
-    if let Some(layer) = FilingLayer::split(&filed.attributes).0.name() {
-        object.text("layer", &layer);
-    }
-    object.fields.push(("days", filed.days.len().to_string()));
-    let mut out = String::new();
-    object.write(&mut out);
-    out
-}
-
-/// A JSON object under construction, with its values already rendered.
-struct Object {
-    fields: Vec<(&'static str, String)>,
-}
-
-impl Object {
-    fn number(&mut self, key: &'static str, value: impl ToString) {
-        self.fields.push((key, value.to_string()));
-    }
-
-    fn text(&mut self, key: &'static str, value: &impl ToString) {
-        self.fields.push((key, quoted(&value.to_string())));
-    }
-
-    fn optional(&mut self, key: &'static str, value: Option<impl ToString>) {
-        self.fields.push((
-            key,
-            value.map_or_else(|| "null".to_owned(), |value| quoted(&value.to_string())),
-        ));
-    }
-
-    fn row_key(&mut self, key: RowKey) {
-        self.text("relation", &key.table());
-        self.text("key", &key);
-    }
-
-    fn row(&mut self, key: &'static str, row: Option<&RowState>) {
-        let mut text = String::new();
-        match row {
-            Some(row) => row_json(row, &mut text),
-            None => text.push_str("null"),
+impl Fields for &RowState {
+    fn write<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error> {
+        match self {
+            RowState::Airport { minimum_ground_time, time_zone, revision: _ } => {
+                if let Some(zone) = time_zone {
+                    map.serialize_entry("time_zone", &Text(zone))?;
+                }
+                map.serialize_entry("minimum_ground_time", &Text(minimum_ground_time))
+            }
+            RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision: _ } => {
+                if rotations.len() > 1 {
+                    map.serialize_entry("rotations", &Texts(rotations))?;
+                }
+                // A history lists the oldest assignment first, so that assigning another rotation does not change this field.
+                map.serialize_entry("rotation_id", &rotations.first().map(Text))?;
+                map.serialize_entry("aircraft_type", &aircraft_type.map(Text))?;
+                map.serialize_entry("minimum_ground_time", &Text(minimum_ground_time))
+            }
+            RowState::Rotation { name, revision: _ } => map.serialize_entry("name", name),
+            RowState::Leg(rotation, leg) => LegIn(leg, LegForm::History(*rotation)).write(map),
+            RowState::Child(ChildRow::Period(period)) => write_period(period, None, map),
+            RowState::Child(ChildRow::Rule(rule)) => write_rule(rule, map),
+            RowState::Filing(filing) => write_filing(filing, map),
         }
-        self.fields.push((key, text));
-    }
-
-    fn write(mut self, out: &mut String) {
-        self.fields.sort_by_key(|(key, _)| (key.len(), *key));
-        out.push('{');
-        let mut separator = "";
-        for (key, value) in &self.fields {
-            out.push_str(separator);
-            out.push('"');
-            out.push_str(key);
-            out.push_str("\": ");
-            out.push_str(value);
-            separator = ", ";
-        }
-        out.push('}');
     }
 }
 
-fn quoted(text: &str) -> String {
-    serde_json::to_string(text).expect("every string has a JSON form")
+fn write_filing<M: SerializeMap>(filing: &Filing, map: &mut M) -> Result<(), M::Error> {
+    let runs = filing.legs().expect("validated during decoding");
+    let runs: Vec<_> =
+        runs.iter().map(|run| AsObject(LegIn(&run.leg, LegForm::Run(run)))).collect();
+    map.serialize_entry("legs", &runs)
+}
+
+fn write_period<M: SerializeMap>(
+    period: &MaintenancePeriod,
+    revision: Option<i64>,
+    map: &mut M,
+) -> Result<(), M::Error> {
+    map.serialize_entry("id", &Text(period.id))?;
+    map.serialize_entry("airport", &period.airport.map(Text))?;
+    map.serialize_entry("ends_at", &Text(period.time.arrival()))?;
+    if let Some(revision) = revision {
+        map.serialize_entry("revision", &revision)?;
+    }
+    map.serialize_entry("starts_at", &Text(period.time.departure()))?;
+    map.serialize_entry("description", &period.description)
+}
+
+fn write_rule<M: SerializeMap>(rule: &GroundTimeRule, map: &mut M) -> Result<(), M::Error> {
+    map.serialize_entry("aircraft_type", &Text(rule.aircraft_type))?;
+    map.serialize_entry("minimum_ground_time", &Text(rule.minimum_ground_time))
+}
+
+/// A leg in one of its forms.
+struct LegIn<'a>(&'a Leg, LegForm<'a>);
+
+/// The place in which a leg appears, with the values that it adds.
+#[derive(Clone, Copy)]
+enum LegForm<'a> {
+    Payload,
+    /// The first leg of a filing's run, with its last day and number of days.
+    Run(&'a FiledLegs),
+    /// A row of a history, which has no revision.
+    History(Option<RotationId>),
+    Feed(Option<RotationId>, Option<Related<'a>>),
+}
+
+impl Fields for LegIn<'_> {
+    fn write<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error> {
+        let Self(leg, form) = *self;
+        // The pattern is exhaustive, so that a new field cannot be forgotten.
+        let Leg {
+            id,
+            designator: FlightDesignator { flight, departure_airport, day_of_origin },
+            arrival_airport,
+            block,
+            departure_utc_offset_minutes,
+            arrival_utc_offset_minutes,
+            leg_sequence,
+            itinerary_variation,
+            service_type,
+            aircraft_type,
+            operating_carrier,
+            revision,
+        } = leg;
+        let FlightId { carrier, number, suffix } = flight;
+
+        map.serialize_entry("id", &Text(id))?;
+        if let LegForm::Run(run) = form {
+            map.serialize_entry("days", &run.days.len())?;
+            if let Some(layer) = FilingLayer::split(&run.attributes).0.name() {
+                map.serialize_entry("layer", layer)?;
+            }
+        }
+        map.serialize_entry("suffix", &Text(suffix))?;
+        map.serialize_entry("carrier", carrier.as_str())?;
+        if !matches!(form, LegForm::History(_)) {
+            map.serialize_entry("revision", revision)?;
+        }
+        if let LegForm::Feed(_, Some(related)) = form {
+            map.serialize_entry("filed_seats", &related.filed_seats)?;
+        }
+        if let LegForm::History(rotation) | LegForm::Feed(rotation, _) = form {
+            map.serialize_entry("rotation_id", &rotation.map(Text))?;
+        }
+
+        map.serialize_entry("arrival_time", &Text(block.arrival()))?;
+        map.serialize_entry("leg_sequence", leg_sequence)?;
+        map.serialize_entry("service_type", service_type.as_str())?;
+        map.serialize_entry("aircraft_type", &aircraft_type.map(Text))?;
+        map.serialize_entry("day_of_origin", &Text(day_of_origin))?;
+        map.serialize_entry("flight_number", &number.get())?;
+        if let LegForm::Feed(_, Some(related)) = form {
+            map.serialize_entry("registrations", &Texts(related.registrations))?;
+        }
+
+        map.serialize_entry("departure_time", &Text(block.departure()))?;
+        map.serialize_entry("arrival_airport", arrival_airport.as_str())?;
+        map.serialize_entry("departure_airport", departure_airport.as_str())?;
+        map.serialize_entry("operating_carrier", &operating_carrier.map(Text))?;
+        map.serialize_entry("arrival_utc_offset", arrival_utc_offset_minutes)?;
+        if let LegForm::Run(run) = form {
+            map.serialize_entry("last_day_of_origin", &run.days.last().map(Text))?;
+        }
+        map.serialize_entry("itinerary_variation", itinerary_variation)?;
+        map.serialize_entry("departure_utc_offset", departure_utc_offset_minutes)
+    }
+}
+
+/// A value that is serialised as the string that it displays.
+struct Text<T>(T);
+
+impl<T: Display> Serialize for Text<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&self.0)
+    }
+}
+
+/// Values that are serialised as an array of [`Text`].
+struct Texts<'a, T>(&'a [T]);
+
+impl<T: Display> Serialize for Texts<'_, T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0.iter().map(Text))
+    }
+}
+
+/// Puts a space after each comma and colon.
+struct JsonbSpacing;
+
+impl serde_json::ser::Formatter for JsonbSpacing {
+    fn begin_array_value<W>(&mut self, writer: &mut W, first: bool) -> io::Result<()>
+    where
+        W: io::Write + ?Sized,
+    {
+        if first { Ok(()) } else { writer.write_all(b", ") }
+    }
+
+    fn begin_object_key<W>(&mut self, writer: &mut W, first: bool) -> io::Result<()>
+    where
+        W: io::Write + ?Sized,
+    {
+        self.begin_array_value(writer, first)
+    }
+
+    fn begin_object_value<W: io::Write + ?Sized>(&mut self, writer: &mut W) -> io::Result<()> {
+        writer.write_all(b": ")
+    }
 }

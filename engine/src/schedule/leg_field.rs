@@ -9,14 +9,12 @@
 //!
 //! The compiler does not check the columns of views and sheets, or the console's other SQL and JavaScript.
 
-use serde_json::Value;
-
 use super::{AircraftType, Carrier, FlightDesignator, FlightId, Leg, ServiceType};
 
 /// Defines the fields from an exhaustive pattern and a table. A binding that no row uses is a compile error.
 macro_rules! leg_fields {
     ($pattern:pat, $(#[$doc:meta] $group:ident {
-        $($field:ident($name:literal, $json:path): $($path:ident).+ $(-> $getter:ident)?,)+
+        $($field:ident($name:literal): $($path:ident).+ $(-> $getter:ident)?,)+
     })+) => {
         /// A column of `legs` other than `id`, `rotation_id` and `revision`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,14 +47,10 @@ macro_rules! leg_fields {
             }
 
             /// Copies this field from `source`. Either time includes the other, so that they stay in order.
-            pub fn copy(self, leg: &mut Leg, source: &Leg) {
-                match self { $($(Self::$field => leg$(.$path)+ = source$(.$path)+,)+)+ }
-            }
-
             #[deny(unused_variables)]
-            pub(super) fn json(self, leg: &Leg) -> Value {
-                let $pattern = *leg;
-                match self { $($(Self::$field => $json($($path).+$(.$getter())?),)+)+ }
+            pub fn copy(self, leg: &mut Leg, source: &Leg) {
+                let $pattern = *source;
+                match self { $($(Self::$field => leg$(.$path)+ = $($path).+,)+)+ }
             }
         }
     };
@@ -72,43 +66,35 @@ leg_fields! {
     },
     /// The flight.
     Flight {
-        Carrier("carrier", text): designator.flight.carrier,
-        FlightNumber("flight_number", Value::from): designator.flight.number -> get,
-        Suffix("suffix", text): designator.flight.suffix,
+        Carrier("carrier"): designator.flight.carrier,
+        FlightNumber("flight_number"): designator.flight.number,
+        Suffix("suffix"): designator.flight.suffix,
     }
     /// The day of origin.
-    Day { DayOfOrigin("day_of_origin", text): designator.day_of_origin, }
+    Day { DayOfOrigin("day_of_origin"): designator.day_of_origin, }
     /// The airports and the times.
     Movement {
-        DepartureAirport("departure_airport", text): designator.departure_airport,
-        ArrivalAirport("arrival_airport", text): arrival_airport,
-        DepartureTime("departure_time", text): block -> departure,
-        ArrivalTime("arrival_time", text): block -> arrival,
+        DepartureAirport("departure_airport"): designator.departure_airport,
+        ArrivalAirport("arrival_airport"): arrival_airport,
+        DepartureTime("departure_time"): block -> departure,
+        ArrivalTime("arrival_time"): block -> arrival,
     }
     /// The UTC offsets, which usually follow from the movement.
     Offsets {
-        DepartureUtcOffset("departure_utc_offset", Value::from): departure_utc_offset_minutes,
-        ArrivalUtcOffset("arrival_utc_offset", Value::from): arrival_utc_offset_minutes,
+        DepartureUtcOffset("departure_utc_offset"): departure_utc_offset_minutes,
+        ArrivalUtcOffset("arrival_utc_offset"): arrival_utc_offset_minutes,
     }
     /// The numbers that an export assigns to fit the SSIM format.
     Numbers {
-        LegSequence("leg_sequence", Value::from): leg_sequence,
-        ItineraryVariation("itinerary_variation", Value::from): itinerary_variation,
+        LegSequence("leg_sequence"): leg_sequence,
+        ItineraryVariation("itinerary_variation"): itinerary_variation,
     }
     /// The fields of [`LegService`].
     Service {
-        ServiceType("service_type", text): service_type,
-        AircraftType("aircraft_type", optional): aircraft_type,
-        OperatingCarrier("operating_carrier", optional): operating_carrier,
+        ServiceType("service_type"): service_type,
+        AircraftType("aircraft_type"): aircraft_type,
+        OperatingCarrier("operating_carrier"): operating_carrier,
     }
-}
-
-fn text(value: impl ToString) -> Value {
-    value.to_string().into()
-}
-
-fn optional(value: Option<impl ToString>) -> Value {
-    value.map_or(Value::Null, text)
 }
 
 impl LegField {

@@ -41,7 +41,7 @@ pub use domain::{AggregateState, Schedule};
 pub use event::Event;
 pub use filing::{FiledLegs, Filing, FilingLayer};
 pub use flight::Flight;
-pub use json::{leg_json, payload_json, row_json};
+pub use json::{Related, jsonb_text, leg_json, payload_json, row_json};
 pub use leg::{FlightDesignator, Leg, OnwardFlight};
 pub use leg_end::{LegEnd, ZoneOffsets};
 pub use leg_field::{FieldGroup, LegField, LegService};

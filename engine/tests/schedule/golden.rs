@@ -163,12 +163,6 @@ fn from_hexadecimal(text: &str) -> Vec<u8> {
         .collect()
 }
 
-fn json(event: &Event) -> String {
-    let mut json = String::new();
-    payload_json(event, &mut json);
-    json
-}
-
 #[test]
 fn every_version_of_every_event_decodes() {
     for event_type in EVENT_TYPES {
@@ -192,7 +186,7 @@ fn every_version_of_every_event_decodes() {
                     "{}\n{}\n{}\n",
                     event_type.number,
                     hexadecimal(&payload),
-                    json(&newest)
+                    payload_json(&newest)
                 );
                 std::fs::write(&path, text).unwrap();
             }
@@ -208,7 +202,7 @@ fn every_version_of_every_event_decodes() {
             );
             let kind = EventKind { event_type: event_type.number, schema_version: version };
             let read = Schedule::decode_event(kind, &from_hexadecimal(stored)).unwrap();
-            assert_eq!(json(&read), meaning, "{}", path.display());
+            assert_eq!(payload_json(&read), meaning, "{}", path.display());
             let about = leg_of_event(kind, &from_hexadecimal(stored));
             assert_eq!(about, leg_of(&read), "{}", path.display());
             if version == event_type.schema_version {

@@ -185,8 +185,7 @@ proptest! {
         bytes in vec(any::<u8>(), 0..120), event_type in 0..60_u16, schema_version in 0..4_u16, id in arbitrary::id()
     ) {
         if let Ok(event) = Schedule::decode_event(EventKind { event_type, schema_version }, &bytes) {
-            let mut json = String::new();
-            payload_json(&event, &mut json);
+            payload_json(&event);
         }
         if let Ok(id) = Schedule::decode_id(&bytes) {
             let mut again = Vec::new();

@@ -259,11 +259,7 @@ fn event_text(event: &Event) -> String {
         | Event::OpenLegRedesignated(leg) => {
             format!("{name} {}", leg_text(leg))
         }
-        other => {
-            let mut json = String::new();
-            payload_json(other, &mut json);
-            format!("{name} {json}")
-        }
+        other => format!("{name} {}", payload_json(other)),
     }
 }
 

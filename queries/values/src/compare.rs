@@ -271,7 +271,7 @@ pub fn any(left: &Datum, right: &Datum) -> Ordering {
         (Datum::Interval(a), Datum::Interval(b)) => span(*a).cmp(&span(*b)),
         (Datum::Oid(a), Datum::Oid(b)) => a.cmp(b),
         (Datum::Json(a), Datum::Json(b)) => a.cmp(b),
-        (Datum::Jsonb(a), Datum::Jsonb(b)) => json::compare(a, b),
+        (Datum::Jsonb(a), Datum::Jsonb(b)) => json::compare(a.tree(), b.tree()),
         (Datum::Numeric(a), Datum::Numeric(b)) => numeric::compare(a, b),
         (Datum::Array(a), Datum::Array(b)) => array_values(a, b),
         (Datum::Record(a), Datum::Record(b)) => records(a, b),
@@ -347,7 +347,7 @@ pub fn hash_any(value: &Datum, state: &mut FxHasher) {
         Datum::Interval(it) => state.write_i128(span(*it)),
         Datum::Oid(it) => state.write_u32(*it),
         Datum::Json(it) => state.write(it.as_bytes()),
-        Datum::Jsonb(it) => json::hash(it, state),
+        Datum::Jsonb(it) => json::hash(it.tree(), state),
         Datum::Array(it) => {
             let element = hash(it.element);
             it.elements.iter().for_each(|value| element(value, state));

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use smol_str::SmolStr;
 use uuid::Uuid;
 
+use super::json::Document;
 use super::{Jsonb, PgType};
 
 /// An `interval`. Months, days and microseconds are kept separately, because months and days vary in length.
@@ -94,7 +95,7 @@ pub enum Datum {
     /// `json`: the input text, verbatim.
     Json(Arc<str>),
     /// `jsonb`.
-    Jsonb(Arc<Jsonb>),
+    Jsonb(Arc<Document>),
     /// Every array type, `int2vector` and `oidvector` (lower bound 0).
     Array(Arc<ArrayValue>),
     /// `record`: the fields with their types.
@@ -123,5 +124,15 @@ impl Datum {
     #[inline]
     pub fn text(text: impl AsRef<str>) -> Self {
         Self::Text(SmolStr::new(text))
+    }
+
+    /// Creates a `jsonb` value.
+    pub fn jsonb(tree: Jsonb) -> Self {
+        Self::Jsonb(Arc::new(Document::of_tree(tree)))
+    }
+
+    /// Creates a `jsonb` value without parsing it. `text` must be exactly as PostgreSQL prints the value.
+    pub fn jsonb_text(text: String) -> Self {
+        Self::Jsonb(Arc::new(Document::of_text(text)))
     }
 }

@@ -29,7 +29,7 @@ fn bytes_behind(value: &Datum) -> usize {
     match value {
         Datum::Bytea(bytes) => bytes.len() + 16,
         Datum::Json(text) => text.len() + 16,
-        Datum::Jsonb(json) => json_bytes(json),
+        Datum::Jsonb(json) => json.bytes(),
         Datum::Numeric(number) => match &**number {
             Numeric::Finite { coefficient, .. } => {
                 64 + usize::try_from(coefficient.bits() / 8).unwrap_or(0)

@@ -102,7 +102,7 @@ pub(crate) fn check(input: &[u8]) {
             round_trip::<Control>(kind, payload);
             let _ = leg_of_event(kind, payload);
             if let Some(event) = round_trip::<Schedule>(kind, payload) {
-                payload_json(&event, &mut String::new());
+                payload_json(&event);
             }
         }
         _ => {}

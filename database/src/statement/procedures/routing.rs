@@ -30,7 +30,7 @@ pub(super) fn apply_fix(
     cancel: Cancel,
 ) -> Result<ComputedChange> {
     let fix = match arguments {
-        [Datum::Jsonb(fix)] => Fix::parse(&fix.to_string())?,
+        [Datum::Jsonb(fix)] => Fix::parse(&fix.tree().to_string())?,
         _ => bail!(NULL_VALUE_NOT_ALLOWED, "apply_fix requires a fix"),
     };
     let new_id = rotation_ids(context);

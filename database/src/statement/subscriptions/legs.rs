@@ -10,7 +10,7 @@ use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
-use rotabase_queries::subscription::{LegChanges, LegChangesStart, LegRowEncoding};
+use rotabase_queries::subscription::{LegChanges, LegChangesStart};
 
 use super::events::lost;
 use super::horizon::reach_barrier;
@@ -54,10 +54,8 @@ pub(crate) async fn copy_leg_changes(
     let exec = exec_context(context, &statement, Vec::new())?;
     let exec = ExecContext { snapshot: Snapshot::empty(), ..exec };
     let binary = copy.options.format == CopyFormat::Binary;
-    let encoding = if binary { LegRowEncoding::Binary } else { LegRowEncoding::Text };
     let (feed, condition) = (database.node().feed(), subscribe.predicate.clone());
-    let changes =
-        blocking(move || LegChanges::new(feed, start, condition.as_ref(), encoding, &exec));
+    let changes = blocking(move || LegChanges::new(feed, start, condition.as_ref(), &exec));
     let changes = changes.await?;
     let settings = context.settings.shared();
     let entry = database.shared().copies.begin(settings.backend_pid, "legs", "COPY TO");

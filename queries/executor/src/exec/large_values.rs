@@ -87,7 +87,7 @@ impl LargeValues {
     fn track(&self, value: &Datum, bytes: usize, pool: &Arc<MemoryPool>) -> Result<()> {
         // Each level adds to the size, so only a large value can be too deep.
         if let Datum::Jsonb(json) = value {
-            rotabase_values::json::check_depth(json)?;
+            rotabase_values::json::check_depth(json.tree())?;
         }
         let Some(shared) = Allocation::of(value) else { return Ok(()) };
         self.is_used.store(true, Ordering::Relaxed);
@@ -131,7 +131,7 @@ impl Allocation {
             Datum::Text(text) => Self::Text(text.clone().into()),
             Datum::Json(text) => Self::Text(Arc::clone(text)),
             Datum::Bytea(bytes) => Self::Bytes(Arc::clone(bytes)),
-            Datum::Jsonb(json) => Self::Other(Arc::<rotabase_values::Jsonb>::clone(json)),
+            Datum::Jsonb(json) => Self::Other(Arc::<rotabase_values::json::Document>::clone(json)),
             Datum::Array(array) => Self::Other(Arc::<rotabase_values::ArrayValue>::clone(array)),
             _ => return None,
         })

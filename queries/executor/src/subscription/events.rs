@@ -11,7 +11,7 @@ use rotabase_values::error::Result;
 use crate::exec::{Batch, Evaluator, ExecContext};
 use crate::plan::{Expr, references};
 use crate::relation::RowFilter;
-use crate::tables::{ALL_EVENT_COLUMNS, event_row, heartbeat_row};
+use crate::tables::{ALL_EVENT_COLUMNS, LastMetadata, event_row, heartbeat_row};
 
 /// Converts log entries into the filtered rows of one subscription.
 #[derive(Debug)]
@@ -50,12 +50,13 @@ impl EventRows {
             Ok(matches!(evaluated.pop(), Some(Datum::Bool(true))))
         };
         let filter = &mut RowFilter { reads: &self.reads, test };
+        let metadata = &mut LastMetadata::default();
 
         let events = committed.entry.events.len();
         let end = events.min(from.saturating_add(rows_max));
         for ordinal in (from..end).filter(|it| Position::new(committed.index, *it) > after) {
             let event = (committed, ordinal, timeline);
-            if event_row(event, &ALL_EVENT_COLUMNS, filter, &mut out.values)? {
+            if event_row(event, &ALL_EVENT_COLUMNS, filter, metadata, &mut out.values)? {
                 out.width = ALL_EVENT_COLUMNS.len();
                 out.rows += 1;
             }

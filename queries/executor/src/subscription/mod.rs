@@ -5,5 +5,5 @@ mod legs;
 mod token;
 
 pub use events::EventRows;
-pub use legs::{LEG_CHANGES_COLUMNS, LegChanges, LegChangesStart, LegRowEncoding};
+pub use legs::{LEG_CHANGES_COLUMNS, LegChanges, LegChangesStart};
 pub use token::{PositionRange, PositionToken};

@@ -139,21 +139,17 @@ fn changed_rows(
         let [was, is] = states.map(|it| it.and_then(HistoricalState::children).unwrap_or(&none));
         let [before, after] = states.map(|it| it.and_then(shown));
         for (child, was, is) in was.differences(is).take(sample.rows_max) {
-            let [before, after] = [was, is].map(|row| as_json(row.cloned().map(RowState::Child)));
+            let [before, after] =
+                [was, is].map(|row| Some(row_json(&RowState::Child(row?.clone()))));
             let (table, key) = (Target::of_child(child).table(), key.clone());
             changed.push(ChangedRow { table, key, before, after });
         }
         if before != after || was == is {
-            changed.push(ChangedRow { table, key, before: as_json(before), after: as_json(after) });
+            let [before, after] = [before, after].map(|it| it.as_ref().map(row_json));
+            changed.push(ChangedRow { table, key, before, after });
         }
     }
     changed
-}
-
-fn as_json(state: Option<RowState>) -> Option<String> {
-    let mut text = String::new();
-    row_json(&state?, &mut text);
-    Some(text)
 }
 
 /// The reason why a scan of a change's log entries ended early.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::{DecodeError, Domain as _};
-use rotabase_engine::entry::{CommittedEntry, Entry, Metadata, StoredEvent};
+use rotabase_engine::entry::{CommittedEntry, Entry, StoredEvent};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
@@ -22,6 +22,7 @@ use rotabase_values::error::{Result, SqlError};
 use rotabase_values::{Datum, Jsonb, json};
 
 use super::changes::{direction, times};
+use super::event_metadata::LastMetadata;
 use super::event_streams::Streams;
 use super::stored::no_column;
 use crate::entry_cache::EntryCache;
@@ -55,7 +56,7 @@ struct Column {
     name: &'static str,
     ty: PgType,
     comment: &'static str,
-    value: fn(&CommittedEntry, usize, Timeline) -> Result<Datum, StoreError>,
+    value: fn(&CommittedEntry, usize, Timeline, &mut LastMetadata) -> Result<Datum, StoreError>,
 }
 
 static COLUMNS: [Column; 10] = [
@@ -63,13 +64,13 @@ static COLUMNS: [Column; 10] = [
         name: "shard",
         ty: Int4,
         comment: "Shard whose log contains the event.",
-        value: |committed, _, _| Ok(Datum::Int4(i32::from(committed.shard.0))),
+        value: |committed, _, _, _| Ok(Datum::Int4(i32::from(committed.shard.0))),
     },
     Column {
         name: "position",
         ty: Int8,
         comment: "Position of the event in its shard's log.",
-        value: |committed, at, timeline| {
+        value: |committed, at, timeline, _| {
             Ok(Datum::Int8(timeline.to_public(Position::new(committed.index, at)).to_i64()))
         },
     },
@@ -77,26 +78,28 @@ static COLUMNS: [Column; 10] = [
         name: "aggregate_type",
         ty: Text,
         comment: "Type of the aggregate: Airport, Airplane, Rotation, Flight, Scenario or IdempotencyKey.",
-        value: |committed, at, _| Ok(Datum::text(aggregate(committed, at)?.type_name())),
+        value: |committed, at, _, _| Ok(Datum::text(aggregate(committed, at)?.type_name())),
     },
     Column {
         name: "aggregate_id",
         ty: Text,
         comment: "Id of the aggregate that emitted the event.",
-        value: |committed, at, _| Ok(Datum::text(aggregate(committed, at)?.to_string())),
+        value: |committed, at, _, _| Ok(Datum::text(aggregate(committed, at)?.to_string())),
     },
     Column {
         name: "version",
         ty: Int8,
         comment: "Sequence number of the event within its aggregate, starting at 1.",
-        value: |committed, at, _| Ok(Datum::Int8(committed.entry.events.at(at).version.to_i64())),
+        value: |committed, at, _, _| {
+            Ok(Datum::Int8(committed.entry.events.at(at).version.to_i64()))
+        },
     },
     Column {
         name: "event_type",
         ty: Text,
         comment: "Type of the event, such as LegAdded. Assigning an open leg to a rotation also stores \
             OpenLegCancelled, although its flight still operates.",
-        value: |committed, at, _| {
+        value: |committed, at, _, _| {
             let kind = committed.entry.events.at(at).kind;
             Ok(Datum::text(event_name(kind.event_type).unwrap_or("unknown")))
         },
@@ -105,7 +108,7 @@ static COLUMNS: [Column; 10] = [
         name: "schema_version",
         ty: Int4,
         comment: "Schema version of the event's payload.",
-        value: |committed, at, _| {
+        value: |committed, at, _, _| {
             Ok(Datum::Int4(i32::from(committed.entry.events.at(at).kind.schema_version)))
         },
     },
@@ -113,25 +116,25 @@ static COLUMNS: [Column; 10] = [
         name: "payload",
         ty: JsonbType,
         comment: "Data of the event, as JSON.",
-        value: |committed, at, _| {
-            Ok(Datum::Jsonb(Arc::new(payload(committed.entry.events.at(at))?)))
-        },
+        value: |committed, at, _, _| payload(committed.entry.events.at(at)),
     },
     Column {
         name: "metadata",
         ty: JsonbType,
         comment: "User, application and transaction that caused the event.",
-        value: |committed, at, _| {
-            let Entry { events, metadata: of_entry, .. } = &*committed.entry;
-            let of_event = of_entry.get(usize::from(events.at(at).metadata)).map(metadata);
-            Ok(Datum::Jsonb(Arc::new(of_event.unwrap_or_else(|| json::object(Vec::new())))))
+        value: |committed, at, _, last| {
+            let Entry { events, metadata, .. } = &*committed.entry;
+            let of_event = metadata.get(usize::from(events.at(at).metadata));
+            Ok(of_event.map_or_else(|| Datum::jsonb(json::object(Vec::new())), |it| last.value(it)))
         },
     },
     Column {
         name: "recorded_at",
         ty: TimestampTz,
         comment: "Time at which the event was recorded.",
-        value: |committed, _, _| Ok(Datum::TimestampTz(committed.entry.timestamp.microseconds())),
+        value: |committed, _, _, _| {
+            Ok(Datum::TimestampTz(committed.entry.timestamp.microseconds()))
+        },
     },
 ];
 
@@ -161,9 +164,13 @@ fn aggregate(committed: &CommittedEntry, at: usize) -> Result<AggregateId, Store
 /// An event: its log entry, its ordinal in that entry, and the entry's timeline.
 type EventRef<'e> = (&'e CommittedEntry, usize, Timeline);
 
-fn value(column: usize, (committed, at, timeline): EventRef<'_>) -> Result<Datum, StoreError> {
+fn value(
+    column: usize,
+    (committed, at, timeline): EventRef<'_>,
+    metadata: &mut LastMetadata,
+) -> Result<Datum, StoreError> {
     let column = COLUMNS.get(column).ok_or_else(|| no_column(column))?;
-    (column.value)(committed, at, timeline)
+    (column.value)(committed, at, timeline, metadata)
 }
 
 /// The relation `events`.
@@ -231,6 +238,7 @@ impl Relation for EventsRelation {
             window: 1,
             entries: Vec::new(),
             places: Vec::new(),
+            metadata: LastMetadata::default(),
         }))
     }
 
@@ -400,6 +408,7 @@ struct EventScan {
     entries: Vec<CommittedEntry>,
     // A stack of the (entry, event) indexes in `entries` that remain to be returned, with their timelines.
     places: Vec<(usize, usize, Timeline)>,
+    metadata: LastMetadata,
 }
 
 impl RowScan for EventScan {
@@ -420,7 +429,8 @@ impl RowScan for EventScan {
         let mut left = rows_max.max(1);
         loop {
             while let Some((entry, ordinal, timeline)) = self.places.pop() {
-                event_row((&self.entries[entry], ordinal, timeline), &self.columns, filter, out)?;
+                let event = (&self.entries[entry], ordinal, timeline);
+                event_row(event, &self.columns, filter, &mut self.metadata, out)?;
                 self.events_read += 1;
                 left -= 1;
                 if left == 0 {
@@ -548,13 +558,14 @@ pub(crate) fn event_row(
     event: EventRef<'_>,
     columns: &[usize],
     filter: &mut RowFilter<'_>,
+    metadata: &mut LastMetadata,
     out: &mut Vec<Datum>,
 ) -> Result<bool> {
     let start = out.len();
     out.resize(start + columns.len(), Datum::Null);
     let row = &mut out[start..];
     for &at in filter.reads {
-        row[at] = value(columns[at], event)?;
+        row[at] = value(columns[at], event, metadata)?;
     }
     if !(filter.test)(row)? {
         out.truncate(start);
@@ -563,7 +574,7 @@ pub(crate) fn event_row(
 
     // No column of an event is null.
     for (cell, column) in row.iter_mut().zip(columns).filter(|(cell, _)| cell.is_null()) {
-        *cell = value(*column, event)?;
+        *cell = value(*column, event, metadata)?;
     }
     Ok(true)
 }
@@ -576,45 +587,16 @@ pub(crate) fn heartbeat_row(positions: &Positions, now: i64, out: &mut Vec<Datum
     out.extend(COLUMNS.iter().map(|column| match column.name {
         "shard" => Datum::Int4(HEARTBEAT_SHARD),
         "event_type" => Datum::text(HEARTBEAT_TYPE),
-        "metadata" => Datum::Jsonb(Arc::new(json::object(std::mem::take(&mut metadata)))),
+        "metadata" => Datum::jsonb(json::object(std::mem::take(&mut metadata))),
         "recorded_at" => Datum::TimestampTz(now),
         _ => Datum::Null,
     }));
 }
 
-fn payload(event: StoredEvent<'_>) -> Result<Jsonb, StoreError> {
+fn payload(event: StoredEvent<'_>) -> Result<Datum, StoreError> {
     let event =
         Schedule::decode_event(event.kind, event.payload).map_err(|error| undecoded(&error))?;
-    let mut text = String::new();
-    payload_json(&event, &mut text);
-    json::read_stored(&text)
-        .map_err(|error| StoreError::Corrupted(format!("event payload is not valid JSON: {error}")))
-}
-
-/// Converts event metadata to `jsonb`. Absent fields are omitted. Adding the fields in key order avoids a sort.
-fn metadata(metadata: &Metadata) -> Jsonb {
-    let Metadata { user, application, correlation, transaction, note, undoes, idempotency_key } =
-        metadata;
-    let mut fields: Vec<(String, Jsonb)> = Vec::with_capacity(7);
-    if let Some(note) = note {
-        fields.push(("note".to_owned(), note.as_str().into()));
-    }
-    fields.push(("user".to_owned(), user.as_str().into()));
-    if !undoes.is_empty() {
-        let undoes = undoes.iter().map(|it| Jsonb::from(it.to_string())).collect();
-        fields.push(("undoes".to_owned(), Jsonb::Array(undoes)));
-    }
-    fields.push(("application".to_owned(), application.as_str().into()));
-    if let Some(transaction) = transaction {
-        fields.push(("transaction".to_owned(), transaction.to_string().into()));
-    }
-    if let Some(correlation) = correlation {
-        fields.push(("correlation_id".to_owned(), correlation.as_str().into()));
-    }
-    if let Some(key) = idempotency_key {
-        fields.push(("idempotency_key".to_owned(), key.as_str().into()));
-    }
-    json::object(fields)
+    Ok(Datum::jsonb_text(payload_json(&event)))
 }
 
 /// Reports an undecodable log event as corruption.
@@ -625,7 +607,7 @@ fn undecoded(error: &DecodeError) -> StoreError {
 #[cfg(test)]
 mod tests {
     use rotabase_engine::domain::EventKind;
-    use rotabase_engine::entry::EntryBuilder;
+    use rotabase_engine::entry::{EntryBuilder, Metadata};
     use rotabase_engine::position::Version;
 
     use super::*;
@@ -643,7 +625,13 @@ mod tests {
             let test = &mut |row: &[Datum]| Ok(number(&row[4])? == wanted);
             let (event, filter) =
                 ((&committed, 0, Timeline::ORIGINAL), &mut RowFilter { reads: &[4], test });
-            event_row(event, &ALL_EVENT_COLUMNS, filter, &mut Vec::new())
+            event_row(
+                event,
+                &ALL_EVENT_COLUMNS,
+                filter,
+                &mut LastMetadata::default(),
+                &mut Vec::new(),
+            )
         };
         assert!(!row_with_version(8).unwrap());
         assert!(row_with_version(7).is_err());

@@ -395,7 +395,7 @@ fn differences(
         found.push(Difference { id: *id, was, is });
     }
     let last = records(&**feed, &last)?;
-    found.into_iter().zip(last).map(|(found, (_, record))| found.row(&record)).collect()
+    Ok(found.into_iter().zip(last).map(|(found, (_, record))| found.row(&record)).collect())
 }
 
 /// A leg with its rotation, if any.
@@ -415,22 +415,22 @@ struct Difference {
 
 impl Difference {
     /// Builds the result row. `last` is the leg's most recent event.
-    fn row(self, last: &Record) -> Result<Vec<Datum>> {
+    fn row(self, last: &Record) -> Vec<Datum> {
         let effect = match (&self.was, &self.is) {
             (None, _) => "added",
             (_, None) => "removed",
             _ => "changed",
         };
         let json = |leg: Option<Placed>| {
-            leg.map_or(Ok(Datum::Null), |(rotation, leg)| leg_jsonb(rotation, &leg))
+            leg.map_or(Datum::Null, |(rotation, leg)| leg_jsonb(rotation, &leg))
         };
-        Ok(vec![
+        vec![
             Datum::Uuid(self.id.0),
             Datum::text(effect),
-            json(self.was)?,
-            json(self.is)?,
+            json(self.was),
+            json(self.is),
             Datum::text(&last.metadata.user),
             Datum::TimestampTz(last.timestamp.microseconds()),
-        ])
+        ]
     }
 }

@@ -14,7 +14,7 @@ use rotabase_projection::encoded::HistoryKey;
 use rotabase_projection::history::state::{self, HistoricalState, NamedRotation};
 use rotabase_projection::history::{Record, Row, Subject};
 use rotabase_projection::key::{Key, table};
-use rotabase_projection::row::{AirplaneRow, AirportRow, corrupted};
+use rotabase_projection::row::{AirplaneRow, AirportRow};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_projection::snapshot::Snapshot;
 use rotabase_values::PgType::{Int8, Jsonb as JsonbType, Text, TimestampTz, Uuid};
@@ -485,8 +485,8 @@ impl Fact {
     fn write(&self, columns: &[usize], out: &mut Vec<Datum>) -> rows::Result<()> {
         let has_change = columns.contains(&CHANGE) && self.before.is_some() && self.after.is_some();
         let is_needed = |column: usize| has_change || columns.contains(&column);
-        let before = row_jsonb(self.before.as_ref().filter(|_| is_needed(BEFORE)))?;
-        let after = row_jsonb(self.after.as_ref().filter(|_| is_needed(AFTER)))?;
+        let before = row_jsonb(self.before.as_ref().filter(|_| is_needed(BEFORE)));
+        let after = row_jsonb(self.after.as_ref().filter(|_| is_needed(AFTER)));
 
         for column in columns {
             out.push(self.value(*column, &before, &after)?);
@@ -523,7 +523,7 @@ impl Fact {
 /// or removed.
 fn change(before: &Datum, after: &Datum) -> Datum {
     let (Datum::Jsonb(before), Datum::Jsonb(after)) = (before, after) else { return Datum::Null };
-    let (Jsonb::Object(before), Jsonb::Object(after)) = (&**before, &**after) else {
+    let (Jsonb::Object(before), Jsonb::Object(after)) = (before.tree(), after.tree()) else {
         return Datum::Null;
     };
 
@@ -537,21 +537,15 @@ fn change(before: &Datum, after: &Datum) -> Datum {
             differing.push((key.to_owned(), json::object(fields)));
         }
     }
-    Datum::Jsonb(Arc::new(json::object(differing)))
+    Datum::jsonb(json::object(differing))
 }
 
 /// Converts a leg to the `jsonb` form of the `before` and `after` columns.
-pub(super) fn leg_jsonb(rotation: Option<RotationId>, leg: &Leg) -> rows::Result<Datum> {
+pub(super) fn leg_jsonb(rotation: Option<RotationId>, leg: &Leg) -> Datum {
     row_jsonb(Some(&RowState::Leg(rotation, Box::new(*leg))))
 }
 
 /// Converts a row to the form of the `before` and `after` columns. An absent row is null.
-pub fn row_jsonb(state: Option<&RowState>) -> rows::Result<Datum> {
-    let Some(state) = state else { return Ok(Datum::Null) };
-    let mut text = String::new();
-    row_json(state, &mut text);
-    match json::read_stored(&text) {
-        Ok(object @ Jsonb::Object(_)) => Ok(Datum::Jsonb(Arc::new(object))),
-        _ => Err(corrupted("a row is not a JSON object")),
-    }
+pub fn row_jsonb(state: Option<&RowState>) -> Datum {
+    state.map_or(Datum::Null, |state| Datum::jsonb_text(row_json(state)))
 }

@@ -38,7 +38,7 @@ fn child_key(event: &Datum, state: &Datum) -> Option<String> {
     let (Datum::Text(event), Datum::Jsonb(state)) = (event, state) else { return None };
     let keys = [("MaintenancePeriod", "id"), ("GroundTimeRule", "aircraft_type")];
     let (_, field) = keys.into_iter().find(|(name, _)| event.as_str().starts_with(name))?;
-    let state = state.to_string();
+    let state = state.tree().to_string();
     let (_, rest) = state.split_once(&format!("\"{field}\":")).unwrap();
     rest.split([',', '}']).next().map(str::to_owned)
 }

@@ -98,10 +98,10 @@ impl EditScan {
         let before = self.change.placed_legs(Side::Before, ids.iter().copied())?;
         let after = self.change.placed_legs(Side::After, ids.iter().copied())?;
 
-        let filed = |leg: Option<Leg>| leg.map_or(Ok(Datum::Null), |leg| leg_jsonb(None, &leg));
+        let filed = |leg: Option<Leg>| leg.map_or(Datum::Null, |leg| leg_jsonb(None, &leg));
         let stored = |leg: Option<Leg>, placed: &PlacedLegs| {
             let placed = leg.and_then(|leg| placed.get(&leg.id));
-            placed.map_or(Ok(Datum::Null), |(rotation, leg)| leg_jsonb(*rotation, leg))
+            placed.map_or(Datum::Null, |(rotation, leg)| leg_jsonb(*rotation, leg))
         };
 
         let mut rows = Vec::with_capacity(edits.len());
@@ -110,12 +110,12 @@ impl EditScan {
             let mut row = vec![
                 Datum::Uuid(edit.id.0),
                 Datum::text(fields.join(", ")),
-                filed(edit.filed)?,
-                stored(edit.before, &before)?,
-                stored(edit.after, &after)?,
+                filed(edit.filed),
+                stored(edit.before, &before),
+                stored(edit.after, &after),
             ];
             if self.wanted == Edits::Affected {
-                row.extend([filed(edit.now_filed)?, Datum::text(edit.outcome.name())]);
+                row.extend([filed(edit.now_filed), Datum::text(edit.outcome.name())]);
             }
             rows.push(row);
         }

@@ -349,8 +349,8 @@ fn events_relation_ends_at_the_snapshot() {
     let (Datum::Jsonb(payload), Datum::Jsonb(metadata)) = (&created[7], &created[8]) else {
         panic!("{created:?}")
     };
-    assert_eq!(payload.to_string(), r#"{"name":"R1"}"#);
-    assert_eq!(metadata.to_string(), r#"{"user":"planner","application":"test"}"#);
+    assert_eq!(payload.tree().to_string(), r#"{"name":"R1"}"#);
+    assert_eq!(metadata.tree().to_string(), r#"{"user":"planner","application":"test"}"#);
 
     // Look up one event by its key, and then the events after a position, newest first.
     let (shard, position) = (created[0].clone(), created[1].clone());

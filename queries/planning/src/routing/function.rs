@@ -81,6 +81,6 @@ fn row(rank: i32, suggestion: Suggestion) -> Result<Vec<Datum>> {
         (Datum::text(suggestion.action), Datum::text(suggestion.description));
     let mut row = vec![Datum::Int4(rank), action, description, Datum::Int8(cost)];
     row.extend(fix.counts().map(|legs| Datum::Int4(i32::try_from(legs).unwrap_or(i32::MAX))));
-    row.push(Datum::Jsonb(Arc::new(json)));
+    row.push(Datum::jsonb(json));
     Ok(row)
 }

@@ -8,8 +8,6 @@ mod number;
 mod reader;
 pub mod recode;
 
-use std::sync::Arc;
-
 use super::text::{bytes, tid_lsn};
 use super::{Datum, Interval, PgType, json, jsonpath, network};
 use crate::context::Meter;
@@ -74,7 +72,7 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Res
             Datum::Json(text.into())
         }
         PgType::Jsonb => match reader.u8()? {
-            1 => Datum::Jsonb(Arc::new(json::read_metered(reader.text()?, meter)?)),
+            1 => Datum::jsonb(json::read_metered(reader.text()?, meter)?),
             version => bail!(INTERNAL_ERROR, "unsupported jsonb version number {version}"),
         },
         PgType::Jsonpath => match reader.u8()? {
@@ -176,7 +174,7 @@ pub fn write(value: &Datum, ty: PgType, out: &mut Vec<u8>) {
         Datum::Json(it) => out.extend_from_slice(it.as_bytes()),
         Datum::Jsonb(it) => {
             out.push(1);
-            json::write(it, out);
+            it.write(out);
         }
         Datum::Array(_) | Datum::Record(_) => {
             // A meter without a statement never fails.

@@ -79,7 +79,7 @@ arguments! {
     /// Reads a `json` argument.
     json: &Arc<str>, Datum::Json(it) => it, "json";
     /// Reads a `jsonb` argument.
-    jsonb: &Arc<Jsonb>, Datum::Jsonb(it) => it, "jsonb";
+    jsonb: &Jsonb, Datum::Jsonb(it) => it.tree(), "jsonb";
     /// Reads an array argument.
     array: &Arc<ArrayValue>, Datum::Array(it) => it, "array";
     /// Reads a record argument.

@@ -5,6 +5,7 @@
 
 use super::limit::{LARGE_BYTES_MIN, VALUE_BYTES_MAX, too_long};
 use crate::error::Result;
+use crate::json::Document;
 use crate::size::heap_bytes;
 use crate::text::Expansion;
 use crate::{Datum, Jsonb, Numeric, PgType};
@@ -131,9 +132,9 @@ fn converted_bytes(value: &Datum, format: Format) -> usize {
         (Datum::Json(text), Format::Text { escaped }) => quoted_bytes(text, escaped),
         (Datum::Json(text), Format::Json) => text.len(),
         (Datum::Json(text), Format::Jsonb) => Expansion::of(PgType::Jsonb, text).bytes,
-        (Datum::Jsonb(json), Format::Text { escaped }) => jsonb_text_bytes(json, escaped),
-        (Datum::Jsonb(json), Format::Json) => jsonb_text_bytes(json, 1),
-        (Datum::Jsonb(json), Format::Jsonb) => crate::size::json_bytes(json),
+        (Datum::Jsonb(json), Format::Text { escaped }) => document_text_bytes(json, escaped),
+        (Datum::Jsonb(json), Format::Json) => document_text_bytes(json, 1),
+        (Datum::Jsonb(json), Format::Jsonb) => json.bytes(),
         (Datum::Bytea(bytes), Format::Text { escaped }) => bytea_bytes(bytes, escaped),
         (Datum::Bytea(bytes), _) => bytea_bytes(bytes, 2),
         (Datum::Numeric(number), _) => digits(number),
@@ -176,6 +177,14 @@ pub(crate) fn json_string_bytes(text: &str, escaped: usize) -> usize {
     let controls = text.bytes().filter(|byte| *byte < b' ').count();
     let escapes = controls.saturating_mul(escaped.saturating_add(4));
     sum([quoted_bytes(text, escaped.saturating_mul(2)), escapes, escaped, escaped].into_iter())
+}
+
+/// Like [`jsonb_text_bytes`], without parsing a value that keeps its text.
+fn document_text_bytes(json: &Document, escaped: usize) -> usize {
+    match json.text() {
+        Some(text) => quoted_bytes(text, escaped),
+        None => jsonb_text_bytes(json.tree(), escaped),
+    }
 }
 
 fn jsonb_text_bytes(json: &Jsonb, escaped: usize) -> usize {

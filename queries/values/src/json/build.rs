@@ -1,6 +1,6 @@
 //! Converts SQL values to JSON, for functions such as `to_json` and `json_agg`.
 
-use super::{number, object, read_metered, write as write_jsonb, write_string};
+use super::{number, object, read_metered, write_string};
 use crate::context::{EvalContext, Meter};
 use crate::datetime::write_iso;
 use crate::error::{Result, bail};
@@ -39,7 +39,7 @@ pub(crate) fn write_json(
         }
         Datum::Text(it) => write_string(it, out),
         Datum::Json(it) => out.extend_from_slice(it.as_bytes()),
-        Datum::Jsonb(it) => write_jsonb(it, out),
+        Datum::Jsonb(it) => it.write(out),
         Datum::Date(_) | Datum::Timestamp(_) | Datum::TimestampTz(_) => {
             out.push(b'"');
             write_iso(value, &settings.time_zone, out);
@@ -122,7 +122,7 @@ pub(crate) fn to_jsonb(value: &Datum, ty: PgType, context: &EvalContext) -> Resu
             }
         }
         Datum::Json(it) => read_metered(it, &mut Meter::new(context))?,
-        Datum::Jsonb(it) => (**it).clone(),
+        Datum::Jsonb(it) => it.tree().clone(),
         Datum::Array(array) if !ty.is_vector() => {
             level_to_jsonb(array, &array.dimensions, &mut array.elements.iter(), context)?
         }

@@ -2,11 +2,13 @@
 //!
 //! `json` is validated and stored as text. `jsonb` is a normalised tree: keys are in PostgreSQL's order (by length,
 //! then bytewise), the last duplicate key wins, and numbers are formatted like `numeric`. [`parse`] reads both with one
-//! lexer and reports PostgreSQL's error details.
+//! lexer and reports PostgreSQL's error details. A [`Document`] that Rotabase has serialised keeps its text, and gets
+//! its tree on demand.
 
 pub(crate) mod build;
 mod convert;
 mod depth;
+mod document;
 pub(crate) mod lex;
 mod numbers;
 mod parse;
@@ -23,6 +25,7 @@ use crate::error::Result;
 
 pub(crate) use depth::check_member_depth;
 pub use depth::{DEPTH_MAX, check_depth};
+pub use document::Document;
 pub(crate) use parse::{Event, check, events, read_metered};
 pub use parse::{read, read_stored};
 pub use value::{Fields, Jsonb, JsonbIndex, Number, Object};

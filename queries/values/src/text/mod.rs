@@ -72,7 +72,7 @@ pub fn read_metered(
         | PgType::TimestampTz
         | PgType::Interval => datetime::read(ty, text, context)?,
         PgType::Json => json::check(text, meter).map(|()| Datum::Json(text.into()))?,
-        PgType::Jsonb => Datum::Jsonb(json::read_metered(text, meter)?.into()),
+        PgType::Jsonb => Datum::jsonb(json::read_metered(text, meter)?),
         PgType::Jsonpath => Datum::from(jsonpath::read(text, meter)?),
         PgType::Int2Vector | PgType::OidVector => array::read_vector(ty, text)?,
         PgType::Record => {
@@ -125,7 +125,7 @@ pub fn write(value: &Datum, ty: PgType, settings: &Settings, out: &mut Vec<u8>) 
         Datum::Oid(it) if ty.is_reg() => reg::write(ty, *it, settings, out),
         Datum::Oid(it) => number::write_u64(u64::from(*it), out),
         Datum::Json(it) => out.extend_from_slice(it.as_bytes()),
-        Datum::Jsonb(it) => json::write(it, out),
+        Datum::Jsonb(it) => it.write(out),
         Datum::Array(it) if ty.is_vector() => array::write_vector(it, out),
         Datum::Array(_) | Datum::Record(_) => {
             // A meter without a statement never fails.

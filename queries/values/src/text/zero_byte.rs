@@ -20,7 +20,7 @@ pub fn reject_zero_byte_in(value: &Datum) -> Result<()> {
     match value {
         Datum::Text(text) => reject_zero_byte(text),
         Datum::Json(text) => reject_zero_byte(text),
-        Datum::Jsonb(json) => reject_in_json(json),
+        Datum::Jsonb(json) => reject_in_json(json.tree()),
         Datum::Array(array) => array.elements.iter().try_for_each(reject_zero_byte_in),
         Datum::Record(fields) => fields.iter().try_for_each(|(_, it)| reject_zero_byte_in(it)),
         _ => Ok(()),

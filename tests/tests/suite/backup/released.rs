@@ -97,6 +97,15 @@ fn assert_airport_codes_are_kept(released: &str, current: &str) {
     }
 }
 
+/// Removes the keys that releases before 0.2 omitted from the legs of payloads and histories, in CSV text.
+fn without_leg_defaults(csv: &str) -> String {
+    let defaults =
+        [("revision\"\": 1", "arrival_time"), ("operating_carrier\"\": null", "arrival_utc")];
+    defaults.iter().fold(csv.to_owned(), |csv, (default, next)| {
+        csv.replace(&format!("{default}, \"\"{next}"), next)
+    })
+}
+
 /// Compares the relations and the queries of `expected` with the server's rows. Returns the number of rows.
 async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize {
     let client = server.connect().await;
@@ -125,6 +134,7 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
             assert_airport_codes_are_kept(&rows, &shown);
             continue;
         }
+        let shown = without_leg_defaults(&shown);
         let rows = if path.ends_with("roles.csv") { without_removed_settings(&rows) } else { rows };
         let [shown, rows] = [shown, rows].map(|csv| match path.file_stem().unwrap().to_str() {
             _ if !BEFORE_0_1_4.contains(&release) => csv,

@@ -45,7 +45,11 @@ pub(super) fn write(value: &Datum, out: &mut Vec<u8>) -> Result<()> {
         }
         Datum::Oid(value) => fixed(18, &value.to_le_bytes(), out),
         Datum::Json(value) => counted(19, value.as_bytes(), out),
-        Datum::Jsonb(value) => counted(20, json::to_text(value).as_bytes(), out),
+        Datum::Jsonb(value) => {
+            let mut text = Vec::new();
+            value.write(&mut text);
+            counted(20, &text, out);
+        }
         Datum::Array(value) => array(value, out)?,
         Datum::Record(fields) => {
             out.push(22);
@@ -173,7 +177,7 @@ fn value(tag: u8, from: &mut Reader<'_>) -> Result<Datum> {
         }),
         18 => Datum::Oid(u32::from_le_bytes(from.take()?)),
         19 => Datum::Json(from.text()?.into()),
-        20 => Datum::Jsonb(Arc::new(json::read_stored(&from.text()?).map_err(|_| broken())?)),
+        20 => Datum::jsonb(json::read_stored(&from.text()?).map_err(|_| broken())?),
         21 => Datum::Array(Arc::new(read_array(from)?)),
         22 => {
             let count = from.length()?;

@@ -36,8 +36,8 @@ use rotabase_projection::{LegRow, Snapshot};
 use rotabase_values::error::Result;
 
 use self::changes::ChangeReader;
+pub use self::rows::LEG_CHANGES_COLUMNS;
 use self::rows::{FeedItem, RowWriter};
-pub use self::rows::{LEG_CHANGES_COLUMNS, LegRowEncoding};
 use super::token::{PositionRange, PositionToken};
 use crate::exec::{Batch, ExecContext};
 use crate::plan::Expr;
@@ -72,7 +72,6 @@ impl LegChanges {
         feed: Arc<dyn Feed>,
         start: LegChangesStart,
         condition: Option<&Expr>,
-        encoding: LegRowEncoding,
         context: &ExecContext,
     ) -> Result<Self> {
         let (token, initial) = match start {
@@ -84,7 +83,7 @@ impl LegChanges {
         };
         Ok(Self {
             initial,
-            writer: RowWriter::new(Arc::clone(&feed), condition, encoding, context)?,
+            writer: RowWriter::new(Arc::clone(&feed), condition, context)?,
             reader: ChangeReader::new(feed, &token),
             items: VecDeque::new(),
         })

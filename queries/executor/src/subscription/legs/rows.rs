@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use rotabase_engine::feed::Feed;
 use rotabase_engine::schedule::leg_json;
-use rotabase_values::error::{Result, SqlError};
-use rotabase_values::{Datum, PgType, json};
+use rotabase_values::error::Result;
+use rotabase_values::{Datum, PgType};
 
 use super::state::PlacedLeg;
 use super::transaction::ChangeHeader;
@@ -27,15 +27,6 @@ pub const LEG_CHANGES_COLUMNS: [(&str, PgType); 8] = [
     ("position", PgType::Text),
 ];
 
-/// The output format that rows are computed for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LegRowEncoding {
-    /// Text or CSV. The `jsonb` columns hold their text form, which saves parsing and printing each leg.
-    Text,
-    /// The binary format.
-    Binary,
-}
-
 /// An element of the feed before filtering.
 #[derive(Debug)]
 pub(super) enum FeedItem {
@@ -52,7 +43,6 @@ pub(super) enum FeedItem {
 pub(super) struct RowWriter {
     feed: Arc<dyn Feed>,
     condition: Option<Evaluator>,
-    encoding: LegRowEncoding,
     /// Whether the current transaction has produced a row.
     has_rows: bool,
 }
@@ -61,12 +51,11 @@ impl RowWriter {
     pub(super) fn new(
         feed: Arc<dyn Feed>,
         condition: Option<&Expr>,
-        encoding: LegRowEncoding,
         context: &ExecContext,
     ) -> Result<Self> {
         let evaluator = |condition| Evaluator::new(std::slice::from_ref(condition), context);
         let condition = condition.map(evaluator).transpose()?;
-        Ok(Self { feed, condition, encoding, has_rows: false })
+        Ok(Self { feed, condition, has_rows: false })
     }
 
     /// Appends the row of an item, if it has one.
@@ -74,7 +63,7 @@ impl RowWriter {
         match item {
             FeedItem::Snapshot(leg) => {
                 if let Some(leg) = self.matching(Some(leg))? {
-                    let values = [Datum::Uuid(leg.0.id.0), Datum::Null, self.json(Some(&leg))?];
+                    let values = [Datum::Uuid(leg.0.id.0), Datum::Null, json(Some(&leg))];
                     append_row("snapshot", values, None, Datum::Null, out);
                 }
             }
@@ -86,7 +75,7 @@ impl RowWriter {
                     (Some((leg, _)), Some(_)) if before != after => ("update", leg.id),
                     _ => return Ok(()),
                 };
-                let (before, after) = (self.json(before.as_ref())?, self.json(after.as_ref())?);
+                let (before, after) = (json(before.as_ref()), json(after.as_ref()));
                 append_row(op, [Datum::Uuid(id.0), before, after], Some(&header), Datum::Null, out);
                 self.has_rows = true;
             }
@@ -117,20 +106,6 @@ impl RowWriter {
         Ok(Some((leg, rotation)))
     }
 
-    /// Formats a leg with all columns of `legs` but its version.
-    fn json(&self, leg: Option<&PlacedLeg>) -> Result<Datum> {
-        let Some((leg, rotation)) = leg else { return Ok(Datum::Null) };
-        let mut text = String::new();
-        leg_json(leg, *rotation, &mut text);
-        let invalid = || SqlError::internal("the JSON form of a leg is invalid");
-        Ok(match self.encoding {
-            LegRowEncoding::Text => Datum::text(text),
-            LegRowEncoding::Binary => {
-                Datum::Jsonb(Arc::new(json::read_stored(&text).map_err(|_| invalid())?))
-            }
-        })
-    }
-
     /// Formats a token with public positions.
     fn position(&self, token: &PositionToken) -> Datum {
         let Ok(public) = token.try_map(|shard, position| {
@@ -139,6 +114,11 @@ impl RowWriter {
         });
         Datum::text(public.to_string())
     }
+}
+
+/// Formats a leg with all columns of `legs` but its version.
+fn json(leg: Option<&PlacedLeg>) -> Datum {
+    leg.map_or(Datum::Null, |(leg, rotation)| Datum::jsonb_text(leg_json(leg, *rotation, None)))
 }
 
 /// Appends a row. `leg` holds the columns `leg_id`, `before` and `after`.

@@ -39,7 +39,7 @@ impl Default {
                 Expr::Literal(Datum::Interval(interval), PgType::Interval)
             }
             Self::EmptyObject => Expr::Literal(
-                Datum::Jsonb(rotabase_values::json::object(Vec::new()).into()),
+                Datum::jsonb(rotabase_values::json::object(Vec::new())),
                 PgType::Jsonb,
             ),
             Self::Null => Expr::Literal(Datum::Null, PgType::Unknown),

@@ -43,7 +43,7 @@ fn read(context: &ExecContext, arguments: &[Datum], limits: Limits) -> Result<Ro
     for of_table in entries.chunk_by(|one, next| one.entry.key.table() == next.entry.key.table()) {
         check_readable(&context.eval, of_table[0].entry.key.table())?;
     }
-    Ok(Box::new(entries.into_iter().map(row)))
+    Ok(Box::new(entries.into_iter().map(row).map(Ok)))
 }
 
 /// Fails with 42501 unless the current role can read a table in which the scenario has entries.
@@ -57,12 +57,12 @@ fn check_readable(context: &EvalContext, table: &str) -> Result<()> {
         .with_detail("The scenario changes rows of this table."))
 }
 
-fn row(AppliedEntry { entry, conflict, .. }: AppliedEntry) -> Result<Vec<Datum>> {
-    Ok(vec![
+fn row(AppliedEntry { entry, conflict, .. }: AppliedEntry) -> Vec<Datum> {
+    vec![
         Datum::text(entry.key.table()),
         Datum::text(entry.key.to_string()),
-        row_jsonb(entry.before.as_ref())?,
-        row_jsonb(entry.after.as_ref())?,
+        row_jsonb(entry.before.as_ref()),
+        row_jsonb(entry.after.as_ref()),
         conflict.map_or(Datum::Null, |it| Datum::text(it.to_string())),
-    ])
+    ]
 }

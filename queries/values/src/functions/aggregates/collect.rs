@@ -225,7 +225,7 @@ impl Accumulator for JsonbArray {
         Ok(self
             .items
             .as_ref()
-            .map_or(Datum::Null, |items| Datum::Jsonb(crate::Jsonb::Array(items.clone()).into())))
+            .map_or(Datum::Null, |items| Datum::jsonb(crate::Jsonb::Array(items.clone()))))
     }
 
     fn bytes(&self) -> usize {
@@ -300,7 +300,7 @@ impl Accumulator for JsonbObject {
         Ok(self
             .fields
             .as_ref()
-            .map_or(Datum::Null, |fields| Datum::Jsonb(json::object(fields.clone()).into())))
+            .map_or(Datum::Null, |fields| Datum::jsonb(json::object(fields.clone()))))
     }
 
     fn bytes(&self) -> usize {

@@ -61,7 +61,7 @@ fn in_json<'a>(c: &EvalContext, text: &'a str, step: &JsonAccessor<'_>) -> Resul
 }
 
 fn jsonb_step(value: &Jsonb, step: &JsonAccessor<'_>) -> Datum {
-    in_jsonb(value, step).map_or(Datum::Null, |found| Datum::Jsonb(Arc::new(found.clone())))
+    in_jsonb(value, step).map_or(Datum::Null, |found| Datum::jsonb(found.clone()))
 }
 
 fn jsonb_step_text(value: &Jsonb, step: &JsonAccessor<'_>) -> Datum {
@@ -115,7 +115,7 @@ fn jsonb_extract(a: &[Datum], as_text: bool) -> Result<Datum> {
     Ok(if as_text {
         unquoted_jsonb(found).map_or(Datum::Null, Datum::from)
     } else {
-        Datum::Jsonb(Arc::new(found.clone()))
+        Datum::jsonb(found.clone())
     })
 }
 

@@ -24,7 +24,7 @@ fn to_jsonb(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let Typed { values, types, .. } = typed(a)?;
     let ty = types.first().copied().unwrap_or(Text);
     let value = values.first().unwrap_or(&Datum::Null);
-    Ok(Datum::Jsonb(build::to_jsonb(value, ty, context)?.into()))
+    Ok(Datum::jsonb(build::to_jsonb(value, ty, context)?))
 }
 
 /// Implements `array_to_json` and `row_to_json`. Pretty output has line feeds between top-level elements.
@@ -125,7 +125,7 @@ fn jsonb_build_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
         }
         fields.push((build::key(key, *key_type, context)?, build::to_jsonb(value, *ty, context)?));
     }
-    Ok(Datum::Jsonb(json::object(fields).into()))
+    Ok(Datum::jsonb(json::object(fields)))
 }
 
 fn json_build_array(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
@@ -144,7 +144,7 @@ fn json_build_array(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 fn jsonb_build_array(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let Some(all) = typed(a)?.spread(0) else { return Ok(Datum::Null) };
     let convert = |(ty, value): &(PgType, Datum)| build::to_jsonb(value, *ty, context);
-    Ok(Datum::Jsonb(Jsonb::Array(all.iter().map(convert).collect::<Result<_>>()?).into()))
+    Ok(Datum::jsonb(Jsonb::Array(all.iter().map(convert).collect::<Result<_>>()?)))
 }
 
 /// Returns the keys and values for `json_object`. The input is two arrays, one array of alternating keys and values, or
@@ -210,7 +210,7 @@ fn jsonb_object(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
         (key.to_owned(), value.map_or(Jsonb::Null, |it| Jsonb::String(it.to_owned())))
     };
     let fields = text_pairs(context, a)?.map(|pair| pair.map(field));
-    Ok(Datum::Jsonb(json::object(fields.collect::<Result<_>>()?).into()))
+    Ok(Datum::jsonb(json::object(fields.collect::<Result<_>>()?)))
 }
 
 #[rustfmt::skip]
@@ -224,11 +224,11 @@ static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(3200, "json_build_object", &[Any], Json, json_build_object).typed().lax().stable().variadic().enlarging(as_json),
     f(3201, "json_build_object", &[], Json, |_, _| Ok(Datum::Json("{}".into()))).lax().stable(),
     f(3273, "jsonb_build_object", &[Any], Jsonb, jsonb_build_object).typed().lax().stable().variadic().enlarging(as_jsonb),
-    f(3274, "jsonb_build_object", &[], Jsonb, |_, _| Ok(Datum::Jsonb(json::object(vec![]).into()))).lax().stable(),
+    f(3274, "jsonb_build_object", &[], Jsonb, |_, _| Ok(Datum::jsonb(json::object(vec![])))).lax().stable(),
     f(3198, "json_build_array", &[Any], Json, json_build_array).typed().lax().stable().variadic().enlarging(as_json),
     f(3199, "json_build_array", &[], Json, |_, _| Ok(Datum::Json("[]".into()))).lax().stable(),
     f(3271, "jsonb_build_array", &[Any], Jsonb, jsonb_build_array).typed().lax().stable().variadic().enlarging(as_jsonb),
-    f(3272, "jsonb_build_array", &[], Jsonb, |_, _| Ok(Datum::Jsonb(Jsonb::Array(vec![]).into()))).lax().stable(),
+    f(3272, "jsonb_build_array", &[], Jsonb, |_, _| Ok(Datum::jsonb(Jsonb::Array(vec![])))).lax().stable(),
     f(3202, "json_object", &[TextArray], Json, json_object).enlarging(as_json),
     f(3203, "json_object", &[TextArray, TextArray], Json, json_object).enlarging(as_json),
     f(3263, "jsonb_object", &[TextArray], Jsonb, jsonb_object).enlarging(as_jsonb),

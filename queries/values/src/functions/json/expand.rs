@@ -33,7 +33,7 @@ fn collect(
 
 fn jsonb_value(value: &Jsonb, form: Form) -> Datum {
     match form {
-        Form::Json => Datum::Jsonb(value.clone().into()),
+        Form::Json => Datum::jsonb(value.clone()),
         Form::Text => unquoted_jsonb(value).map_or(Datum::Null, Datum::from),
     }
 }

@@ -18,7 +18,7 @@ use crate::{ArrayValue, Datum, Jsonb, json};
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
 fn b(value: Jsonb) -> Datum {
-    Datum::Jsonb(value.into())
+    Datum::jsonb(value)
 }
 
 fn concat(left: &Jsonb, right: &Jsonb) -> Jsonb {

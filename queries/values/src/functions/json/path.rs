@@ -58,16 +58,16 @@ fn matched(walked: &PathResult) -> Result<Datum> {
 }
 
 fn array(walked: PathResult) -> Datum {
-    Datum::Jsonb(Jsonb::Array(walked.items).into())
+    Datum::jsonb(Jsonb::Array(walked.items))
 }
 
 fn first(walked: PathResult) -> Datum {
-    walked.items.into_iter().next().map_or(Datum::Null, |it| Datum::Jsonb(it.into()))
+    walked.items.into_iter().next().map_or(Datum::Null, Datum::jsonb)
 }
 
 fn items(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     let walked = walk(c, a, false)?;
-    Ok(Box::new(walked.items.into_iter().map(|it| Ok(vec![Datum::Jsonb(it.into())]))))
+    Ok(Box::new(walked.items.into_iter().map(|it| Ok(vec![Datum::jsonb(it)]))))
 }
 
 macro_rules! with_defaults {

@@ -111,9 +111,9 @@ fn value(c: &EvalContext, part: JsonPart<'_>, ty: PgType, typmod: i32, key: &str
             return Ok(Datum::Json(json::to_text(value).into()));
         }
         (PgType::Jsonb, JsonPart::Json(text)) => {
-            return Ok(Datum::Jsonb(json::read_metered(text, &mut Meter::new(c))?.into()));
+            return Ok(Datum::jsonb(json::read_metered(text, &mut Meter::new(c))?));
         }
-        (PgType::Jsonb, JsonPart::Jsonb(value)) => return Ok(Datum::Jsonb(value.clone().into())),
+        (PgType::Jsonb, JsonPart::Jsonb(value)) => return Ok(Datum::jsonb(value.clone())),
         _ => {}
     }
     if let Some(element) = ty.element().filter(|_| ty.is_array() && !part.is_string()) {
@@ -210,7 +210,7 @@ fn row(
 fn document(argument: &Datum) -> Option<JsonPart<'_>> {
     match argument {
         Datum::Json(text) => Some(JsonPart::Json(text)),
-        Datum::Jsonb(value) => Some(JsonPart::Jsonb(value)),
+        Datum::Jsonb(value) => Some(JsonPart::Jsonb(value.tree())),
         _ => None,
     }
 }
