@@ -112,7 +112,7 @@ export class History {
         const item = make('li', {}, make('p', {}, time, ` · ${by}`));
         const names = Object.keys(FIELDS);
         const fields = Object.entries(JSON.parse(change ?? '{}') ?? {}).sort(([a], [b]) => names.indexOf(a) - names.indexOf(b));
-        if (!fields.length) item.append(make('p', {}, /Removed|Cancelled/.test(event ?? '') ? 'Leg cancelled' : 'Leg added'));
+        if (!fields.length) item.append(make('p', {}, event?.endsWith('Removed') ? 'Leg cancelled' : 'Leg added'));
         for (const [name, value] of fields) item.append(make('p', {}, this.#field(name, /** @type {any} */ (value))));
         if (note) item.append(make('p', { class: 'quiet' }, note));
         if (Number(legs) > 1) item.append(make('p', { class: 'quiet' }, `Part of a change of ${Number(legs).toLocaleString('en')} legs`));

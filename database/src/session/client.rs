@@ -310,6 +310,7 @@ impl Session {
             self.context.names.check_statement(&bound.privileges)?;
         }
         refusal::check_statement(&self.context.database, bound)?;
+        bound.privileges.event_names().check(parameters)?;
 
         if let Some(remarks) = &bound.remarks {
             report_remarks(&mut self.context, remarks, &bound.bound, parameters)?;

@@ -65,6 +65,7 @@ impl Session {
 
         scope::check_supported(&self.context, bound)?;
         self.context.names.check_statement(&bound.privileges)?;
+        bound.privileges.event_names().check(&parameters)?;
 
         let mut options = explain_options(asked, &mut self.context.notices);
         options.planning_microseconds = bound.planning_microseconds;

@@ -180,7 +180,7 @@ fn transient_legs(events: &[PendingEvent]) -> BTreeSet<LegId> {
 
 fn removed_leg(event: &Event) -> Option<LegId> {
     match event {
-        Event::LegRemoved { id } | Event::OpenLegCancelled { id } => Some(*id),
+        Event::LegRemoved { id } | Event::OpenLegRemoved { id } => Some(*id),
         _ => None,
     }
 }

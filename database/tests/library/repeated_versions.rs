@@ -126,7 +126,7 @@ fn surviving_legs(history: &[Statement]) -> BTreeSet<Uuid> {
             Event::LegAdded(leg) | Event::OpenLegScheduled(leg) => {
                 owners.insert((leg.id, aggregate))
             }
-            Event::LegRemoved { id } | Event::OpenLegCancelled { id } => {
+            Event::LegRemoved { id } | Event::OpenLegRemoved { id } => {
                 owners.remove(&(*id, aggregate))
             }
             _ => continue,

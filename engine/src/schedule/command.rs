@@ -82,7 +82,7 @@ pub enum Command {
         expected: Option<Box<Leg>>,
     },
     /// Removes an open leg from its flight, as [`Command::RemoveLeg`] does for a rotation.
-    CancelOpenLeg {
+    RemoveOpenLeg {
         /// The id of the leg.
         id: LegId,
         /// If set, the command is refused unless the current leg equals this one.

@@ -171,8 +171,8 @@ impl Domain for Schedule {
             Command::RescheduleOpenLeg { leg, expected } => {
                 state.flight(id)?.reschedule(leg, expected.as_deref())
             }
-            Command::CancelOpenLeg { id: leg, expected } => {
-                state.flight(id)?.cancel(*leg, expected.as_deref())
+            Command::RemoveOpenLeg { id: leg, expected } => {
+                state.flight(id)?.remove(*leg, expected.as_deref())
             }
             Command::FileFlight { filing, replaced } => {
                 state.flight(id)?.file(id, filing, *replaced)
@@ -192,7 +192,7 @@ impl Domain for Schedule {
             Command::RescheduleLeg { leg, .. } | Command::RescheduleOpenLeg { leg, .. } => {
                 Some(leg.id.0.as_u128())
             }
-            Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } => {
+            Command::RemoveLeg { id, .. } | Command::RemoveOpenLeg { id, .. } => {
                 Some(id.0.as_u128())
             }
             Command::RegisterAirport(_)
@@ -301,7 +301,7 @@ impl Domain for Schedule {
             Event::OpenLegRescheduled(leg) | Event::OpenLegRedesignated(leg) => {
                 state.flight_mut().rescheduled(**leg);
             }
-            Event::OpenLegCancelled { id } => state.flight_mut().cancelled(*id),
+            Event::OpenLegRemoved { id } => state.flight_mut().removed(*id),
             Event::FlightFiled(filing) => state.flight_mut().filed(filing.clone()),
             Event::KeyRecorded
             | Event::ScenarioEntryStored(_)

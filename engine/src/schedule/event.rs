@@ -89,7 +89,7 @@ pub enum Event {
     /// An open leg changed but kept its designator. Holds the complete new leg.
     OpenLegRescheduled(Box<Leg>),
     /// An open leg was removed from its flight.
-    OpenLegCancelled {
+    OpenLegRemoved {
         /// The id of the leg.
         id: LegId,
     },
@@ -185,7 +185,7 @@ impl Event {
     /// Returns the id of the affected leg, or `None` if the event concerns the aggregate itself.
     pub fn leg_id(&self) -> Option<LegId> {
         match self {
-            Self::LegRemoved { id } | Self::OpenLegCancelled { id } => Some(*id),
+            Self::LegRemoved { id } | Self::OpenLegRemoved { id } => Some(*id),
             event => event.leg().map(|leg| leg.id),
         }
     }

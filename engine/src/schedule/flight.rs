@@ -16,8 +16,8 @@ use super::{AggregateId, Event, Filing, Leg, LegId, Refusal};
 /// # use rotabase_engine::schedule::{AggregateId, Command, FlightId, FlightNumber, LegId, Refusal, Schedule, Suffix};
 /// let flight = FlightId { carrier: "LH".parse().unwrap(), number: FlightNumber::new(400).unwrap(), suffix: Suffix::NONE };
 /// let flight = AggregateId::Flight(flight);
-/// let cancel = Command::CancelOpenLeg { id: LegId(Default::default()), expected: None };
-/// let refused = Schedule::decide(&flight, &Schedule::initial(&flight), &cancel);
+/// let remove = Command::RemoveOpenLeg { id: LegId(Default::default()), expected: None };
+/// let refused = Schedule::decide(&flight, &Schedule::initial(&flight), &remove);
 /// assert!(matches!(refused, Err(Refusal::LegMissing(_))));
 /// ```
 #[derive(Clone, Debug, Default)]
@@ -130,9 +130,9 @@ impl Flight {
         Ok(Decision::from([event(Box::new(changed))]))
     }
 
-    pub(super) fn cancel(&self, id: LegId, expected: Option<&Leg>) -> Result<Decision, Refusal> {
+    pub(super) fn remove(&self, id: LegId, expected: Option<&Leg>) -> Result<Decision, Refusal> {
         Leg::check_expected(self.leg(id), id, expected)?;
-        Ok(Decision::from([Event::OpenLegCancelled { id }]))
+        Ok(Decision::from([Event::OpenLegRemoved { id }]))
     }
 }
 
@@ -149,9 +149,9 @@ impl Flight {
         assert!(before.flight() == leg.flight(), "an open leg stays in its flight");
     }
 
-    pub(super) fn cancelled(&mut self, id: LegId) {
+    pub(super) fn removed(&mut self, id: LegId) {
         let was_here = self.legs.remove(&id);
-        assert!(was_here, "a cancelled leg exists in the flight");
+        assert!(was_here, "a removed leg exists in the flight");
         if self.legs.is_empty() {
             // An emptied set keeps its root node, which would pin the allocator's page.
             self.legs = BTreeSet::new();

@@ -118,7 +118,7 @@ impl Fields for &Event {
             | Event::LegRedesignated(leg)
             | Event::OpenLegRedesignated(leg) => LegIn(leg, LegForm::Payload).write(map),
             Event::Revised { revision } => map.serialize_entry("revision", revision),
-            Event::LegRemoved { id } | Event::OpenLegCancelled { id } => {
+            Event::LegRemoved { id } | Event::OpenLegRemoved { id } => {
                 map.serialize_entry("id", &Text(id))
             }
             Event::FlightFiled(filing) => write_filing(filing, map),

@@ -135,7 +135,7 @@ pub(crate) fn event() -> impl Strategy<Value = Event> {
         leg_id().prop_map(|id| Event::LegRemoved { id }),
         leg().prop_map(Event::OpenLegScheduled),
         leg().prop_map(Event::OpenLegRescheduled),
-        leg_id().prop_map(|id| Event::OpenLegCancelled { id }),
+        leg_id().prop_map(|id| Event::OpenLegRemoved { id }),
         filing().prop_map(Event::FlightFiled),
         child().prop_map(ChildRow::added),
         uuid().prop_map(|id| Event::MaintenancePeriodRemoved { id: PeriodId(id) }),
@@ -297,7 +297,7 @@ pub(crate) fn command() -> impl Strategy<Value = (AggregateId, Command)> {
     let of_flight = prop_oneof![
         2 => leg().prop_map(|it| (it.flight(), Command::ScheduleOpenLeg(it))),
         2 => leg().prop_map(|it| (it.flight(), Command::RescheduleOpenLeg { leg: it, expected: None })),
-        1 => leg().prop_map(|it| (it.flight(), Command::CancelOpenLeg { id: it.id, expected: None })),
+        1 => leg().prop_map(|it| (it.flight(), Command::RemoveOpenLeg { id: it.id, expected: None })),
         1 => (leg(), filing()).prop_map(|(it, filing)| {
             (it.flight(), Command::FileFlight { filing, replaced: None })
         }),

@@ -84,7 +84,7 @@ fn newest(event_type: &EventType) -> Event {
         "LegRemoved" => Event::LegRemoved { id: leg().id },
         "OpenLegScheduled" => Event::OpenLegScheduled(Box::new(leg())),
         "OpenLegRescheduled" => Event::OpenLegRescheduled(Box::new(leg())),
-        "OpenLegCancelled" => Event::OpenLegCancelled { id: leg().id },
+        "OpenLegRemoved" => Event::OpenLegRemoved { id: leg().id },
         "FlightFiled" => {
             let first = leg().designator.day_of_origin.0;
             let days = [0, 1, 7].map(|later| DayOfOrigin(first + later)).to_vec();
@@ -139,7 +139,7 @@ fn leg_of(event: &Event) -> Option<LegId> {
         | Event::OpenLegRescheduled(leg)
         | Event::LegRedesignated(leg)
         | Event::OpenLegRedesignated(leg) => Some(leg.id),
-        Event::LegRemoved { id } | Event::OpenLegCancelled { id } => Some(*id),
+        Event::LegRemoved { id } | Event::OpenLegRemoved { id } => Some(*id),
         _ => None,
     }
 }

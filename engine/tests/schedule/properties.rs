@@ -96,16 +96,16 @@ proptest! {
     ) {
         let (id, mut expected) = (leg.flight(), BTreeMap::new());
         let mut state = Schedule::initial(&id);
-        // The first pass schedules each leg, and the second cancels it.
+        // The first pass schedules each leg, and the second removes it.
         for number in ids.iter().chain(&ids) {
             let leg = Leg { id: LegId(Uuid::from_u128(*number)), ..leg };
             let schedule = Command::ScheduleOpenLeg(Box::new(leg));
-            let cancel = Command::CancelOpenLeg { id: leg.id, expected: None };
+            let remove = Command::RemoveOpenLeg { id: leg.id, expected: None };
             let (accepted, refused) = if expected.remove(&leg.id).is_some() {
-                (cancel, schedule)
+                (remove, schedule)
             } else {
                 expected.insert(leg.id, leg);
-                (schedule, cancel)
+                (schedule, remove)
             };
             prop_assert!(Schedule::decide(&id, &state, &refused).is_err());
             for event in Schedule::decide(&id, &state, &accepted).unwrap() {

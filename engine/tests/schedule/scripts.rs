@@ -125,9 +125,9 @@ fn domain_command(name: &str, args: &mut ArgumentConsumer) -> Fallible<Command> 
             let (leg, expected) = leg_and_before(args)?;
             Command::RescheduleOpenLeg { leg, expected }
         }
-        "CancelOpenLeg" => {
+        "RemoveOpenLeg" => {
             let (id, expected) = expected_leg(args)?;
-            Command::CancelOpenLeg { id, expected }
+            Command::RemoveOpenLeg { id, expected }
         }
         unknown => return Err(format!("unknown command {unknown}").into()),
     })

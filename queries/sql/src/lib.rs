@@ -28,6 +28,7 @@ pub mod dump;
 mod named_relations;
 mod parse;
 mod pgbench;
+mod renamed_event;
 mod shape;
 mod statement;
 mod template;
@@ -66,6 +67,7 @@ pub use parse::limits::{
 pub use parse::scan::normal_form::without_literals;
 pub use parse::{parse, parse_retained, parse_within};
 pub use pgbench::pgbench_hint;
+pub use renamed_event::{EventNames, with_current_event_name};
 pub use shape::{SHAPE_BYTES_MAX, Shape};
 pub use statement::{Arguments, CopyDirection, Effect, ParsedStatement};
 pub use template::{Template, depends_on_values, fill_slots, suits_all_values};

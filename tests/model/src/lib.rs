@@ -385,7 +385,7 @@ fn leave(owner: AggregateId, leg: Leg) -> (AggregateId, Command) {
     let expected = Some(Box::new(leg));
     match owner {
         AggregateId::Rotation(_) => (owner, Command::RemoveLeg { id: leg.id, expected }),
-        _ => (owner, Command::CancelOpenLeg { id: leg.id, expected }),
+        _ => (owner, Command::RemoveOpenLeg { id: leg.id, expected }),
     }
 }
 

@@ -58,7 +58,7 @@ impl Effects {
             Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => {
                 return self.added_legs.push(leg.id);
             }
-            Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } => {
+            Command::RemoveLeg { id, .. } | Command::RemoveOpenLeg { id, .. } => {
                 return self.removed_legs.push(*id);
             }
             Command::RescheduleLeg { .. } | Command::RescheduleOpenLeg { .. } => {

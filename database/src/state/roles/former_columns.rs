@@ -1,4 +1,5 @@
-//! Preserves the meaning of stored views that were written for other columns of a built-in relation.
+//! Preserves the meaning of stored views that were written for other columns of a built-in relation, or for the former
+//! name of an event.
 //!
 //! A view is stored as text, and names its columns by position. After a change to the columns of an input, its `*` would
 //! put other values under those names.
@@ -25,8 +26,14 @@ pub(super) fn is_first_version(version: &u32) -> bool {
     *version == 0
 }
 
+/// Returns a query with the meaning that `query` had in `version`.
+pub(super) fn upgraded(query: &str, version: u32) -> String {
+    let renamed = sql::with_current_event_name(query, !is_first_version(&version));
+    pinned(renamed.as_deref().unwrap_or(query), version)
+}
+
 /// Returns a query that reads the columns which the built-in relations had in `version`.
-pub(super) fn pinned(query: &str, version: u32) -> String {
+fn pinned(query: &str, version: u32) -> String {
     if version >= RELATIONS_VERSION || !query.to_ascii_lowercase().contains(STATEMENTS) {
         return query.to_owned();
     }

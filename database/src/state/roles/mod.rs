@@ -168,7 +168,7 @@ impl StoredView {
             schema: self.schema.clone(),
             name: self.name.clone(),
             columns: self.columns.clone(),
-            query: former_columns::pinned(&self.query, self.relations_version),
+            query: former_columns::upgraded(&self.query, self.relations_version),
             owner: self.owner.clone(),
             built_in: None,
             comments: ViewComments {

@@ -140,7 +140,7 @@ fn expected_leg(command: &mut Command) -> Option<&mut Option<Box<Leg>>> {
         Command::RescheduleLeg { expected, .. }
         | Command::RescheduleOpenLeg { expected, .. }
         | Command::RemoveLeg { expected, .. }
-        | Command::CancelOpenLeg { expected, .. } => Some(expected),
+        | Command::RemoveOpenLeg { expected, .. } => Some(expected),
         _ => None,
     }
 }

@@ -93,7 +93,7 @@ pub(crate) fn command_of(event: Event) -> Command {
         Event::OpenLegRescheduled(leg) | Event::OpenLegRedesignated(leg) => {
             Command::RescheduleOpenLeg { leg, expected: None }
         }
-        Event::OpenLegCancelled { id } => Command::CancelOpenLeg { id, expected: None },
+        Event::OpenLegRemoved { id } => Command::RemoveOpenLeg { id, expected: None },
         Event::KeyRecorded => Command::RecordKey,
         Event::ScenarioCreated(_)
         | Event::ScenarioEntryStored(_)

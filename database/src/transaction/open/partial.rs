@@ -160,7 +160,7 @@ impl PartialAggregate {
             Command::ScheduleOpenLeg(leg) | Command::RescheduleOpenLeg { leg, .. } => {
                 self.look_up(leg.id, base)
             }
-            Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } => {
+            Command::RemoveLeg { id, .. } | Command::RemoveOpenLeg { id, .. } => {
                 self.look_up(*id, base)
             }
             Command::UnassignRotation(Some(rotation)) => self.look_up(LegId(rotation.0), base),
@@ -200,7 +200,7 @@ impl PartialAggregate {
             Command::RescheduleLeg { expected: Some(leg), .. }
             | Command::RemoveLeg { expected: Some(leg), .. }
             | Command::RescheduleOpenLeg { expected: Some(leg), .. }
-            | Command::CancelOpenLeg { expected: Some(leg), .. }
+            | Command::RemoveOpenLeg { expected: Some(leg), .. }
                 if self.unloaded > 0 && !self.looked_up.contains_key(&leg.id) =>
             {
                 self.note_stored_leg(leg)
@@ -281,9 +281,7 @@ impl PartialAggregate {
             AggregateState::Rotation(rotation) => {
                 rotation.leg(id).map(|_| Event::LegRemoved { id })
             }
-            AggregateState::Flight(flight) => {
-                flight.leg(id).map(|_| Event::OpenLegCancelled { id })
-            }
+            AggregateState::Flight(flight) => flight.leg(id).map(|_| Event::OpenLegRemoved { id }),
             AggregateState::Airport(_)
             | AggregateState::Airplane(_)
             | AggregateState::IdempotencyKey

@@ -47,7 +47,7 @@ pub(in crate::schedule) fn encode(command: &Command, out: &mut Vec<u8>) {
             leg::encode(leg, out);
             write_option(expected.as_ref(), out, |it, out| leg::encode(it, out));
         }
-        Command::RemoveLeg { id, expected } | Command::CancelOpenLeg { id, expected } => {
+        Command::RemoveLeg { id, expected } | Command::RemoveOpenLeg { id, expected } => {
             out.extend_from_slice(id.0.as_bytes());
             write_option(expected.as_ref(), out, |it, out| leg::encode(it, out));
         }
@@ -93,7 +93,7 @@ fn tag_of(command: &Command) -> u8 {
 
         Command::ScheduleOpenLeg(_) => 48,
         Command::RescheduleOpenLeg { .. } => 49,
-        Command::CancelOpenLeg { .. } => 50,
+        Command::RemoveOpenLeg { .. } => 50,
         Command::FileFlight { .. } => 51,
 
         Command::Revise(_) => 64,
@@ -143,7 +143,7 @@ pub(in crate::schedule) fn decode(bytes: &[u8]) -> Result<Command, DecodeError> 
             leg: read_leg(from)?,
             expected: read_option(from, read_leg)?,
         },
-        50 => Command::CancelOpenLeg {
+        50 => Command::RemoveOpenLeg {
             id: read_leg_id(from)?,
             expected: read_option(from, read_leg)?,
         },
@@ -358,7 +358,7 @@ mod tests {
             Command::RemoveLeg { id, expected: None },
             Command::ScheduleOpenLeg(Box::new(a_leg())),
             Command::RescheduleOpenLeg { leg: Box::new(a_leg()), expected: None },
-            Command::CancelOpenLeg { id, expected: Some(Box::new(a_leg())) },
+            Command::RemoveOpenLeg { id, expected: Some(Box::new(a_leg())) },
             Command::FileFlight { filing: a_filing(), replaced: Some(5) },
         ]
     }

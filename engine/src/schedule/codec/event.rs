@@ -71,7 +71,7 @@ event_types! {
     LegRedesignated = 38 version 1;
     OpenLegScheduled = 48 version 4;
     OpenLegRescheduled = 49 version 4;
-    OpenLegCancelled = 50 version 1;
+    OpenLegRemoved = 50 version 1;
     FlightFiled = 51 version 1;
     OpenLegRedesignated = 52 version 1;
     Revised = 64 version 1;
@@ -134,7 +134,7 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
         }
         Event::LegRedesignated(leg) | Event::OpenLegRedesignated(leg) => leg::encode(leg, out),
         Event::Revised { revision } => write_signed(*revision, out),
-        Event::LegRemoved { id } | Event::OpenLegCancelled { id } => {
+        Event::LegRemoved { id } | Event::OpenLegRemoved { id } => {
             out.extend_from_slice(id.0.as_bytes());
         }
         Event::FlightFiled(filing) => out.extend_from_slice(filing.stored()),
@@ -191,7 +191,7 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
 
         (48, version @ 1..=4) => Event::OpenLegScheduled(read_leg(version, &mut reader)?),
         (49, version @ 1..=4) => Event::OpenLegRescheduled(read_leg(version, &mut reader)?),
-        (50, 1) => Event::OpenLegCancelled { id: LegId(read_uuid(&mut reader)?) },
+        (50, 1) => Event::OpenLegRemoved { id: LegId(read_uuid(&mut reader)?) },
         (51, 1) => Event::FlightFiled(Filing::from_stored(reader.take(reader.remaining())?)?),
         (52, 1) => Event::OpenLegRedesignated(Box::new(leg::decode(&mut reader)?)),
 

@@ -97,8 +97,7 @@ static COLUMNS: [Column; 10] = [
     Column {
         name: "event_type",
         ty: Text,
-        comment: "Type of the event, such as LegAdded. Assigning an open leg to a rotation also stores \
-            OpenLegCancelled, although its flight still operates.",
+        comment: "Type of the event, such as LegAdded.",
         value: |committed, at, _, _| {
             let kind = committed.entry.events.at(at).kind;
             Ok(Datum::text(event_name(kind.event_type).unwrap_or("unknown")))

@@ -45,7 +45,7 @@ pub(super) fn adds_leg(event: &Event) -> bool {
 }
 
 pub(super) fn removes_leg(event: &Event) -> bool {
-    matches!(event, Event::LegRemoved { .. } | Event::OpenLegCancelled { .. })
+    matches!(event, Event::LegRemoved { .. } | Event::OpenLegRemoved { .. })
 }
 
 /// Puts `events` in the order of the transaction's statements. `before` is the leg before the transaction.

@@ -446,7 +446,7 @@ pub fn remove_leg(leg: &Leg, rotation: Option<RotationId>) -> CommandRequest {
         Some(rotation) => {
             request(AggregateId::Rotation(rotation), Command::RemoveLeg { id, expected })
         }
-        None => request(leg.flight(), Command::CancelOpenLeg { id, expected }),
+        None => request(leg.flight(), Command::RemoveOpenLeg { id, expected }),
     }
 }
 

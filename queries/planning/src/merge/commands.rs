@@ -128,7 +128,7 @@ fn open_leg(before: Leg, after: Option<Leg>) -> Command {
     let expected = Some(Box::new(before));
     match after {
         Some(leg) => Command::RescheduleOpenLeg { leg: Box::new(leg), expected },
-        None => Command::CancelOpenLeg { id: before.id, expected },
+        None => Command::RemoveOpenLeg { id: before.id, expected },
     }
 }
 

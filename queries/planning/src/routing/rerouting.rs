@@ -154,7 +154,7 @@ impl Rerouting {
                 Command::RemoveLeg { id, .. } => Event::LegRemoved { id },
                 Command::ScheduleOpenLeg(leg) => Event::OpenLegScheduled(leg),
                 Command::RescheduleOpenLeg { leg, .. } => Event::OpenLegRescheduled(leg),
-                Command::CancelOpenLeg { id, .. } => Event::OpenLegCancelled { id },
+                Command::RemoveOpenLeg { id, .. } => Event::OpenLegRemoved { id },
                 other => return Err(SqlError::internal(format!("a rerouting has {other:?}"))),
             };
             Ok((it.id, Version(1), event))

@@ -190,9 +190,7 @@ impl<R: WriteRows> Fold<R> {
             Event::OpenLegRescheduled(leg) | Event::OpenLegRedesignated(leg) => {
                 self.amend(LegOwner::Flight(flight(aggregate)?), leg)
             }
-            Event::OpenLegCancelled { id } => {
-                self.release(LegOwner::Flight(flight(aggregate)?), *id)
-            }
+            Event::OpenLegRemoved { id } => self.release(LegOwner::Flight(flight(aggregate)?), *id),
             Event::FlightFiled(filing) => {
                 self.set_filing(flight(aggregate)?, filing);
                 Ok(())

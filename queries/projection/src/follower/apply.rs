@@ -62,7 +62,7 @@ impl<R: WriteRows> Fold<R> {
                 | Event::OpenLegRedesignated(leg) => {
                     keys.push(Key::leg(leg.id));
                 }
-                Event::LegRemoved { id } | Event::OpenLegCancelled { id } => {
+                Event::LegRemoved { id } | Event::OpenLegRemoved { id } => {
                     keys.push(Key::leg(*id));
                 }
                 _ => {}

@@ -112,7 +112,7 @@ pub(crate) fn claim(
                 *held = **leg;
             }
         }
-        Event::LegRemoved { .. } | Event::OpenLegCancelled { .. } => {
+        Event::LegRemoved { .. } | Event::OpenLegRemoved { .. } => {
             claims.remove(&owner);
         }
         _ => {}

@@ -44,7 +44,7 @@ impl LegIdChanges {
     pub fn note_command(&mut self, command: &Command) {
         if let Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) = command {
             self.added.push(leg.id.0.as_u128());
-        } else if let Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } = command {
+        } else if let Command::RemoveLeg { id, .. } | Command::RemoveOpenLeg { id, .. } = command {
             self.removed.push(id.0.as_u128());
         }
     }
@@ -53,7 +53,7 @@ impl LegIdChanges {
     pub fn note_event(&mut self, event: &Event) {
         if let Event::LegAdded(leg) | Event::OpenLegScheduled(leg) = event {
             self.added.push(leg.id.0.as_u128());
-        } else if let Event::LegRemoved { id } | Event::OpenLegCancelled { id } = event {
+        } else if let Event::LegRemoved { id } | Event::OpenLegRemoved { id } = event {
             self.removed.push(id.0.as_u128());
         }
     }

@@ -4,7 +4,7 @@
 //! views, it omits scans that the optimiser has removed, and it lacks the subqueries of clauses such as `ON CONFLICT`.
 
 use std::borrow::Cow;
-use std::cell::RefCell;
+use std::cell::{RefCell, RefMut};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use rotabase_executor::relation::{Relation, RelationSchema};
 
 use crate::bound::{Bound, ConflictAction, Insert};
 use crate::catalog::{PUBLIC, View};
+use crate::renamed_event::EventNames;
 use crate::temporary::TemporaryStatement;
 use crate::utility::Privilege;
 
@@ -46,6 +47,7 @@ pub struct RequiredPrivileges {
     of_caller: Vec<Requirement>,
     of_views: BTreeMap<String, Vec<Requirement>>,
     reads_all_rules: bool,
+    event_names: EventNames,
 }
 
 impl RequiredPrivileges {
@@ -68,6 +70,11 @@ impl RequiredPrivileges {
     /// Whether the statement reads `rule_breaches`, whose errors must name the failed house rule.
     pub fn reads_all_rules(&self) -> bool {
         self.reads_all_rules
+    }
+
+    /// The statement's use of the names of a renamed event, which is also checked before each execution.
+    pub fn event_names(&self) -> EventNames {
+        self.event_names
     }
 
     /// Adds the privileges on the tables that a statement changes.
@@ -129,6 +136,7 @@ impl PrivilegeRecorder {
     /// role can read, unless its `read_as` names a table.
     pub(crate) fn read(&self, relation: &Arc<dyn Relation>) {
         let schema = relation.schema();
+        self.event_names().note_columns(schema.columns.iter().map(|it| &*it.name));
         if schema.schema == PUBLIC || schema.read_as.is_some() {
             self.record(Requirement::Relation(Privilege::Select, Arc::clone(schema)));
         }
@@ -142,6 +150,7 @@ impl PrivilegeRecorder {
 
     /// Records a read of a view, and returns the recorder for the view's query.
     pub(crate) fn enter_view(&self, view: &Arc<View>) -> Self {
+        self.event_names().note_columns(view.columns.iter().map(String::as_str));
         // Only its own session can read a temporary view, so its query needs the privileges of the current role.
         if view.is_temporary() {
             return self.clone();
@@ -161,6 +170,11 @@ impl PrivilegeRecorder {
         self.required.borrow_mut().reads_all_rules = true;
     }
 
+    /// Returns the record of the statement's use of event names.
+    pub(crate) fn event_names(&self) -> RefMut<'_, EventNames> {
+        RefMut::map(self.required.borrow_mut(), |required| &mut required.event_names)
+    }
+
     fn record(&self, requirement: Requirement) {
         let required = &mut *self.required.borrow_mut();
         match &self.view {
@@ -173,14 +187,15 @@ impl PrivilegeRecorder {
 
     /// Returns all requirements of the bound statement.
     pub(crate) fn finish(self, bound: &Bound) -> RequiredPrivileges {
+        let mut required = self.required.take();
         // CREATE VIEW stores its query without running it.
         if matches!(
             bound,
             Bound::CreateView(_) | Bound::Temporary(TemporaryStatement::CreateView(_))
         ) {
-            return RequiredPrivileges::default();
+            required.event_names.require_check();
+            return RequiredPrivileges { event_names: required.event_names, ..Default::default() };
         }
-        let mut required = self.required.take();
         required.add_targets(bound);
         required
     }

@@ -20,6 +20,7 @@ use crate::statement::SubscribeNode;
 impl Binder<'_> {
     /// Resolves the relation and binds the `WHERE` condition.
     pub(crate) fn bind_subscribe(&mut self, node: &SubscribeNode) -> Result<Subscribe> {
+        self.view.privileges.event_names().require_check();
         let parts = node.relation.0.iter().filter_map(|part| part.as_ident());
         let name: Vec<&str> = parts.map(|part| part.value.as_str()).collect();
         if matches!(name.as_slice(), ["leg_changes"] | [PUBLIC, "leg_changes"]) {

@@ -122,7 +122,7 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
         let scenario = path.parent().unwrap().strip_prefix(&scenarios).unwrap_or(Path::new(""));
         let set = format!("SET rotabase.scenario = '{}'", scenario.display());
         client.batch_execute(&set).await.unwrap();
-        let rows = read(&path);
+        let rows = read(&path).replace(",OpenLegCancelled,", ",OpenLegRemoved,");
         let query = std::fs::read_to_string(path.with_extension("sql")).unwrap_or_else(|_| {
             let columns = rows.lines().next().unwrap().replace(',', "\", \"");
             format!("SELECT \"{columns}\" FROM {}", path.file_stem().unwrap().display())

@@ -34,7 +34,7 @@ mod time_travel;
 mod waiting_functions;
 
 super::transcripts! {
-    changes, errors, events, explain, first_guesses, future_times, grants, history, privileges,
+    changes, errors, events, explain, first_guesses, future_times, grants, history, privileges, renamed_event,
     session_state, settings, system_columns, temporary_tables, time_travel, view_dependents,
     whole_rows, write_privileges,
 }

@@ -1,6 +1,9 @@
 //! Compares the meaning and the ownership of stored views with PostgreSQL 15, and opens those of earlier releases.
 
+use std::path::Path;
+
 use rotabase_tests::client::TestClient;
+use rotabase_tests::command::{back_up, restore};
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 
@@ -173,6 +176,20 @@ SELECT to_regclass('staged'), to_regclass('summit');
     );
 }
 
+/// Adds views to a stopped server's catalog in the form of releases before 0.2. Each has a name, columns and a query.
+fn store_earlier_views(data: &Path, views: &[(&str, &str, &str)]) {
+    let file = data.join("catalog.json");
+    let mut catalog: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+    for (oid, (name, columns, query)) in (100_000..).zip(views) {
+        catalog["views"][name] = serde_json::json!({
+            "oid": oid, "schema": "public", "name": name, "query": query, "owner": "rotabase",
+            "columns": columns.split(' ').collect::<Vec<_>>(),
+        });
+    }
+    std::fs::write(&file, catalog.to_string()).unwrap();
+}
+
 /// Releases before 0.2 could break a view's dependents, and had another column order in `pg_stat_statements`.
 #[tokio::test]
 async fn views_of_an_earlier_release_keep_their_meaning_or_can_be_repaired() {
@@ -181,9 +198,6 @@ async fn views_of_an_earlier_release_keep_their_meaning_or_can_be_repaired() {
     let mut server = Server::start_on(&data, &[]);
     server.run("CREATE ROLE anna; GRANT CREATE ON SCHEMA public TO anna");
     assert!(server.terminate().success());
-    let file = data.join("catalog.json");
-    let mut catalog: serde_json::Value =
-        serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
     let views = [
         ("orphan", "a b", "SELECT * FROM lost"),
         ("reader", "a b", "SELECT * FROM orphan"),
@@ -191,13 +205,7 @@ async fn views_of_an_earlier_release_keep_their_meaning_or_can_be_repaired() {
         ("endless", "a", "SELECT a FROM endless"),
         ("slow", "userid dbid toplevel queryid query calls", "SELECT * FROM pg_stat_statements"),
     ];
-    for (oid, (name, columns, query)) in (100_000..).zip(views) {
-        catalog["views"][name] = serde_json::json!({
-            "oid": oid, "schema": "public", "name": name, "query": query, "owner": "rotabase",
-            "columns": columns.split(' ').collect::<Vec<_>>(),
-        });
-    }
-    std::fs::write(&file, catalog.to_string()).unwrap();
+    store_earlier_views(&data, &views);
 
     let server = Server::start_on(&data, &[]);
     let talk = TestClient::to(&server).await;
@@ -213,4 +221,43 @@ async fn views_of_an_earlier_release_keep_their_meaning_or_can_be_repaired() {
     assert_eq!(talk.one(calls).await, "1");
     talk.run("DROP VIEW slow; CREATE VIEW slow AS SELECT * FROM pg_stat_statements").await;
     assert_eq!(talk.one(calls).await, "1");
+}
+
+#[test]
+fn a_view_with_the_former_name_of_an_event_keeps_its_rows() {
+    let directory = tempfile::tempdir().unwrap();
+    let [data, backup, restored] =
+        ["data", "backup", "restored"].map(|it| directory.path().join(it));
+    let mut server = Server::start_on(&data, &[]);
+    server.run(
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+             departure_time, arrival_time)
+         VALUES ('LH', 1, '2027-03-29', 'FRA', 'MUC', '2027-03-29 08:00Z', '2027-03-29 09:00Z');
+         DELETE FROM legs;
+         CREATE ROLE anna;",
+    );
+    assert!(server.terminate().success());
+
+    let conditions = [
+        ("plain", "= 'OpenLegCancelled'"),
+        ("listed", "= ANY ($x${it's,OpenLegCancelled}$x$)"),
+        ("escaped", r"LIKE E'%OpenLeg\x43ancelled'"),
+        ("continued", "= 'OpenLeg'\n 'Cancelled'"),
+        ("prepared", "= 'OpenLegCancelled' AND aggregate_id <> 'OpenLegRemoved'"),
+    ];
+    let queries = conditions.map(|(name, condition)| {
+        (name, format!("SELECT 'é', version FROM events WHERE event_type {condition}"))
+    });
+    store_earlier_views(&data, &queries.each_ref().map(|(name, query)| (*name, "a b", &**query)));
+
+    let server = Server::start_on(&data, &[]);
+    back_up(&server, &backup).expect_success();
+    restore(&backup, &restored, &[]).expect_success();
+    for server in [server, Server::start_on(&restored, &[])] {
+        for (name, _) in conditions {
+            assert_eq!(server.rows(&format!("SELECT b FROM {name}")), "2", "{name}");
+        }
+        let definition = server.rows("SELECT pg_get_viewdef('plain')");
+        assert!(definition.contains("= 'OpenLegRemoved'"), "{definition}");
+    }
 }

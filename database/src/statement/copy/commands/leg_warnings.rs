@@ -81,7 +81,7 @@ impl SuspiciousLegs {
                 | Command::RescheduleOpenLeg { leg, expected } => {
                     (before, after) = (expected.as_deref(), Some(leg));
                 }
-                Command::RemoveLeg { expected, .. } | Command::CancelOpenLeg { expected, .. } => {
+                Command::RemoveLeg { expected, .. } | Command::RemoveOpenLeg { expected, .. } => {
                     before = expected.as_deref();
                 }
                 _ => {}

@@ -40,7 +40,7 @@ fn sides(requests: &CommandRequests) -> (Option<Placed>, Option<Placed>) {
             Command::RescheduleLeg { leg, expected } => {
                 (before, after) = (expected.as_deref().map(placed), Some(placed(leg)));
             }
-            Command::RemoveLeg { expected, .. } | Command::CancelOpenLeg { expected, .. } => {
+            Command::RemoveLeg { expected, .. } | Command::RemoveOpenLeg { expected, .. } => {
                 before = expected.as_deref().map(placed);
             }
             _ => {}

@@ -74,7 +74,7 @@ impl LegClaims {
             | Event::OpenLegRescheduled(leg)
             | Event::LegRedesignated(leg)
             | Event::OpenLegRedesignated(leg) => self.amend(owner, leg),
-            Event::LegRemoved { .. } | Event::OpenLegCancelled { .. } => self.release(owner),
+            Event::LegRemoved { .. } | Event::OpenLegRemoved { .. } => self.release(owner),
             _ => {}
         }
     }

@@ -18,6 +18,9 @@ impl Binder<'_> {
     /// Like [`Self::bind_value`], but never replaces the constant with a template's slot.
     pub(crate) fn bind_fixed_value(&mut self, value: &ast::ValueWithSpan) -> Result<Expr> {
         let mut unknown = |text: &str| {
+            if self.view.depth == 0 {
+                self.view.privileges.event_names().note_string(text);
+            }
             let text = match &mut self.view_literals {
                 Some(literals) => literals.numbered(text, value.span),
                 None => Datum::text(text),
