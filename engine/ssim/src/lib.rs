@@ -98,9 +98,10 @@ pub use message::{
     DistantMove, DistantMoves, FlightVersions, Instruction, LayeredLeg, Leftovers,
     MESSAGE_LEGS_MAX, MessageError, MessageErrorKind, MessageFindings, MessageOptions,
     MessageOutcome, MessageReport, MessageSchedule, MessageWriter, Messages, MessagesRefused,
-    PlannerEdit, RETIMING_MICROSECONDS_MAX, SKIPPED_MESSAGES_MAX, SourceLeg, SuppressedChange,
-    UnsentField, UnusedInput, UtcOffsets, WrittenMessages, displaced_legs, is_far_apart,
-    is_retimed_across_midnight, is_schedule_message, parse_messages, parse_valid_messages,
+    PlannerEdit, RETIMING_MICROSECONDS_MAX, Reasons, SKIPPED_MESSAGES_MAX, SourceLeg,
+    SuppressedChange, UnsentField, UnusedInput, UtcOffsets, WrittenMessages, displaced_legs,
+    is_far_apart, is_retimed_across_midnight, is_schedule_message, parse_messages,
+    parse_valid_messages,
 };
 pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};
 pub use writer::{CarrierOptions, SsimExportError, SsimLeftOut, SsimWriter, SsimWritten};

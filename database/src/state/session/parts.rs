@@ -104,6 +104,13 @@ impl OpenWrite {
 }
 
 impl StatementParts {
+    /// Gives the open write a note, unless the client has set one. The write must have no commands yet.
+    pub(crate) fn set_default_note(&mut self, note: String) {
+        if let Some(open) = &mut self.write {
+            open.write.set_default_note(note);
+        }
+    }
+
     /// Returns the snapshot shared by all parts, or `None` if the statement has only one part.
     pub(crate) fn snapshot(&self) -> Option<&Snapshot> {
         self.snapshot.as_ref()

@@ -54,8 +54,9 @@ pub(crate) fn apply_messages(
     warn(merged.merge, output);
     notify_restored(&merged.restored, output);
     notify_moves(&merged.moves, may_read, output);
+    let leftovers = messages.leftovers_with_reasons(&merged.skipped, output.has_note);
     notify_skipped(messages.skipped.iter().cloned().chain(merged.skipped).collect(), output);
-    notify_leftovers(&messages.leftovers, output);
+    notify_leftovers(&leftovers, output);
     Ok(affected)
 }
 

@@ -7,6 +7,7 @@ use rotabase_queries::planning::merge::{AffectedEdit, MergeReport, MergeSink};
 use rotabase_queries::tables::{CommandRequest, Target};
 use rotabase_queries::types::wording::{counted, first_lines, listed};
 use rotabase_raft::Request;
+use rotabase_ssim::Reasons;
 
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::roles::Privilege;
@@ -61,6 +62,10 @@ impl MergeSink for MergeOutput<'_> {
 
     fn keep(&mut self, owner: AggregateId, leg: LegId) {
         self.output.keep(owner, leg);
+    }
+
+    fn note_reasons(&mut self, reasons: Reasons) {
+        self.output.set_reasons(reasons);
     }
 
     fn note_new_times(&mut self, leg: &Leg) {

@@ -19,7 +19,10 @@ impl CommitRequest {
     /// Returns the metadata for the transaction's events, including the changes that it undoes.
     pub(super) fn metadata(&self, context: &StatementContext) -> Metadata {
         let metadata = context.metadata();
-        let note = metadata.note.or_else(|| self.merge_note());
+        let note = metadata.note.or_else(|| {
+            let defaults = [self.merge_note(), self.reasons.note()].into_iter().flatten();
+            defaults.reduce(|merges, reasons| format!("{merges}; {reasons}"))
+        });
         Metadata { undoes: self.undone.clone().into(), note, ..metadata }
     }
 

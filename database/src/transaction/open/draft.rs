@@ -14,6 +14,7 @@ use rotabase_engine::schedule::{
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::{Decided, Request, WriteError};
+use rotabase_ssim::Reasons;
 use rustc_hash::FxHashMap;
 use uuid::Uuid;
 
@@ -53,6 +54,8 @@ pub(super) struct Draft {
     pub(super) pinned: BTreeMap<AggregateId, usize>,
     /// The changes that the transaction undoes, each with the number of events before its undo.
     undone: Vec<(usize, Uuid)>,
+    /// The reasons of the ASMs in each input that has any, with the number of events before that input.
+    reasons: Vec<(usize, Reasons)>,
     /// The index of each leg's first event among the first `indexed` events. [`Draft::first_event_of`] extends it.
     legs: FxHashMap<LegId, usize>,
     indexed: usize,
@@ -105,6 +108,22 @@ impl Draft {
     /// Returns the ids of the changes that the transaction undoes.
     pub(super) fn undone(&self) -> impl Iterator<Item = Uuid> {
         self.undone.iter().map(|(_, change)| *change)
+    }
+
+    /// Records the reasons for the next events.
+    pub(super) fn note_reasons(&mut self, reasons: Reasons) {
+        if !reasons.is_empty() {
+            self.reasons.push((self.events.len(), reasons));
+        }
+    }
+
+    /// Returns the reasons of all inputs.
+    pub(super) fn reasons(&self) -> Reasons {
+        let mut all = Reasons::default();
+        for (_, reasons) in &self.reasons {
+            all.append(reasons);
+        }
+        all
     }
 
     /// Returns the events in the order in which they were decided.
@@ -342,6 +361,7 @@ impl Draft {
             self.revert(&id, leg);
         }
         self.undone.retain(|(before, _)| *before < events);
+        self.reasons.retain(|(before, _)| *before < events);
         unwritten
     }
 

@@ -52,6 +52,7 @@ use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::Isolation;
 use rotabase_raft::{Decided, Request, WriteError, offload};
+use rotabase_ssim::Reasons;
 pub(crate) use savepoints::SavepointState;
 pub(crate) use scenario::{ReportedConflicts, Scope, merge_effects, merge_note};
 use uuid::Uuid;
@@ -134,6 +135,8 @@ pub(crate) struct CommitRequest {
     pub(crate) pinned: BTreeSet<AggregateId>,
     /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
+    /// The reasons of the ASMs that the transaction applies.
+    pub(crate) reasons: Reasons,
     /// The reads to validate.
     pub(crate) reads: ReadSet,
     /// The log positions of the transaction's first snapshot.
@@ -309,6 +312,11 @@ impl OpenTransaction {
     /// Records that the events from index `events` onward undo `changes`.
     pub(crate) fn note_undone(&mut self, events: usize, changes: &[Uuid]) {
         self.draft.note_undone(events, changes);
+    }
+
+    /// Records the reasons of the ASMs that cause the next events.
+    pub(crate) fn note_reasons(&mut self, reasons: Reasons) {
+        self.draft.note_reasons(reasons);
     }
 
     /// Records where the ids of the legs that the next statement inserts come from.
@@ -516,6 +524,7 @@ impl OpenTransaction {
         let first = self.view.first();
         let base = self.view.base().cloned();
         let recorded = self.recorded_reads().clone();
+        let reasons = self.draft.reasons();
         let draft::DraftContents { events, revisions, bases, required, pinned, undone } =
             self.draft.finish();
         for (id, version) in &bases {
@@ -534,6 +543,7 @@ impl OpenTransaction {
             required,
             pinned,
             undone,
+            reasons,
             reads,
             first,
             base,

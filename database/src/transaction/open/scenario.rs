@@ -235,6 +235,7 @@ impl OpenTransaction {
             required: Vec::new(),
             pinned: BTreeSet::from([id]),
             undone: Vec::new(),
+            reasons: self.draft.reasons(),
             reads: ReadSet::default(),
             first: base.positions().clone(),
             base,

@@ -213,6 +213,8 @@ pub struct Instruction {
     /// Whether the SSM has `XASM`.
     pub(super) withdraws_ad_hoc: bool,
     pub(super) remarks: Remarks,
+    /// The action line of an ASM, such as `CNL WEAT`, if it has reasons.
+    pub(super) line_with_reasons: Option<String>,
     pub(super) flight: FlightId,
     /// The dates. For REV, these are the present dates.
     pub(super) periods: Vec<DatePeriod>,

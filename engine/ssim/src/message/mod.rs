@@ -4,7 +4,7 @@
 //!
 //! - Reading: `envelope` finds the messages in the input, and `parse` splits them into sub-messages. `syntax` parses
 //!   single lines, `sub_message` assembles them into [`Instruction`]s, and `groups` orders the parts of split messages.
-//!   `unused` collects the input that no instruction consumes.
+//!   `unused` collects the input that no instruction consumes, and `reasons` describes why ASMs were sent.
 //! - Applying: `days` holds the basic and the ad hoc layer of a flight, `actions` applies an instruction to them, and
 //!   `schedule` traces each resulting leg to the leg that it continues. `edits` finds the planners' edits that keep an
 //!   instruction from taking effect, and `moves` finds the legs that it has probably put on the wrong day.
@@ -30,6 +30,7 @@ mod groups;
 mod instruction;
 mod moves;
 mod parse;
+mod reasons;
 mod renumbering;
 mod retiming;
 mod routing;
@@ -53,6 +54,7 @@ pub use findings::MessageFindings;
 pub use instruction::Instruction;
 pub use moves::{DistantMove, DistantMoves};
 pub use parse::{Messages, SKIPPED_MESSAGES_MAX, parse_messages, parse_valid_messages};
+pub use reasons::Reasons;
 pub use retiming::{
     RETIMING_MICROSECONDS_MAX, displaced_legs, is_far_apart, is_retimed_across_midnight,
 };

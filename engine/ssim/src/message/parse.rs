@@ -33,7 +33,7 @@ pub struct Messages {
     pub remark_lines: Vec<(u64, String)>,
     /// The number of all such lines.
     pub remark_line_count: usize,
-    /// The parts of the input that no instruction consumes.
+    /// The parts of the input that no instruction consumes, without the reasons of ASMs.
     pub leftovers: Leftovers,
     /// One error for each message that [`parse_valid_messages`] has skipped.
     pub skipped: Vec<MessageError>,
@@ -300,7 +300,7 @@ impl Parser {
     }
 
     /// Parses the `lines` of a sub-message. Returns an error of the whole, and records those of single lines.
-    fn sub_message(&mut self, action: &ActionLine<'_>, lines: &[InputLine]) -> Result<(), Cause> {
+    fn sub_message(&mut self, action: &ActionLine, lines: &[InputLine]) -> Result<(), Cause> {
         let code = action.primary.code();
         let (flight_lines, other_lines) = action.split_flight_lines(lines)?;
         if other_lines.len() > SUB_MESSAGE_LINES_MAX {
@@ -326,7 +326,7 @@ impl Parser {
     /// Parses a sub-message for one of its flights.
     fn flight(
         &mut self,
-        action: &ActionLine<'_>,
+        action: &ActionLine,
         flight_line: &InputLine,
         other_lines: &[InputLine],
     ) -> Result<(), Cause> {

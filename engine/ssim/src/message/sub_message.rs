@@ -12,7 +12,7 @@ use super::instruction::{
     Action, DatePeriod, Element, Equipment, Instruction, Kind, LegLine, Remarks,
 };
 use super::syntax;
-use super::unused::Leftovers;
+use super::unused::{Leftovers, quoted};
 use crate::value::TimeMode;
 
 /// The maximum number of legs of one flight.
@@ -56,7 +56,7 @@ fn resembles_flight_line(text: &str) -> bool {
 }
 
 /// The first line of a sub-message, with the settings of its message.
-pub(super) struct ActionLine<'a> {
+pub(super) struct ActionLine {
     line: u64,
     kind: Kind,
     mode: TimeMode,
@@ -66,13 +66,15 @@ pub(super) struct ActionLine<'a> {
     also_retimes: bool,
     withdraws_ad_hoc: bool,
     pub(super) remarks: Remarks,
-    /// The secondary actions that add nothing, and the reasons.
-    unused: Vec<&'a str>,
+    /// The secondary actions that add nothing.
+    unused: Vec<Action>,
+    /// The text of the line, if it has reasons.
+    with_reasons: Option<String>,
 }
 
-impl<'a> ActionLine<'a> {
+impl ActionLine {
     pub(super) fn parse(
-        line: &'a InputLine,
+        line: &InputLine,
         (kind, mode): (Kind, TimeMode),
         remark: &[InputLine],
     ) -> Result<Self, Cause> {
@@ -85,7 +87,7 @@ impl<'a> ActionLine<'a> {
         if let Some(response) = all.iter().find(|it| matches!(it, Ack | Nac)) {
             return Err(Cause::syntax(format!("{} cannot follow another action", response.code())));
         }
-        let (withdraws_ad_hoc, reasons) = match (kind, &words[1..]) {
+        let (withdraws_ad_hoc, with_reasons) = match (kind, &words[1..]) {
             (_, []) => (false, None),
             (Kind::Ssm, ["XASM"]) => (true, None),
             (Kind::Asm, [reasons]) if reasons.split('/').any(|reason| reason == "RTNS") => {
@@ -93,7 +95,7 @@ impl<'a> ActionLine<'a> {
                 return Err(Cause(MessageErrorKind::ReturnToNormal, text.to_owned()));
             }
             (Kind::Asm, [reasons]) if *reasons != "XASM" && is_bare_action(line) => {
-                (false, Some(*reasons))
+                (false, Some(quoted(&line.text)))
             }
             _ => return Err(invalid()),
         };
@@ -103,12 +105,7 @@ impl<'a> ActionLine<'a> {
         let primary = widest.unwrap_or(all[0]);
         let also_retimes = matches!(primary, Eqt | Con) && all.contains(&Tim);
         let adds_nothing = |it: &Action| *it != primary && !(also_retimes && *it == Tim);
-        let unused = all
-            .into_iter()
-            .filter(adds_nothing)
-            .map(|it| -> &'a str { it.code() })
-            .chain(reasons)
-            .collect();
+        let unused = all.into_iter().filter(adds_nothing).collect();
         Ok(Self {
             line: line.number,
             kind,
@@ -120,6 +117,7 @@ impl<'a> ActionLine<'a> {
                 remark.iter().any(|line| line.text == text)
             }),
             unused,
+            with_reasons,
         })
     }
 
@@ -225,7 +223,7 @@ impl<'a> SubMessage<'a> {
     /// Starts a sub-message of the message `number`. Fails if the flight line has no valid designator.
     pub(super) fn new(
         number: usize,
-        action: &ActionLine<'_>,
+        action: &ActionLine,
         flight_line: &InputLine,
         options: MessageOptions,
         leftovers: &'a mut Leftovers,
@@ -240,6 +238,7 @@ impl<'a> SubMessage<'a> {
             action: action.primary,
             withdraws_ad_hoc: action.withdraws_ad_hoc,
             remarks: action.remarks,
+            line_with_reasons: action.with_reasons.clone(),
             flight: syntax::designator(flight.split(['/', ' ']).next().unwrap_or_default())?,
             periods: Vec::new(),
             revised_periods: Vec::new(),
@@ -250,8 +249,8 @@ impl<'a> SubMessage<'a> {
             elements: Vec::new(),
             segments: Vec::new(),
         };
-        for word in &action.unused {
-            leftovers.text.add(action.line, word, "a reason or secondary action");
+        for unused in &action.unused {
+            leftovers.text.add(action.line, unused.code(), "a secondary action");
         }
         Ok(Self {
             options,

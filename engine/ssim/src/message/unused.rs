@@ -8,7 +8,7 @@ const QUOTED_MAX: usize = 70;
 /// Parts of an input that have no effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnusedInput {
-    /// The descriptions of the first [`ERRORS_MAX`] parts, such as `line 3: WEAT (a reason)`.
+    /// The descriptions of the first [`ERRORS_MAX`] parts, such as `line 3: EQT (a secondary action)`.
     pub parts: Vec<String>,
     /// The number of all parts.
     pub count: usize,

@@ -86,7 +86,8 @@ fn effect(input: &str) -> String {
         };
     let mut schedule = MessageSchedule::default();
     let errors = schedule.apply_together(&messages.instructions, &|_, _| Some(60));
-    format!("{errors:?} {:?} {:?} {:?}", schedule.finish(), messages.leftovers, messages.ignored)
+    let leftovers = messages.leftovers_with_reasons(&[], true);
+    format!("{errors:?} {:?} {leftovers:?} {:?}", schedule.finish(), messages.ignored)
 }
 
 #[test]

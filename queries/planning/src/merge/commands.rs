@@ -6,6 +6,7 @@ use rotabase_engine::schedule::{AggregateId, Command, Filing, FlightId, Leg, Leg
 use rotabase_executor::exec::Cancel;
 use rotabase_executor::tables::command::{CommandRequest, request};
 use rotabase_projection::Snapshot;
+use rotabase_ssim::Reasons;
 use rotabase_values::error::Result;
 
 use super::counts::ImportCounts;
@@ -28,6 +29,9 @@ pub trait MergeSink {
 
     /// Records a leg that leaves its rotation because of an overlap.
     fn note_displaced(&mut self, leg: LegId, rotation: RotationId);
+
+    /// Records the reasons of the messages that are applied. It precedes their first command.
+    fn note_reasons(&mut self, reasons: Reasons);
 }
 
 /// The accumulated results of the flights merged so far.

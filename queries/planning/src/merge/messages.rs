@@ -22,8 +22,8 @@ use rotabase_projection::{LegRow, Snapshot};
 use rotabase_ssim::{
     DistantMoves, ExportDefaults, Instruction, LayeredLeg, MessageError, MessageErrorKind,
     MessageFindings, MessageOutcome, MessageReport, MessageSchedule, Messages, MessagesRefused,
-    PlannerEdit, SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, SsimDetails, UtcOffsets, leg_id,
-    leg_id_bounds,
+    PlannerEdit, Reasons, SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, SsimDetails, UtcOffsets,
+    leg_id, leg_id_bounds,
 };
 use rotabase_values::error::Result;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -118,6 +118,7 @@ pub fn merge_messages(
         )?);
     }
 
+    output.note_reasons(Reasons::of(messages, &skipped));
     let mut state = ImportState::default();
     let changes: Vec<_> = flights.values().flat_map(|it| it.changes.iter().cloned()).collect();
     state.tally.count_designators(&merge.stored.values().copied().collect::<Vec<_>>(), &changes);

@@ -156,6 +156,12 @@ impl<D: Domain> Write<D> {
         &self.metadata
     }
 
+    /// Gives the write's events a note, unless they have one. It must precede the first request.
+    pub fn set_default_note(&mut self, note: String) {
+        assert!(self.shards.values().all(|it| !it.decided), "all events have the same metadata");
+        Arc::make_mut(&mut self.metadata).note.get_or_insert(note);
+    }
+
     /// Returns whether any request decided so far has emitted an event.
     pub fn has_events(&self) -> bool {
         self.shards.values().any(|progress| progress.entries > 0)

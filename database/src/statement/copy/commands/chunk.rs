@@ -5,6 +5,7 @@ use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::exec::AggregateKind;
 use rotabase_queries::tables::Target;
 use rotabase_raft::{PIECE_REQUESTS_MAX, Request, WriteError};
+use rotabase_ssim::Reasons;
 
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::cause::LastCause;
@@ -25,6 +26,8 @@ pub(crate) struct Chunk {
     pub(crate) lines: Vec<u64>,
     /// Where the ids of the legs that the requests insert come from.
     pub(crate) leg_ids: LegIdSource,
+    /// The reasons of the input's ASMs. Only its first chunk has them.
+    pub(crate) reasons: Reasons,
 }
 
 /// Converts a write error into a SQL error, and adds the input line of a refused command.

@@ -12,6 +12,7 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::MissingZone;
 use rotabase_queries::types::wording::{counted_plain, first_lines};
 use rotabase_raft::{Request, WriteError};
+use rotabase_ssim::Reasons;
 use tokio::sync::mpsc;
 
 use super::chunk::{CHUNK_COMMANDS, Chunk, with_line};
@@ -62,6 +63,8 @@ pub(crate) struct CommandSink {
     /// The effects of the commands, whose privileges are checked at the end.
     pub(crate) effects: Effects,
     pub(crate) cause: LastCause,
+    /// Whether the client has set `rotabase.note`.
+    pub(crate) has_note: bool,
     /// The trace of this input, if the session keeps traces.
     pub(crate) trace: Option<ImportTrace>,
     /// The rows of [`Self::keep`], or `None` outside a transaction. The limits on the size of an input bound them.
@@ -96,8 +99,14 @@ impl CommandSink {
             leg_ids: LegIdSource::Generated,
             effects: context.names.effects(),
             cause: context.cause.clone(),
+            has_note: context.note().is_some(),
             trace: context.import_traces.is_some().then(ImportTrace::default),
         }
+    }
+
+    /// Sets the reasons that become the default note. A write cannot change its note after its first command.
+    pub(crate) fn set_reasons(&mut self, reasons: Reasons) {
+        self.chunk.reasons = reasons;
     }
 
     /// Records a leg or an assignment that needs no command, because it is already as the input asks. COMMIT validates it.

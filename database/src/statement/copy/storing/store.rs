@@ -115,7 +115,11 @@ async fn decide(
     statement: &running::StatementGuard,
 ) -> AttemptResult<()> {
     while let Some(chunk) = statement.wait(input.waiting.recv()).await.map_err(failed)? {
-        let Chunk { requests, lines, leg_ids } = chunk;
+        let Chunk { requests, lines, leg_ids, reasons } = chunk;
+        if let Some(note) = reasons.note() {
+            context.parts.set_default_note(note);
+        }
+
         let subjects: Vec<_> = requests.iter().map(Request::subject).collect();
         let commands = Commands { requests, leg_ids, ..Commands::default() };
         match submit(context, commands, statement).await {
@@ -151,7 +155,13 @@ async fn decide_in_transaction(
         if refused.is_some() {
             continue;
         }
-        let Chunk { requests, lines, leg_ids } = chunk;
+        let Chunk { requests, lines, leg_ids, reasons } = chunk;
+        if let Some(txn) = context.transaction.open_mut()
+            && !requests.is_empty()
+        {
+            txn.note_reasons(reasons);
+        }
+
         let commands = Commands { requests, leg_ids, ..Commands::default() };
         refused = match submit(context, commands, statement).await {
             Ok(_) => None,
