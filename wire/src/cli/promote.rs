@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use rotabase_database::internal::backup::{
     ArchiveOptions, Survivor, SurvivorKind, check_archive, conversion_warnings,
-    convert_to_single_node, describe_effect, inspect_directory, planned_losses,
+    convert_to_single_node, describe_effect, find_log_corruption, inspect_directory,
+    planned_losses, survivor_kind,
 };
 use rotabase_database::internal::env::{SystemClock, SystemRandom};
 
@@ -23,25 +25,40 @@ pub(super) struct PromoteArguments {
     /// Backup or log archive with the oldest log entries, which the replica has not stored. Newer entries are ignored. Defaults to `log_archive`.
     #[arg(long, value_name = "LOCATION")]
     backup: Option<String>,
-    /// Perform the conversion. Without this flag, only report its consequences.
-    #[arg(long)]
-    yes: bool,
+    #[command(flatten)]
+    conversion: ConversionArguments,
 }
 
 #[derive(Args, Debug)]
 pub(super) struct RecoverArguments {
     #[command(flatten)]
     data: DataArguments,
+    #[command(flatten)]
+    conversion: ConversionArguments,
+}
+
+#[derive(Args, Debug)]
+struct ConversionArguments {
+    /// Convert a corrupt log too, in order to dump the tables. Use it only if no other node's directory and no backup
+    /// exists, because that log can never be repaired.
+    #[arg(long)]
+    salvage: bool,
     /// Perform the conversion. Without this flag, only report its consequences.
     #[arg(long)]
     yes: bool,
 }
 
+/// The state of a log that may be converted.
+enum LogState {
+    Intact,
+    /// The log is corrupt, and the operator has passed `--salvage`.
+    Salvaged,
+}
+
 /// Converts a read replica into a writable single-node database.
 pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
     let data = maintain::existing(&arguments.data.data)?.to_owned();
-    let survivor = inspect_directory(&data)?;
-    match survivor.kind {
+    match survivor_kind(&data)? {
         SurvivorKind::Replica => {}
         SurvivorKind::Member => {
             let message =
@@ -50,22 +67,28 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
         }
         SurvivorKind::SingleNode => return Err(already_a_database(&data)),
     }
+
+    let log = check_log(&data, &arguments.conversion)?;
+    let survivor = inspect_directory(&data)?;
     let archive = required_archive(&data, &survivor, arguments.backup.as_deref())?;
     print_data_loss(&data, &survivor, "the upstream node")?;
     convert(
         &data,
         archive.as_ref(),
-        arguments.yes,
+        arguments.conversion.yes,
         "the old database and its replicas can no longer connect to it",
     )?;
-    print(&format!("start it with: rotabase start --data {}", data.display()))
+
+    match log {
+        LogState::Intact => print_start(&data, ""),
+        LogState::Salvaged => print_salvage_steps(&data),
+    }
 }
 
 /// Converts a cluster member into a single-node database after permanent quorum loss.
 pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     let data = maintain::existing(&arguments.data.data)?.to_owned();
-    let survivor = inspect_directory(&data)?;
-    match survivor.kind {
+    match survivor_kind(&data)? {
         SurvivorKind::Member => {}
         SurvivorKind::Replica => {
             let message =
@@ -74,16 +97,60 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         }
         SurvivorKind::SingleNode => return Err(already_a_database(&data)),
     }
+
+    let log = check_log(&data, &arguments.conversion)?;
+    let survivor = inspect_directory(&data)?;
     let archive = required_archive(&data, &survivor, None)?;
     print_data_loss(&data, &survivor, "other members")?;
     convert(
         &data,
         archive.as_ref(),
-        arguments.yes,
+        arguments.conversion.yes,
         "the other members can no longer connect to it; never start them again",
     )?;
-    print(&format!("start it with: rotabase start --data {} --peer HOST:PORT", data.display()))?;
-    print("use this node's peer address and omit --join; then add nodes with empty directories")
+
+    match log {
+        LogState::Intact => {
+            print_start(&data, " --peer HOST:PORT")?;
+            print(
+                "use this node's peer address and omit --join; then add nodes with empty \
+                 directories",
+            )
+        }
+        LogState::Salvaged => print_salvage_steps(&data),
+    }
+}
+
+/// Reads the whole local log, with a progress bar on a terminal. Fails if it is corrupt, unless it is to be salvaged.
+fn check_log(data: &Path, arguments: &ConversionArguments) -> Result<LogState, CliError> {
+    const TEMPLATE: &str = "checking the log {wide_bar} {human_pos} of {human_len} entries";
+    let style = ProgressStyle::with_template(TEMPLATE).expect("the template is valid");
+    let bar = ProgressBar::no_length().with_style(style).with_finish(ProgressFinish::AndClear);
+    let found = find_log_corruption(data, move |read, total| {
+        bar.set_length(total);
+        bar.set_position(read);
+    });
+
+    let Some(corruption) = found? else { return Ok(LogState::Intact) };
+    if !(arguments.salvage && corruption.is_salvageable) {
+        return Err(corruption.refusal(data).into());
+    }
+
+    let cause = corruption.cause;
+    print(&format!("warning: the log is corrupt, and a conversion makes that permanent: {cause}"))?;
+    Ok(LogState::Salvaged)
+}
+
+fn print_start(data: &Path, options: &str) -> Result<(), CliError> {
+    print(&format!("start it with: rotabase start --data {}{options}", data.display()))
+}
+
+fn print_salvage_steps(data: &Path) -> Result<(), CliError> {
+    print_start(data, "")?;
+    print(
+        "then dump its tables with `pg_dump -a -T changes`, and load them into a new database; \
+         backups, new nodes and new replicas would fail on the corrupt log",
+    )
 }
 
 fn already_a_database(data: &Path) -> CliError {

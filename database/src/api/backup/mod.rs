@@ -14,6 +14,7 @@ pub(crate) mod client;
 mod conninfo;
 mod conversion;
 pub(crate) mod error;
+mod log_check;
 mod new_log;
 mod offline;
 pub(crate) mod promotion;
@@ -27,10 +28,11 @@ mod tls;
 pub use archive::{attach as attach_archive, check_readable as check_archive_readable};
 pub use client::Client;
 pub use conversion::{describe_effect, name_transaction, torn_for_good};
+pub use log_check::{LogCorruption, find_log_corruption};
 pub use offline::take_offline;
 pub use promotion::{
     Survivor, SurvivorKind, check_archive, conversion_warnings, convert_to_single_node,
-    inspect_directory, planned_losses,
+    inspect_directory, planned_losses, survivor_kind,
 };
 pub use reshard::ReshardProgress;
 pub use restore::{RestoreOptions, RestoredDatabase, restore, restore_with_shards};

@@ -15,6 +15,7 @@ use rotabase_raft::{DirectoryStore, NodeType, names_other_nodes};
 
 use super::archive::{attach, check_readable};
 use super::conversion::{describe_effect, drop_torn, take_over};
+use super::log_check::open_log;
 use super::repeated_versions::damage_warning_of;
 use super::restore::{io_error, sync_directory};
 use crate::state::cluster::{CLUSTER_DIRECTORY, is_member, logged_catalog, newest_catalog};
@@ -54,10 +55,16 @@ pub struct Survivor {
     pub has_archived: bool,
 }
 
+/// Returns the kind of a stopped node's directory. Fails for a write node.
+pub fn survivor_kind(data: &Path) -> Result<SurvivorKind> {
+    let store = open_log(data)?;
+    reject_write_node(&store, data)?;
+    kind_of(&store, data)
+}
+
 /// Inspects the data directory of a stopped node.
 pub fn inspect_directory(data: &Path) -> Result<Survivor> {
-    let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
-    reject_write_node(&store, data)?;
+    let store = open_log(data)?;
     let kind = kind_of(&store, data)?;
     let newest = store.newest_event_time()?.map(rotabase_engine::env::Timestamp::microseconds);
     let complete = CompletenessRecord::read(data).filter(|_| !seeding::is_incomplete(data));
@@ -95,9 +102,7 @@ pub fn conversion_warnings(data: &Path, kind: SurvivorKind) -> Vec<String> {
     }
 
     // The conversion reports a log that does not open.
-    let Ok(log) = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default()) else {
-        return warnings;
-    };
+    let Ok(log) = open_log(data) else { return warnings };
     warnings.extend(damage_warning_of(&log));
     let projections = data.join(PROJECTIONS_DIRECTORY);
     if let Ok(Some((shard, _))) = entry_missing_from_log(&projections, &log, &DbOptions::default())
@@ -124,7 +129,7 @@ pub(super) fn reject_write_node(store: &LogStore, data: &Path) -> Result<()> {
 
 /// Checks that an archive holds the entries that the log in a stopped node's directory has dropped.
 pub fn check_archive(data: &Path, archive: Option<&ArchiveOptions>) -> Result<()> {
-    let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
+    let store = open_log(data)?;
     attach(&store, archive)?;
     check_readable(&store)
 }
@@ -134,7 +139,7 @@ pub fn planned_losses(
     data: &Path,
     archive: Option<&ArchiveOptions>,
 ) -> Result<Vec<AffectedTransaction>> {
-    let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
+    let store = open_log(data)?;
     attach(&store, archive)?;
     Ok(TornRepair::plan(&store)?.transactions().to_vec())
 }

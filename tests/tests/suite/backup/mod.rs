@@ -4,6 +4,7 @@ mod archive_outage;
 mod backup_faults;
 mod backup_sources;
 mod backups;
+mod corrupt_survivors;
 mod crash;
 mod crash_transactions;
 mod damaged_files;

@@ -1,0 +1,81 @@
+//! Reads a stopped node's whole log before a conversion. Only the nodes of the old database can repair a corrupt log, and
+//! the converted one rejects them.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use rotabase_engine::db::StoreError;
+use rotabase_engine::log::{LogOptions, LogStore};
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_queries::error::{Result, SqlError, error};
+
+use super::archive::READ_BYTES;
+use crate::state::node::LOG_DIRECTORY;
+
+const OTHER_SOURCES: &str = "Use the data directory of another node, or restore a backup.";
+
+/// The first corruption in a log.
+#[derive(Clone, Debug)]
+pub struct LogCorruption {
+    /// The storage's description of it.
+    pub cause: String,
+    /// Whether the log can be converted anyway. With several shards, the search for torn transactions needs every entry.
+    pub is_salvageable: bool,
+}
+
+impl LogCorruption {
+    /// Returns the error that refuses the conversion of the directory `data`.
+    pub fn refusal(self, data: &Path) -> SqlError {
+        let last_resort = if self.is_salvageable {
+            "A converted log can never be repaired. If neither exists, add --salvage, and then \
+             dump the tables into a new database."
+        } else {
+            "--salvage cannot convert a corrupt log with several shards."
+        };
+
+        error!(DATA_CORRUPTED, "cannot convert \"{}\", whose log is corrupt", data.display())
+            .with_detail(self.cause)
+            .with_hint(format!("{OTHER_SOURCES} {last_resort}"))
+    }
+}
+
+/// Opens the log of a directory that is to be converted.
+pub(super) fn open_log(data: &Path) -> Result<Arc<LogStore>> {
+    LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default()).map_err(|error| match error {
+        StoreError::Corrupted(_) => SqlError::from(error).with_hint(format!(
+            "{OTHER_SOURCES} If only the index is corrupt, `rotabase rebuild` repairs it."
+        )),
+        error => error.into(),
+    })
+}
+
+/// Verifies the checksums of all entries that are not archived. `progress` receives the number of entries read so far,
+/// and their total.
+pub fn find_log_corruption(
+    data: &Path,
+    progress: impl Fn(u64, u64),
+) -> Result<Option<LogCorruption>> {
+    let log = open_log(data)?;
+    let end = |shard: ShardId| log.last(shard).map_or(0, |(last, _)| last.0 + 1);
+    let total = log.shards().map(|shard| end(shard).saturating_sub(log.first(shard).0)).sum();
+
+    let mut read = 0;
+    for shard in log.shards() {
+        let (mut next, end) = (log.first(shard), LogIndex(end(shard)));
+        while next < end {
+            progress(read, total);
+            let rows = match log.read(shard, next..end, READ_BYTES) {
+                Err(StoreError::Corrupted(cause)) => {
+                    let is_salvageable = log.identity().shards == 1;
+                    return Ok(Some(LogCorruption { cause, is_salvageable }));
+                }
+                rows => rows?,
+            };
+
+            let after = rows.last().map_or(end, |last| LogIndex(last.index.0 + 1));
+            read += after.0 - next.0;
+            next = after;
+        }
+    }
+    Ok(None)
+}
