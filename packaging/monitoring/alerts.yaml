@@ -80,8 +80,9 @@ groups:
         annotations:
           summary: "{{ $value }} shards, counting the system shard, have an unreachable voter"
           description: >-
-            Stop no other node. `rotabase cluster status` names the voter, so restart it. If it is lost, run
-            `rotabase cluster undrain` for a drained node or add one, and then `rotabase cluster remove` for the lost one.
+            Stop no other node. `rotabase cluster status` names the voter, so restart it. If it is lost, and the other
+            nodes have a quorum without it, run `rotabase cluster undrain` for a drained node or add one, and then
+            `rotabase cluster remove` for the lost one.
       - alert: RotabaseCertificateExpires
         expr: rotabase_certificate_expiry_timestamp_seconds - time() < 14 * 86400 > 0
         for: 5m

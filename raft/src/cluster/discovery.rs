@@ -134,8 +134,9 @@ impl Inner {
             tracing::warn!(
                 "the cluster reaches node {node} at {other}, which is not this node's address. If \
                  a clone runs there, this directory is outdated: stop this node, and keep the \
-                 clone or replace it with a node that has an empty directory. Keep this directory \
-                 if it has accepted writes while the two could not reach each other"
+                 clone. If the other nodes have a quorum without it, you can replace the clone \
+                 with a node that has an empty directory. Keep this directory if it has accepted \
+                 writes while the two could not reach each other"
             );
         });
 

@@ -41,9 +41,10 @@ impl Exclusion {
             Self::RolledBack(rollback) => rollback.remedy(),
             Self::Outdated(outdated) => outdated.remedy(),
             Self::Diverged(_) => "Keep this node's data directory, which may be the only one with \
-                some acknowledged writes. Start any stopped members. If the others have a quorum, \
-                connect to them, and take the missing rows from a copy of this directory, after \
-                `rotabase recover`. Then replace this node."
+                some acknowledged writes. Start any stopped members. Only if the other nodes have \
+                a quorum without this one, connect to them, take the missing rows from a copy of \
+                this directory after `rotabase recover`, and then replace this node. Otherwise \
+                keep it, because it may be the only intact one."
                 .to_owned(),
             Self::HungDisk => {
                 "Connect to another node. This one rejoins when its disk responds.".to_owned()

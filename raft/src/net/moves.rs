@@ -53,9 +53,9 @@ impl OutdatedDirectory {
         format!(
             "Stop this node and move its data directory aside. Keep it, because it can have writes \
              that the other directory lacks. Run node {node_id} with the other directory, or with \
-             a copy that you take while it is stopped. If that directory is lost or stale, start \
-             an empty one with `--join {peer}`, and then run \
-             `rotabase cluster remove {node_id} --peer {peer}`."
+             a copy that you take while it is stopped. If that directory is lost or stale, and the \
+             other nodes have a quorum without this one, start an empty one with `--join {peer}`, \
+             and then run `rotabase cluster remove {node_id} --peer {peer}`."
         )
     }
 }

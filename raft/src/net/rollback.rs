@@ -37,9 +37,10 @@ impl Rollback {
     pub fn remedy(&self) -> String {
         let Self { node_id, peer } = self;
         format!(
-            "Stop the node, move its data directory aside, and start it with `--join {peer}`. If its peer address has \
-             changed, then run `rotabase cluster remove {node_id} --peer {peer}`. Keep the old directory until the node \
-             has caught up."
+            "Stop the node. If the other nodes have a quorum without it, move its data directory \
+             aside, and start it with `--join {peer}`. If its peer address has changed, then run \
+             `rotabase cluster remove {node_id} --peer {peer}`. Keep the old directory until the \
+             node has caught up."
         )
     }
 }

@@ -102,5 +102,8 @@ pub(super) fn how_to_remove(status: &ClusterStatus, lost: NodeId) -> String {
     } else {
         "add a node, and then ".to_owned()
     };
-    format!("If it is lost, {first_step}run `rotabase cluster remove {lost}`.")
+    format!(
+        "If it is lost, and the other nodes have a quorum without it, {first_step}run \
+         `rotabase cluster remove {lost}`."
+    )
 }

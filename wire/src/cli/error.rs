@@ -77,5 +77,6 @@ fn corruption_hint(is_corrupt: bool) -> &'static str {
         return "";
     }
     "\nhint: `rotabase rebuild` repairs the index, the snapshots and the projections. \
-     For the log, restore a backup or replace the node."
+     For the log, restore a backup, or replace the node if the other nodes have a quorum \
+     without it."
 }

@@ -150,7 +150,8 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
     for node in nodes.iter().filter(|node| !node.is_connected) {
         let text = format!(
             "Node {} at {} is unreachable. {} Restart the node with the same options and it will \
-             catch up. If its disk is lost, {remedy}.",
+             catch up. If its disk is lost, and the other nodes have a quorum without it, \
+             {remedy}.",
             node.id,
             node.address,
             state_of_writes(nodes, shards)
@@ -169,12 +170,18 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
         let (text, more) = if let Some(lost) = lost_voter.filter(|_| node.is_connected) {
             let text = format!(
                 "Node {} is drained, while the unreachable node {} votes in the system shard. If \
-                 that node is lost, undrain this one before you remove it.",
+                 that node is lost, and the other nodes have a quorum without it, undrain this one \
+                 before you remove it.",
                 node.id, lost.id
             );
             (text, "undrain")
         } else if node.voted == 0 && node.led == 0 {
-            (format!("Node {} is drained. You can stop and remove it.", node.id), "remove")
+            let text = format!(
+                "Node {} is drained. You can stop and remove it if the other nodes have a quorum \
+                 without it.",
+                node.id
+            );
+            (text, "remove")
         } else {
             let left = counted(node.voted, "shard");
             (format!("Node {} is draining and is still a voter in {left}.", node.id), "undrain")

@@ -138,7 +138,10 @@ fn check_may_amend(cluster: &Cluster, logged: &LoggedCatalog) -> Result<()> {
     }
     Err(error!(CANNOT_CONNECT_NOW, "could not store the change of roles and views")
         .with_detail("Nothing was stored. Node 1 has not published its roles and views yet.")
-        .with_hint("Start node 1. If it is lost, run `rotabase cluster remove 1`."))
+        .with_hint(
+            "Start node 1. If it is lost, and the other nodes have a quorum without it, run \
+             `rotabase cluster remove 1`.",
+        ))
 }
 
 /// Returns the result of `change`, and the amendment to log unless it changes nothing.

@@ -140,8 +140,8 @@ async fn copy(
         let message = format!("could not repair the log: {}", error.message);
         SqlError::new(error.state, message).with_detail(
             "Keep the data directory, which may hold the only copy of some writes. \
-             If the other nodes serve all data, move this node's directory aside, and start it \
-             with --join at the same address, which replaces it. \
+             If the other nodes have a quorum without this one and serve all data, move its \
+             directory aside, and start it with --join at the same address, which replaces it. \
              Otherwise start the other nodes first, or restore a backup into a new directory.",
         )
     })

@@ -259,9 +259,10 @@ fn check_cluster_state(store: &DirectoryStore, data: &Path, node_id: NodeId) -> 
     )
     .with_detail(format!("The log belongs to node {node_id} of a cluster with other members."))
     .with_hint(format!(
-        "If its disk is not mounted, mount it. Otherwise join with a new data directory, and then \
-         run `rotabase cluster remove {node_id}`. If the cluster has lost its quorum for good, \
-         use `rotabase recover`."
+        "If its disk is not mounted, mount it. Otherwise, if the other nodes have a quorum without \
+         this one, join with a new data directory, and then run \
+         `rotabase cluster remove {node_id}`. If the cluster has lost its quorum for good, use \
+         `rotabase recover`."
     )))
 }
 

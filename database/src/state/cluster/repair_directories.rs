@@ -33,8 +33,8 @@ impl Directories {
             Some(parent) if !is_mount_point(&log, parent) => parent.to_owned(),
             _ => {
                 return Err(irreplaceable(&log, "is a mount point").with_hint(
-                    "Replace the node with one that has an empty directory. Keep this node's \
-                     files until the other nodes serve all data.",
+                    "Replace the node with one that has an empty directory, if the other nodes \
+                     have a quorum without it. Keep this node's files until they serve all data.",
                 ));
             }
         };
@@ -76,7 +76,7 @@ impl Directories {
         create().map_err(|error| {
             failed(&format!("create directory \"{}\"", self.repaired.display()), &error).with_hint(
                 "The repair copies the log into this directory. Allow the node to create it, or \
-                 replace the node.",
+                 replace the node if the other nodes have a quorum without it.",
             )
         })
     }

@@ -128,9 +128,9 @@ pub(super) fn warn_of_loopback_name(address: &str, listener: &TcpListener) {
 pub fn missing_database(data: &Path) -> SqlError {
     let data = data.display();
     let hint = format!(
-        "If the node's disk is not mounted, mount it. To add or replace a node, pass --join with \
-         the peer address of a member. To create a new cluster, run `rotabase init --data {data}` \
-         first."
+        "If the node's disk is not mounted, mount it. To add a node, pass --join with the peer \
+         address of a member. That also replaces a lost node, if the other nodes have a quorum \
+         without it. To create a new cluster, run `rotabase init --data {data}` first."
     );
     error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "there is no database in \"{data}\"").with_hint(hint)
 }
@@ -149,7 +149,10 @@ pub(super) fn check_can_join(data: &Path) -> Result<()> {
             data.display()
         )
         .with_detail(DETAIL)
-        .with_hint("If a disk is not mounted, mount it. Otherwise join with an empty directory."));
+        .with_hint(
+            "If a disk is not mounted, mount it. Otherwise join with an empty directory, if the \
+             other nodes have a quorum without this one.",
+        ));
     }
 
     // A subdirectory can be a mount point or a link to another disk.

@@ -229,7 +229,7 @@ pub fn unopened_log(path: &Path, error: StoreError) -> SqlError {
     }
     SqlError::from(error).with_hint(format!(
         "If a file in \"{}\" is missing or corrupt, restore a backup into a new directory. In a \
-         cluster, replace the node.",
+         cluster, replace the node if the other nodes have a quorum without it.",
         path.display()
     ))
 }

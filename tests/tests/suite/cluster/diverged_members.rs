@@ -77,6 +77,7 @@ fn wait_for_readiness(server: &Server, expected: &str) {
 fn check_split(cluster: &Cluster) {
     let third = cluster.node(3);
     wait_for_readiness(third, KEEP);
+    wait_for_readiness(third, "Only if the other nodes have a quorum without this one");
     third.wait_for_log(DIFFER);
     assert_eq!(third.rows(&format!("SET rotabase.consistency = eventual; {CODES}")), "AAA");
 

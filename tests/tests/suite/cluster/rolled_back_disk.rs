@@ -45,6 +45,7 @@ fn a_rolled_back_member_stops_voting_and_prints_how_to_replace_it() {
     cluster.node(3).wait_for_log(REMOVE);
     let printed = cluster.node(3).psql_with(&VERBOSE, "SELECT 1;");
     assert!(printed.err.contains("57P03") && printed.err.contains(REMOVE), "{printed:?}");
+    assert!(printed.err.contains("If the other nodes have a quorum without it"), "{printed:?}");
 
     // New leaders cannot detect the rollback, so the node must remember it. Nodes 1 and 3 are not a quorum.
     for node in [3, 2, 1] {

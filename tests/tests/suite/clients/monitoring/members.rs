@@ -94,7 +94,7 @@ fn the_remedy_for_a_lost_voter_uses_a_spare_node() {
 
     wait_for_remedy("`rotabase cluster undrain 4`, and then run `rotabase cluster remove 3`");
     cluster.command(1, &["undrain", "4", "--no-wait"]).expect_success();
-    wait_for_remedy("If it is lost, run `rotabase cluster remove 3`");
+    wait_for_remedy("have a quorum without it, run `rotabase cluster remove 3`");
 }
 
 #[test]
