@@ -9,6 +9,8 @@ use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use tokio::net::TcpSocket;
+
 use crate::server::binary;
 
 /// The URL of a folder in the bucket.
@@ -46,6 +48,12 @@ pub enum Treatment {
     LoseResponse,
     /// Executes it without `If-Match` and `If-None-Match`.
     IgnoreConditions,
+    /// Returns this status and error code without executing it.
+    Fail(u16, &'static str),
+    /// Resets the connection without executing it.
+    Reset,
+    /// Executes it, but resets the connection.
+    ResetAfterExecuting,
 }
 
 type Hook = Arc<dyn Fn(&Request) -> Treatment + Send + Sync>;
@@ -156,10 +164,23 @@ impl Shared {
         if treatment == Treatment::IgnoreConditions {
             request.headers.retain(|name, _| !name.starts_with("if-"));
         }
-        let executed = (treatment != Treatment::Reject)
-            .then(|| self.bucket.lock().expect("not poisoned").execute(&request));
-        let (status, headers, body) =
-            executed.filter(|_| treatment != Treatment::LoseResponse).unwrap_or_else(|| empty(503));
+
+        let execute = || self.bucket.lock().expect("not poisoned").execute(&request);
+        if matches!(treatment, Treatment::LoseResponse | Treatment::ResetAfterExecuting) {
+            execute();
+        }
+        let (status, headers, body) = match treatment {
+            Treatment::Serve | Treatment::IgnoreConditions => execute(),
+            Treatment::Reject | Treatment::LoseResponse => empty(503),
+            Treatment::Fail(status, code) => {
+                let content = format!("<Code>{code}</Code><Message>Injected.</Message>");
+                (status, String::new(), xml("Error", &content).2)
+            }
+            Treatment::Reset | Treatment::ResetAfterExecuting => {
+                return TcpSocket::from_std_stream(socket.try_clone()?).set_zero_linger();
+            }
+        };
+
         let length = body.len();
         let head = format!(
             "HTTP/1.1 {status} S3\r\nConnection: close\r\nContent-Length: {length}\r\n{headers}\r\n"

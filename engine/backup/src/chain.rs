@@ -20,6 +20,7 @@ use crate::error::BackupError;
 use crate::file::{END_BYTES, FORMAT, FileName, Frame, TableOfContents, check_format, hash_of};
 use crate::location::Location;
 use crate::progress::ShardProgress;
+use crate::retry::{Retries, is_transient};
 
 pub(crate) const MANIFEST_FILE: &str = "newest.json";
 
@@ -177,8 +178,8 @@ impl Location {
         newest: &Manifest,
         before: Option<&ManifestVersion>,
     ) -> Result<ManifestVersion, BackupError> {
-        use object_store::PutMode;
-        let payload = newest.encode()?;
+        use object_store::{Error, PutMode};
+        let payload = Bytes::from(newest.encode()?);
         let note = path(&newest.database, MANIFEST_FILE);
         // A directory is protected by a lock file instead of conditional writes.
         let mode = match before {
@@ -186,18 +187,29 @@ impl Location {
             Some(ManifestVersion(version)) => PutMode::Update(version.clone()),
             None => PutMode::Create,
         };
-        match self.store().put_opts(&note, payload.into(), mode.into()).await {
-            Ok(put) => Ok(ManifestVersion(put.into())),
-            Err(
-                object_store::Error::Precondition { .. }
-                | object_store::Error::AlreadyExists { .. },
-            ) => match self.read_manifest(&newest.database).await? {
-                // Treat an identical stored manifest as success. The object store client retries a request whose
-                // response was lost, and the retry then conflicts with the first write.
-                Some((stored, version)) if stored == *newest => Ok(version),
-                _ => Err(BackupError::Busy(self.name().to_owned())),
-            },
-            Err(error) => Err(self.failed(&error)),
+
+        let mut retries = Retries::default();
+        loop {
+            let put = self.store().put_opts(&note, payload.clone().into(), mode.clone().into());
+            let error = match put.await {
+                Ok(put) => return Ok(ManifestVersion(put.into())),
+                Err(error) => error,
+            };
+
+            // The write may have succeeded and lost its response. A retry by the client then conflicts with it.
+            let is_conflict =
+                matches!(error, Error::Precondition { .. } | Error::AlreadyExists { .. });
+            if (is_conflict || is_transient(&error))
+                && let Some((stored, version)) = self.download_manifest(&newest.database).await?
+                && stored == payload
+            {
+                return Ok(version);
+            }
+
+            if is_conflict {
+                return Err(BackupError::Busy(self.name().to_owned()));
+            }
+            retries.wait(error).await.map_err(|error| self.failed(&error))?;
         }
     }
 

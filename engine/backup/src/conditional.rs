@@ -7,6 +7,7 @@ use object_store::{Error, ObjectStore as _, PutMode, UpdateVersion};
 
 use crate::error::BackupError;
 use crate::location::Location;
+use crate::retry::with_retries;
 
 /// The object that the test overwrites.
 pub(crate) const TEST_FILE: &str = "write-test";
@@ -36,19 +37,35 @@ pub async fn had_conditional_writes(
     Ok(location.read_manifest(database).await?.is_none_or(|(it, _)| !it.is_unconditional))
 }
 
-/// Returns whether the store rejects a write whose condition is false.
+/// Returns whether the store rejects a write whose condition is false. Returns `false` only if the store ignores the
+/// condition or does not support it. Any other failure proves nothing, and is an error.
 async fn enforces(location: &Location, condition: PutMode) -> Result<bool, BackupError> {
-    let path = Path::from(TEST_FILE);
-    let put = |mode: PutMode| location.store().put_opts(&path, TEST_TEXT.into(), mode.into());
+    let path = &Path::from(TEST_FILE);
+    let put = |mode: PutMode| {
+        with_retries(move || location.store().put_opts(path, TEST_TEXT.into(), mode.clone().into()))
+    };
 
-    // The first attempt can create the object, or meet an outage.
+    // The first write can create the object.
     for _ in 0..2 {
         match put(condition.clone()).await {
-            Err(Error::Precondition { .. } | Error::AlreadyExists { .. }) => return Ok(true),
             Ok(_) => {}
-            // Only an outage fails a write without a condition too.
-            Err(_) => drop(put(PutMode::Overwrite).await.map_err(|error| location.failed(&error))?),
+            Err(Error::Precondition { .. } | Error::AlreadyExists { .. }) => return Ok(true),
+            Err(error) if is_unsupported(&error) => {
+                // The store may have rejected another header, such as the checksum.
+                put(PutMode::Overwrite).await.map_err(|error| location.failed(&error))?;
+                return Ok(false);
+            }
+            Err(error) => return Err(location.failed(&error)),
         }
     }
     Ok(false)
+}
+
+/// Returns whether the store or its client does not support a request.
+fn is_unsupported(error: &Error) -> bool {
+    #[cfg(feature = "cloud")]
+    if crate::cloud::is_unsupported(error) {
+        return true;
+    }
+    matches!(error, Error::NotImplemented { .. } | Error::NotSupported { .. })
 }

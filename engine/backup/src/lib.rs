@@ -27,6 +27,7 @@ mod reader;
 mod repair;
 mod restore;
 mod retention;
+mod retry;
 mod salvage;
 mod selection;
 mod tail;

@@ -7,6 +7,7 @@ use rotabase_engine::threshold::Threshold;
 
 use crate::error::BackupError;
 use crate::location::Location;
+use crate::retry::with_retries;
 
 /// The bytes per request: the smallest part that S3 accepts. One part takes 30 seconds at 1.4 Mbit/s.
 const PART_BYTES: Threshold = Threshold::new(5 << 20, 512);
@@ -14,18 +15,22 @@ const PART_BYTES: Threshold = Threshold::new(5 << 20, 512);
 impl Location {
     /// Writes a file, which becomes visible only when it is complete.
     pub(crate) async fn upload(&self, path: &Path, bytes: Bytes) -> Result<(), BackupError> {
-        let failed = |error| self.failed(&error);
+        with_retries(|| self.upload_once(path, &bytes)).await.map_err(|error| self.failed(&error))
+    }
+
+    async fn upload_once(&self, path: &Path, bytes: &Bytes) -> object_store::Result<()> {
         if self.is_directory() || bytes.len() <= PART_BYTES.get() {
-            return self.store().put(path, bytes.into()).await.map(drop).map_err(failed);
+            return self.store().put(path, bytes.clone().into()).await.map(drop);
         }
-        let mut upload = self.store().put_multipart(path).await.map_err(failed)?;
-        let uploaded = upload_parts(&mut *upload, &bytes).await;
+
+        let mut upload = self.store().put_multipart(path).await?;
+        let uploaded = upload_parts(&mut *upload, bytes).await;
         if uploaded.is_err()
             && let Err(error) = upload.abort().await
         {
             tracing::info!(%path, %error, "could not abort a multipart upload");
         }
-        uploaded.map_err(failed)
+        uploaded
     }
 
     /// Reads a file whose expected size is `length` bytes.

@@ -284,6 +284,14 @@ impl BackupWriter {
         }
     }
 
+    /// Returns whether a save would change more than the backup's end time.
+    pub fn has_changes(&self) -> bool {
+        !self.pending.is_empty()
+            || self.is_partial
+            || self.repair.is_some()
+            || self.newest != self.ahead
+    }
+
     /// Writes all pending data and marks the backup as complete up to `at`.
     pub async fn save(&mut self, at: i64) -> Result<BackupState, BackupError> {
         self.check_repaired()?;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use clap::Args;
 use rotabase_database::internal::backup::{
     Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
-    ReshardProgress, RestoreOptions, RestoreTarget, RestoredDatabase, Source, describe_effect,
-    take_offline,
+    ReshardProgress, RestoreOptions, RestoreTarget, RestoredDatabase, describe_effect, take,
+    take_continuously, take_offline,
 };
 use rotabase_database::internal::env::{SystemClock, SystemRandom};
 use rotabase_database::internal::{Reread, backup_error, restore_with_revision};
@@ -101,13 +101,13 @@ pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
     let source = arguments.from.as_deref().map(environment::source).transpose()?;
 
     let reread = if arguments.verify { Reread::All } else { Reread::Share };
+    let report = |saved: &BackupState| announce(&format!("backup: {}", described(saved)));
     let single_run = async {
         if let Some(source) = source.as_ref().filter(|_| !arguments.follow) {
-            take(source, &place, false, reread).await?;
+            take(source, &place, reread, report).await?;
         }
         if let Some(data) = data {
-            let saved = take_offline(data, maintain::archive_of(data)?.as_ref(), &place).await?;
-            announce(&format!("backup: {}", described(&saved)));
+            report(&take_offline(data, maintain::archive_of(data)?.as_ref(), &place).await?);
         }
         if arguments.verify {
             verify(&place).await?;
@@ -120,11 +120,8 @@ pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
 
     runtime::new()?.block_on(async {
         if let Some(source) = source.as_ref().filter(|_| arguments.follow) {
-            tokio::select! {
-                taken = take(source, &place, true, reread) => taken?,
-                // A signal is the normal end of a continuous backup.
-                _ = stop_signal()? => {}
-            }
+            // A signal is the normal end of a continuous backup.
+            take_continuously(source, &place, reread, report, stop_signal()?).await?;
         }
         tokio::select! {
             finished = Box::pin(single_run) => finished,
@@ -144,16 +141,6 @@ fn interrupted(signal: &str, place: &Location, arguments: &BackupArguments) -> C
          hint: {remedy}",
         place.name()
     ))
-}
-
-async fn take(
-    source: &Source,
-    place: &Location,
-    follows: bool,
-    reread: Reread,
-) -> Result<(), CliError> {
-    let report = |saved: &BackupState| announce(&format!("backup: {}", described(saved)));
-    Ok(rotabase_database::internal::backup::take(source, place, follows, reread, report).await?)
 }
 
 fn described(saved: &BackupState) -> String {

@@ -41,7 +41,7 @@ pub use rotabase_backup::{
     RestoreTarget,
 };
 pub use rotabase_raft::torn::{AffectedTransaction, RepairEffect};
-pub use run::{FOLLOW_INTERVAL, take};
+pub use run::{FOLLOW_INTERVAL, take, take_continuously};
 pub use source::Source;
 
 pub use crate::state::node::archive_options::ArchiveOptions;

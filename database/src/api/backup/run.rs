@@ -16,8 +16,14 @@ use crate::state::replica::{BACKED_UP, Hello, INSTANT_BARRIER, Message, Upstream
 use crate::state::roles::check_version;
 use crate::statement::utility::settings::DAMAGED_AGGREGATES;
 
-/// The interval at which a continuous backup saves new entries.
+/// The interval at which a continuous backup saves new entries, and notifies the node.
 pub const FOLLOW_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The interval at which an idle backup saves its end time. In a versioned bucket, each save leaves a version behind.
+const IDLE_SAVE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// How long an idle backup may take to save its end time when its stream ends.
+const LAST_SAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The interval at which a continuous backup reports its progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(600);
@@ -57,6 +63,9 @@ struct Run {
     /// The cluster ID of the first node that responded.
     cluster: Option<String>,
     writer: Option<BackupWriter>,
+    /// The time up to which an idle backup is complete, unless it is saved. It is unset before the writer changes a
+    /// file, because a stop can interrupt that and leave the writer unusable.
+    unsaved_end: Option<i64>,
     /// The files that the next writer rereads.
     reread: Reread,
     /// The time at which a writer last reread files.
@@ -118,19 +127,45 @@ impl From<StreamError> for SqlError {
     }
 }
 
-/// Appends the entries that the backup lacks, and replaces its damaged files. With `follows`, runs continuously and
-/// retries for as long as the node or the storage is unavailable. `reread` selects the files to verify first.
+/// Appends the entries that the backup lacks, and replaces its damaged files. `reread` selects the files to verify first.
 pub async fn take(
     source: &Source,
     place: &Location,
-    follows: bool,
     reread: Reread,
-    mut report: impl FnMut(&BackupState),
+    report: impl FnMut(&BackupState),
+) -> Result<()> {
+    take_with_retries(source, place, &mut Run { reread, ..Run::default() }, false, report).await
+}
+
+/// Like [`take`], but runs until `stop` completes, and retries for as long as the node or the storage is unavailable.
+pub async fn take_continuously(
+    source: &Source,
+    place: &Location,
+    reread: Reread,
+    report: impl FnMut(&BackupState),
+    stop: impl Future,
 ) -> Result<()> {
     let mut run = Run { reread, ..Run::default() };
+    tokio::select! {
+        taken = take_with_retries(source, place, &mut run, true, report) => return taken,
+        _ = stop => {}
+    }
+
+    run.save_end().await;
+    Ok(())
+}
+
+async fn take_with_retries(
+    source: &Source,
+    place: &Location,
+    run: &mut Run,
+    follows: bool,
+    mut report: impl FnMut(&BackupState),
+) -> Result<()> {
     loop {
-        let ended = match follow_any_host(source, place, &mut run, follows, &mut report).await {
+        let ended = match follow_any_host(source, place, run, follows, &mut report).await {
             Ok(()) if follows => {
+                run.save_end().await;
                 (run.writer, run.reread) = (None, Reread::Share);
                 continue;
             }
@@ -141,6 +176,7 @@ pub async fn take(
         let damage = run.writer.as_ref().and_then(BackupWriter::damage).map(ToString::to_string);
         let is_retried = run.prepare_retry(&ended, follows);
         let error = damage.into_iter().fold(ended.into(), unrepaired);
+        run.save_end().await;
         if !is_retried {
             return Err(error);
         }
@@ -220,6 +256,19 @@ impl Run {
         warn_if_new(&writer, "backup", place);
         self.writer = Some(writer);
         Ok(())
+    }
+
+    /// Saves the end time of an idle backup. A failure loses no entry, so it is only logged.
+    async fn save_end(&mut self) {
+        let (Some(at), Some(writer)) = (self.unsaved_end.take(), &mut self.writer) else { return };
+        let error = match tokio::time::timeout(LAST_SAVE_TIMEOUT, writer.save(at)).await {
+            Ok(Ok(_)) => return,
+            Ok(Err(error)) => error.to_string(),
+            Err(elapsed) => elapsed.to_string(),
+        };
+
+        self.writer = None;
+        tracing::warn!(error, "could not save the end time of the idle backup");
     }
 
     /// Returns whether to retry after a failure.
@@ -327,7 +376,7 @@ async fn follow(
 
     let (upstream, asking) = (source.connect().await?, source.connect().await?);
     let mut messages = upstream.entries(&writer.resume()).await?;
-    let (mut saved_at, mut has_catalog) = (None, false);
+    let (mut saved_at, mut notified_at, mut has_catalog) = (None, None, false);
     let (mut catalog, connected_at) = (None, Instant::now());
     // A time and the positions committed by then. The backup is complete up to that time once it covers the positions.
     let mut wanted: Option<(i64, Positions)> = None;
@@ -337,7 +386,10 @@ async fn follow(
                 check_version(text, "the node").map_err(StreamError::Other)?;
             }
             match message {
-                Message::Row(shard, row) => writer.push(shard, &[row]).await?,
+                Message::Row(shard, row) => {
+                    run.unsaved_end = None;
+                    writer.push(shard, &[row]).await?;
+                }
                 // The first version goes into the first file, so that an unfinished backup has it too.
                 Message::Catalog(text, at) if !has_catalog => {
                     has_catalog = true;
@@ -359,7 +411,7 @@ async fn follow(
                     if let Some((text, since)) = catalog.take() {
                         writer.push_catalog_change(since, &String::from_utf8_lossy(&text));
                     }
-                    if !is_due(saved_at, FOLLOW_INTERVAL) {
+                    if !is_due(notified_at, FOLLOW_INTERVAL) {
                         continue;
                     }
                     let (at, positions) = match wanted.take() {
@@ -377,7 +429,14 @@ async fn follow(
                         wanted = Some((at, positions));
                         continue;
                     }
-                    let saved = writer.save(at).await?;
+
+                    if writer.has_changes() || is_due(saved_at, IDLE_SAVE_INTERVAL) {
+                        run.unsaved_end = None;
+                        writer.save(at).await?;
+                        saved_at = Some(Instant::now());
+                    } else {
+                        run.unsaved_end = Some(at);
+                    }
                     if is_due(run.checked_at, CHECK_INTERVAL) {
                         writer.check_files().await?;
                         run.checked_at = Some(Instant::now());
@@ -386,10 +445,10 @@ async fn follow(
 
                     // Notify the node, which reports the backup to monitoring. A failure does not affect the backup.
                     let _ = asking.barrier(BACKED_UP).await;
-                    saved_at = Some(Instant::now());
+                    notified_at = Some(Instant::now());
                     if is_due(run.reported_at, REPORT_INTERVAL) {
-                        run.reported_at = saved_at;
-                        report(&saved);
+                        run.reported_at = notified_at;
+                        report(&writer.saved());
                         warn_of_damaged_aggregates(&asking).await;
                     }
                     if !follows || is_due(run.reread_at, REREAD_INTERVAL) {

@@ -96,7 +96,7 @@ fn a_follower_rejects_another_database_at_the_same_address() {
 }
 
 #[test]
-fn large_files_are_transferred_in_parts() {
+fn large_files_are_transferred_in_parts_with_checksums() {
     const PART_BYTES: usize = 5 << 20;
     let site = Site::new();
     let server = site.create("plan", &[]);
@@ -114,7 +114,12 @@ fn large_files_are_transferred_in_parts() {
     site.s3.set_hook(move |request| {
         seen.fetch_max(request.body.len(), Ordering::SeqCst);
         let is_whole_file = request.key.contains(".rows") && !request.headers.contains_key("range");
-        if request.method == "GET" && is_whole_file { Treatment::Reject } else { Treatment::Serve }
+        let has_checksum = request.headers.contains_key("x-amz-checksum-sha256");
+        match request.method.as_str() {
+            "GET" if is_whole_file => Treatment::Reject,
+            "PUT" if !has_checksum => Treatment::Fail(400, "InvalidRequest"),
+            _ => Treatment::Serve,
+        }
     });
     site.back_up(&server);
     assert_eq!(largest.load(Ordering::SeqCst), PART_BYTES);

@@ -1,6 +1,7 @@
 //! Backups and archives under concurrent commands, storage faults and unusual configuration.
 
 mod archives;
+mod buckets;
 mod connections;
 mod damage;
 mod directories;
