@@ -233,7 +233,7 @@ impl Database {
     /// of older releases are not repaired, so that they can be reported.
     #[doc(hidden)]
     pub async fn open_for_inspection(config: DatabaseConfig) -> Result<Self> {
-        let database = Self::opening(config, FailurePolicy::Abort).await?;
+        let database = Self::opening(config.for_inspection(), FailurePolicy::Abort).await?;
         let (projections, applied) = (database.projections(), database.node().applied());
         let (mut folded, mut stalled) = (Folded::default(), Duration::ZERO);
         // Stop waiting if the projections stall. The log of a stopped member or replica may lack part of a transaction,

@@ -23,7 +23,15 @@ const BASE_BYTES: usize = 128 << 20;
 /// A server with a lower limit uses no transparent huge pages. Partly used ones take about 100 MiB.
 const HUGE_PAGES_LIMIT_MIN: u64 = 2 << 30;
 
+/// The memory limit of an offline check. It reads each row only a few times, so larger caches would gain little.
+const INSPECTION_LIMIT_BYTES: u64 = 512 << 20;
+
 impl DatabaseConfig {
+    /// Limits the caches to the needs of an offline check.
+    pub(crate) fn for_inspection(self) -> Self {
+        Self { memory_limit_bytes: available_bytes().min(INSPECTION_LIMIT_BYTES), ..self }
+    }
+
     /// Replaces each memory size that is 0 by its default, and prepares a server's process for the limit.
     pub(crate) fn fit_to_memory(&mut self, is_server: bool) {
         let available = available_bytes();

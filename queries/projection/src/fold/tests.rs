@@ -11,8 +11,8 @@ use crate::layout::rows::{MemoryRows, WriteRows};
 use crate::rules::turn_rules::{TURN_RULES, TurnRule};
 use crate::rules::turn_violation::TurnViolation;
 use crate::store::overlay::Overlay;
-use crate::verify::check;
 use crate::verify::recompute::{AllViolations, maintained, maintenance_agrees, recomputed};
+use crate::verify::{INDEXES, check};
 
 fn apply<R: WriteRows>(fold: &mut Fold<R>, happened: &Happened) {
     fold.apply(&happened.aggregate, happened.timestamp, &happened.event).unwrap();
@@ -72,6 +72,27 @@ proptest! {
             prop_assert!(maintenance_agrees(&fold.rows).unwrap());
             let report = check(&fold.rows).unwrap();
             prop_assert!(report.is_clean(), "{:?}", report.findings);
+        }
+    }
+
+    #[test]
+    fn a_check_finds_a_missing_changed_or_surplus_index_entry(
+        actions in actions(20..80),
+        choice: prop::sample::Index,
+    ) {
+        let rows = folded(&Model::of(&actions).happened);
+        let entries: Vec<_> = rows.iter().filter(|(key, _)| INDEXES.contains(&key[0])).collect();
+        prop_assume!(!entries.is_empty());
+        let (key, value) = *choice.get(&entries);
+
+        let (mut missing, mut changed, mut surplus) = (rows.clone(), rows.clone(), rows.clone());
+        missing.remove(key);
+        changed.insert(key.clone(), [value.as_slice(), &[0]].concat());
+        surplus.insert(key.clone().just_after(), value.clone());
+
+        for wrong in [missing, changed, surplus] {
+            // An entry that does not decode is an error.
+            prop_assert!(!check(&wrong).is_ok_and(|report| report.is_clean()), "{:?}", key);
         }
     }
 

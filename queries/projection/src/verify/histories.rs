@@ -14,15 +14,18 @@ use crate::history::state::{
 };
 use crate::history::{Subject, extents};
 use crate::layout::days::Days;
-use crate::layout::key::table;
+use crate::layout::key::{Key, table};
 use crate::layout::row::{AirplaneRow, AirportRow, LegRow, RotationRow};
-use crate::layout::rows::{ReadRows, Result, all};
+use crate::layout::rows::{Range, ReadRows, Result, all};
 use crate::lookup::flights::read_filing;
 use crate::rules::assignment::assignments_of;
 use crate::rules::children::children_of;
 
-/// The number of legs compared at a time.
+/// The number of rows compared at a time.
 const TOGETHER_MAX: Threshold = Threshold::new(1 << 15, 1);
+
+/// Decodes a row into its subject and that subject's current state.
+type StateDecoder = dyn Fn(&[u8], &[u8]) -> Result<(Subject, HistoricalState)>;
 
 /// Calls `differs` with a message for each row that does not match its history replayed up to `at`.
 pub(super) fn verify(
@@ -31,7 +34,9 @@ pub(super) fn verify(
     at: Timestamp,
     differs: &mut dyn FnMut(String),
 ) -> Result<()> {
-    for legs in all(rows, table::LEGS, LegRow::decode)?.chunks(TOGETHER_MAX.get()) {
+    let mut unread = Range::prefix(Key::table(table::LEGS));
+    while !unread.is_empty() {
+        let legs = rows.chunk(&mut unread, TOGETHER_MAX.get(), LegRow::decode)?;
         let then = then(rows, feed, legs.iter().map(|row| Subject::Leg(row.leg.id)), at)?;
         for row in legs {
             let Some(HistoricalState::Leg(claims)) = then.get(&Subject::Leg(row.leg.id)) else {
@@ -44,6 +49,7 @@ pub(super) fn verify(
             }
         }
     }
+
     let mut others = BTreeMap::new();
     for row in all(rows, table::AIRPORTS, AirportRow::decode)? {
         let airport =
@@ -69,21 +75,44 @@ pub(super) fn verify(
             HistoricalState::Airplane(registration, Some(airplane)),
         );
     }
-    for row in all(rows, table::ROTATIONS, RotationRow::decode)? {
-        let RotationRow { name, revision, .. } = row;
+    compare(rows, feed, &others, at, differs)?;
+
+    let rotation = |key: &[u8], value: &[u8]| {
+        let RotationRow { id, name, revision, .. } = RotationRow::decode(key, value)?;
         let rotation = NamedRotation { name, revision };
-        others.insert(Subject::Rotation(row.id), HistoricalState::Rotation(Some(rotation)));
+        Ok((Subject::Rotation(id), HistoricalState::Rotation(Some(rotation))))
+    };
+    let filing = |key: &[u8], value: &[u8]| {
+        let (flight, filing) = read_filing(key, value)?;
+        Ok((Subject::Filing(flight), HistoricalState::Filing(filing)))
+    };
+    let tables: [(u8, &StateDecoder); 2] =
+        [(table::ROTATIONS, &rotation), (table::FILINGS, &filing)];
+    for (table, decode) in tables {
+        let mut unread = Range::prefix(Key::table(table));
+        while !unread.is_empty() {
+            let states = rows.chunk(&mut unread, TOGETHER_MAX.get(), decode)?;
+            compare(rows, feed, &states.into_iter().collect(), at, differs)?;
+        }
     }
-    for (flight, filing) in all(rows, table::FILINGS, read_filing)? {
-        others.insert(Subject::Filing(flight), HistoricalState::Filing(filing));
-    }
+    Ok(())
+}
+
+/// Compares the current states of subjects other than legs with their histories.
+fn compare(
+    rows: &impl ReadRows,
+    feed: &dyn Feed,
+    others: &BTreeMap<Subject, HistoricalState>,
+    at: Timestamp,
+    differs: &mut dyn FnMut(String),
+) -> Result<()> {
     let mut then = then(rows, feed, others.keys().copied(), at)?;
     for it in then.values_mut() {
         if let HistoricalState::Airplane(_, Some(airplane)) = it {
             airplane.rotations.sort_shared();
         }
     }
-    for (subject, now) in &others {
+    for (subject, now) in others {
         if then.get(subject) != Some(now) {
             differs(format!("{subject} does not match its history"));
         }

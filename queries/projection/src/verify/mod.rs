@@ -4,10 +4,12 @@ mod histories;
 pub(crate) mod recompute;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::ops::ControlFlow;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{FlightDesignator, Registration};
+use rotabase_engine::schedule::Registration;
+use rotabase_engine::threshold::Threshold;
 
 use crate::layout::count::Count;
 use crate::layout::key::{Key, table};
@@ -19,10 +21,28 @@ use crate::lookup::scenarios;
 use crate::rules::assignment::{AssignedRotation, Ends, encode_keys};
 use crate::store::snapshot::Snapshot;
 use crate::violations::{Kind, Violation};
-use recompute::{maintained, maintenance_agrees, recomputed};
+use recompute::{designated_legs, maintained, maintenance_agrees, recomputed};
 
 /// The maximum number of problems listed in a report. Further ones are only counted.
 const FINDINGS_MAX: usize = 100;
+
+/// The number of groups of index entries that are compared by their digests.
+const DIGESTS: Threshold = Threshold::new(1 << 10, 2);
+
+/// The tables whose entries follow from other rows.
+pub(crate) const INDEXES: [u8; 8] = [
+    table::ROTATION_AIRPLANES,
+    table::ASSIGNMENTS,
+    table::EMPTY_ASSIGNMENTS,
+    table::STEPS,
+    table::ROTATION_NAMES,
+    table::ROTATION_LEGS,
+    table::DESIGNATORS,
+    table::DEPARTURES,
+];
+
+/// A callback that receives the key and value of each index entry.
+type EntrySink<'a> = dyn FnMut(&[u8], &[u8]) + 'a;
 
 /// The result of verifying the projections.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -71,8 +91,7 @@ impl Report {
 }
 
 /// Verifies the checksum of every row, recomputes the indexes, counts and violations, and compares the histories with
-/// the current rows. Holds the whole schedule in memory. Inconsistencies go into the report, but a checksum mismatch is
-/// an error.
+/// the current rows. Inconsistencies go into the report, but a checksum mismatch is an error.
 pub fn verify(snapshot: &Snapshot) -> Result<Report> {
     let mut report = check(snapshot)?;
     let at = snapshot.as_of().unwrap_or(Timestamp(u64::MAX));
@@ -104,74 +123,96 @@ pub(crate) fn check(source: &impl ReadRows) -> Result<Report> {
     Ok(report)
 }
 
+/// Passes each row of a table to `take`, without holding the table in memory.
+fn each_row<T>(
+    source: &impl ReadRows,
+    table: u8,
+    decode: impl Fn(&[u8], &[u8]) -> Result<T>,
+    mut take: impl FnMut(T),
+) -> Result<()> {
+    source.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |key, value| {
+        take(decode(key, value)?);
+        Ok(ControlFlow::Continue(()))
+    })
+}
+
+/// Compares the stored index entries with the recomputed ones. Those arrive in another order, and would take hundreds of
+/// bytes per leg. Both sides therefore sum their hashes in groups, and only the groups that differ are held in memory.
 fn check_indexes(source: &impl ReadRows, report: &mut Report) -> Result<()> {
-    let expected = indexes(source)?;
-    for table in [
-        table::ROTATION_AIRPLANES,
-        table::ASSIGNMENTS,
-        table::EMPTY_ASSIGNMENTS,
-        table::STEPS,
-        table::ROTATION_NAMES,
-        table::ROTATION_LEGS,
-        table::DESIGNATORS,
-        table::DEPARTURES,
-    ] {
-        let range = Range::prefix(Key::table(table));
-        let mut missing: BTreeSet<Key> =
-            expected.range::<[u8], _>(range.bounds()).map(|(key, _)| key.clone()).collect();
-        source.visit(&range, Direction::Forward, &mut |key, value| {
-            missing.remove(key);
-            if expected.get(key).is_none_or(|expected| expected != value) {
-                report.add(|| format!("table {table:02x} has a wrong entry {key:02x?}"));
-            }
-            Ok(ControlFlow::Continue(()))
-        })?;
-        for key in missing {
-            report.add(|| format!("table {table:02x} lacks the entry {:02x?}", &key[..]));
+    let hasher = BuildHasherDefault::<DefaultHasher>::new();
+    let mut digests = vec![0_u64; DIGESTS.get()];
+    let groups = digests.len();
+    let group = |key: &[u8]| usize::try_from(hasher.hash_one(key) >> 32).unwrap_or(0) % groups;
+
+    let mut add = |key: &[u8], value: &[u8], sign: fn(u64, u64) -> u64| {
+        let digest = &mut digests[group(key)];
+        *digest = sign(*digest, hasher.hash_one((key, value)));
+    };
+    expect_entries(source, &mut |key, value| add(key, value, u64::wrapping_add))?;
+    stored_entries(source, &mut |key, value| add(key, value, u64::wrapping_sub))?;
+    if digests.iter().all(|digest| *digest == 0) {
+        return Ok(());
+    }
+
+    let differs = |key: &[u8]| digests[group(key)] != 0;
+    let mut expected = MemoryRows::new();
+    expect_entries(source, &mut |key, value| {
+        if differs(key) {
+            expected.insert(Key::from(key), value.to_vec());
         }
+    })?;
+    stored_entries(source, &mut |key, value| {
+        if differs(key) && expected.remove(key).is_none_or(|expected| expected != value) {
+            report.add(|| format!("table {:02x} has a wrong entry {key:02x?}", key[0]));
+        }
+    })?;
+    for key in expected.keys() {
+        report.add(|| format!("table {:02x} lacks the entry {:02x?}", key[0], &key[..]));
     }
     Ok(())
 }
 
+fn stored_entries(source: &impl ReadRows, stored: &mut EntrySink<'_>) -> Result<()> {
+    INDEXES.into_iter().try_for_each(|table| {
+        source.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |key, value| {
+            stored(key, value);
+            Ok(ControlFlow::Continue(()))
+        })
+    })
+}
+
 /// Recomputes the entries of all indexes from the base rows.
-fn indexes(source: &impl ReadRows) -> Result<MemoryRows> {
-    let mut expected = MemoryRows::new();
-    expect_assignments(source, &mut expected)?;
-    expect_steps(source, &mut expected)?;
+fn expect_entries(source: &impl ReadRows, expect: &mut EntrySink<'_>) -> Result<()> {
+    expect_assignments(source, expect)?;
+    expect_steps(source, expect)?;
 
-    for rotation in all(source, table::ROTATIONS, RotationRow::decode)? {
+    each_row(source, table::ROTATIONS, RotationRow::decode, |rotation| {
         if let Some(name) = &rotation.name {
-            expected.insert(Key::rotation_name(name, rotation.id), Vec::new());
+            expect(&Key::rotation_name(name, rotation.id), &[]);
         }
-    }
+    })?;
 
-    let mut designators: BTreeMap<FlightDesignator, Sharing> = BTreeMap::new();
-    for LegRow { leg, owner, .. } in all(source, table::LEGS, LegRow::decode)? {
+    each_row(source, table::LEGS, LegRow::decode, |LegRow { leg, owner, .. }| {
         let airport = leg.designator.departure_airport;
-        let departure = leg.block.departure();
-        expected.insert(Key::departure(airport, departure, leg.id), Vec::new());
+        expect(&Key::departure(airport, leg.block.departure(), leg.id), &[]);
         if let Some(rotation) = owner.rotation() {
             let entry = RotationLeg::of(rotation, &leg);
-            expected.insert(entry.key(), entry.encode().to_vec());
+            expect(&entry.key(), &entry.encode());
         }
+    })?;
 
-        let more = |sharing: &mut Sharing| {
-            *sharing = match sharing {
-                Sharing::One(_) => Sharing::Many(2),
-                Sharing::Many(legs) => Sharing::Many(*legs + 1),
-            };
+    for legs in designated_legs(source)?.chunk_by(|a, b| a.0 == b.0) {
+        let sharing = match legs {
+            [(_, leg)] => Sharing::One(*leg),
+            _ => Sharing::Many(u64::try_from(legs.len()).unwrap_or(u64::MAX)),
         };
-        designators.entry(leg.designator).and_modify(more).or_insert(Sharing::One(leg.id));
+        expect(&Key::designator(&legs[0].0), &sharing.encode());
     }
-
-    for (designator, sharing) in designators {
-        expected.insert(Key::designator(&designator), sharing.encode().to_vec());
-    }
-    Ok(expected)
+    Ok(())
 }
 
 /// Recomputes the derived fields of rotation assignments, and the index of airplanes by rotation.
-fn expect_assignments(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
+fn expect_assignments(source: &impl ReadRows, expect: &mut EntrySink<'_>) -> Result<()> {
     let airplanes = all(source, table::AIRPLANES, AirplaneRow::decode)?.into_iter();
     let minimums: BTreeMap<_, _> =
         airplanes.map(|row| (row.registration, row.minimum_ground_time)).collect();
@@ -184,20 +225,20 @@ fn expect_assignments(source: &impl ReadRows, expected: &mut MemoryRows) -> Resu
         let ends = ends.map(|(first, last)| Ends { first: *first, last: *last });
         let is_taken = !taken.insert(rotation);
         let row = AssignedRotation { ends, is_taken, ..assigned };
-        expected.insert(row.key(), row.encode().to_vec());
+        expect(&row.key(), &row.encode());
         if ends.is_none() {
-            expected.insert(Key::empty_assignments_of(registration).uuid(rotation.0), Vec::new());
+            expect(&Key::empty_assignments_of(registration).uuid(rotation.0), &[]);
         }
         if let Some(minimum) = minimums.get(&registration) {
             let key = Key::rotation_airplane(rotation, registration);
-            expected.insert(key, Key::default().minimum(*minimum).to_vec());
+            expect(&key, &Key::default().minimum(*minimum));
         }
     }
     Ok(())
 }
 
 /// Recomputes each airplane's list of the violations between its rotations.
-fn expect_steps(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
+fn expect_steps(source: &impl ReadRows, expect: &mut EntrySink<'_>) -> Result<()> {
     let mut steps: BTreeMap<Registration, BTreeSet<Key>> = BTreeMap::new();
     for kind in Kind::by_rotation() {
         let all = Range::prefix(Key::table(kind.table));
@@ -214,7 +255,7 @@ fn expect_steps(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()>
         })?;
     }
     for (registration, keys) in steps {
-        expected.insert(Key::steps_of(registration), encode_keys(keys.iter()));
+        expect(&Key::steps_of(registration), &encode_keys(keys.iter()));
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ use rotabase_engine::schedule::{
     AirportCode, FlightDesignator, LegId, MinimumGroundTime, Registration, RotationId,
 };
 
+use super::each_row;
 use crate::layout::count::Count;
 use crate::layout::key::{Key, table};
 use crate::layout::row::{AirplaneRow, AirportRow, Fields, LegRow, RotationLeg};
@@ -65,7 +66,8 @@ impl Minimums {
     }
 }
 
-/// Computes the violations from the stored airports, airplanes, assignments, legs and ground time rules.
+/// Computes the violations from the stored airports, airplanes, assignments, legs and ground time rules. It takes the
+/// order of legs from the index by rotation, which [`super::check`] compares with the legs.
 pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<AllViolations> {
     let minimums = Minimums::read(rows)?;
     let mut assigned_to: BTreeMap<RotationId, BTreeSet<Registration>> = BTreeMap::new();
@@ -73,40 +75,33 @@ pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<AllViolations> {
         assigned_to.entry(it.rotation).or_default().insert(it.registration);
     }
 
-    let legs = all(rows, table::LEGS, LegRow::decode)?;
-    let mut rotations: BTreeMap<RotationId, Vec<RotationLeg>> = BTreeMap::new();
-    for row in &legs {
-        if let Some(rotation) = row.rotation() {
-            rotations.entry(rotation).or_default().push(RotationLeg::of(rotation, &row.leg));
-        }
-    }
-    for legs in rotations.values_mut() {
-        legs.sort_by_key(|leg| (leg.departure, leg.id));
-    }
-
     let mut found =
-        AllViolations { designator: check_designators(&legs), ..AllViolations::default() };
-    for (rotation, legs) in &rotations {
-        for (leg, next) in legs.iter().zip(legs.iter().skip(1)) {
-            for rule in TURN_RULES {
-                let check = |airplane| minimums.check(rule, leg, next, airplane);
-                match (rule.check, assigned_to.get(rotation)) {
-                    (Check::GroundTime, Some(airplanes)) => {
-                        found.turns.extend(airplanes.iter().filter_map(|it| check(Some(*it))));
-                    }
-                    _ => found.turns.extend(check(None)),
+        AllViolations { designator: check_designators(rows)?, ..AllViolations::default() };
+    let mut previous = None;
+    each_row(rows, table::ROTATION_LEGS, RotationLeg::decode, |next| {
+        let Some(leg) = previous.replace(next).filter(|it| it.rotation == next.rotation) else {
+            return;
+        };
+        for rule in TURN_RULES {
+            let check = |airplane| minimums.check(rule, &leg, &next, airplane);
+            match (rule.check, assigned_to.get(&leg.rotation)) {
+                (Check::GroundTime, Some(airplanes)) => {
+                    found.turns.extend(airplanes.iter().filter_map(|it| check(Some(*it))));
                 }
+                _ => found.turns.extend(check(None)),
             }
         }
-    }
+    })?;
 
     for registration in minimums.airplanes.keys() {
-        let own = |(rotation, legs): (&RotationId, &Vec<RotationLeg>)| {
-            let airplanes = assigned_to.get(rotation).filter(|it| it.contains(registration))?;
+        let mut own = Vec::new();
+        for (rotation, airplanes) in assigned_to.iter().filter(|it| it.1.contains(registration)) {
+            let legs = rotation_legs(rows, *rotation)?;
             let is_taken = airplanes.first() != Some(registration);
-            Some((*legs.first()?, *legs.last()?, is_taken))
-        };
-        let own = rotations.iter().filter_map(own).collect();
+            own.extend(
+                legs.first().zip(legs.last()).map(|(first, last)| (*first, *last, is_taken)),
+            );
+        }
         check_airplane(*registration, own, &minimums, &mut found);
     }
 
@@ -115,21 +110,19 @@ pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<AllViolations> {
     Ok(found)
 }
 
-/// Returns a violation for each leg that shares its designator, ordered by designator and leg.
-fn check_designators(legs: &[LegRow]) -> Vec<DesignatorViolation> {
-    let mut designators: BTreeMap<FlightDesignator, Vec<LegId>> = BTreeMap::new();
-    for row in legs {
-        designators.entry(row.leg.designator).or_default().push(row.leg.id);
-    }
+/// Returns the designator and id of every leg, in that order.
+pub(super) fn designated_legs(rows: &impl ReadRows) -> Result<Vec<(FlightDesignator, LegId)>> {
+    let designated = |row: LegRow| (row.leg.designator, row.leg.id);
+    let mut legs = all(rows, table::LEGS, |key, value| LegRow::decode(key, value).map(designated))?;
+    legs.sort_unstable();
+    Ok(legs)
+}
 
-    let mut violations = Vec::new();
-    for (designator, mut legs) in designators {
-        legs.sort();
-        if legs.len() > 1 {
-            violations.extend(legs.into_iter().map(|leg| DesignatorViolation { designator, leg }));
-        }
-    }
-    violations
+/// Returns a violation for each leg that shares its designator, ordered by designator and leg.
+fn check_designators(rows: &impl ReadRows) -> Result<Vec<DesignatorViolation>> {
+    let legs = designated_legs(rows)?;
+    let shared = legs.chunk_by(|a, b| a.0 == b.0).filter(|legs| legs.len() > 1).flatten();
+    Ok(shared.map(|&(designator, leg)| DesignatorViolation { designator, leg }).collect())
 }
 
 /// Checks an airplane's rotations: every pair for overlap, up to [`OVERLAPS_REPORTED_MAX`] overlaps, and consecutive
