@@ -40,7 +40,8 @@ impl Tls {
 
     pub(crate) fn of(credentials: &Credentials) -> Self {
         let mut scram = ScramServerAuth::new();
-        let binds = scram.configure_certificate(credentials.pem()).is_ok();
+        let binds = credentials.supports_channel_binding()
+            && scram.configure_certificate(credentials.pem()).is_ok();
         Self { config: credentials.server_config(), scram: binds.then_some(scram) }
     }
 

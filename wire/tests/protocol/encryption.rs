@@ -28,6 +28,21 @@ async fn psql(running: &Running, options: &str, password: &str) -> Output {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn password_login_works_with_a_signature_that_names_no_hash() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let request =
+        "req -x509 -newkey ed25519 -nodes -subj /CN=localhost -keyout key -out certificate";
+    let made = Command::new("openssl").args(request.split(' ')).current_dir(&directory).output();
+    assert!(made.expect("openssl is installed").status.success());
+
+    let [certificate, key] = ["certificate", "key"].map(|name| directory.path().join(name));
+    let tls = Tls::load(&certificate, &key).expect("a certificate");
+    let running = start(Options { tls: Some(tls), ..Options::default() }).await;
+    let output = psql(&running, "user=anna sslmode=require", "secret").await;
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn libpq_encrypts_and_binds_the_channel() {
     let running = start_encrypted().await;
     for options in [

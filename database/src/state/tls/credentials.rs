@@ -9,7 +9,7 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::{ClientConfig, ServerConfig};
 
-use super::fields::utc;
+use super::fields::{Fields, utc};
 use super::files::{Authority, KeyPair, NO_CLIENT_USAGE, TlsError, unusable};
 use super::handshakes::explain;
 use super::verifier::{PinnedName, ServerVerifier, client_builder};
@@ -88,6 +88,13 @@ impl Credentials {
     /// Returns the content of the certificate's file.
     pub fn pem(&self) -> &[u8] {
         &self.pair.pem
+    }
+
+    /// Returns whether clients derive the same channel binding (RFC 5929) from the certificate as the server. For other
+    /// signatures, such as Ed25519, libpq fails a login instead of omitting the binding.
+    pub fn supports_channel_binding(&self) -> bool {
+        let own = self.pair.chain().first().and_then(|certificate| Fields::of(certificate));
+        own.is_some_and(|fields| fields.names_common_hash())
     }
 
     /// Returns the earliest expiry on the path from the certificate to its authority, in seconds since 1970.

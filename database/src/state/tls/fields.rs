@@ -11,6 +11,10 @@ const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
 const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 29, 37];
 const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
 
+/// The identifiers of signatures by RSA (PKCS #1) and by ECDSA, without their last byte, which names the hash.
+const RSA_SIGNATURE: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1];
+const ECDSA_SIGNATURE: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3];
+
 /// The tags of the optional fields `version`, `extensions` and `keyIdentifier`.
 const VERSION_TAG: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
 const EXTENSIONS_TAG: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
@@ -23,6 +27,7 @@ const UNIX_TO_2000_SECONDS: i64 = 946_684_800;
 pub(super) struct Fields<'c> {
     pub(super) not_before: u64,
     pub(super) not_after: u64,
+    algorithm: &'c [u8],
     issuer: &'c [u8],
     subject: &'c [u8],
     extensions: Vec<AnyRef<'c>>,
@@ -33,7 +38,7 @@ impl<'c> Fields<'c> {
     pub(super) fn of(certificate: &'c [u8]) -> Option<Self> {
         let mut fields = items(first_content(first_content(certificate)?)?);
         fields.retain(|field| field.tag() != VERSION_TAG);
-        let [_serial, _algorithm, issuer, validity, subject, ..] = fields[..] else { return None };
+        let [_serial, algorithm, issuer, validity, subject, ..] = fields[..] else { return None };
         let [not_before, not_after] = items(validity.value())[..] else { return None };
 
         let extensions = fields.iter().find(|field| field.tag() == EXTENSIONS_TAG);
@@ -41,6 +46,7 @@ impl<'c> Fields<'c> {
         Some(Self {
             not_before: seconds(not_before)?,
             not_after: seconds(not_after)?,
+            algorithm: first_content(algorithm.value())?,
             issuer: issuer.value(),
             subject: subject.value(),
             extensions: extensions.map_or_default(items),
@@ -53,6 +59,14 @@ impl<'c> Fields<'c> {
             return Some(format!("expired at {}: renew it", utc(self.not_after)));
         }
         (now < self.not_before).then(|| format!("is not valid before {}", utc(self.not_before)))
+    }
+
+    /// Returns whether the identifier of the signature's algorithm names SHA-1, SHA-256, SHA-384 or SHA-512.
+    pub(super) fn names_common_hash(&self) -> bool {
+        matches!(
+            self.algorithm.split_last(),
+            Some((5 | 11..=13, RSA_SIGNATURE) | (2..=4, ECDSA_SIGNATURE))
+        )
     }
 
     pub(super) fn is_self_issued(&self) -> bool {
