@@ -4,9 +4,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_engine::db::StoreError;
+use rotabase_engine::db::{Db, StoreError};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::rebuild::DERIVED_FAMILIES;
 use rotabase_queries::error::{Result, SqlError, error};
 
 use super::archive::READ_BYTES;
@@ -77,5 +78,12 @@ pub fn find_log_corruption(
             next = after;
         }
     }
-    Ok(None)
+
+    // A corrupt block can hold only purged entries. Its file still prevents compaction until the log is repaired.
+    let mut recorded = Db::corrupt_files(&data.join(LOG_DIRECTORY)).into_iter();
+    let file = recorded.find(|file| !DERIVED_FAMILIES.contains(&&*file.family));
+    Ok(file.map(|file| LogCorruption {
+        cause: format!("The file {} has a corrupt block.", file.name),
+        is_salvageable: true,
+    }))
 }

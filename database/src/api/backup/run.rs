@@ -387,7 +387,10 @@ async fn follow(
             }
             match message {
                 Message::Row(shard, row) => {
-                    run.unsaved_end = None;
+                    // The stream may end before the next save, and the idle time must stay restorable.
+                    if let Some(at) = run.unsaved_end.take() {
+                        writer.save(at).await?;
+                    }
                     writer.push(shard, &[row]).await?;
                 }
                 // The first version goes into the first file, so that an unfinished backup has it too.
