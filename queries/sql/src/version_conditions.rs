@@ -39,8 +39,13 @@ struct Analysis {
     named: BTreeSet<usize>,
     /// The scans whose [`Role::Stream`] columns each condition equates with each other. That alone matches any rotation.
     joined: Vec<BTreeSet<usize>>,
-    /// The scans below `NOT EXISTS`, whose rows the statement needs to be absent.
-    negated: BTreeSet<usize>,
+    /// The scans that were reached, in order. Each reference to a CTE repeats its scans.
+    reached: Vec<usize>,
+    scans_of_ctes: BTreeMap<usize, BTreeSet<usize>>,
+    /// The number of `NOT` operators above the current expression.
+    negations: usize,
+    /// Whether a subquery tests the version of rows that the statement needs to be absent.
+    tests_absent_rows: bool,
     /// The scans of target tables whose commands carry the expected version themselves.
     expected: BTreeSet<usize>,
 }
@@ -56,15 +61,15 @@ impl Bound {
         let mut analysis = Analysis::default();
         analysis.statement(self);
         analysis.name_joined_streams();
+        if analysis.tests_absent_rows {
+            return Err(negated_version());
+        }
 
         let mut tables = Vec::new();
         for (scan, &table) in analysis.scans.iter().enumerate() {
             let is_expected = analysis.expected.contains(&scan);
             if !is_expected && !analysis.tested.contains(&(scan, Role::Version)) {
                 continue;
-            }
-            if analysis.negated.contains(&scan) {
-                return Err(negated_version());
             }
             if table == Target::Legs
                 && !analysis.tested.contains(&(scan, Role::Revision))
@@ -93,7 +98,7 @@ fn version_without_stream() -> SqlError {
 }
 
 fn negated_version() -> SqlError {
-    SqlError::unsupported("a condition on version is not supported inside NOT EXISTS")
+    SqlError::unsupported("a condition on version is not supported in a negated subquery")
         .with_detail("Only the version of a row that matches can be required until COMMIT.")
         .with_hint("Use EXISTS with the opposite condition, such as \"version = n\".")
 }
@@ -159,6 +164,7 @@ impl Analysis {
     fn scan(&mut self, table: Target, columns: impl Iterator<Item = usize>) -> Row {
         let scan = self.scans.len();
         self.scans.push(table);
+        self.reached.push(scan);
         let role = |column: usize| match (table, table.columns()[column]) {
             (_, "version") => Some(Role::Version),
             (Target::Legs, "revision") => Some(Role::Revision),
@@ -171,8 +177,12 @@ impl Analysis {
     }
 
     fn cte(&mut self, number: usize, plan: &Plan) {
+        let first = self.reached.len();
         let row = self.plan(plan);
         self.ctes.insert(number, row);
+
+        let scans: BTreeSet<usize> = self.reached[first..].iter().copied().collect();
+        self.scans_of_ctes.insert(number, scans);
     }
 
     /// Records the conditions of a plan, and returns the origins of its output. Missing columns have none.
@@ -226,7 +236,10 @@ impl Analysis {
                 }
                 self.plan(body)
             }
-            PlanNode::CteScan { cte, .. } => self.ctes.get(cte).cloned().unwrap_or_default(),
+            PlanNode::CteScan { cte, .. } => {
+                self.reached.extend(self.scans_of_ctes.get(cte).into_iter().flatten());
+                self.ctes.get(cte).cloned().unwrap_or_default()
+            }
             PlanNode::Sort { input, .. }
             | PlanNode::Limit { input, .. }
             | PlanNode::Distinct { input, .. } => self.computed(plan, Some(input)).0,
@@ -315,14 +328,24 @@ impl Analysis {
                 origins.extend(self.value(otherwise, row));
                 return origins;
             }
-            Expr::Not(negated) if is_exists(negated) => {
-                let first = self.scans.len();
-                self.value(negated, row);
-                self.negated.extend(first..self.scans.len());
+            Expr::Not(operand) => {
+                self.negations += 1;
+                origins = self.value(operand, row);
+                self.negations -= 1;
                 return origins;
             }
             Expr::Subquery(subquery) => {
+                let first = self.reached.len();
                 let output = self.nested(&subquery.plan, row);
+                let needs_absence = match subquery.kind {
+                    SubqueryKind::Quantified { all: true, .. } => true,
+                    SubqueryKind::Quantified { .. } | SubqueryKind::Exists => self.negations > 0,
+                    _ => false,
+                };
+                let is_tested = |scan: &usize| self.tested.contains(&(*scan, Role::Version));
+                self.tests_absent_rows |=
+                    needs_absence && self.reached[first..].iter().any(is_tested);
+
                 if !matches!(subquery.kind, SubqueryKind::Exists) {
                     origins.extend(output.into_iter().flatten());
                 }
@@ -332,10 +355,6 @@ impl Analysis {
         walk::parts(expr, &mut |part| origins.extend(self.value(part, row)));
         origins
     }
-}
-
-fn is_exists(expr: &Expr) -> bool {
-    matches!(expr, Expr::Subquery(subquery) if matches!(subquery.kind, SubqueryKind::Exists))
 }
 
 /// Returns the scans whose rotation a value identifies.

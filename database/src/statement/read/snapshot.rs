@@ -41,8 +41,10 @@ pub(crate) async fn reading(
         past::load_past_snapshots(context, reads, &mut exec, statement).await?;
         past::apply_session_time(context, reads, &mut exec, statement).await?;
         if reads.instants.is_empty() && exec.snapshot.travel_time().is_some() {
-            // No read is tracked, so joins need not keep to their lookups.
-            exec.reads = None;
+            // No row is tracked, so joins need not keep to their lookups.
+            if let Some(recorded) = exec.reads.take() {
+                recorded.note_past_rows();
+            }
         }
         Ok(exec)
     })

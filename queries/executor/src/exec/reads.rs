@@ -250,7 +250,7 @@ impl Reads {
 
     /// Records a read of a past state. It cannot change, but its values can still be the current ones, as those of
     /// `AS OF now()` are. A write of them could then lose an update.
-    pub(super) fn note_past_rows(&self) {
+    pub fn note_past_rows(&self) {
         if self.kind == ReadKind::Values {
             self.note_all_rows();
         }

@@ -267,8 +267,9 @@ impl Source {
 
     /// Records a range that is read, if the transaction tracks individual rows.
     pub(crate) fn note_access(&self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
-        if self.relation.instant().is_some()
-            && let Some(reads) = &env.statement.context.reads
+        let context = &env.statement.context;
+        if let Some(reads) = &context.reads
+            && context.tracked_snapshot(self.relation.instant()).is_none()
         {
             reads.note_past_rows();
         }
