@@ -28,8 +28,20 @@ impl ReadModel for Counts {
         Ok(self.read()?.0)
     }
 
-    async fn apply(&mut self, events: &[Event], position: &str) -> Result<()> {
-        let (_, mut counts) = self.read()?;
+    async fn apply(
+        &mut self,
+        events: &[Event],
+        position: &str,
+        previous: Option<&str>,
+    ) -> Result<()> {
+        // The lock excludes other feeders until the function returns.
+        let lock = File::create(self.0.with_added_extension("lock"))?;
+        lock.lock()?;
+        let (stored, mut counts) = self.read()?;
+        if stored.as_deref() != previous {
+            return Ok(());
+        }
+
         for event in events {
             *counts.entry(event.event_type.clone()).or_default() += 1;
         }

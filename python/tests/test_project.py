@@ -37,8 +37,8 @@ class Recorder:
     def position(self):
         return self.token
 
-    def apply(self, rows, position):
-        assert position != self.token
+    def apply(self, rows, position, previous):
+        assert position != previous == self.token
         self.batches.append(rows)
         self.token = position
 
@@ -124,18 +124,67 @@ def test_guide_prints_what_it_shows(checkout, guide, db, capsys):
     assert stored_counts() == queried_counts(connection)
 
 
-def test_model_equals_a_query_after_its_process_is_killed_repeatedly(guide, sharded, program):
+def test_model_equals_a_query_after_its_two_feeders_are_killed_repeatedly(guide, sharded, program):
     follow = f"{guide[0]}\nrotabase.project({sharded.uri!r}, Counts('counts.db'), until_current=UNTIL)"
+    feeders = [program(follow.replace("UNTIL", "False")) for _ in range(2)]
+    connection, subscriptions = sharded.connect(), "SELECT count(*) FROM pg_stat_progress_copy"
     with constant_writes(sharded, ADD_ROTATIONS, [5]):
-        for _ in range(4):
-            before = sum(stored_counts().values())
-            process = program(follow.replace("UNTIL", "False"))
-            wait_until(lambda before=before: sum(stored_counts().values()) > before)
-            process.kill()
-            process.wait()
+        for number in range(6):
+            wait_until(lambda: connection.execute(subscriptions).fetchone()[0] >= 2)
+            for _ in range(3):
+                before = sum(stored_counts().values())
+                wait_until(lambda before=before: sum(stored_counts().values()) > before)
+            assert [feeder.poll() for feeder in feeders] == [None, None]
+
+            feeders[number % 2].kill()
+            feeders[number % 2].wait()
+            feeders[number % 2] = program(follow.replace("UNTIL", "False"))
 
     assert program(follow.replace("UNTIL", "True")).wait(DEADLINE_SECONDS) == 0
     assert stored_counts() == queried_counts(sharded.connect())
+
+
+def test_feeder_resumes_after_the_token_of_another_that_is_ahead(guide, db):
+    connection, counts = db.connect(), run(guide[0])["Counts"]
+    connection.execute(ADD_ROTATIONS, [3])
+
+    class Overtaken(counts):
+        def apply(self, rows, position, previous):
+            if previous is None:
+                connection.execute(ADD_ROTATIONS, [1])
+                rotabase.project(db.uri, counts("counts.db"), until_current=True)
+                connection.execute(ADD_ROTATIONS, [2])
+            super().apply(rows, position, previous)
+
+    rotabase.project(db.uri, Overtaken("counts.db"), until_current=True)
+    assert stored_counts() == {"RotationCreated": 6}
+
+
+def test_model_that_stores_no_token_is_an_error(db):
+    model = Recorder()
+    model.apply = lambda *_: None
+    with pytest.raises(RuntimeError, match="not stored its token"):
+        rotabase.project(db.uri, model)
+
+
+@pytest.mark.parametrize("source", ["events", "leg_changes"])
+def test_since_applies_only_to_a_model_without_a_token(db, source):
+    connection, live, timed = db.connect(), Recorder(), Recorder()
+    connection.execute(ADD_LEGS, [1, 1])
+    (first,) = connection.execute("SELECT changed_at FROM changes").fetchone()
+    connection.execute(ADD_LEGS, [2, 3])
+
+    rotabase.project(db.uri, live, source=source, since="now", until_current=True)
+    connection.execute(ADD_LEGS, [4, 4])
+    rotabase.project(db.uri, live, source=source, since="now", until_current=True)
+    rotabase.project(db.uri, timed, source=source, since=first, until_current=True)
+    assert (len(live.rows()), len(timed.rows())) == (1, 3)
+
+    for since in ["today", first.replace(tzinfo=None), first.date()]:
+        with pytest.raises(ValueError, match="since"):
+            rotabase.project(db.uri, Recorder(), since=since)
+    with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="another source or condition"):
+        rotabase.project(db.uri, live, source=source, where="true")
 
 
 def test_model_survives_a_restore_and_the_guide_rebuilds_it(guide, db):
@@ -243,8 +292,8 @@ def test_model_leaves_a_frozen_server(start_node, monkeypatch):
     writer.execute(ADD_ROTATIONS, [1])
 
     class Freezing(Recorder):
-        def apply(self, rows, position):
-            super().apply(rows, position)
+        def apply(self, rows, position, previous):
+            super().apply(rows, position, previous)
             if len(self.rows()) == 2:
                 raise InterruptedError
             if rows:
@@ -281,7 +330,8 @@ def test_mirror_of_the_manual_follows_the_legs(checkout, db, program):
 def test_rows_are_those_of_the_table_in_bounded_batches(sharded):
     connection = sharded.connect()
     connection.execute("ALTER ROLE rotabase SET DateStyle = 'German'")
-    connection.execute(ADD_ROTATIONS, [2100])
+    for _ in range(21):
+        connection.execute(ADD_ROTATIONS, [100])
     connection.execute("INSERT INTO rotations (name) VALUES (%s)", ['a\\\t"é'])
 
     model = Recorder()
@@ -289,7 +339,7 @@ def test_rows_are_those_of_the_table_in_bounded_batches(sharded):
     cursor = connection.execute("SELECT * FROM events ORDER BY shard, position")
     assert sorted(model.rows()) == cursor.fetchall()
     assert model.rows()[0]._fields == tuple(column.name for column in cursor.description)
-    assert max(map(len, model.batches)) <= 1000
+    assert max(map(len, model.batches)) < 1100
 
     batches = len(model.batches)
     rotabase.project(sharded.uri, model, until_current=True)
@@ -343,8 +393,8 @@ def test_model_continues_after_its_session_is_terminated(db, caplog):
     connection.execute(ADD_ROTATIONS, [1])
 
     class Interrupting(Recorder):
-        def apply(self, rows, position):
-            super().apply(rows, position)
+        def apply(self, rows, position, previous):
+            super().apply(rows, position, previous)
             if not rows:
                 return
             if len(self.rows()) >= 2:

@@ -14,8 +14,9 @@ for sql in ("COPY (SUBSCRIBE TO events) TO STDOUT", "COPY (SUBSCRIBE TO events) 
                 copy.set_types(COLUMNS)
                 for row in copy.rows():
                     if row[0] == -1:
-                        assert row[5] == "heartbeat" and row[1] is None and ":" in row[8]["position"], row
-                        connection.cancel()
+                        assert row[1] is None and ":" in row[8]["position"], row
+                        if row[5] == "heartbeat":
+                            connection.cancel()
                         continue
                     events.append(row)
             raise SystemExit("the subscription has ended by itself")

@@ -350,10 +350,13 @@ impl Iterator for Rows<'_> {
 pub struct Events(embedded::EventStream);
 
 impl Events {
-    /// Returns the token that resumes a subscription directly after the last returned event, or `None` at the start of
-    /// the log.
-    pub fn token(&self) -> Option<String> {
-        self.0.token()
+    /// Waits for the next events, and returns them with the token that resumes after them.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`crate::EventStream::next_batch`].
+    pub fn next_batch(&mut self) -> Result<(Vec<Event>, String)> {
+        block_on(self.0.next_batch())
     }
 }
 

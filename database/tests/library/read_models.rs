@@ -124,6 +124,47 @@ async fn example_keeps_its_file_after_a_restore_and_rebuilds_in_a_new_one() {
     assert_example_catches_up(&restored, &new_file).await;
 }
 
+#[tokio::test]
+async fn two_feeders_of_the_example_count_each_event_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("counts.json");
+    let db = open(&directory.path().join("data")).await;
+
+    let writing = async {
+        for round in 1..=5 {
+            add_rotations(&db, 4).await;
+            until_counted(&file, 4 * round).await;
+        }
+        assert_example_catches_up(&db, &file).await;
+    };
+    tokio::select! {
+        result = count_events(&db, file.clone()) => panic!("{result:?}"),
+        result = count_events(&db, file.clone()) => panic!("{result:?}"),
+        () = writing => {}
+    }
+}
+
+#[tokio::test]
+async fn model_that_stores_no_token_fails() {
+    struct Forgetful;
+
+    impl ReadModel for Forgetful {
+        type Error = Error;
+
+        async fn position(&mut self) -> Result<Option<String>, Error> {
+            Ok(None)
+        }
+
+        async fn apply(&mut self, _: &[Event], _: &str, _: Option<&str>) -> Result<(), Error> {
+            Ok(())
+        }
+    }
+
+    let db = Database::temporary().await.unwrap();
+    let error = timeout(DEADLINE, db.project(&mut Forgetful)).await.unwrap().unwrap_err();
+    assert_eq!(error.state, SqlState::NO_DATA_FOUND);
+}
+
 /// A model that stores one batch, and then fails.
 #[derive(Default)]
 struct OneBatch {
@@ -150,7 +191,13 @@ impl ReadModel for OneBatch {
         Ok(self.token.clone())
     }
 
-    async fn apply(&mut self, events: &[Event], position: &str) -> Result<(), Stopped> {
+    async fn apply(
+        &mut self,
+        events: &[Event],
+        position: &str,
+        previous: Option<&str>,
+    ) -> Result<(), Stopped> {
+        assert_eq!(self.token.as_deref(), previous);
         assert_ne!(self.token.as_deref(), Some(position));
         self.token = Some(position.to_owned());
         self.events.extend(events.iter().map(|event| (event.shard, event.position)));
@@ -159,9 +206,11 @@ impl ReadModel for OneBatch {
 }
 
 #[tokio::test]
-async fn batches_are_bounded_and_resume_within_a_log_entry() {
+async fn batches_are_bounded_and_resume_after_their_tokens() {
     let db = Database::temporary().await.unwrap();
-    add_rotations(&db, 2100).await;
+    for _ in 0..21 {
+        add_rotations(&db, 100).await;
+    }
 
     let mut model = OneBatch::default();
     while model.events.len() < 2100 {

@@ -37,16 +37,13 @@ async fn subscription_resumes_after_its_token_without_gaps_or_repeats() {
     let config = DatabaseConfig { shards: Some(3), ..DatabaseConfig::new(directory.path()) };
     let db = Database::open_with(config).await.unwrap();
     let conn = db.connect().unwrap();
-    let insert = "INSERT INTO airports (code, minimum_ground_time)
-                  SELECT 'AA' || chr(64 + g), '00:45' FROM generate_series(1, 12) g";
-    conn.batch_execute(insert).await.unwrap();
     let (mut token, mut codes) = (None, Vec::new());
-    for _ in 0..12 {
-        let mut events = db.events(token.as_deref()).await.unwrap();
-        codes.push(events.next().await.unwrap().unwrap().aggregate_id);
-        token = events.token();
+    for code in ["AAA", "AAB", "AAC", "AAD", "AAE", "AAF"] {
+        conn.execute(ADD_AIRPORT, &[&code]).await.unwrap();
+        let (events, next) = db.events(token.as_deref()).await.unwrap().next_batch().await.unwrap();
+        codes.extend(events.into_iter().map(|event| event.aggregate_id));
+        token = Some(next);
     }
-    codes.sort();
     assert_eq!(codes, airports(&conn).await);
 
     let mut events = db.events(token.as_deref()).await.unwrap();

@@ -15,8 +15,6 @@ if TYPE_CHECKING:
 
 BATCH_ROWS_MAX = 1000
 BATCH_SECONDS_MAX = 0.1
-CATALOG_SHARD = "65535"  # This pair of a token is a revision of the roles and views, which no subscription reaches.
-START = "0"  # The token before the first event
 
 # A role's defaults must neither end the stream nor change its text.
 SETTINGS = "SET statement_timeout = 0; SET client_encoding = 'UTF8'; SET DateStyle = 'ISO'"
@@ -24,8 +22,6 @@ COLUMN_TYPES = {
     "events": ["int4", "int8", "text", "text", "int8", "text", "int4", "jsonb", "jsonb", "timestamptz"],
     "leg_changes": ["text", "uuid", "jsonb", "jsonb", "uuid", "timestamptz", "text", "text"],
 }
-
-Positions = dict[int, int]
 
 
 class Event(NamedTuple):
@@ -63,14 +59,23 @@ class Batch(NamedTuple):
     token: str
 
 
+class Subscription(NamedTuple):
+    """The clauses of a subscription, except its token."""
+
+    source: str
+    where: str | None
+    since: str | None
+    until_current: bool
+
+
 class PendingRows:
-    """The rows of the next batch."""
+    """The rows of the leg feed's next batch."""
 
     def __init__(self) -> None:
         self.rows: list[Any] = []
         self.due = 0.0
 
-    def add(self, row: Event | LegChange) -> None:
+    def add(self, row: LegChange) -> None:
         if not self.rows:
             self.due = time.monotonic() + BATCH_SECONDS_MAX
         self.rows.append(row)
@@ -83,39 +88,6 @@ class PendingRows:
         return Batch(rows, token)
 
 
-def positions_of(token: str) -> Positions:
-    """Returns the position up to which a token covers each shard. The leg feed's ranges lie beyond that position."""
-    pairs = (item.strip().partition(":") for item in token.split(","))
-    return {int(shard): int(at) for shard, _, at in pairs if at.isdigit() and shard != CATALOG_SHARD}
-
-
-def token_of(positions: Positions) -> str:
-    return ",".join(f"{shard}:{at}" for shard, at in sorted(positions.items()) if at) or START
-
-
-def covers(token: str, barrier: Positions) -> bool:
-    positions = positions_of(token)
-    return all(positions.get(shard, 0) >= at for shard, at in barrier.items())
-
-
-def event_batches(records: Iterable[tuple[Any, ...]], token: str, barrier: Positions | None) -> Iterator[Batch]:
-    """Builds tokens from the events' positions, because constant writes make heartbeats rare."""
-    positions, pending = positions_of(token), PendingRows()
-    for event in map(Event._make, records):
-        if event.shard >= 0:
-            positions[event.shard] = event.position
-            pending.add(event)
-            if pending.is_full():
-                yield pending.take(token_of(positions))
-            continue
-
-        for shard, at in positions_of(event.metadata["position"]).items():
-            # The statement omits the events beyond the barrier, so the token must not cover them.
-            reached = at if barrier is None else min(at, barrier.get(shard, 0))
-            positions[shard] = max(positions.get(shard, 0), reached)
-        yield pending.take(token_of(positions))
-
-
 def leg_batches(records: Iterable[tuple[Any, ...]]) -> Iterator[Batch]:
     pending = PendingRows()
     for change in map(LegChange._make, records):
@@ -125,21 +97,34 @@ def leg_batches(records: Iterable[tuple[Any, ...]]) -> Iterator[Batch]:
             yield pending.take(change.position)
 
 
-def copy_statement(source: str, token: str, where: str | None, barrier: Positions | None) -> psycopg.sql.Composed:
+def checkpoint_batches(records: Iterable[tuple[Any, ...]]) -> Iterator[Batch]:
+    """Ends a batch of events at each checkpoint or heartbeat."""
+    rows: list[Event] = []
+    for event in map(Event._make, records):
+        if event.shard >= 0:
+            rows.append(event)
+        else:
+            yield Batch(rows, event.metadata["position"])
+            rows = []
+
+
+def copy_statement(subscription: Subscription, token: str | None) -> psycopg.sql.Composed:
     from psycopg import sql
 
-    conditions = [] if where is None else [f"({where}\n)"]  # The line break ends a comment.
-    if source == "events" and barrier:
-        # Only a heartbeat shows that an idle shard has reached the barrier, and later events would postpone it forever.
-        limits = " ".join(f"WHEN {shard} THEN {at}" for shard, at in barrier.items())
-        conditions.append(f"position <= CASE shard {limits} END")
-
-    clause = sql.SQL("WHERE " + " AND ".join(conditions) if conditions else "")
-    return sql.SQL("COPY (SUBSCRIBE TO {} AFTER {} {}) TO STDOUT").format(sql.SQL(source), token, clause)
+    clauses: list[sql.Composable] = [sql.SQL(subscription.source)]
+    if token is not None:
+        clauses.append(sql.SQL("AFTER {}").format(token))
+    elif subscription.since is not None:
+        clauses.append(sql.SQL("SINCE {}").format(subscription.since))
+    if subscription.until_current:
+        clauses.append(sql.SQL("UNTIL CURRENT"))
+    if subscription.where is not None:
+        clauses.append(sql.SQL(f"WHERE {subscription.where}\n"))  # The line break ends a comment.
+    return sql.SQL("COPY (SUBSCRIBE TO {}) TO STDOUT").format(sql.SQL(" ").join(clauses))
 
 
 def batches(
-    connection: psycopg.Connection[Any], source: str, token: str, where: str | None, until_current: bool
+    connection: psycopg.Connection[Any], subscription: Subscription, token: str | None
 ) -> Generator[Batch, None, None]:
     """Yields the batches after a token, and closes the connection. A batch can be empty, and can repeat its token."""
     import psycopg
@@ -147,15 +132,13 @@ def batches(
     copy = ExitStack()
     try:
         connection.execute(SETTINGS)
-        barrier = positions_of(connection.execute("SHOW rotabase.barrier").fetchall()[0][0]) if until_current else None
-        stream = copy.enter_context(connection.cursor().copy(copy_statement(source, token, where, barrier)))
-        stream.set_types(COLUMN_TYPES[source])
+        stream = copy.enter_context(connection.cursor().copy(copy_statement(subscription, token)))
+        stream.set_types(COLUMN_TYPES[subscription.source])
 
-        for batch in event_batches(stream.rows(), token, barrier) if source == "events" else leg_batches(stream.rows()):
-            yield batch
-            if barrier is not None and covers(batch.token, barrier):
-                return
-        raise psycopg.OperationalError("the server ended the subscription")
+        divide = checkpoint_batches if subscription.source == "events" else leg_batches
+        yield from divide(stream.rows())
+        if not subscription.until_current:
+            raise psycopg.OperationalError("the server ended the subscription")
     except psycopg.Error as error:
         if error.sqlstate is None and connection.broken:  # The class of this error depends on the moment of the loss.
             raise psycopg.OperationalError(str(error)) from error

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::{Expr, OutputColumn, Plan};
 use rotabase_executor::relation::Relation;
+use rotabase_executor::subscription::Selection;
 use rotabase_values::PgType;
 use rotabase_values::error::SqlError;
 
@@ -308,13 +309,19 @@ pub struct FollowedView {
     pub(crate) node: Arc<SubscribeNode>,
 }
 
-/// `SUBSCRIBE TO relation [AFTER 'position' | WITH SNAPSHOT] [WHERE ..]`.
+/// `SUBSCRIBE TO relation [AFTER 'token' | SINCE 'time' | WITH SNAPSHOT] [UNTIL CURRENT] [WHERE ..]`.
 #[derive(Clone, Debug)]
 pub struct Subscribe {
     /// The relation to stream.
     pub followed: Followed,
     /// The unparsed position token of the `AFTER` clause.
     pub after: Option<String>,
+    /// The unparsed `timestamptz` literal of the `SINCE` clause.
+    pub since: Option<String>,
+    /// Whether the subscription ends once it has sent the writes that precede it.
+    pub until_current: bool,
+    /// The hash that binds the subscription's tokens to its source and condition.
+    pub selection: Selection,
     /// The `WHERE` condition, over the columns of `events` or `legs`. A view's condition is part of its query.
     pub predicate: Option<Expr>,
     /// The output columns.

@@ -118,8 +118,12 @@ pub(super) enum CopySubject {
 pub(super) struct SubscribeNode {
     pub(super) relation: ast::ObjectName,
     pub(super) after: Option<String>,
+    pub(super) since: Option<String>,
     pub(super) with_snapshot: bool,
+    pub(super) until_current: bool,
     pub(super) predicate: Option<ast::Expr>,
+    /// The lexical tokens of the condition as they were written, with unquoted words in lower case.
+    pub(super) condition_tokens: Vec<String>,
 }
 
 #[derive(Clone, Debug)]

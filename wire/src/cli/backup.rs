@@ -339,6 +339,8 @@ fn refuse_beyond_end(copy: &Backup, until: &RecoveryTarget) -> Result<(), CliErr
 }
 
 fn until(text: &str) -> Result<RecoveryTarget, CliError> {
+    // A subscription's token ends with a check.
+    let text = text.split_once(';').map_or(text, |(positions, _)| positions);
     let is_position = text.split(',').all(|pair| {
         let numbers = pair.trim().split_once(':');
         let is_number =

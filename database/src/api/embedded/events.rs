@@ -1,6 +1,6 @@
 //! Event subscriptions. They decode the binary output of `COPY (SUBSCRIBE TO events) TO STDOUT`.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -50,10 +50,10 @@ pub struct Event {
 }
 
 /// A row of the subscription.
-pub(super) enum StreamRow {
+enum StreamRow {
     Event(Event),
-    /// A heartbeat's token, up to which all events have been sent.
-    Heartbeat(String),
+    /// The token of a checkpoint or heartbeat, which covers all earlier rows.
+    Token(String),
 }
 
 /// The events of [`Database::events`]. The stream ends only with an error, such as 57P01 when the database closes.
@@ -63,8 +63,10 @@ pub struct EventStream {
     responses: Responses,
     /// The rows that have been received but not decoded.
     rows: Bytes,
-    /// The position of the last returned event of each shard.
-    positions: BTreeMap<i32, i64>,
+    /// The decoded events of an incomplete batch.
+    pending: VecDeque<Event>,
+    /// The token of the last batch.
+    token: Option<String>,
     _connection: Connection,
 }
 
@@ -72,7 +74,7 @@ impl Database {
     /// Subscribes to the event log. The stream returns the stored events and then waits for new ones. Events are
     /// ordered within a shard, and therefore for each aggregate. A slow subscriber never delays writers.
     ///
-    /// `after` is a token from [`EventStream::token`] or `SHOW rotabase.position`. With `None`, the stream starts at
+    /// `after` is a token from [`EventStream::next_batch`] or `SHOW rotabase.position`. With `None`, the stream starts at
     /// the first event.
     ///
     /// ```
@@ -91,7 +93,7 @@ impl Database {
     /// | SQLSTATE | Cause |
     /// | --- | --- |
     /// | 22023 | `after` is not a valid token. |
-    /// | 55000 | `after` is from another history, for example from before a restore. |
+    /// | 55000 | `after` is from another database or history, or from a subscription with another source or condition. |
     /// | 57P01 | The database is closed. |
     /// | 58030 | The database is [poisoned](Database::is_poisoned). |
     pub async fn events(&self, after: Option<&str>) -> Result<EventStream> {
@@ -103,12 +105,13 @@ impl Database {
         let sql = format!("COPY (SUBSCRIBE TO events {clause}) TO STDOUT (FORMAT binary)");
         let responses = connection.start_copy_out(&sql).await?;
 
-        let positions = BTreeMap::new();
-        let mut stream =
-            EventStream { responses, rows: Bytes::new(), positions, _connection: connection };
-        // The statement has validated the token.
-        stream.advance(after.unwrap_or_default());
-        Ok(stream)
+        Ok(EventStream {
+            responses,
+            rows: Bytes::new(),
+            pending: VecDeque::new(),
+            token: after.map(str::to_owned),
+            _connection: connection,
+        })
     }
 }
 
@@ -120,45 +123,47 @@ impl EventStream {
     /// # Errors
     ///
     /// Fails with 57P01 when the database closes, and with 58030 when it is poisoned. Open the database again, and
-    /// resume from [`EventStream::token`].
+    /// resume from the last token of [`EventStream::next_batch`].
     pub async fn next(&mut self) -> Option<Result<Event>> {
         poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
     }
 
-    /// Returns the token that resumes a subscription directly after the last returned event, or `None` at the start of
-    /// the log.
+    /// Waits for the next events, and returns them with the token that resumes after them. Dropping the future loses no
+    /// event.
+    ///
+    /// A batch ends when the subscription has caught up, or with the first log entry that ends after 1,000 events or
+    /// 100 ms. It is empty only if the token has changed.
     ///
     /// ```
     /// # #[tokio::main] async fn main() -> rotabase_database::Result<()> {
     /// # let db = rotabase_database::Database::temporary().await?;
     /// # let conn = db.connect()?;
     /// conn.batch_execute("INSERT INTO airports (code) VALUES ('FRA')").await?;
-    /// conn.batch_execute("INSERT INTO airports (code) VALUES ('MUC')").await?;
-    /// let mut events = db.events(None).await?;
-    /// events.next().await.expect("the database is open")?;
+    /// let (events, token) = db.events(None).await?.next_batch().await?;
+    /// assert_eq!(events[0].aggregate_id, "FRA");
     ///
-    /// let mut resumed = db.events(events.token().as_deref()).await?;
-    /// assert_eq!(resumed.next().await.expect("the database is open")?.aggregate_id, "MUC");
+    /// conn.batch_execute("INSERT INTO airports (code) VALUES ('MUC')").await?;
+    /// let (events, _) = db.events(Some(&token)).await?.next_batch().await?;
+    /// assert_eq!(events[0].aggregate_id, "MUC");
     /// # Ok(()) }
     /// ```
-    pub fn token(&self) -> Option<String> {
-        let pairs = self.positions.iter().map(|(shard, position)| format!("{shard}:{position}"));
-        Some(pairs.collect::<Vec<_>>().join(",")).filter(|token| !token.is_empty())
-    }
-
-    /// Raises the stream's token to a valid `token`.
-    pub(super) fn advance(&mut self, token: &str) {
-        for (shard, position) in token.split(',').filter_map(|pair| pair.split_once(':')) {
-            if let (Ok(shard), Ok(position)) = (shard.trim().parse(), position.trim().parse()) {
-                let reached = self.positions.entry(shard).or_default();
-                *reached = i64::max(*reached, position);
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`EventStream::next`].
+    pub async fn next_batch(&mut self) -> Result<(Vec<Event>, String)> {
+        loop {
+            let row = poll_fn(|context| self.poll_row(context)).await;
+            match row.ok_or_else(unexpected)?? {
+                StreamRow::Event(event) => self.pending.push_back(event),
+                // Every event changes the token.
+                StreamRow::Token(token) if self.token.as_ref() == Some(&token) => {}
+                StreamRow::Token(token) => {
+                    self.token = Some(token.clone());
+                    return Ok((std::mem::take(&mut self.pending).into(), token));
+                }
             }
         }
-    }
-
-    /// Waits for the next event or heartbeat.
-    pub(super) async fn next_row(&mut self) -> Result<StreamRow> {
-        poll_fn(|context| self.poll_row(context)).await.unwrap_or_else(|| Err(unexpected()))
     }
 
     fn poll_row(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<StreamRow>>> {
@@ -184,7 +189,7 @@ impl EventStream {
             let metadata: Value =
                 fields.skip(FIELDS_BEFORE_METADATA).read("metadata", &Type::JSONB)?;
             let token = metadata["position"].as_str().ok_or_else(truncated)?;
-            return Ok(StreamRow::Heartbeat(token.to_owned()));
+            return Ok(StreamRow::Token(token.to_owned()));
         }
 
         let event = Event {
@@ -199,7 +204,6 @@ impl EventStream {
             metadata: fields.read("metadata", &Type::JSONB)?,
             recorded_at: fields.read("recorded_at", &Type::TIMESTAMPTZ)?,
         };
-        self.positions.insert(shard, event.position);
         Ok(StreamRow::Event(event))
     }
 }
@@ -208,9 +212,13 @@ impl Stream for EventStream {
     type Item = Result<Event>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        if let Some(event) = self.pending.pop_front() {
+            return Poll::Ready(Some(Ok(event)));
+        }
+
         loop {
             match ready!(self.poll_row(context)) {
-                Some(Ok(StreamRow::Heartbeat(_))) => {}
+                Some(Ok(StreamRow::Token(_))) => {}
                 Some(Ok(StreamRow::Event(event))) => return Poll::Ready(Some(Ok(event))),
                 Some(Err(error)) => return Poll::Ready(Some(Err(error))),
                 None => return Poll::Ready(None),

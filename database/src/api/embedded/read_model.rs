@@ -3,17 +3,13 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use rotabase_queries::error::SqlError;
-use tokio::time::Instant;
+use rotabase_queries::error::{SqlError, error};
 
-use super::events::{Event, StreamRow};
+use super::events::Event;
 use crate::state::node::Database;
 
-/// The number of events that ends a batch.
-const BATCH_EVENTS_MAX: usize = 1000;
-
-/// The time after a batch's first event from which the next event ends it.
-const BATCH_DURATION_MAX: Duration = Duration::from_millis(100);
+/// The time for which a feeder yields to another one that is ahead.
+const SECOND_FEEDER_PAUSE: Duration = Duration::from_millis(250);
 
 /// State that is derived from the events, in a store of its own. [`Database::project`] keeps it current.
 ///
@@ -25,7 +21,8 @@ pub trait ReadModel {
     /// Returns the stored token, or `None` if the model is new.
     fn position(&mut self) -> impl Future<Output = Result<Option<String>, Self::Error>>;
 
-    /// Stores the effect of `events` and the token `position` in one transaction. If the process ends or the future is
+    /// Stores the effect of `events` and the token `position` in one transaction, but only if the stored token is still
+    /// `previous`. Otherwise it does nothing, because another feeder is ahead. If the process ends or the future is
     /// dropped, the store must have both or neither.
     ///
     /// `events` is empty only if the token has changed.
@@ -33,6 +30,7 @@ pub trait ReadModel {
         &mut self,
         events: &[Event],
         position: &str,
+        previous: Option<&str>,
     ) -> impl Future<Output = Result<(), Self::Error>>;
 }
 
@@ -40,40 +38,35 @@ impl Database {
     /// Passes each event after the model's position to the model, exactly once, until an error occurs or the future is
     /// dropped. Events are ordered within a shard, and therefore for each aggregate.
     ///
-    /// A batch ends when the subscription has caught up, or with the event that reaches 1,000 events or 100 ms.
+    /// The batches are those of [`crate::EventStream::next_batch`]. Several feeders can share one store.
     /// `cargo run --example read_model` runs a model that is stored in a file.
     ///
     /// # Errors
     ///
-    /// Returns the model's errors unchanged, and otherwise fails like [`Database::events`]. After 55000, the model may
-    /// have the only record of the writes that a restore has lost, so keep it, and build a new one beside it.
+    /// Returns the model's errors unchanged, and P0002 if `apply` has stored no token. Otherwise it fails like
+    /// [`Database::events`]. After 55000, the model may have the only record of the writes that a restore has lost, so
+    /// keep it, and build a new one beside it.
     pub async fn project<M: ReadModel>(&self, model: &mut M) -> Result<Infallible, M::Error> {
         let mut stored = model.position().await?;
         let mut stream = self.events(stored.as_deref()).await?;
 
-        let mut batch = Vec::new();
-        let mut started = Instant::now();
         loop {
-            match stream.next_row().await? {
-                StreamRow::Heartbeat(token) => stream.advance(&token),
-                StreamRow::Event(event) => {
-                    if batch.is_empty() {
-                        started = Instant::now();
-                    }
-                    batch.push(event);
-                    if batch.len() < BATCH_EVENTS_MAX && started.elapsed() < BATCH_DURATION_MAX {
-                        continue;
-                    }
-                }
-            }
+            let (events, token) = stream.next_batch().await?;
+            model.apply(&events, &token, stored.as_deref()).await?;
 
-            // Every event changes the token.
-            if let Some(token) = stream.token()
-                && stored.as_ref() != Some(&token)
-            {
-                model.apply(&batch, &token).await?;
-                batch.clear();
-                stored = Some(token);
+            let previous = std::mem::replace(&mut stored, model.position().await?);
+            if stored == previous {
+                return Err(error!(NO_DATA_FOUND, "the read model has not stored its token")
+                    .with_detail("After apply, position returns the previous token.")
+                    .with_hint("Store the token in apply, and commit it with the events.")
+                    .into());
+            }
+            if stored != Some(token) {
+                // The pause lasts on the database's runtime, because the caller may have none.
+                let pause = async { tokio::time::sleep(SECOND_FEEDER_PAUSE).await };
+                _ = self.shared().runtime.spawn(pause).await;
+                stored = model.position().await?;
+                stream = self.events(stored.as_deref()).await?;
             }
         }
     }

@@ -10,6 +10,7 @@ pub(crate) mod completeness;
 pub(crate) mod config;
 pub(crate) mod copy_progress;
 pub(crate) mod creation;
+mod feed_lag;
 pub(crate) mod files;
 pub(crate) mod freshness;
 pub(crate) mod handle;

@@ -8,9 +8,10 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::timeline::{NEW_ENTRY_EVENTS_MAX, Timeline};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::subscription::PositionToken;
+use rotabase_queries::subscription::{Delivered, PositionToken, Selection};
 
 use super::Database;
+use crate::state::blocking::blocking;
 
 /// The highest ordinal at which an event position beyond the local log is taken to be of the current timeline. A higher
 /// one probably belongs to another timeline.
@@ -33,6 +34,44 @@ impl Database {
         public
     }
 
+    /// Parses a subscriber's token, and checks that its shards exist.
+    pub(crate) fn parse_token(&self, text: &str) -> Result<PositionToken> {
+        let token: PositionToken = text.parse()?;
+        let shards = self.shards_count();
+        let Some((shard, _)) = token.highest().iter().find(|(shard, _)| shard.0 >= shards) else {
+            return Ok(token);
+        };
+
+        let detail = format!("Shard {shard} does not exist. The number of shards is {shards}.");
+        if token.check.is_some() || self.begins_on_new_timeline() {
+            return Err(other_history(detail));
+        }
+        Err(error!(INVALID_PARAMETER_VALUE, "invalid position: \"{text}\"").with_detail(detail))
+    }
+
+    /// Returns the events that a subscriber's token covers. Fails with 55000 if it belongs to another history, or to
+    /// another selection than a given one. The local log must have reached the token.
+    pub(crate) async fn delivered_events(
+        &self,
+        token: PositionToken,
+        selection: Option<Selection>,
+    ) -> Result<Delivered> {
+        let token = self.internal_token(token).await?;
+        let (feed, check) = (self.node().feed(), token.check);
+        let read = move || Delivered::read(&*feed, &token, selection.unwrap_or_default());
+        let delivered = blocking(read).await?;
+
+        let Some(check) = check else { return Ok(delivered) };
+        if check.history != delivered.check().history {
+            let detail = "The log has other transactions at the token's positions.";
+            return Err(other_history(detail.to_owned()));
+        }
+        if selection.is_some_and(|selection| selection != check.selection) {
+            return Err(other_selection());
+        }
+        Ok(delivered)
+    }
+
     /// Converts a client's token to internal positions. Fails with 55000 if it belongs to another history. The local log
     /// must have reached the token.
     pub(crate) async fn internal_token(&self, token: PositionToken) -> Result<PositionToken> {
@@ -48,14 +87,20 @@ impl Database {
         self.node().applied().covers(positions)
     }
 
-    /// Fails with 55000 if a position is beyond the end of its shard's committed log. Contacts the leaders or the upstream.
-    pub(crate) async fn require_committed(&self, positions: &Positions) -> Result<()> {
-        let mut committed = self.read_barrier().await?;
+    /// Returns the ends of the committed logs, and fails with 55000 if a position is beyond them. Contacts the leaders or
+    /// the upstream.
+    pub(crate) async fn require_committed(&self, positions: &Positions) -> Result<Positions> {
+        let mut committed = Positions::default();
+        // An upstream returns public positions.
+        for (shard, position) in self.read_barrier().await?.iter() {
+            committed.advance(shard, Position::end_of(position.index()));
+        }
         committed.merge(&self.node().applied());
+
         let beyond = positions.iter().find(|(shard, at)| {
             shard.0 >= self.shards_count() || at.index() > committed.get(*shard).index()
         });
-        beyond.map_or(Ok(()), |(shard, position)| {
+        beyond.map_or(Ok(committed), |(shard, position)| {
             Err(other_history(format!("Position {position} is beyond the log of shard {shard}.")))
         })
     }
@@ -87,7 +132,7 @@ impl Database {
     }
 
     /// Returns whether the log begins on a new timeline, as it does after a restore has changed the shard count.
-    pub(crate) fn begins_on_new_timeline(&self) -> bool {
+    fn begins_on_new_timeline(&self) -> bool {
         let first = self.node().feed().timeline(ShardId(0), LogIndex(0));
         first.is_some_and(|timeline| timeline != Timeline::ORIGINAL)
     }
@@ -130,13 +175,22 @@ fn internal_position(feed: &dyn Feed, shard: ShardId, public: Position) -> Resul
 }
 
 /// Returns the error for a position that another database has issued.
-pub(crate) fn other_history(detail: String) -> SqlError {
-    let message = "position belongs to another history of this database";
+fn other_history(detail: String) -> SqlError {
+    let message = "the token is from another database or history";
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
         .with_detail(detail)
         .with_hint(
             "Check that this is the right database. If it was restored, promoted or recovered, \
              give the consumer a new, empty store. Then start from a snapshot, for example with \
              SUBSCRIBE TO leg_changes WITH SNAPSHOT, or from the first event.",
+        )
+}
+
+fn other_selection() -> SqlError {
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the token is for another source or condition")
+        .with_detail("The consumer lacks the earlier rows that only this subscription selects.")
+        .with_hint(
+            "Give the consumer a new store, and start without the token. To resume without the \
+             omitted history, delete the token's check, from the semicolon on.",
         )
 }

@@ -22,7 +22,7 @@ use rotabase_raft::cluster::voter_placement::Placement;
 use rotabase_raft::cluster::{ClusterStatus, MemberStatus};
 use rotabase_raft::type_config::NodeId;
 
-use super::{Consistency, DatabaseState, channels, storage};
+use super::{Consistency, Database, DatabaseState, channels, storage};
 use crate::state::replica::{ReplicationStreams, progress};
 use crate::state::roles::{Attribute, Objects, PUBLIC_ROLE, Role};
 
@@ -398,6 +398,12 @@ impl SystemState for RunningSystem {
 
     fn check_channel(&self, channel: &str) -> Result<()> {
         self.with(|shared| channels::check_channel(shared, channel).err()).map_or(Ok(()), Err)
+    }
+
+    fn oldest_uncovered(&self, token: &str, cancel: &Cancel) -> Result<Option<i64>> {
+        let shared = self.shared.get().and_then(Weak::upgrade);
+        let shared = shared.ok_or_else(|| SqlError::internal("the database is closed"))?;
+        Database { shared, owner: None }.oldest_uncovered(token, cancel)
     }
 
     fn advisory_lock(

@@ -23,7 +23,6 @@ use tokio::time::Instant;
 
 use super::cut_off::CutOffTimer;
 use super::events::failed;
-use super::start::parse_token;
 use crate::state::node::Database;
 use crate::state::node::freshness::Proof;
 use crate::state::replica::progress::lsn;
@@ -55,7 +54,7 @@ pub(crate) fn copy_entries(
         return Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
             .with_hint("Set peer_certificate, peer_key and peer_ca on the read replica."));
     }
-    let after = parse_token(context, subscribe.after.as_deref())?.prefix;
+    let after = context.database.parse_token(subscribe.after.as_deref().unwrap_or("0"))?.prefix;
     let columns = Arc::clone(&subscribe.columns);
     let (binary, width) = (copy.options.format == CopyFormat::Binary, columns.len());
     let mut encoder = Encoder::new(copy.options.clone(), columns, context.settings.shared());

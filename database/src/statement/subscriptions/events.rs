@@ -2,41 +2,38 @@
 //! stops it.
 //!
 //! The feed is read only as fast as the client consumes rows. However slow the client is, a subscription buffers one
-//! read of the feed ([`FEED_READ_BYTES_MAX`](rotabase_engine::feed::FEED_READ_BYTES_MAX)) and the rows of
-//! [`ROWS_AT_ONCE`] events. Writers never wait for it.
+//! read of the feed ([`FEED_READ_BYTES_MAX`](rotabase_engine::feed::FEED_READ_BYTES_MAX)) and one batch of rows.
+//! Writers never wait for it.
 //!
-//! A heartbeat is a row that carries a position. All events up to that position have been sent, so a subscription that
-//! resumes after it misses nothing. A heartbeat is sent when the subscription has caught up and no event has arrived
+//! Heartbeats and checkpoints are rows that carry a token. All events that it covers have been sent, so a subscription
+//! that resumes after it misses nothing. A heartbeat is sent when the subscription has caught up and no event has arrived
 //! for [`CAUGHT_UP_PAUSE`], and after every [`HEARTBEAT_INTERVAL`] without a row, unless the node is
-//! [cut off](super::cut_off).
+//! [cut off](super::cut_off). Checkpoints divide the events in between.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use rotabase_engine::db::StoreError;
-use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Clock;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, error};
-use rotabase_queries::exec::{Batch, ExecContext};
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::exec::Batch;
 use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
-use rotabase_queries::subscription::EventRows;
+use rotabase_queries::subscription::{EventRows, applied_events};
 use rotabase_raft::Subscription;
 use tokio::time::Instant;
 
 use super::cut_off::{CutOffTimer, RECHECK_INTERVAL};
-use super::start::{RequiredSelect, resume_token};
+use super::horizon::current_snapshot;
+use super::start::{RequiredSelect, condition_context, skipped_events};
 use crate::state::blocking::blocking;
 use crate::state::node::Database;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::state::session::running;
 use crate::statement::copy::formats::encoder::Encoder;
-use crate::statement::read::exec_context;
 use crate::transaction::StatementContext;
 
 /// The maximum time that a subscriber waits for a row.
@@ -45,8 +42,8 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The idle time after which a subscription that has caught up reports its new position.
 pub(super) const CAUGHT_UP_PAUSE: Duration = Duration::from_millis(20);
 
-/// The number of events that are filtered and encoded in one step.
-const ROWS_AT_ONCE: usize = 256;
+/// The time without a token after which a checkpoint follows the next log entry.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Starts an event subscription, after checking the SELECT privilege on `events`.
 pub(crate) async fn copy_subscription(
@@ -56,57 +53,75 @@ pub(crate) async fn copy_subscription(
     statement: running::StatementGuard,
 ) -> Result<Execution> {
     let privilege = RequiredSelect::new(context, "events")?;
-    // Delivery is at least once, so the ranges in a token of the leg feed can be sent again.
-    let after = resume_token(context, subscribe.after.as_deref(), &statement).await?.prefix;
-    let exec = exec_context(context, &statement, Vec::new())?;
-    // Use an empty snapshot, because a real one would stay pinned for the life of the subscription.
-    let exec = ExecContext { snapshot: Snapshot::empty(), ..exec };
-    let (condition, from) = (subscribe.predicate.clone(), after.clone());
-    let rows = blocking(move || EventRows::new(condition.as_ref(), from, &exec)).await?;
-    let shared = context.database.shared();
-    let pid = context.settings.shared().backend_pid;
-    let columns = Arc::clone(&subscribe.columns);
-    let (binary, width) = (copy.options.format == CopyFormat::Binary, columns.len());
+    let database = context.database.clone();
+    let delivered = skipped_events(context, subscribe, &statement).await?;
+    let subscription = database.subscribe(delivered.prefixes());
+    // A barrier can lack some entries of an acknowledged transaction, but a snapshot has all of them.
+    let mut end = None;
+    if subscribe.until_current {
+        let snapshot = statement.wait(current_snapshot(&database)).await??;
+        end = Some(blocking(move || applied_events(&snapshot)).await?.highest());
+    }
+
+    let exec = condition_context(context, &statement)?;
+    let (feed, condition) = (database.node().feed(), subscribe.predicate.clone());
+    let mut rows =
+        blocking(move || EventRows::new(feed, delivered, condition.as_ref(), &exec)).await?;
+
+    let (settings, clock) = (context.settings.shared(), &database.shared().config.clock);
+    let entry = database.shared().copies.begin(settings.backend_pid, "events", "COPY TO");
+    let mut encoder = Encoder::new(copy.options.clone(), Arc::clone(&subscribe.columns), settings);
+    let (mut first, mut first_rows) = (Batch::default(), CopyRows::default());
+    encoder.header(&mut first_rows)?;
+    if subscribe.since.is_some() {
+        rows.append_checkpoint(clock.now_microseconds(), &mut first);
+        encoder.rows(&first, &mut first_rows)?;
+    }
+
     let source = EventStream {
-        subscription: context.database.subscribe(&after),
-        waiting: VecDeque::new(),
-        from: 0,
-        rows: Arc::new(rows),
-        encoder: Some(Encoder::new(copy.options.clone(), columns, context.settings.shared())),
-        entry: shared.copies.begin(pid, "events", "COPY TO"),
-        count: 0,
-        clock: Arc::clone(&shared.config.clock),
-        database: context.database.clone(),
+        subscription,
+        producer: Some(Box::new(RowProducer { rows, encoder })),
+        queued: (!first_rows.ends.is_empty()).then_some(CopyStep::Rows(first_rows)),
+        end,
+        entry,
+        count: first.rows,
+        clock: Arc::clone(clock),
+        database,
         privilege,
-        begun: false,
         heartbeat_at: Instant::now(),
+        last_token: Instant::now(),
         reported: None,
         cut_off: CutOffTimer::default(),
         statement,
     };
-    Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
+    let (binary, columns) = (copy.options.format == CopyFormat::Binary, subscribe.columns.len());
+    Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
+}
+
+/// The part of a subscription that moves to a worker thread.
+struct RowProducer {
+    rows: EventRows,
+    encoder: Encoder,
 }
 
 /// The state of one event subscription.
 struct EventStream {
     subscription: Subscription,
-    /// Entries from the last read of the feed that have not been encoded yet.
-    waiting: VecDeque<CommittedEntry>,
-    /// The index of the next event in the first entry of `waiting`.
-    from: usize,
-    rows: Arc<EventRows>,
-    /// `None` only while a worker thread is encoding rows.
-    encoder: Option<Encoder>,
+    /// `None` only while a worker thread is producing rows.
+    producer: Option<Box<RowProducer>>,
+    /// The next step, at the start and at the end of the stream.
+    queued: Option<CopyStep>,
+    /// The positions at which `UNTIL CURRENT` ends the stream.
+    end: Option<Positions>,
     entry: Arc<Entry>,
-    count: u64,
+    count: usize,
     clock: Arc<dyn Clock>,
     /// Records the positions sent to the client, so that all sessions of the node see at least those events.
     database: Database,
     privilege: RequiredSelect,
-    /// Whether the COPY header has been sent.
-    begun: bool,
     /// When the next heartbeat is due.
     heartbeat_at: Instant,
+    last_token: Instant,
     /// The position of the last heartbeat.
     reported: Option<Positions>,
     cut_off: CutOffTimer,
@@ -115,28 +130,30 @@ struct EventStream {
 
 impl EventStream {
     async fn step(&mut self) -> Result<CopyStep> {
+        if let Some(step) = self.queued.take() {
+            return Ok(step);
+        }
+
         // Every step returns rows. Restart the interval here, so that the time the client took to consume them does not
         // count as idle time.
         self.heartbeat_at = Instant::now() + HEARTBEAT_INTERVAL;
-        if !self.begun {
-            self.begun = true;
-            let mut out = CopyRows::default();
-            self.encoder()?.header(&mut out)?;
-            if !out.ends.is_empty() {
-                return Ok(CopyStep::Rows(out));
-            }
-        }
         loop {
             if self.statement.cancel().check().is_err() {
                 return Err(self.statement.stopped());
             }
             self.privilege.check()?;
-            if !self.waiting.is_empty() {
+            if !self.producer()?.rows.is_drained() {
                 let out = self.events().await?;
                 if !out.ends.is_empty() {
                     return Ok(CopyStep::Rows(out));
                 }
                 continue;
+            }
+            if self.is_at_end() {
+                let mut out = self.heartbeat()?;
+                self.producer()?.encoder.trailer(&mut out);
+                self.queued = Some(CopyStep::Done(format!("COPY {}", self.count)));
+                return Ok(CopyStep::Rows(out));
             }
             if Instant::now() >= self.heartbeat_at {
                 if self.cut_off.check(&self.database)? {
@@ -144,17 +161,22 @@ impl EventStream {
                 }
                 self.heartbeat_at = Instant::now() + RECHECK_INTERVAL;
             }
+
             let Self { subscription, statement, .. } = self;
             let entries = statement.wait(subscription.read()).await?.map_err(failed)?;
-            if entries.is_empty() {
+            if !entries.is_empty() {
+                self.producer()?.rows.push(entries);
+                self.database.shared().record_feed_positions(&self.subscription.positions());
+            } else if !self.is_at_end() {
                 // No heartbeat becomes due while other shards keep delivering events.
                 self.cut_off.check(&self.database)?;
                 self.wait().await?;
-            } else {
-                self.waiting = entries.into();
-                self.database.shared().record_feed_positions(&self.subscription.positions());
             }
         }
+    }
+
+    fn is_at_end(&self) -> bool {
+        self.end.as_ref().is_some_and(|end| self.subscription.positions().covers(end))
     }
 
     /// Waits until the feed has new entries or a heartbeat is due.
@@ -175,56 +197,47 @@ impl EventStream {
         }
     }
 
-    /// Filters and encodes up to [`ROWS_AT_ONCE`] buffered events on a worker thread.
+    /// Filters and encodes the next buffered events on a worker thread.
     async fn events(&mut self) -> Result<CopyRows> {
-        let mut encoder = self.encoder.take().ok_or_else(lost)?;
-        let mut waiting = std::mem::take(&mut self.waiting);
-        let mut out = CopyRows::default();
-        let (rows, mut from) = (Arc::clone(&self.rows), self.from);
-        let feed = self.database.node().feed();
-        let made = blocking(move || {
-            let mut batch = Batch::default();
-            let mut left = ROWS_AT_ONCE;
-            while let Some(committed) = waiting.front() {
-                let timeline = feed.timeline(committed.shard, committed.index).unwrap_or_default();
-                let next = rows.append(committed, timeline, from, left, &mut batch)?;
-                left -= (next.unwrap_or(committed.entry.events.len()) - from).min(left);
-                match next {
-                    Some(next) => {
-                        from = next;
-                        break;
-                    }
-                    None => {
-                        from = 0;
-                        waiting.pop_front();
-                    }
-                }
+        let mut producer = self.producer.take().ok_or_else(lost)?;
+        let is_token_old = self.last_token.elapsed() >= CHECKPOINT_INTERVAL;
+        let now = self.clock.now_microseconds();
+        let produced = blocking(move || {
+            let (mut batch, mut out) = (Batch::default(), CopyRows::default());
+            let has_checkpoint = producer.rows.append_events(is_token_old, &mut batch)?;
+            if has_checkpoint {
+                producer.rows.append_checkpoint(now, &mut batch);
             }
-            encoder.rows(&batch, &mut out)?;
-            Ok((encoder, waiting, from, out))
+            producer.encoder.rows(&batch, &mut out)?;
+            Ok((producer, out, has_checkpoint))
         });
-        let (encoder, waiting, from, out) =
-            made.await.map_err(|error| self.statement.explain(error))?;
-        (self.encoder, self.waiting, self.from) = (Some(encoder), waiting, from);
-        self.count += u64::try_from(out.ends.len()).unwrap_or(u64::MAX);
-        self.entry.rows(self.count);
+        let (producer, out, has_checkpoint) =
+            produced.await.map_err(|error| self.statement.explain(error))?;
+
+        self.producer = Some(producer);
+        if has_checkpoint {
+            self.last_token = Instant::now();
+        }
+        self.count += out.ends.len();
+        self.entry.rows(u64::try_from(self.count).unwrap_or(u64::MAX));
         Ok(out)
     }
 
     /// Encodes a heartbeat with the current position. Must be called only when no events are buffered.
     fn heartbeat(&mut self) -> Result<CopyRows> {
-        let positions = self.subscription.positions();
-        let mut batch = Batch::default();
-        let public = self.database.public_positions(&positions);
-        self.rows.append_heartbeat(&public, self.clock.now_microseconds(), &mut batch);
-        let mut out = CopyRows::default();
-        self.encoder()?.rows(&batch, &mut out)?;
-        self.reported = Some(positions);
+        let (positions, now) = (self.subscription.positions(), self.clock.now_microseconds());
+        let (mut batch, mut out) = (Batch::default(), CopyRows::default());
+        let RowProducer { rows, encoder } = self.producer()?;
+        rows.append_heartbeat(&positions, now, &mut batch);
+        encoder.rows(&batch, &mut out)?;
+
+        (self.reported, self.last_token) = (Some(positions), Instant::now());
+        self.count += 1;
         Ok(out)
     }
 
-    fn encoder(&mut self) -> Result<&mut Encoder> {
-        self.encoder.as_mut().ok_or_else(lost)
+    fn producer(&mut self) -> Result<&mut RowProducer> {
+        self.producer.as_deref_mut().ok_or_else(lost)
     }
 }
 

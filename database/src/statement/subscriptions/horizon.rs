@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::position::{Position, Positions};
-use rotabase_queries::error::{Result, SqlError, SqlState, bail};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
+use rotabase_queries::projection::Snapshot;
 
 use super::cut_off::CutOffTimer;
 use crate::state::node::Database;
@@ -43,6 +44,17 @@ pub(super) async fn next_horizon(database: &Database) -> Result<Positions> {
         reached.advance(shard, position.min(applied.get(shard)));
     }
     Ok(reached)
+}
+
+/// Returns a snapshot with every acknowledged write. Fails with 57P03 if the leaders or the upstream are unreachable.
+pub(super) async fn current_snapshot(database: &Database) -> Result<Snapshot> {
+    let barrier = reach_barrier(database).await?;
+    if barrier.is_some_and(|barrier| database.projections().reached(&barrier)) {
+        return Ok(database.projections().snapshot());
+    }
+    Err(error!(CANNOT_CONNECT_NOW, "node cannot determine the current end of the log")
+        .with_detail("SINCE and UNTIL CURRENT need a response from the leaders or the upstream.")
+        .with_hint("Subscribe on another node, or retry later."))
 }
 
 /// Waits until the projections contain every acknowledged write, and returns positions that cover them. Returns `None`

@@ -7,21 +7,18 @@ use std::sync::Arc;
 
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::ExecContext;
-use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
-use rotabase_queries::subscription::{LegChanges, LegChangesStart};
+use rotabase_queries::subscription::{Delivered, LegChanges, LegChangesStart, applied_events};
 
 use super::events::lost;
-use super::horizon::reach_barrier;
+use super::horizon::{current_snapshot, reach_barrier};
 use super::rounds::{RoundFeed, RoundStream};
-use super::start::{RequiredSelect, resume_token};
+use super::start::{RequiredSelect, condition_context, skipped_events};
 use crate::state::blocking::blocking;
 use crate::state::node::Database;
 use crate::state::session::api::{CopyOut, CopyRows, Execution};
 use crate::state::session::running;
 use crate::statement::copy::formats::encoder::Encoder;
-use crate::statement::read::exec_context;
 use crate::transaction::StatementContext;
 
 /// Starts a subscription to the leg feed, after checking the SELECT privilege on `legs`.
@@ -41,22 +38,33 @@ pub(crate) async fn copy_leg_changes(
 
     let database = context.database.clone();
     let wakeups = database.subscribe(&Positions::default());
-    let token = resume_token(context, subscribe.after.as_deref(), &statement).await?;
+    let mut delivered = skipped_events(context, subscribe, &statement).await?;
     // The snapshot and the first heartbeat cover the writes that any reachable node has acknowledged.
     context.visibility.wait_until_visible(&context.settings, &statement).await?;
-    statement.wait(reach_barrier(&database)).await??;
-    let start = if with_snapshot {
-        LegChangesStart::Snapshot(database.projections().snapshot())
+    if subscribe.until_current {
+        statement.wait(current_snapshot(&database)).await??;
     } else {
-        LegChangesStart::After(token)
-    };
-    // Use an empty snapshot, because a real one would stay pinned for the life of the subscription.
-    let exec = exec_context(context, &statement, Vec::new())?;
-    let exec = ExecContext { snapshot: Snapshot::empty(), ..exec };
+        statement.wait(reach_barrier(&database)).await??;
+    }
+
+    let snapshot = with_snapshot.then(|| database.projections().snapshot());
+    let (is_since, selection) = (subscribe.since.is_some(), subscribe.selection);
+    let exec = condition_context(context, &statement)?;
     let binary = copy.options.format == CopyFormat::Binary;
     let (feed, condition) = (database.node().feed(), subscribe.predicate.clone());
-    let changes = blocking(move || LegChanges::new(feed, start, condition.as_ref(), &exec));
+    let changes = blocking(move || {
+        let start = match snapshot {
+            Some(snapshot) => {
+                delivered = Delivered::read(&*feed, &applied_events(&snapshot)?, selection)?;
+                LegChangesStart::Snapshot(snapshot)
+            }
+            None if is_since => LegChangesStart::Token,
+            None => LegChangesStart::Resume,
+        };
+        LegChanges::new(feed, delivered, start, condition.as_ref(), &exec)
+    });
     let changes = changes.await?;
+
     let settings = context.settings.shared();
     let entry = database.shared().copies.begin(settings.backend_pid, "legs", "COPY TO");
     let mut encoder = Encoder::new(copy.options.clone(), Arc::clone(&subscribe.columns), settings);
@@ -64,7 +72,10 @@ pub(crate) async fn copy_leg_changes(
     encoder.header(&mut header)?;
     let producer = Some(Box::new(RowProducer { changes, encoder }));
     let feed = LegFeed { producer, database: database.clone(), privilege };
-    let source = RoundStream::new(feed, header, database, wakeups, entry, statement);
+    let mut source = RoundStream::new(feed, header, database, wakeups, entry, statement);
+    if subscribe.until_current {
+        source.end_after_first_round();
+    }
     let columns = subscribe.columns.len();
     Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
 }
@@ -125,5 +136,10 @@ impl RoundFeed for LegFeed {
         let mut rows = CopyRows::default();
         encoder.rows(&changes.heartbeat(), &mut rows)?;
         Ok(rows)
+    }
+
+    fn append_trailer(&mut self, rows: &mut CopyRows) -> Result<()> {
+        self.producer()?.encoder.trailer(rows);
+        Ok(())
     }
 }

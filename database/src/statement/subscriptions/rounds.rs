@@ -52,6 +52,11 @@ pub(super) trait RoundFeed: Send {
     /// Encodes a heartbeat.
     fn heartbeat(&mut self) -> Result<CopyRows>;
 
+    /// Encodes the end of a stream that [ends](RoundStream::end_after_first_round).
+    fn append_trailer(&mut self, _rows: &mut CopyRows) -> Result<()> {
+        Ok(())
+    }
+
     /// Returns whether a round is due even without new log entries.
     fn needs_round(&self) -> bool {
         false
@@ -61,6 +66,14 @@ pub(super) trait RoundFeed: Send {
     fn pause(&self) -> Duration {
         Duration::ZERO
     }
+}
+
+/// The point at which a stream ends by itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum End {
+    Never,
+    AfterFirstRound,
+    Reached,
 }
 
 /// The state of one subscription that works in rounds.
@@ -80,6 +93,7 @@ pub(super) struct RoundStream<F> {
     last_heartbeat: Option<Instant>,
     /// Whether other rows have followed the last heartbeat.
     has_sent_changes: bool,
+    end: End,
     cut_off: CutOffTimer,
     entry: Arc<Entry>,
     count: u64,
@@ -105,6 +119,7 @@ impl<F: RoundFeed> RoundStream<F> {
             round_started: Instant::now(),
             last_heartbeat: None,
             has_sent_changes: false,
+            end: End::Never,
             cut_off: CutOffTimer::default(),
             entry,
             count: 0,
@@ -112,7 +127,15 @@ impl<F: RoundFeed> RoundStream<F> {
         }
     }
 
+    /// Makes the stream complete its COPY with the heartbeat of the first round.
+    pub(super) fn end_after_first_round(&mut self) {
+        self.end = End::AfterFirstRound;
+    }
+
     async fn step(&mut self) -> Result<CopyStep> {
+        if self.end == End::Reached {
+            return Ok(CopyStep::Done(format!("COPY {}", self.count)));
+        }
         if let Some(header) = self.header.take() {
             return Ok(CopyStep::Rows(header));
         }
@@ -126,6 +149,14 @@ impl<F: RoundFeed> RoundStream<F> {
                 if !rows.ends.is_empty() {
                     return Ok(CopyStep::Rows(rows));
                 }
+            } else if self.end == End::AfterFirstRound && self.horizon.is_some() {
+                let mut rows = self.heartbeat()?;
+                self.feed.append_trailer(&mut rows)?;
+                self.end = End::Reached;
+                return Ok(CopyStep::Rows(rows));
+            } else if self.end == End::AfterFirstRound {
+                self.start_round();
+                self.wait_for_first_horizon().await?;
             } else if self.is_heartbeat_due() || !self.wait(began).await? {
                 if self.cut_off.check(&self.database)? {
                     return self.heartbeat().map(CopyStep::Rows);
@@ -216,6 +247,7 @@ impl<F: RoundFeed> RoundStream<F> {
 
     fn heartbeat(&mut self) -> Result<CopyRows> {
         (self.last_heartbeat, self.has_sent_changes) = (Some(Instant::now()), false);
+        self.count += 1;
         self.feed.heartbeat()
     }
 }

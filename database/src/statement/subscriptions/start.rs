@@ -1,50 +1,60 @@
-//! The checks that subscriptions share: of the starting position, and of the role's privilege.
+//! The steps that subscriptions share: finding the starting point, and checking the role's privilege.
 
-use rotabase_engine::position::ShardId;
-use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::subscription::PositionToken;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::ExecContext;
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql::Subscribe;
+use rotabase_queries::subscription::{Delivered, events_until};
+use rotabase_queries::types::text::{self, ReadContext};
+use rotabase_queries::types::{Datum, PgType};
 
+use super::horizon::current_snapshot;
+use crate::state::blocking::blocking_for;
 use crate::state::node::Database;
-use crate::state::node::positions::other_history;
 use crate::state::roles::{PinnedRole, Privilege};
 use crate::state::session::running;
+use crate::statement::read::exec_context;
 use crate::transaction::StatementContext;
 
-/// Parses the token of an `AFTER` clause. Without a token, a subscription starts at the beginning of the log.
-pub(super) fn parse_token(context: &StatementContext, text: Option<&str>) -> Result<PositionToken> {
-    let Some(text) = text else { return Ok(PositionToken::default()) };
-    let invalid = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
-    let token: PositionToken = text.parse().map_err(|error| {
-        invalid(format!("{error}")).with_hint(
-            "Use a position that the subscription has returned, such as that of a heartbeat.",
-        )
-    })?;
-    let shards = context.database.shards_count();
-    let unknown = token.highest().iter().find(|(shard, _)| shard.0 >= shards);
-    if let Some((ShardId(shard), _)) = unknown {
-        let detail = format!("Shard {shard} does not exist. The number of shards is {shards}.");
-        if context.database.begins_on_new_timeline() {
-            return Err(other_history(detail));
-        }
-        return Err(invalid(format!("invalid position: \"{text}\"")).with_detail(detail));
-    }
-    Ok(token)
+/// Returns the context of a subscription's condition. Its snapshot is empty, because a real one would stay pinned for
+/// the life of the subscription.
+pub(super) fn condition_context(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<ExecContext> {
+    Ok(ExecContext { snapshot: Snapshot::empty(), ..exec_context(context, statement, Vec::new())? })
 }
 
-/// Returns the internal positions of an `AFTER` clause, once this node has reached them. Fails with 55000 if they belong
-/// to another history.
-pub(super) async fn resume_token(
+/// Returns the events that `AFTER` or `SINCE` skips. Without either, a subscription starts at the beginning of the log.
+pub(super) async fn skipped_events(
     context: &mut StatementContext,
-    text: Option<&str>,
+    subscribe: &Subscribe,
     statement: &running::StatementGuard,
-) -> Result<PositionToken> {
-    let token = parse_token(context, text)?;
-    let (database, highest) = (context.database.clone(), token.highest());
+) -> Result<Delivered> {
+    let (database, selection) = (context.database.clone(), subscribe.selection);
+    if let Some(since) = &subscribe.since {
+        let eval = condition_context(context, statement)?.eval;
+        let time = text::read(PgType::TimestampTz, since, &ReadContext::of(&eval))?;
+        let Datum::TimestampTz(time) = time else {
+            return Err(SqlError::internal("the time of SINCE has another type"));
+        };
+
+        let snapshot = statement.wait(current_snapshot(&database)).await??;
+        let feed = database.node().feed();
+        let skipped = move || {
+            let token = events_until(&*feed, &snapshot, time, &eval.cancel)?;
+            Delivered::read(&*feed, &token, selection)
+        };
+        return blocking_for(statement, skipped).await;
+    }
+
+    let token = database.parse_token(subscribe.after.as_deref().unwrap_or("0"))?;
+    let highest = token.highest();
     if !database.has_entries_at(&highest) {
         statement.wait(database.require_committed(&highest)).await??;
         context.visibility.wait_for(&highest, statement).await?;
     }
-    statement.wait(database.internal_token(token)).await?
+    statement.wait(database.delivered_events(token, Some(selection))).await?
 }
 
 /// The SELECT privilege that a subscription needs for as long as it runs.

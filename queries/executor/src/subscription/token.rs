@@ -1,9 +1,14 @@
 //! Position tokens: the text form of the set of events that a subscriber has received.
 
+use std::convert::Infallible;
 use std::fmt;
 use std::str::FromStr;
 
-use rotabase_engine::position::{Position, Positions, PositionsParseError, ShardId};
+use rotabase_engine::feed::Feed;
+use rotabase_engine::position::{Position, Positions, ShardId};
+use rotabase_values::error::{SqlError, error};
+
+use super::check::TokenCheck;
 
 /// The positions of one shard after `after`, up to and including `last`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,13 +24,16 @@ pub struct PositionRange {
 /// A prefix of each shard's log, and further ranges.
 ///
 /// Two shards can hold two transactions in opposite orders. No prefixes then describe the first transaction without the
-/// second, so the leg feed appends `shard:after-last` items to the usual `shard:position` pairs.
+/// second, so `shard:after-last` items can follow the usual `shard:position` pairs. A subscription then appends `;` and
+/// its check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PositionToken {
     /// The position up to which all events of each shard are included.
     pub prefix: Positions,
     /// The included events beyond `prefix`.
     pub ranges: Vec<PositionRange>,
+    /// `None` in a *bare* token, which comes from `SHOW` or from an earlier release.
+    pub check: Option<TokenCheck>,
 }
 
 impl PositionToken {
@@ -43,7 +51,7 @@ impl PositionToken {
         &self,
         mut convert: impl FnMut(ShardId, Position) -> Result<Position, E>,
     ) -> Result<Self, E> {
-        let mut converted = Self::default();
+        let mut converted = Self { check: self.check, ..Self::default() };
         for (shard, position) in self.prefix.iter() {
             converted.prefix.advance(shard, convert(shard, position)?);
         }
@@ -53,34 +61,56 @@ impl PositionToken {
         }
         Ok(converted)
     }
+
+    /// Formats a token of the local log with public positions.
+    pub(super) fn public_text(&self, feed: &dyn Feed) -> String {
+        let Ok(public) = self.try_map(|shard, position| {
+            let timeline = feed.timeline(shard, position.index()).unwrap_or_default();
+            Ok::<_, Infallible>(timeline.to_public(position))
+        });
+        public.to_string()
+    }
 }
 
 impl From<Positions> for PositionToken {
     fn from(prefix: Positions) -> Self {
-        Self { prefix, ranges: Vec::new() }
+        Self { prefix, ..Self::default() }
     }
 }
 
 impl fmt::Display for PositionToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.prefix.fmt(f)?;
-        self.ranges.iter().try_for_each(|it| write!(f, ",{}:{}-{}", it.shard, it.after, it.last))
+        for PositionRange { shard, after, last } in &self.ranges {
+            write!(f, ",{shard}:{after}-{last}")?;
+        }
+        self.check.map_or(Ok(()), |check| write!(f, ";{check}"))
     }
 }
 
 impl FromStr for PositionToken {
-    type Err = PositionsParseError;
+    type Err = SqlError;
 
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        // Text without valid ranges must be a plain token, and gets the error of one.
-        parse_with_ranges(text).map_or_else(|| text.parse::<Positions>().map(Self::from), Ok)
+    fn from_str(text: &str) -> Result<Self, SqlError> {
+        let token = match text.split_once(';') {
+            None => parse_bare(text),
+            Some((bare, check)) => parse_bare(bare)
+                .zip(TokenCheck::parse(check.trim()))
+                .map(|(token, check)| Self { check: Some(check), ..token }),
+        };
+        token.ok_or_else(|| {
+            error!(INVALID_PARAMETER_VALUE, "invalid position: \"{text}\"").with_hint(
+                "Use a position that the subscription has returned, such as that of a heartbeat.",
+            )
+        })
     }
 }
 
-fn parse_with_ranges(text: &str) -> Option<PositionToken> {
-    let (prefix, ranges) = text.split_at(text[..text.find('-')?].rfind(',')?);
+fn parse_bare(text: &str) -> Option<PositionToken> {
+    let Some(dash) = text.find('-') else { return Some(text.parse::<Positions>().ok()?.into()) };
+    let (prefix, ranges) = text.split_at(text[..dash].rfind(',')?);
     let ranges = ranges.split(',').skip(1).map(parse_range).collect::<Option<_>>()?;
-    Some(PositionToken { prefix: prefix.parse().ok()?, ranges })
+    Some(PositionToken { prefix: prefix.parse().ok()?, ranges, check: None })
 }
 
 fn parse_range(text: &str) -> Option<PositionRange> {

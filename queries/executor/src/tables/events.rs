@@ -9,7 +9,7 @@ use rotabase_engine::domain::{DecodeError, Domain as _};
 use rotabase_engine::entry::{CommittedEntry, Entry, StoredEvent};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
-use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::position::{LogIndex, Position, ShardId};
 use rotabase_engine::schedule::{AggregateId, Schedule, event_name, payload_json};
 use rotabase_engine::timeline::Timeline;
 use rotabase_projection::Snapshot;
@@ -44,11 +44,8 @@ const BY_AGGREGATE: usize = 2;
 /// The positions of all columns.
 pub(crate) const ALL_EVENT_COLUMNS: [usize; COLUMNS.len()] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9];
 
-/// The `shard` value of a heartbeat row.
-const HEARTBEAT_SHARD: i32 = -1;
-
-/// The `event_type` value of a heartbeat row.
-const HEARTBEAT_TYPE: &str = "heartbeat";
+/// The `shard` value of a heartbeat or checkpoint.
+const TOKEN_SHARD: i32 = -1;
 
 /// A column definition, with the function that computes its value from a log entry, an event's index in it and the
 /// entry's timeline.
@@ -578,14 +575,13 @@ pub(crate) fn event_row(
     Ok(true)
 }
 
-/// Appends a heartbeat row, which reports log positions and a time instead of an event. Its `shard` is -1 and its
-/// `event_type` is `heartbeat`. `metadata` holds `positions` as a position token, and `recorded_at` holds `now`. All
-/// other columns are null.
-pub(crate) fn heartbeat_row(positions: &Positions, now: i64, out: &mut Vec<Datum>) {
-    let mut metadata = vec![("position".to_owned(), Jsonb::from(positions.to_string()))];
+/// Appends a heartbeat or checkpoint, which has a token and a time instead of an event. Its `shard` is -1, `metadata`
+/// holds the token, and `recorded_at` holds `now`. The other columns but `event_type` are null.
+pub(crate) fn token_row(event_type: &str, token: String, now: i64, out: &mut Vec<Datum>) {
+    let mut metadata = vec![("position".to_owned(), Jsonb::from(token))];
     out.extend(COLUMNS.iter().map(|column| match column.name {
-        "shard" => Datum::Int4(HEARTBEAT_SHARD),
-        "event_type" => Datum::text(HEARTBEAT_TYPE),
+        "shard" => Datum::Int4(TOKEN_SHARD),
+        "event_type" => Datum::text(event_type),
         "metadata" => Datum::jsonb(json::object(std::mem::take(&mut metadata))),
         "recorded_at" => Datum::TimestampTz(now),
         _ => Datum::Null,

@@ -51,7 +51,7 @@ pub use children::child_key;
 pub use column::interval;
 pub use command::{CommandRequest, RowChange, Target, delete, insert, update};
 pub(crate) use event_metadata::LastMetadata;
-pub(crate) use events::{ALL_EVENT_COLUMNS, event_row, heartbeat_row};
+pub(crate) use events::{ALL_EVENT_COLUMNS, event_row, token_row};
 pub use flight_cursor::FlightCursor;
 pub use functions::{FUNCTIONS, FunctionRelation, function_relation, only_in_from};
 pub use given::InsertRow;

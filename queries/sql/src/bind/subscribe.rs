@@ -3,19 +3,57 @@
 use std::sync::Arc;
 
 use rotabase_executor::plan::references::{columns, has_subquery, is_repeatable};
-use rotabase_executor::plan::{Expr, OutputColumn};
+use rotabase_executor::plan::{Expr, OutputColumn, walk};
 use rotabase_executor::relation::{Relation, RelationKind};
-use rotabase_executor::subscription::LEG_CHANGES_COLUMNS;
+use rotabase_executor::subscription::{LEG_CHANGES_COLUMNS, Selection};
 use rotabase_executor::tables::legs;
-use rotabase_values::PgType;
 use rotabase_values::error::{Result, SqlError};
+use rotabase_values::{Datum, PgType};
 use sqlparser::ast;
 
 use super::binder::{Binder, unsupported};
+use super::expression::coerce::is_relative;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::bound::{ENTRIES_COLUMNS, Followed, Subscribe};
 use crate::catalog::{Entry, PUBLIC};
 use crate::statement::SubscribeNode;
+
+/// The functions whose result depends on the clock, with their numbers of arguments.
+const CLOCK_FUNCTIONS: [(&str, usize); 8] = [
+    ("age", 1),
+    ("clock_timestamp", 0),
+    ("now", 0),
+    ("pg_current_xact_id", 0),
+    ("statement_timestamp", 0),
+    ("timeofday", 0),
+    ("transaction_timestamp", 0),
+    ("txid_current", 0),
+];
+
+impl Subscribe {
+    pub(super) fn new(
+        node: &SubscribeNode,
+        followed: Followed,
+        predicate: Option<Expr>,
+        columns: Arc<[OutputColumn]>,
+    ) -> Self {
+        let source = match &followed {
+            Followed::Events => "events",
+            Followed::LegChanges { .. } => "leg_changes",
+            Followed::Entries => "entries",
+            Followed::View(view) => &view.name,
+        };
+        Self {
+            after: node.after.clone(),
+            since: node.since.clone(),
+            until_current: node.until_current,
+            selection: Selection::new(source, node.condition_tokens.iter().map(String::as_str)),
+            followed,
+            predicate,
+            columns,
+        }
+    }
+}
 
 impl Binder<'_> {
     /// Resolves the relation and binds the `WHERE` condition.
@@ -26,14 +64,14 @@ impl Binder<'_> {
         if matches!(name.as_slice(), ["leg_changes"] | [PUBLIC, "leg_changes"]) {
             return self.bind_leg_changes(node);
         }
-        let after = node.after.clone();
         if name == ["rotabase", "entries"] {
             self.reject_snapshot(node)?;
+            self.reject_bounds(node)?;
             if node.predicate.is_some() {
                 return Err(unsupported("a condition on rotabase.entries"));
             }
             let columns = output_columns(&ENTRIES_COLUMNS);
-            return Ok(Subscribe { followed: Followed::Entries, after, predicate: None, columns });
+            return Ok(Subscribe::new(node, Followed::Entries, None, columns));
         }
         let relation = match self.find_entry(&node.relation)? {
             Entry::Relation(relation) => relation,
@@ -52,7 +90,7 @@ impl Binder<'_> {
         self.reject_snapshot(node)?;
         let columns = super::query::from::scan(&relation).0.columns;
         let predicate = self.bind_subscription_condition(&relation, node.predicate.as_ref())?;
-        Ok(Subscribe { followed: Followed::Events, after, predicate, columns })
+        Ok(Subscribe::new(node, Followed::Events, predicate, columns))
     }
 
     fn reject_snapshot(&self, node: &SubscribeNode) -> Result<()> {
@@ -61,6 +99,18 @@ impl Binder<'_> {
         }
         Err(unsupported(format!("SUBSCRIBE TO {} WITH SNAPSHOT", node.relation))
             .with_hint("Only leg_changes and views can start with a snapshot.")
+            .at(self.text.at_name(&node.relation)))
+    }
+
+    /// Rejects `SINCE` and `UNTIL CURRENT`.
+    pub(super) fn reject_bounds(&self, node: &SubscribeNode) -> Result<()> {
+        if node.since.is_none() && !node.until_current {
+            return Ok(());
+        }
+
+        let clause = if node.since.is_some() { "SINCE" } else { "UNTIL CURRENT" };
+        Err(unsupported(format!("{clause} in a subscription to {}", node.relation))
+            .with_hint("Only events and leg_changes have this clause.")
             .at(self.text.at_name(&node.relation)))
     }
 
@@ -80,12 +130,9 @@ impl Binder<'_> {
             return Err(unsupported("a volatile function in the condition of SUBSCRIBE")
                 .with_hint("Replace the function call with a constant."));
         }
-        Ok(Subscribe {
-            followed: Followed::LegChanges { with_snapshot: node.with_snapshot },
-            after: node.after.clone(),
-            predicate,
-            columns: output_columns(&LEG_CHANGES_COLUMNS),
-        })
+
+        let followed = Followed::LegChanges { with_snapshot: node.with_snapshot };
+        Ok(Subscribe::new(node, followed, predicate, output_columns(&LEG_CHANGES_COLUMNS)))
     }
 
     fn bind_subscription_condition(
@@ -102,7 +149,21 @@ impl Binder<'_> {
         if has_subquery(&bound) {
             return Err(unsupported("a subquery in the condition of SUBSCRIBE"));
         }
+        if walk::any_expression(&bound, reads_clock) {
+            return Err(unsupported("the current time in the condition of SUBSCRIBE")
+                .with_detail("The condition would select other rows after each resumption.")
+                .with_hint("Use a constant, or start the subscription at a time with SINCE."));
+        }
         Ok(Some(bound))
+    }
+}
+
+/// Returns whether an expression is a call that reads the clock. A literal such as `'today'` is bound as a cast.
+fn reads_clock(expr: &Expr) -> bool {
+    let Expr::Call(call) = expr else { return false };
+    match (call.function.name, call.arguments.as_slice()) {
+        ("cast", [Expr::Literal(Datum::Text(text), _)]) => is_relative(text, call.ty),
+        (name, arguments) => CLOCK_FUNCTIONS.contains(&(name, arguments.len())),
     }
 }
 

@@ -53,12 +53,14 @@ impl Binder<'_> {
                 .with_hint("Use WITH SNAPSHOT, and replace the rows that you have.")
                 .at(self.text.at_name(&node.relation)));
         }
+        self.reject_bounds(node)?;
+
         let plan = self.bind_followed_rows(node)?;
         let op = OutputColumn::computed("op", PgType::Text);
         let columns = std::iter::once(op).chain(plan.columns.iter().cloned()).collect();
         let (name, with_snapshot) = (name.to_owned(), node.with_snapshot);
         let view = FollowedView { name, with_snapshot, node: Arc::new(node.clone()) };
-        Ok(Subscribe { followed: Followed::View(view), after: None, predicate: None, columns })
+        Ok(Subscribe::new(node, Followed::View(view), None, columns))
     }
 
     fn bind_followed_rows(&mut self, node: &SubscribeNode) -> Result<Plan> {

@@ -495,6 +495,10 @@ pub trait SystemState: Debug + Send + Sync {
     fn check_channel(&self, _channel: &str) -> Result<()> {
         Ok(())
     }
+    /// Returns the time of the oldest event that a subscriber's token does not cover. It waits for a read barrier.
+    fn oldest_uncovered(&self, _token: &str, _cancel: &Cancel) -> Result<Option<i64>> {
+        Ok(None)
+    }
     /// Acquires an advisory lock for a session. Waits until the lock is granted, the statement is cancelled or the
     /// timeout expires.
     fn advisory_lock(

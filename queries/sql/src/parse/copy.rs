@@ -567,9 +567,17 @@ pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
                 subscribe to events.";
     let relation = cursor.object_name().map_err(|error| error.with_hint(hint))?;
     let after = if cursor.take("after") { Some(cursor.string()?) } else { None };
-    let with_snapshot = after.is_none() && cursor.take_all(&["with", "snapshot"]);
-    let mut predicate = None;
+    let since = if after.is_none() && cursor.take("since") { Some(cursor.string()?) } else { None };
+    let with_snapshot =
+        after.is_none() && since.is_none() && cursor.take_all(&["with", "snapshot"]);
+    let until_current = cursor.take_all(&["until", "current"]);
+
+    let (mut predicate, mut condition_tokens) = (None, Vec::new());
     if cursor.take("where") {
+        condition_tokens.extend(cursor.rest().iter().map(|it| match &it.token {
+            Token::Word(word) if word.quote_style.is_none() => word.value.clone(),
+            _ => cursor.positions().slice(it.span).to_owned(),
+        }));
         let mut expressions = parse_expressions(cursor)?;
         if expressions.len() != 1 {
             return Err(cursor.error());
@@ -578,5 +586,13 @@ pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
     } else {
         cursor.expect_end()?;
     }
-    Ok(SubscribeNode { relation, after, with_snapshot, predicate })
+    Ok(SubscribeNode {
+        relation,
+        after,
+        since,
+        with_snapshot,
+        until_current,
+        predicate,
+        condition_tokens,
+    })
 }

@@ -23,5 +23,5 @@ mod view_feed;
 mod workload;
 
 super::transcripts! {
-    view_feed,
+    feed_tokens, view_feed,
 }

@@ -17,6 +17,7 @@ type Place = (i64, i64);
 #[derive(Clone, Debug)]
 enum Row {
     Event { place: Place, fields: Vec<String> },
+    Checkpoint(String),
     Heartbeat(String),
 }
 
@@ -37,9 +38,13 @@ impl Rows {
         let fields: Vec<String> = row.trim_end().split('\t').map(ToOwned::to_owned).collect();
         assert_eq!(fields.len(), 10, "{row}");
         if fields[0] == "-1" {
-            assert_eq!(fields[5], "heartbeat", "{row}");
             let metadata: serde_json::Value = serde_json::from_str(&fields[8]).unwrap();
-            return Ok(Row::Heartbeat(metadata["position"].as_str().unwrap().to_owned()));
+            let token = metadata["position"].as_str().unwrap().to_owned();
+            return Ok(match fields[5].as_str() {
+                "checkpoint" => Row::Checkpoint(token),
+                "heartbeat" => Row::Heartbeat(token),
+                _ => panic!("{row}"),
+            });
         }
         let place = (fields[0].parse().unwrap(), fields[1].parse().unwrap());
         Ok(Row::Event { place, fields })
@@ -51,6 +56,7 @@ impl Rows {
         loop {
             match self.next().await.unwrap() {
                 Row::Event { place, fields } => events.push((place, fields)),
+                Row::Checkpoint(_) => {}
                 Row::Heartbeat(position) => return (events, position),
             }
         }
@@ -181,11 +187,57 @@ async fn subscription_resumes_within_a_log_entry() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn checkpoints_follow_whole_entries_and_resume_after_them() {
+    let server = Server::start();
+    server.run(&"INSERT INTO rotations (name) SELECT NULL FROM generate_series(1, 600);".repeat(5));
+    let client = server.connect().await;
+
+    let (mut after, mut count) = ("0".to_owned(), 0);
+    while count < 3000 {
+        let mut rows = Rows::of(&client, &format!("AFTER '{after}' UNTIL CURRENT")).await;
+        let earlier = count;
+        after = loop {
+            match rows.next().await.unwrap() {
+                Row::Event { .. } => count += 1,
+                Row::Checkpoint(token) | Row::Heartbeat(token) => break token,
+            }
+        };
+        assert!([600, 1200].contains(&(count - earlier)), "{earlier} to {count}");
+    }
+    assert_eq!(count, 3000);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ranges_of_a_token_are_skipped() {
+    let server = Server::start();
+    server.run(&"INSERT INTO rotations (name) VALUES (NULL);".repeat(5));
+    let client = server.connect().await;
+    let all: Vec<i64> = stored(&client).await.iter().map(|(_, position)| *position).collect();
+
+    let clauses = format!("AFTER '0:{},0:{}-{}' UNTIL CURRENT", all[0], all[1], all[3]);
+    let (events, token) = Rows::of(&client, &clauses).await.until_heartbeat().await;
+    assert_eq!(events.iter().map(|((_, at), _)| *at).collect::<Vec<_>>(), [all[1], all[4]]);
+    assert_eq!(token, Rows::of(&client, "UNTIL CURRENT").await.until_heartbeat().await.1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn until_current_completes_a_binary_copy() {
+    let server = Server::start();
+    let client = server.connect().await;
+    for source in ["events", "leg_changes"] {
+        let sql = format!("COPY (SUBSCRIBE TO {source} UNTIL CURRENT) TO STDOUT (FORMAT binary)");
+        let pieces: Vec<_> = client.copy_out(&sql).await.unwrap().try_collect().await.unwrap();
+        let bytes = pieces.concat();
+        assert!(bytes.starts_with(b"PGCOPY\n") && bytes.ends_with(&[0xff, 0xff]), "{bytes:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn subscription_accepts_any_predicate() {
     let server = Server::start();
     let (reader, writer) = (server.connect().await, server.connect().await);
     let condition = "WHERE event_type LIKE 'Airport%' AND payload->>'minimum_ground_time' IS DISTINCT FROM '00:00:00' \
-        AND aggregate_id IN ('FRA', 'MUC') AND now() >= recorded_at - interval '1 hour'";
+        AND aggregate_id IN ('FRA', 'MUC') AND '2020-01-01' < recorded_at - interval '1 hour'";
     let mut rows = Rows::of(&reader, condition).await;
     let sql = "INSERT INTO airports (code, minimum_ground_time) VALUES ('JFK', '1 hour'), ('FRA', '45 minutes'), ('MUC', '0'); \
         INSERT INTO rotations (name) VALUES ('R1'); UPDATE airports SET minimum_ground_time = '50 minutes' WHERE code = 'MUC'";

@@ -178,7 +178,9 @@ const HOMES: &[(&[&str], &[&str])] = &[
 const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
     // The load driver paces its requests on a blocking thread.
     (&["thread::sleep"], &["wire/src/cli/workload/scale/run.rs"]),
-    (&[".blocking_lock", ".blocking_read", ".blocking_write", "std::sync::mpsc"], &[]),
+    (&[".blocking_lock", ".blocking_read", ".blocking_write"], &[]),
+    // A function that waits runs on a thread that may block.
+    (&["std::sync::mpsc"], &["database/src/state/node/feed_lag.rs"]),
     (&["block_in_place"], &["raft/src/offload.rs", "database/src/state/env.rs"]),
     (
         &["block_on("],
@@ -581,6 +583,8 @@ const UNSUPERVISED_SPAWNS: &[(&str, usize, &str)] = &[
     ("console/src/sessions/work.rs", 2, "part of a request"),
     ("database/src/api/database.rs", 1, "part of a call, like a statement"),
     ("database/src/api/embedded/connection.rs", 1, "a client connection"),
+    ("database/src/api/embedded/read_model.rs", 1, "a timer"),
+    ("database/src/state/node/feed_lag.rs", 1, "part of a statement"),
     ("database/src/state/node/owner.rs", 1, "only opens and closes the database"),
     ("database/src/state/node/panic_handler.rs", 1, "implements supervision"),
     ("database/src/state/session/running.rs", 1, "part of a statement"),

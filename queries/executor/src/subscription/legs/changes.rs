@@ -12,11 +12,14 @@ use rotabase_projection::Snapshot;
 use rotabase_projection::history::EventPlace;
 use rotabase_values::error::Result;
 
-use super::delivered::split_transaction;
 use super::log::MergedLog;
 use super::rows::FeedItem;
-use super::state::{HistorySource, LegEvent, LegState, LegStates, Period, fetch_events};
+use super::state::{
+    HistorySource, LegEvent, LegState, LegStates, Period, fetch_events, split_transaction,
+};
 use super::transaction::{CHUNK_EVENTS_MAX, Transaction, read_chunk, several_entries};
+use crate::subscription::check::TransactionMark;
+use crate::subscription::delivered::Delivered;
 use crate::subscription::token::PositionToken;
 
 /// The maximum number of preceding transactions that one chunk of a large transaction adds to the window.
@@ -52,9 +55,9 @@ pub(super) struct ChangeReader {
 }
 
 impl ChangeReader {
-    pub(super) fn new(feed: Arc<dyn Feed>, token: &PositionToken) -> Self {
+    pub(super) fn new(feed: Arc<dyn Feed>, delivered: Delivered) -> Self {
         let (window, period, states) = Default::default();
-        Self { log: MergedLog::new(feed, token), window, period, states }
+        Self { log: MergedLog::new(feed, delivered), window, period, states }
     }
 
     pub(super) fn extend_horizon(&mut self, horizon: &Positions) {
@@ -206,7 +209,8 @@ impl ChangeReader {
     /// Ends the window's first transaction.
     fn commit(&mut self, out: &mut VecDeque<FeedItem>) {
         let Some(Pending { transaction, .. }) = self.window.pop_front() else { return };
-        transaction.parts.iter().for_each(|part| self.log.deliver(*part));
+        let mark = TransactionMark::new(transaction.header.id, transaction.header.timestamp);
+        transaction.parts.iter().for_each(|part| self.log.deliver(*part, mark));
         if transaction.events.is_none_or(|events| !events.is_empty()) {
             out.push_back(FeedItem::Commit(Some(transaction.header), self.token()));
         }

@@ -9,8 +9,9 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_projection::rows::Result;
 
-use super::delivered::Delivered;
-use crate::subscription::token::{PositionRange, PositionToken};
+use crate::subscription::check::TransactionMark;
+use crate::subscription::delivered::Delivered;
+use crate::subscription::token::PositionRange;
 
 /// The number of ranges at which a shard is read first, regardless of timestamps. This keeps tokens short when an entry
 /// with a future timestamp would otherwise hold back its shard.
@@ -93,10 +94,9 @@ pub(super) struct MergedLog {
 }
 
 impl MergedLog {
-    pub(super) fn new(feed: Arc<dyn Feed>, token: &PositionToken) -> Self {
+    pub(super) fn new(feed: Arc<dyn Feed>, delivered: Delivered) -> Self {
         let queues = (0..feed.shards()).map(|_| ShardQueue::default()).collect();
-        let (horizon, delivered) = (Positions::default(), Delivered::new(token));
-        let mut log = Self { feed, horizon, delivered, queues };
+        let mut log = Self { feed, horizon: Positions::default(), delivered, queues };
         log.shards().for_each(|shard| log.advance_prefix(shard));
         log
     }
@@ -137,9 +137,9 @@ impl MergedLog {
         Ok(queue.runs.get(queue.returned - 1).cloned())
     }
 
-    /// Records that the events of a range are delivered.
-    pub(super) fn deliver(&mut self, range: PositionRange) {
-        self.delivered.add(range);
+    /// Records that a part of a transaction is delivered.
+    pub(super) fn deliver(&mut self, range: PositionRange, transaction: TransactionMark) {
+        self.delivered.add_events(range, transaction);
         self.advance_prefix(range.shard);
     }
 

@@ -3,7 +3,7 @@
 //! The feed reads the shards' logs up to a *horizon* that the projections have applied. Every transaction that starts
 //! before the horizon is therefore complete, and the history index lists all events of its legs.
 //!
-//! 1. [`log`] merges the shards by timestamp into runs of events, and tracks the [delivered](delivered) events.
+//! 1. [`log`] merges the shards by timestamp into runs of events, and tracks the [`Delivered`] events.
 //! 2. [`transaction`] collects the events of a run's transaction from all shards.
 //! 3. [`state`] computes each leg's state from its delivered events, and finds undelivered events that precede the
 //!    transaction. Their transactions are delivered first.
@@ -18,7 +18,6 @@
 //! change.
 
 mod changes;
-mod delivered;
 mod log;
 mod rows;
 mod state;
@@ -28,29 +27,30 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use rotabase_engine::feed::Feed;
-use rotabase_engine::position::{LogIndex, Position, Positions};
+use rotabase_engine::position::Positions;
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::rows::{Range, ReadRows as _};
-use rotabase_projection::waiting_entries::partly_folded;
 use rotabase_projection::{LegRow, Snapshot};
 use rotabase_values::error::Result;
 
 use self::changes::ChangeReader;
 pub use self::rows::LEG_CHANGES_COLUMNS;
 use self::rows::{FeedItem, RowWriter};
-use super::token::{PositionRange, PositionToken};
+use super::delivered::Delivered;
 use crate::exec::{Batch, ExecContext};
 use crate::plan::Expr;
 
 /// The maximum number of rows in one batch.
 const BATCH_ROWS_MAX: usize = 1024;
 
-/// The point at which a leg feed starts.
+/// The rows that precede the changes of a leg feed.
 #[derive(Debug)]
 pub enum LegChangesStart {
-    /// After the events of a token with internal positions.
-    After(PositionToken),
-    /// With all legs of a snapshot.
+    /// None.
+    Resume,
+    /// A `commit` with the starting token.
+    Token,
+    /// All legs of the snapshot that has the delivered events, and a `commit`.
     Snapshot(Snapshot),
 }
 
@@ -70,22 +70,25 @@ impl LegChanges {
     /// subscription, so it should be empty.
     pub fn new(
         feed: Arc<dyn Feed>,
+        delivered: Delivered,
         start: LegChangesStart,
         condition: Option<&Expr>,
         context: &ExecContext,
     ) -> Result<Self> {
-        let (token, initial) = match start {
-            LegChangesStart::After(token) => (token, None),
+        let (mut initial, mut items) = (None, VecDeque::new());
+        match start {
+            LegChangesStart::Resume => {}
+            LegChangesStart::Token => items.push_back(FeedItem::Commit(None, delivered.token())),
             LegChangesStart::Snapshot(snapshot) => {
-                let legs = Range::prefix(Key::table(table::LEGS));
-                (applied_events(&snapshot)?, Some((snapshot, legs)))
+                initial = Some((snapshot, Range::prefix(Key::table(table::LEGS))));
             }
-        };
+        }
+
         Ok(Self {
             initial,
             writer: RowWriter::new(Arc::clone(&feed), condition, context)?,
-            reader: ChangeReader::new(feed, &token),
-            items: VecDeque::new(),
+            reader: ChangeReader::new(feed, delivered),
+            items,
         })
     }
 
@@ -132,20 +135,4 @@ impl LegChanges {
         }
         Ok(())
     }
-}
-
-/// Returns the events that a snapshot contains, including those that overtook an incomplete transaction.
-fn applied_events(snapshot: &Snapshot) -> Result<PositionToken> {
-    let mut token = PositionToken::from(snapshot.positions().clone());
-    for (shard, progress) in partly_folded(snapshot)? {
-        let mut after = token.prefix.get(shard);
-        for held in progress.held.into_iter().chain([LogIndex(progress.read_to.0 + 1)]) {
-            let last = Position::end_of(LogIndex(held.0.saturating_sub(1)));
-            if after < last {
-                token.ranges.push(PositionRange { shard, after, last });
-            }
-            after = Position::end_of(held);
-        }
-    }
-    Ok(token)
 }

@@ -1,6 +1,5 @@
 //! Filters leg changes by the subscription's condition, and formats them as rows.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use rotabase_engine::feed::Feed;
@@ -34,7 +33,7 @@ pub(super) enum FeedItem {
     Snapshot(PlacedLeg),
     /// A leg before and after a transaction.
     Change(Arc<ChangeHeader>, Option<PlacedLeg>, Option<PlacedLeg>),
-    /// The end of a transaction or, without a header, of the initial snapshot.
+    /// The end of a transaction or, without a header, of the initial rows.
     Commit(Option<Arc<ChangeHeader>>, PositionToken),
 }
 
@@ -108,11 +107,7 @@ impl RowWriter {
 
     /// Formats a token with public positions.
     fn position(&self, token: &PositionToken) -> Datum {
-        let Ok(public) = token.try_map(|shard, position| {
-            let timeline = self.feed.timeline(shard, position.index()).unwrap_or_default();
-            Ok::<_, Infallible>(timeline.to_public(position))
-        });
-        Datum::text(public.to_string())
+        Datum::text(token.public_text(&*self.feed))
     }
 }
 

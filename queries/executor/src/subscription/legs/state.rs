@@ -16,11 +16,11 @@ use rotabase_projection::history::{EventPlace, Row, Subject, state};
 use rotabase_projection::row::{corrupted, undecoded};
 use rotabase_projection::rows::{Direction, Range, ReadRows as _};
 use rotabase_projection::{LegOwner, Snapshot};
-use rotabase_values::error::Result;
+use rotabase_values::error::{Result, SqlError, error};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
-use super::delivered::{Delivered, split_transaction};
+use crate::subscription::delivered::Delivered;
 
 /// The number of cached states at which the cache is emptied. A state takes about 300 bytes.
 const CACHED_LEGS_MAX: usize = 1 << 16;
@@ -268,4 +268,11 @@ impl LegStates {
 
 fn has_rivals(snapshot: &Snapshot, id: LegId) -> Result<bool> {
     Ok(snapshot.leg(id)?.is_some_and(|row| row.rivals > 0))
+}
+
+/// Returns the error for a starting position that covers a transaction only in part. The feed never returns one.
+pub(super) fn split_transaction() -> SqlError {
+    error!(INVALID_PARAMETER_VALUE, "cannot resume the leg feed in the middle of a transaction")
+        .with_detail("The position covers some events of a transaction, but not all.")
+        .with_hint("Use the position of a commit or heartbeat row, or start WITH SNAPSHOT.")
 }

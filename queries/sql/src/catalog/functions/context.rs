@@ -7,6 +7,7 @@ use rotabase_values::error::Result;
 use rotabase_values::{Datum, ObjectNames, PgType};
 
 use crate::catalog::objects::Objects;
+use crate::catalog::privileges::allows;
 use crate::catalog::system::System;
 
 /// Returns the [`System`] (catalog and server state) that the statement's settings refer to.
@@ -17,6 +18,13 @@ pub(super) fn system(context: &EvalContext) -> &System {
 /// The objects of the current catalog.
 pub(super) fn objects(context: &EvalContext) -> Arc<Objects> {
     system(context).objects_for(&context.settings)
+}
+
+/// Returns whether the current role can read a table of the schedule.
+pub(super) fn may_select(context: &EvalContext, table: &str) -> bool {
+    let (objects, user) = (objects(context), &context.settings.user);
+    let class = objects.public(table);
+    class.is_some_and(|class| allows(system(context).state(), &objects, user, class, "SELECT"))
 }
 
 /// Returns the OID of the named relation. Fails if the name is malformed, or if its schema or the relation does not

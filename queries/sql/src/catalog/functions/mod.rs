@@ -8,6 +8,7 @@ mod acl;
 mod comments;
 mod context;
 mod definitions;
+mod feed_lag;
 mod information_schema;
 mod locks;
 mod log;
@@ -34,6 +35,7 @@ static TABLES: &[&FunctionTable] = &[
     &acl::TABLE,
     &comments::TABLE,
     &definitions::TABLE,
+    &feed_lag::TABLE,
     &super::house_rules::FUNCTIONS,
     &locks::TABLE,
     &log::TABLE,

@@ -14,8 +14,7 @@ use rotabase_values::error::{Result, error};
 use rotabase_values::functions::define::{RowIterator, rows};
 use rotabase_values::functions::{FunctionTable, SetFunction};
 
-use super::context::{objects, system};
-use crate::catalog::privileges::allows;
+use super::context::may_select;
 
 const NAME: &str = "scenario_changes";
 
@@ -48,9 +47,7 @@ fn read(context: &ExecContext, arguments: &[Datum], limits: Limits) -> Result<Ro
 
 /// Fails with 42501 unless the current role can read a table in which the scenario has entries.
 fn check_readable(context: &EvalContext, table: &str) -> Result<()> {
-    let (objects, user) = (objects(context), &context.settings.user);
-    let class = objects.public(table);
-    if class.is_some_and(|class| allows(system(context).state(), &objects, user, class, "SELECT")) {
+    if may_select(context, table) {
         return Ok(());
     }
     Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied for table {table}")

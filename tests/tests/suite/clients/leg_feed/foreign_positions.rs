@@ -1,16 +1,18 @@
 //! After a restore, promotion or recovery, positions from before the fork stay valid and later ones fail with 55000.
+//! The check of a token also detects other databases, and directories that were put back.
 
 use std::path::Path;
 use std::process::Command;
 
 use futures::TryStreamExt as _;
+use rotabase_tests::client::sqlstate;
 use rotabase_tests::cluster::Cluster;
-use rotabase_tests::command::{back_up, offline};
+use rotabase_tests::command::{back_up, offline, rebuild};
 use rotabase_tests::server::Server;
 use rotabase_tests::tool;
 use tokio_postgres::Error;
 
-use super::consumer::Mirror;
+use super::consumer::{Feed, Mirror};
 use super::{insert_legs, start_with_16_shards};
 
 /// The positions of all kinds that clients hold after some writes.
@@ -30,7 +32,8 @@ async fn write(server: &Server, first: u64, count: u64) -> Checkpoint {
     let mut tokens: Vec<String> = output.lines().rev().take(3).map(Into::into).collect();
     let mut mirror = Mirror::default();
     mirror.catch_up(server, "", "true").await;
-    tokens.extend(mirror.position.clone());
+    // Both subscriptions accept the leg feed's token without its check.
+    tokens.push(mirror.position.as_ref().unwrap().split(';').next().unwrap().to_owned());
     tokens.push(events_after(server, "0").await.unwrap().1);
     Checkpoint { mirror, tokens }
 }
@@ -43,21 +46,23 @@ async fn events_after(server: &Server, token: &str) -> Result<(usize, String), E
     let mut count = 0;
     loop {
         let row = String::from_utf8(rows.try_next().await?.unwrap().to_vec()).unwrap();
-        if row.starts_with("-1") {
+        if row.contains("\theartbeat\t") {
             return Ok((count, row.split('"').nth(3).unwrap().to_owned()));
         }
-        count += 1;
+        count += usize::from(!row.starts_with("-1"));
     }
 }
 
-/// Uses a token in the three ways that accept one.
-async fn use_token(server: &Server, token: &str) -> [Result<(), Error>; 3] {
+/// Uses a token of `events`, or a bare one, in all ways that accept it.
+async fn use_token(server: &Server, token: &str) -> [Result<(), Error>; 4] {
+    let bare = token.split(';').next().unwrap();
     let read = format!("SET rotabase.read_after = '{token}'; SELECT count(*) FROM legs");
-    let legs = format!("COPY (SUBSCRIBE TO leg_changes AFTER '{token}') TO STDOUT");
+    let legs = format!("COPY (SUBSCRIBE TO leg_changes AFTER '{bare}') TO STDOUT");
     [
         server.connect().await.batch_execute(&read).await,
         server.connect().await.copy_out(&legs).await.map(drop),
         events_after(server, token).await.map(drop),
+        server.connect().await.batch_execute(&format!("SELECT feed_lag('{token}')")).await,
     ]
 }
 
@@ -175,4 +180,31 @@ async fn recovered_member_rejects_positions_that_it_never_received() {
     let lost = write(cluster.node(1), 3, 8).await;
     offline(&["recover", "--yes"], &survivor).expect_success();
     check_fork(&Server::start_on(&survivor, &[]), &kept, &lost).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn other_database_and_older_copy_of_the_directory_reject_a_token() {
+    let directory = tempfile::tempdir().unwrap();
+    let [data, copy] = ["data", "copy"].map(|name| directory.path().join(name));
+    let mut server = Server::start_on(&data, &[]);
+    let kept = write(&server, 0, 3).await;
+    assert!(server.terminate().success());
+    tool::run(Command::new("cp").arg("-a").arg(&data).arg(&copy), "").expect_success();
+    let lost = write(&Server::start_on(&data, &[]), 3, 3).await;
+
+    rebuild(&copy);
+    let put_back = Server::start_on(&copy, &[]);
+    assert_valid(&put_back, &kept, 0).await;
+
+    // Each log grows beyond the tokens.
+    for other in [put_back, Server::start(), Server::start_with_shards(2)] {
+        write(&other, 100, 30).await;
+        let clause = lost.mirror.resume_clause("");
+        let of_legs = Feed::try_open(other.connect().await, &format!("{clause} WHERE true")).await;
+        let of_events = events_after(&other, &lost.tokens[4]).await;
+        for error in [of_legs.err().unwrap(), of_events.unwrap_err()] {
+            assert_eq!(sqlstate(&error), "55000");
+            assert!(format!("{error:?}").contains("another database or history"), "{error:?}");
+        }
+    }
 }

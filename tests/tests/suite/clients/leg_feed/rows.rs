@@ -100,7 +100,7 @@ async fn transactions_of_several_chunks_have_one_row_per_leg() {
     server.run(moves);
     let mut mirror = Mirror::default();
     // Stop inside the large transaction.
-    mirror.consume(&mut Feed::open(&server, "").await, 13_000).await;
+    mirror.consume(&mut Feed::open(&server, "WHERE true").await, 13_000).await;
     mirror.catch_up(&server, "", "true").await;
     mirror.assert_equals_legs(&server, "true");
 }

@@ -90,6 +90,7 @@ pub(super) fn reads_are_refused(cluster: &Cluster) {
         "COPY legs TO STDOUT",
         "COPY ssim TO STDOUT",
         "COPY (SUBSCRIBE TO events) TO STDOUT",
+        "SELECT feed_lag(NULL)",
         "COPY (SUBSCRIBE TO open_legs) TO STDOUT",
         "COPY (SUBSCRIBE TO leg_changes WITH SNAPSHOT) TO STDOUT",
         &format!("CALL undo('{id}')"),
