@@ -354,7 +354,14 @@ def test_batch_of_the_leg_feed_has_whole_transactions(sharded):
     model = Recorder()
     rotabase.project(sharded.uri, model, source="leg_changes", where="flight_number > 1", until_current=True)
     assert [[row.op for row in batch] for batch in model.batches if batch] == [["insert"] * 1099, ["delete"]]
-    assert model.rows()[-1].before["flight_number"] == 2
+    assert (model.rows()[-1].before["flight_number"], model.rows()[-1].facts) == (2, ["cancelled"])
+
+    undone = model.rows()[-1].change_id
+    connection.execute("CALL undo(%s)", [undone])
+    rotabase.project(sharded.uri, model, source="leg_changes", where="flight_number > 1", until_current=True)
+    cursor = connection.execute("SELECT * FROM leg_changes('-infinity') WHERE undoes = %s", [[undone]])
+    assert model.rows()[-1] in cursor.fetchall()
+    assert model.rows()[-1]._fields == tuple(column.name for column in cursor.description)
 
 
 def test_condition_filters_rows_but_the_token_advances(db):

@@ -88,3 +88,16 @@ pub fn insert_script(rotations: usize, legs: usize, broken: usize) -> String {
     }
     sql
 }
+
+/// A query for the columns of `legs`, with the values that the leg feed adds.
+pub const FEED_LEGS: &str = "
+    SELECT legs.*, coalesce(tails, '{}') AS registrations, seats AS filed_seats
+    FROM legs
+    LEFT JOIN (
+        SELECT rotation_id, array_agg(registration ORDER BY registration) AS tails
+        FROM airplane_rotations GROUP BY 1
+    ) assigned USING (rotation_id)
+    LEFT JOIN (SELECT * FROM filed_legs JOIN leg_details USING (leg_id)) filed
+        ON (leg_id, filed.carrier, filed.flight_number, filed.suffix, filed.day_of_origin)
+            = (id, legs.carrier, legs.flight_number, legs.suffix, legs.day_of_origin)
+        AND filed.aircraft_type IS NOT DISTINCT FROM legs.aircraft_type";

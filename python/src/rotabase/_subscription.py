@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import ExitStack, suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 if TYPE_CHECKING:
     from datetime import datetime
@@ -20,7 +20,10 @@ BATCH_SECONDS_MAX = 0.1
 SETTINGS = "SET statement_timeout = 0; SET client_encoding = 'UTF8'; SET DateStyle = 'ISO'"
 COLUMN_TYPES = {
     "events": ["int4", "int8", "text", "text", "int8", "text", "int4", "jsonb", "jsonb", "timestamptz"],
-    "leg_changes": ["text", "uuid", "jsonb", "jsonb", "uuid", "timestamptz", "text", "text"],
+    "leg_changes": [
+        *["text", "uuid", "jsonb", "jsonb", "uuid", "timestamptz", "text", "text"],
+        *["text[]", "text", "text", "uuid[]", "text"],
+    ],
 }
 
 
@@ -50,6 +53,11 @@ class LegChange(NamedTuple):
     changed_at: datetime
     changed_by: str
     position: str | None
+    facts: list[str]
+    note: str | None
+    correlation_id: str | None
+    undoes: list[UUID] | None
+    cause: Literal["undo", "merge", "import"] | None
 
 
 class Batch(NamedTuple):

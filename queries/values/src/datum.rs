@@ -48,6 +48,14 @@ pub struct ArrayValue {
     pub elements: Vec<Datum>,
 }
 
+impl ArrayValue {
+    /// Creates an array of one dimension, or an empty one.
+    pub fn list(element: PgType, elements: Vec<Datum>) -> Self {
+        let dimensions = if elements.is_empty() { Vec::new() } else { vec![(elements.len(), 1)] };
+        Self { element, dimensions, elements }
+    }
+}
+
 /// A SQL value. Several types can share a variant, so the exact type comes from the column or expression.
 ///
 /// It does not implement `PartialEq`, because equality depends on the type.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::planning::merge::filed_seats;
 use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
 use rotabase_queries::subscription::{Delivered, LegChanges, LegChangesStart, applied_events};
 
@@ -61,7 +62,7 @@ pub(crate) async fn copy_leg_changes(
             None if is_since => LegChangesStart::Token,
             None => LegChangesStart::Resume,
         };
-        LegChanges::new(feed, delivered, start, condition.as_ref(), &exec)
+        LegChanges::new(feed, delivered, start, condition.as_ref(), filed_seats, &exec)
     });
     let changes = changes.await?;
 

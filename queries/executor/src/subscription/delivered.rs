@@ -48,6 +48,11 @@ impl Delivered {
         self.prefix.get(shard)
     }
 
+    /// Returns a position after which no event of a shard is delivered.
+    pub(super) fn highest(&self, shard: ShardId) -> Position {
+        self.last[usize::from(shard.0)].0
+    }
+
     pub(super) fn contains(&self, shard: ShardId, position: Position) -> bool {
         let preceding =
             || self.ranges.range((shard, Position::START)..(shard, position)).next_back();

@@ -54,6 +54,11 @@ impl FiledRun {
     }
 }
 
+/// Returns the seats in the stored attributes of a run that is in effect.
+pub fn filed_seats(stored: &[u8]) -> Result<Option<i32>> {
+    Ok(SsimDetails::of(&SsimAttributes::from_stored(stored).map_err(malformed)?).seats)
+}
+
 /// One day of a run.
 #[derive(Clone)]
 pub(super) struct FiledLeg {

@@ -56,7 +56,7 @@ mod warnings;
 pub use attributes::{DetailSource, FiledAttributes};
 pub use commands::MergeSink;
 pub use file::{SsimFile, merge_file};
-pub use filed_runs::FiledRun;
+pub use filed_runs::{FiledRun, filed_seats};
 pub use filing::filed_legs;
 pub use messages::{MergedMessages, MessageRejection, merge_messages};
 pub use offsets::with_offsets;

@@ -11,11 +11,11 @@ use crate::layout::rows::{Range, ReadRows, Result, WriteRows};
 
 /// A reference to an event of an airplane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct AirplaneEvent {
-    pub(crate) registration: Registration,
-    pub(crate) place: EventPlace,
+pub struct AirplaneEvent {
+    pub registration: Registration,
+    pub place: EventPlace,
     /// Whether the event unassigns a rotation or removes the airplane.
-    pub(crate) unassigns: bool,
+    pub unassigns: bool,
 }
 
 /// Indexes an event of an airplane.
@@ -34,13 +34,17 @@ pub(super) fn note(
     rows.put(prefix.bytes(&place.key(Subject::Airplane(registration))), &[u8::from(unassigns)]);
 }
 
-/// Returns the events that begin or end the assignments of a rotation, ordered by airplane and then chronologically.
-/// The removal of an airplane ends its assignments too.
+/// Returns the events that assign or unassign a rotation, ordered by airplane and then chronologically.
+pub fn assignment_events(rows: &impl ReadRows, rotation: RotationId) -> Result<Vec<AirplaneEvent>> {
+    read(rows, Key::past_assignments(rotation), &[])
+}
+
+/// Like [`assignment_events`], with the removals of those airplanes.
 pub(crate) fn assignments(
     rows: &impl ReadRows,
     rotation: RotationId,
 ) -> Result<Vec<AirplaneEvent>> {
-    let mut events = read(rows, Key::past_assignments(rotation), &[])?;
+    let mut events = assignment_events(rows, rotation)?;
 
     let mut removed = Vec::new();
     for own in events.chunk_by(|a, b| a.registration == b.registration) {

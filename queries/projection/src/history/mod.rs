@@ -31,6 +31,7 @@ mod transactions;
 mod transitions;
 mod write;
 
+pub use airplanes::{AirplaneEvent, assignment_events};
 pub use by_time::TimeCursor;
 pub(crate) use change::entries_at;
 pub use change::{HistoryChange, between};

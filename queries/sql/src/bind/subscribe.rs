@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::references::{columns, has_subquery, is_repeatable};
 use rotabase_executor::plan::{Expr, OutputColumn, walk};
-use rotabase_executor::relation::{Relation, RelationKind};
-use rotabase_executor::subscription::{LEG_CHANGES_COLUMNS, Selection};
+use rotabase_executor::relation::RelationKind;
+use rotabase_executor::subscription::{LEG_CHANGES_COLUMNS, RELATED_COLUMNS, Selection};
 use rotabase_executor::tables::legs;
 use rotabase_values::error::{Result, SqlError};
 use rotabase_values::{Datum, PgType};
@@ -13,7 +13,7 @@ use sqlparser::ast;
 
 use super::binder::{Binder, unsupported};
 use super::expression::coerce::is_relative;
-use super::scope::{Clause, Level, NamedRelation, Namespace};
+use super::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace};
 use crate::bound::{ENTRIES_COLUMNS, Followed, Subscribe};
 use crate::catalog::{Entry, PUBLIC};
 use crate::statement::SubscribeNode;
@@ -89,7 +89,8 @@ impl Binder<'_> {
         }
         self.reject_snapshot(node)?;
         let columns = super::query::from::scan(&relation).0.columns;
-        let predicate = self.bind_subscription_condition(&relation, node.predicate.as_ref())?;
+        let row = NamedRelation::of_relation(&relation);
+        let predicate = self.bind_subscription_condition(row, node.predicate.as_ref())?;
         Ok(Subscribe::new(node, Followed::Events, predicate, columns))
     }
 
@@ -119,7 +120,13 @@ impl Binder<'_> {
         let Some(Entry::Relation(relation)) = found.cloned() else {
             return Err(SqlError::internal("table legs is missing from the catalog"));
         };
-        let predicate = self.bind_subscription_condition(&relation, node.predicate.as_ref())?;
+
+        let mut row = NamedRelation { relation: None, ..NamedRelation::of_relation(&relation) };
+        for (name, ty) in RELATED_COLUMNS {
+            row.columns.push(NamedColumn::new(name, row.columns.len(), ty));
+        }
+        let predicate = self.bind_subscription_condition(row, node.predicate.as_ref())?;
+
         // A leg must start or stop matching only through a change of its own, or the consumer would miss it.
         if predicate.as_ref().is_some_and(|it| columns(it).contains(&legs::VERSION)) {
             return Err(unsupported("column \"version\" in the condition of SUBSCRIBE")
@@ -137,12 +144,11 @@ impl Binder<'_> {
 
     fn bind_subscription_condition(
         &mut self,
-        relation: &Arc<dyn Relation>,
+        row: NamedRelation,
         condition: Option<&ast::Expr>,
     ) -> Result<Option<Expr>> {
         let Some(condition) = condition else { return Ok(None) };
-        let names = Namespace::of(NamedRelation::of_relation(relation));
-        let level = Level::new(names, Clause::Subscribe);
+        let level = Level::new(Namespace::of(row), Clause::Subscribe);
         let (bound, _) =
             self.with_level(level, |binder| binder.bind_boolean(condition, "WHERE"))?;
         // A subscription outlives any snapshot, so a subquery would have no consistent state to read.

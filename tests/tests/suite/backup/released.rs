@@ -14,6 +14,7 @@ use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::{eventually, poll};
 use rotabase_tests::command::offline;
 use rotabase_tests::files::{in_repository, read, unpack, unpack_members, with_extension};
+use rotabase_tests::schedule::FEED_LEGS;
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool;
 use tempfile::TempDir;
@@ -148,7 +149,7 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
     compared
 }
 
-/// Returns the rows of the leg feed between a position and the first heartbeat, without their positions.
+/// Returns the rows of the leg feed between a position and the first heartbeat, without the columns from `position` on.
 pub(super) async fn feed_after(server: &Server, position: &str) -> Result<Vec<String>, Error> {
     let client = server.connect().await;
     let copy = format!("COPY (SUBSCRIBE TO leg_changes AFTER '{position}') TO STDOUT");
@@ -159,8 +160,49 @@ pub(super) async fn feed_after(server: &Server, position: &str) -> Result<Vec<St
         if row.starts_with("heartbeat") {
             return Ok(rows);
         }
-        rows.push(row.rsplit_once('\t').unwrap().0.to_owned());
+        rows.push(row.split('\t').take(7).collect::<Vec<_>>().join("\t"));
     }
+}
+
+/// Removes the related values of legs, which releases before 0.2 lacked, and the rows that only those cause.
+fn without_related_values(rows: Vec<String>) -> Vec<String> {
+    let without = |row: &str, key: &str, end: &str| {
+        let mut parts = row.split(key);
+        let first = parts.next().unwrap().to_owned();
+        parts.fold(first, |kept, part| kept + part.split_once(end).unwrap().1)
+    };
+
+    let mut kept: Vec<String> = Vec::new();
+    for row in rows {
+        let row = without(&without(&row, "\"filed_seats\": ", ", "), "\"registrations\": ", "], ");
+        let is_needed = match row.split('\t').collect::<Vec<_>>()[..] {
+            ["commit", ..] => kept.last().is_some_and(|last| !last.starts_with("commit")),
+            [_, _, before, after, ..] => before != after,
+            _ => panic!("{row}"),
+        };
+        kept.extend(is_needed.then_some(row));
+    }
+    kept
+}
+
+/// Checks that each row of the whole leg feed continues the previous one of its leg, and that the last ones equal the tables.
+fn compare_replay(server: &Server) {
+    let query = format!(
+        "WITH feed AS (
+           SELECT *, lag(after) OVER of_leg AS previous, lead(op) OVER of_leg IS NULL AS is_last
+           FROM (SELECT *, row_number() OVER () FROM leg_changes('-infinity')) numbered
+           WINDOW of_leg AS (PARTITION BY leg_id ORDER BY row_number)
+         )
+         SELECT leg_id FROM feed WHERE before IS DISTINCT FROM previous
+         UNION ALL
+         SELECT coalesce(leg_id, id)
+         FROM (SELECT * FROM feed WHERE is_last AND op <> 'delete') last FULL JOIN ({FEED_LEGS}) legs ON id = leg_id
+         WHERE after - '{{departure_time, arrival_time}}'::text[]
+           IS DISTINCT FROM to_jsonb(legs) - '{{departure_time, arrival_time, version}}'::text[]
+           OR (after ->> 'departure_time')::timestamptz <> departure_time
+           OR (after ->> 'arrival_time')::timestamptz <> arrival_time;"
+    );
+    assert_eq!(server.rows(&query), "");
 }
 
 /// Removes the keys that release 91ed30c omitted from a leg: `revision`, and `operating_carrier` if it is null.
@@ -176,7 +218,7 @@ async fn compare_feed(server: &Server, release: &str, expected: &Path) {
     let positions = with_extension(&expected.join("feed"), "position");
     assert!(!positions.is_empty());
     for path in positions {
-        let mut shown = feed_after(server, read(&path).trim()).await;
+        let mut shown = feed_after(server, read(&path).trim()).await.map(without_related_values);
         if let Ok(saved) = std::fs::read_to_string(path.with_extension("rows")) {
             let mut saved: Vec<String> = saved.lines().map(str::to_owned).collect();
             if release == "91ed30c" {
@@ -224,6 +266,7 @@ impl Fixture {
     pub(super) async fn check_reads(&self, server: &Server) {
         assert!(compare_rows(server, self.release, &self.expected).await > 1000);
         compare_feed(server, self.release, &self.expected).await;
+        compare_replay(server);
         for (password, is_valid) in [("planner-password", true), ("another", false)] {
             let conninfo = format!("{} user=planner password={password}", server.conninfo());
             assert_eq!(tokio_postgres::connect(&conninfo, NoTls).await.is_ok(), is_valid);

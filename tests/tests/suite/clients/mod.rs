@@ -23,5 +23,5 @@ mod view_feed;
 mod workload;
 
 super::transcripts! {
-    feed_tokens, view_feed,
+    feed_tokens, leg_facts, view_feed,
 }

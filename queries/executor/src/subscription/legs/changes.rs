@@ -1,29 +1,47 @@
 //! Orders transactions, and computes their net effect on each leg.
 //!
 //! Small transactions are processed in *windows*, which share the reads of earlier events. A large transaction is read
-//! twice, one chunk at a time: first to find the transactions that must precede it, and then to compute its changes.
+//! twice, one [chunk](super::chunk) at a time: first to find its cause, its subjects and the transactions that must precede
+//! it, and then to compute its changes.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::Positions;
-use rotabase_projection::Snapshot;
-use rotabase_projection::history::EventPlace;
+use rotabase_projection::history::{EventPlace, Subject};
+use rotabase_projection::{LegRow, Snapshot};
 use rotabase_values::error::Result;
 
+use super::chunk::Chunk;
+use super::filed_seats::SeatDecoder;
 use super::log::MergedLog;
+use super::related::RelatedValues;
+use super::rotation_legs::RotationLegs;
 use super::rows::FeedItem;
 use super::state::{
-    HistorySource, LegEvent, LegState, LegStates, Period, fetch_events, split_transaction,
+    CACHED_LEGS_MAX, HistorySource, LegEvent, LegStates, Period, split_transaction,
 };
-use super::transaction::{CHUNK_EVENTS_MAX, Transaction, read_chunk, several_entries};
+use super::transaction::{CHUNK_EVENTS_MAX, Transaction, several_entries};
 use crate::subscription::check::TransactionMark;
 use crate::subscription::delivered::Delivered;
 use crate::subscription::token::PositionToken;
 
-/// The maximum number of preceding transactions that one chunk of a large transaction adds to the window.
-const PREDECESSORS_MAX: usize = 16;
+/// The number of events that a subject counts as in a window. It is about the number of a rotation's legs.
+const SUBJECT_EVENTS: usize = 32;
+
+/// The numbers of a large transaction's parts and subjects that a pass has completed. The parts come first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Progress {
+    parts: usize,
+    subjects: usize,
+}
+
+impl Progress {
+    fn is_complete(self, of: &Transaction) -> bool {
+        self == Self { parts: of.parts.len(), subjects: of.subjects.len() }
+    }
+}
 
 /// A transaction in the window, with its progress.
 #[derive(Debug)]
@@ -31,15 +49,16 @@ struct Pending {
     transaction: Transaction,
     /// For a small transaction, whether the states of its legs are loaded.
     is_loaded: bool,
-    /// For a large transaction, the number of parts that have no undelivered predecessor.
-    checked: usize,
-    /// For a large transaction, the number of parts whose changes have been returned.
-    returned: usize,
+    /// For a large transaction, the chunks that have no undelivered predecessor.
+    checked: Progress,
+    /// For a large transaction, the chunks whose changes have been returned.
+    returned: Progress,
 }
 
 impl From<Transaction> for Pending {
     fn from(transaction: Transaction) -> Self {
-        Self { transaction, is_loaded: false, checked: 0, returned: 0 }
+        let (checked, returned) = Default::default();
+        Self { transaction, is_loaded: false, checked, returned }
     }
 }
 
@@ -52,12 +71,27 @@ pub(super) struct ChangeReader {
     /// The timestamps of the window's transactions.
     period: Period,
     states: LegStates,
+    rotation_legs: RotationLegs,
+    /// The number of legs and rotations that subjects may have added to those two caches.
+    cached_for_subjects: usize,
+    related: RelatedValues,
 }
 
 impl ChangeReader {
-    pub(super) fn new(feed: Arc<dyn Feed>, delivered: Delivered) -> Self {
-        let (window, period, states) = Default::default();
-        Self { log: MergedLog::new(feed, delivered), window, period, states }
+    pub(super) fn new(
+        feed: Arc<dyn Feed>,
+        delivered: Delivered,
+        decode_seats: SeatDecoder,
+    ) -> Self {
+        Self {
+            log: MergedLog::new(feed, delivered),
+            window: VecDeque::new(),
+            period: Period::default(),
+            states: LegStates::default(),
+            rotation_legs: RotationLegs::default(),
+            cached_for_subjects: 0,
+            related: RelatedValues::new(decode_seats),
+        }
     }
 
     pub(super) fn extend_horizon(&mut self, horizon: &Positions) {
@@ -73,11 +107,30 @@ impl ChangeReader {
         self.log.delivered().token()
     }
 
+    /// Appends an item for each of some legs of the initial snapshot, which has exactly the delivered events.
+    pub(super) fn append_snapshot(
+        &mut self,
+        snapshot: &Snapshot,
+        legs: &[LegRow],
+        out: &mut VecDeque<FeedItem>,
+    ) -> Result<()> {
+        self.related.trim();
+        let source = history_source(&self.log, snapshot);
+        for row in legs {
+            let leg = self.related.complete(source, None, (row.leg, row.rotation()))?;
+            out.push_back(FeedItem::Snapshot(leg));
+        }
+        Ok(())
+    }
+
     /// Processes about [`CHUNK_EVENTS_MAX`] events, and appends the resulting items to `out`.
     pub(super) fn read(&mut self, snapshot: &Snapshot, out: &mut VecDeque<FeedItem>) -> Result<()> {
+        self.related.clear_histories();
+        self.related.trim();
         if self.window.is_empty() {
             self.fill_window(snapshot)?;
         }
+
         let mut work = 0;
         while work < CHUNK_EVENTS_MAX
             && let Some(next) = self.window.front()
@@ -86,9 +139,8 @@ impl ChangeReader {
             let Transaction { parts, events, .. } = &next.transaction;
             if parts.iter().all(|part| delivered.contains(part.shard, part.last)) {
                 self.window.pop_front();
-            } else if let Some(events) = events {
-                work += events.len().max(1);
-                self.deliver_small(snapshot, out)?;
+            } else if events.is_some() {
+                work += self.deliver_small(snapshot, out)?.max(1);
             } else {
                 return self.continue_large(snapshot, out);
             }
@@ -103,7 +155,8 @@ impl ChangeReader {
         {
             let is_repeated = several_entries(&run.committed)
                 .is_some_and(|(attempt, _)| !attempts.insert(attempt));
-            if is_repeated || run.is_in(self.log.delivered()) {
+            let is_shown = run.committed.entry.timestamp <= Period::shown(snapshot).last;
+            if is_repeated || !is_shown || run.is_in(self.log.delivered()) {
                 events += run.ordinals.len();
                 continue;
             }
@@ -113,7 +166,7 @@ impl ChangeReader {
                 transaction.events.as_deref().unwrap_or_default(),
             )?;
             let length = transaction.events.as_ref().map_or(CHUNK_EVENTS_MAX, Vec::len);
-            events += length.max(run.ordinals.len());
+            events += length.max(run.ordinals.len()) + transaction.subjects.len() * SUBJECT_EVENTS;
             self.window.push_back(transaction.into());
         }
         let timestamps = || self.window.iter().map(|it| it.transaction.header.timestamp);
@@ -122,29 +175,43 @@ impl ChangeReader {
         Ok(())
     }
 
-    /// Delivers the window's first transaction, or puts a transaction that must precede it in front.
-    fn deliver_small(&mut self, snapshot: &Snapshot, out: &mut VecDeque<FeedItem>) -> Result<()> {
+    /// Delivers the window's first transaction, or puts transactions that must precede it in front. Returns the number of
+    /// events and other legs that it has examined.
+    fn deliver_small(
+        &mut self,
+        snapshot: &Snapshot,
+        out: &mut VecDeque<FeedItem>,
+    ) -> Result<usize> {
         self.load_states(snapshot)?;
-        let Some(Pending { transaction, .. }) = self.window.front() else { return Ok(()) };
+        let Some(Pending { transaction, .. }) = self.window.front_mut() else { return Ok(0) };
         let source = history_source(&self.log, snapshot);
-        let legs =
-            || transaction.events.as_deref().unwrap_or_default().chunk_by(|a, b| a.id == b.id);
-        let predecessor = legs().find_map(|of_leg| {
-            let upcoming = &mut self.states.get(of_leg[0].id).upcoming;
-            while upcoming.front().is_some_and(|place| source.is_delivered(*place)) {
-                upcoming.pop_front();
+        let events = transaction.events.as_deref().unwrap_or_default();
+        let mut chunk = Chunk::new(source, transaction, events);
+        chunk.take_subjects(&transaction.subjects, &mut self.rotation_legs, &mut self.related)?;
+
+        let work = events.len() + chunk.other_legs.len();
+        if chunk.subjects.len() < transaction.subjects.len() {
+            // Its subjects affect so many legs that the transaction counts as large.
+            transaction.events = None;
+            return Ok(work);
+        }
+
+        self.states.load(source, [].iter(), &chunk.other_legs, self.period)?;
+        self.cached_for_subjects += chunk.subjects.len() + chunk.other_legs.len();
+        let predecessors = chunk.predecessors(&mut self.states, &mut self.related)?;
+        if predecessors.is_empty() {
+            chunk.append_changes(&mut self.states, &mut self.related, out)?;
+            for event in events {
+                self.rotation_legs.apply(event);
             }
-            let earlier = upcoming.iter().take_while(|place| **place < of_leg[0].place);
-            earlier.copied().find(|place| is_predecessor(source, transaction, *place))
-        });
-        if let Some(place) = predecessor {
-            return self.put_in_front(place, snapshot);
+            self.commit(out);
         }
-        for of_leg in legs() {
-            out.extend(apply(self.states.get(of_leg[0].id), of_leg, transaction));
+
+        self.put_in_front(&predecessors, snapshot)?;
+        if self.cached_for_subjects >= CACHED_LEGS_MAX {
+            self.clear_states();
         }
-        self.commit(out);
-        Ok(())
+        Ok(work)
     }
 
     /// Loads the states for the small transactions at the front of the window, unless the first one has them.
@@ -155,52 +222,88 @@ impl ChangeReader {
         if self.states.is_full() {
             self.clear_states();
         }
+
         let needs_states = |it: &&Pending| !it.is_loaded && it.transaction.events.is_some();
         let count = self.window.iter().take_while(needs_states).count();
-        let events =
-            self.window.range(..count).flat_map(|it| it.transaction.events.iter().flatten());
-        self.states.load(history_source(&self.log, snapshot), events, self.period)?;
+        let transactions = self.window.range(..count).map(|it| &it.transaction);
+        let events = transactions.clone().flat_map(|it| it.events.iter().flatten());
+        let rotations = transactions.flat_map(|it| &it.subjects).filter_map(|it| match it {
+            Subject::Rotation(rotation) => Some(*rotation),
+            _ => None,
+        });
+
+        let (source, mut legs) = (history_source(&self.log, snapshot), Vec::new());
+        self.rotation_legs.append(source, rotations, &mut legs)?;
+        self.states.load(source, events.clone(), &legs, self.period)?;
+
+        legs.extend(events.map(|event| event.id));
+        let flights =
+            legs.iter().filter_map(|id| Some(self.states.get(*id).visible()?.0.designator.flight));
+        self.related.load_filings(source, None, flights)?;
         self.window.range_mut(..count).for_each(|it| it.is_loaded = true);
         Ok(())
     }
 
     fn clear_states(&mut self) {
         self.states.clear();
+        self.rotation_legs = RotationLegs::default();
+        self.cached_for_subjects = 0;
         self.window.iter_mut().for_each(|it| it.is_loaded = false);
     }
 
-    fn put_in_front(&mut self, place: EventPlace, snapshot: &Snapshot) -> Result<()> {
-        self.period.first = self.period.first.min(place.timestamp);
-        let transaction = Transaction::at(place, self.log.feed(), snapshot)?;
-        check_undelivered(
-            history_source(&self.log, snapshot),
-            transaction.events.as_deref().unwrap_or_default(),
-        )?;
-        self.window.push_front(transaction.into());
+    /// Adds the transactions of events in ascending order to the front of the window.
+    fn put_in_front(&mut self, places: &[EventPlace], snapshot: &Snapshot) -> Result<()> {
+        for place in places.iter().rev() {
+            self.period.first = self.period.first.min(place.timestamp);
+            let transaction = Transaction::at(*place, self.log.feed(), snapshot)?;
+            check_undelivered(
+                history_source(&self.log, snapshot),
+                transaction.events.as_deref().unwrap_or_default(),
+            )?;
+            self.window.push_front(transaction.into());
+        }
         Ok(())
     }
 
     /// Processes the next chunk of the window's first transaction.
     fn continue_large(&mut self, snapshot: &Snapshot, out: &mut VecDeque<FeedItem>) -> Result<()> {
-        // The cache would mix states from before and after the transaction.
+        // The caches would mix states from before and after the transaction.
         self.clear_states();
-        let Some(pending) = self.window.front_mut() else { return Ok(()) };
+        let Some(Pending { transaction, checked, returned, .. }) = self.window.front_mut() else {
+            return Ok(());
+        };
         let source = history_source(&self.log, snapshot);
-        let parts = &pending.transaction.parts;
-        if pending.checked < parts.len() {
-            let (events, end) = read_chunk(source.feed, parts, pending.checked)?;
-            check_undelivered(source, &events)?;
-            let predecessors = predecessors(source, &pending.transaction, &events)?;
-            if predecessors.is_empty() {
-                pending.checked = end;
-            }
-            let mut newest_first = predecessors.into_iter().rev();
-            return newest_first.try_for_each(|place| self.put_in_front(place, snapshot));
+        let is_checked = checked.is_complete(transaction);
+        let mut progress = if is_checked { *returned } else { *checked };
+
+        let mut events = Vec::new();
+        let has_parts = progress.parts < transaction.parts.len();
+        if has_parts {
+            (events, progress.parts) = transaction.read_chunk(source.feed, progress.parts)?;
         }
-        let (events, end) = read_chunk(source.feed, parts, pending.returned)?;
-        append_chunk_changes(source, &pending.transaction, &events, out)?;
-        pending.returned = end;
-        if end == parts.len() {
+        let mut chunk = Chunk::new(source, transaction, &events);
+        if !has_parts {
+            let subjects = &transaction.subjects[progress.subjects..];
+            chunk.take_subjects(subjects, &mut RotationLegs::default(), &mut self.related)?;
+            progress.subjects += chunk.subjects.len();
+        }
+
+        let (mut states, timestamp) = (LegStates::default(), transaction.header.timestamp);
+        let period = Period { first: timestamp, last: timestamp };
+        states.load(source, events.iter(), &chunk.other_legs, period)?;
+        if !is_checked {
+            check_undelivered(source, &events)?;
+            let predecessors = chunk.predecessors(&mut states, &mut self.related)?;
+            if predecessors.is_empty() {
+                *checked = progress;
+            }
+            return self.put_in_front(&predecessors, snapshot);
+        }
+
+        let events = chunk.whole_legs(&mut states)?;
+        Chunk { events: &events, ..chunk }.append_changes(&mut states, &mut self.related, out)?;
+        *returned = progress;
+        if progress.is_complete(transaction) {
             self.commit(out);
         }
         Ok(())
@@ -209,10 +312,14 @@ impl ChangeReader {
     /// Ends the window's first transaction.
     fn commit(&mut self, out: &mut VecDeque<FeedItem>) {
         let Some(Pending { transaction, .. }) = self.window.pop_front() else { return };
-        let mark = TransactionMark::new(transaction.header.id, transaction.header.timestamp);
-        transaction.parts.iter().for_each(|part| self.log.deliver(*part, mark));
-        if transaction.events.is_none_or(|events| !events.is_empty()) {
-            out.push_back(FeedItem::Commit(Some(transaction.header), self.token()));
+        let Transaction { header, parts, events, subjects, .. } = transaction;
+        let mark = TransactionMark::new(header.metadata.transaction, header.timestamp);
+        for part in parts {
+            self.log.deliver(part, mark);
+        }
+
+        if events.is_none_or(|events| !events.is_empty()) || !subjects.is_empty() {
+            out.push_back(FeedItem::Commit(Some(header), self.token()));
         }
     }
 }
@@ -228,65 +335,4 @@ fn check_undelivered(source: HistorySource<'_>, events: &[LegEvent]) -> Result<(
     } else {
         Ok(())
     }
-}
-
-/// Returns whether an event of one of a transaction's legs must be delivered before the transaction.
-fn is_predecessor(source: HistorySource<'_>, transaction: &Transaction, place: EventPlace) -> bool {
-    transaction.follows(place) && !source.is_delivered(place)
-}
-
-/// Returns the oldest events that must be delivered before a chunk of a large transaction, at most one per log entry.
-fn predecessors(
-    source: HistorySource<'_>,
-    transaction: &Transaction,
-    chunk: &[LegEvent],
-) -> Result<Vec<EventPlace>> {
-    let period = Period { last: transaction.header.timestamp, ..Period::default() };
-    let mut found = Vec::new();
-    for of_leg in chunk.chunk_by(|a, b| a.id == b.id) {
-        let mut places = source.places(of_leg[0].id, period)?.into_iter();
-        found.extend(places.find(|place| is_predecessor(source, transaction, *place)));
-    }
-    found.sort_unstable();
-    found.dedup_by_key(|place| (place.shard, place.position.index()));
-    found.truncate(PREDECESSORS_MAX);
-    Ok(found)
-}
-
-/// Appends the changes of the legs whose first event in a large transaction is in `chunk`.
-fn append_chunk_changes(
-    source: HistorySource<'_>,
-    transaction: &Transaction,
-    chunk: &[LegEvent],
-    out: &mut VecDeque<FeedItem>,
-) -> Result<()> {
-    let timestamp = transaction.header.timestamp;
-    let mut states = LegStates::default();
-    states.load(source, chunk.iter(), Period { first: timestamp, last: timestamp })?;
-    let (mut events, mut elsewhere) = (Vec::new(), Vec::new());
-    for of_leg in chunk.chunk_by(|a, b| a.id == b.id) {
-        let is_in_chunk = |place: &EventPlace| of_leg.iter().any(|event| event.place == *place);
-        let upcoming = states.get(of_leg[0].id).upcoming.iter().copied();
-        let mut own = upcoming.filter(|place| transaction.contains(*place)).peekable();
-        if own.peek().is_some_and(is_in_chunk) {
-            events.extend_from_slice(of_leg);
-            elsewhere.extend(own.filter(|place| !is_in_chunk(place)));
-        }
-    }
-    events.extend(fetch_events(source.feed, elsewhere)?);
-    events.sort_unstable_by_key(|event| (event.id, event.place));
-    for of_leg in events.chunk_by(|a, b| a.id == b.id) {
-        out.extend(apply(states.get(of_leg[0].id), of_leg, transaction));
-    }
-    Ok(())
-}
-
-/// Applies a transaction's events for one leg, and returns their net effect.
-fn apply(state: &mut LegState, events: &[LegEvent], transaction: &Transaction) -> Option<FeedItem> {
-    let before = state.visible();
-    for event in events {
-        state.apply(event);
-    }
-    let after = state.visible();
-    (before != after).then(|| FeedItem::Change(Arc::clone(&transaction.header), before, after))
 }

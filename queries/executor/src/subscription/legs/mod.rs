@@ -5,9 +5,10 @@
 //!
 //! 1. [`log`] merges the shards by timestamp into runs of events, and tracks the [`Delivered`] events.
 //! 2. [`transaction`] collects the events of a run's transaction from all shards.
-//! 3. [`state`] computes each leg's state from its delivered events, and finds undelivered events that precede the
-//!    transaction. Their transactions are delivered first.
-//! 4. [`changes`] applies the transaction to these states, and [`rows`] filters and formats the results.
+//! 3. [`chunk`] finds the legs that it affects, also through [their rotations](rotation_legs) and [filings](filed_seats).
+//!    If undelivered events that concern them precede the transaction, [`changes`] delivers those first.
+//! 4. [`state`] and [`related`] compute each leg from the delivered events, without and with the transaction.
+//! 5. [`rows`] filters and formats the results, and adds their [`facts`].
 //!
 //! A leg's `before` depends only on the set of delivered events, which a position token describes exactly. Any node can
 //! therefore resume the feed, although two nodes may order independent transactions differently.
@@ -18,7 +19,13 @@
 //! change.
 
 mod changes;
+mod chunk;
+mod facts;
+mod filed_seats;
 mod log;
+mod query;
+mod related;
+mod rotation_legs;
 mod rows;
 mod state;
 mod transaction;
@@ -34,8 +41,10 @@ use rotabase_projection::{LegRow, Snapshot};
 use rotabase_values::error::Result;
 
 use self::changes::ChangeReader;
-pub use self::rows::LEG_CHANGES_COLUMNS;
+pub use self::filed_seats::SeatDecoder;
+pub use self::query::leg_changes_since;
 use self::rows::{FeedItem, RowWriter};
+pub use self::rows::{LEG_CHANGES_COLUMNS, RELATED_COLUMNS};
 use super::delivered::Delivered;
 use crate::exec::{Batch, ExecContext};
 use crate::plan::Expr;
@@ -73,6 +82,7 @@ impl LegChanges {
         delivered: Delivered,
         start: LegChangesStart,
         condition: Option<&Expr>,
+        decode_seats: SeatDecoder,
         context: &ExecContext,
     ) -> Result<Self> {
         let (mut initial, mut items) = (None, VecDeque::new());
@@ -87,7 +97,7 @@ impl LegChanges {
         Ok(Self {
             initial,
             writer: RowWriter::new(Arc::clone(&feed), condition, context)?,
-            reader: ChangeReader::new(feed, delivered),
+            reader: ChangeReader::new(feed, delivered, decode_seats),
             items,
         })
     }
@@ -127,7 +137,7 @@ impl LegChanges {
 
     fn read_initial(&mut self, snapshot: Snapshot, mut unsent: Range) -> Result<()> {
         let legs = snapshot.chunk(&mut unsent, BATCH_ROWS_MAX, LegRow::decode)?;
-        self.items.extend(legs.iter().map(|row| FeedItem::Snapshot((row.leg, row.rotation()))));
+        self.reader.append_snapshot(&snapshot, &legs, &mut self.items)?;
         if unsent.is_empty() {
             self.items.push_back(FeedItem::Commit(None, self.reader.token()));
         } else {

@@ -2,20 +2,22 @@
 
 use std::sync::Arc;
 
+use rotabase_engine::entry::Metadata;
 use rotabase_engine::feed::Feed;
-use rotabase_engine::schedule::leg_json;
+use rotabase_engine::schedule::{Related, leg_json};
 use rotabase_values::error::Result;
-use rotabase_values::{Datum, PgType};
+use rotabase_values::{ArrayValue, Datum, PgType};
 
-use super::state::PlacedLeg;
-use super::transaction::ChangeHeader;
+use super::facts::facts;
+use super::related::FeedLeg;
+use super::transaction::{Cause, ChangeHeader};
 use crate::exec::{Batch, Evaluator, ExecContext};
 use crate::plan::Expr;
 use crate::subscription::token::PositionToken;
 use crate::tables::legs::leg_row;
 
 /// The columns of `leg_changes`.
-pub const LEG_CHANGES_COLUMNS: [(&str, PgType); 8] = [
+pub const LEG_CHANGES_COLUMNS: [(&str, PgType); 13] = [
     ("op", PgType::Text),
     ("leg_id", PgType::Uuid),
     ("before", PgType::Jsonb),
@@ -24,15 +26,27 @@ pub const LEG_CHANGES_COLUMNS: [(&str, PgType); 8] = [
     ("changed_at", PgType::TimestampTz),
     ("changed_by", PgType::Text),
     ("position", PgType::Text),
+    ("facts", PgType::TextArray),
+    ("note", PgType::Text),
+    ("correlation_id", PgType::Text),
+    ("undoes", PgType::UuidArray),
+    ("cause", PgType::Text),
 ];
+
+/// The index of the column `position`.
+pub(super) const POSITION: usize = 7;
+
+/// The columns that follow those of `legs` in the row of a condition.
+pub const RELATED_COLUMNS: [(&str, PgType); 2] =
+    [("registrations", PgType::TextArray), ("filed_seats", PgType::Int4)];
 
 /// An element of the feed before filtering.
 #[derive(Debug)]
 pub(super) enum FeedItem {
     /// A leg of the initial snapshot.
-    Snapshot(PlacedLeg),
-    /// A leg before and after a transaction.
-    Change(Arc<ChangeHeader>, Option<PlacedLeg>, Option<PlacedLeg>),
+    Snapshot(FeedLeg),
+    /// A leg before and after a transaction that has changed it.
+    Change(Arc<ChangeHeader>, Option<FeedLeg>, Option<FeedLeg>),
     /// The end of a transaction or, without a header, of the initial rows.
     Commit(Option<Arc<ChangeHeader>>, PositionToken),
 }
@@ -42,8 +56,8 @@ pub(super) enum FeedItem {
 pub(super) struct RowWriter {
     feed: Arc<dyn Feed>,
     condition: Option<Evaluator>,
-    /// Whether the current transaction has produced a row.
-    has_rows: bool,
+    /// The values of the current transaction, once it has produced a row.
+    change: Option<ChangeValues>,
 }
 
 impl RowWriter {
@@ -54,34 +68,26 @@ impl RowWriter {
     ) -> Result<Self> {
         let evaluator = |condition| Evaluator::new(std::slice::from_ref(condition), context);
         let condition = condition.map(evaluator).transpose()?;
-        Ok(Self { feed, condition, has_rows: false })
+        Ok(Self { feed, condition, change: None })
     }
 
     /// Appends the row of an item, if it has one.
     pub(super) fn append(&mut self, item: FeedItem, out: &mut Batch) -> Result<()> {
         match item {
             FeedItem::Snapshot(leg) => {
-                if let Some(leg) = self.matching(Some(leg))? {
-                    let values = [Datum::Uuid(leg.0.id.0), Datum::Null, json(Some(&leg))];
-                    append_row("snapshot", values, None, Datum::Null, out);
+                if self.matching(Some(&leg))?.is_some() {
+                    let leg = [Datum::Uuid(leg.leg.id.0), Datum::Null, json(Some(&leg))];
+                    Row { op: "snapshot", leg, ..Row::default() }.append(out);
                 }
             }
             FeedItem::Change(header, before, after) => {
-                let (before, after) = (self.matching(before)?, self.matching(after)?);
-                let (op, id) = match (&before, &after) {
-                    (None, Some((leg, _))) => ("insert", leg.id),
-                    (Some((leg, _)), None) => ("delete", leg.id),
-                    (Some((leg, _)), Some(_)) if before != after => ("update", leg.id),
-                    _ => return Ok(()),
-                };
-                let (before, after) = (json(before.as_ref()), json(after.as_ref()));
-                append_row(op, [Datum::Uuid(id.0), before, after], Some(&header), Datum::Null, out);
-                self.has_rows = true;
+                self.append_change(&header, before.as_ref(), after.as_ref(), out)?;
             }
             FeedItem::Commit(header, token) => {
-                if std::mem::take(&mut self.has_rows) || header.is_none() {
+                if self.change.is_some() || header.is_none() {
+                    let change = self.change.take().unwrap_or_default();
                     let position = self.position(&token);
-                    append_row("commit", Default::default(), header.as_deref(), position, out);
+                    Row { op: "commit", change, position, ..Row::default() }.append(out);
                 }
             }
         }
@@ -89,20 +95,43 @@ impl RowWriter {
     }
 
     pub(super) fn append_heartbeat(&self, token: &PositionToken, out: &mut Batch) {
-        append_row("heartbeat", Default::default(), None, self.position(token), out);
+        Row { op: "heartbeat", position: self.position(token), ..Row::default() }.append(out);
+    }
+
+    fn append_change(
+        &mut self,
+        header: &ChangeHeader,
+        before: Option<&FeedLeg>,
+        after: Option<&FeedLeg>,
+        out: &mut Batch,
+    ) -> Result<()> {
+        let (old, new) = (self.matching(before)?, self.matching(after)?);
+        let (op, id) = match (old, new) {
+            (None, Some(new)) => ("insert", new.leg.id),
+            (Some(old), None) => ("delete", old.leg.id),
+            (Some(old), Some(_)) => ("update", old.leg.id),
+            (None, None) => return Ok(()),
+        };
+
+        let leg = [Datum::Uuid(id.0), json(old), json(new)];
+        // Facts ignore the condition, so that a leg that leaves it is not reported as cancelled.
+        let facts = array(PgType::Text, facts(before, after).into_iter().map(Datum::text));
+        let change = self.change.get_or_insert_with(|| ChangeValues::of(header)).clone();
+        Row { op, leg, change, facts, position: Datum::Null }.append(out);
+        Ok(())
     }
 
     /// Returns the leg if it satisfies the condition.
-    fn matching(&self, leg: Option<PlacedLeg>) -> Result<Option<PlacedLeg>> {
-        let Some((leg, rotation)) = leg else { return Ok(None) };
-        if let Some(condition) = &self.condition {
-            let mut result = Vec::with_capacity(1);
-            condition.evaluate(&leg_row(&leg, rotation), &mut result)?;
-            if !matches!(result.first(), Some(Datum::Bool(true))) {
-                return Ok(None);
-            }
-        }
-        Ok(Some((leg, rotation)))
+    fn matching<'l>(&self, leg: Option<&'l FeedLeg>) -> Result<Option<&'l FeedLeg>> {
+        let (Some(condition), Some(tested)) = (&self.condition, leg) else { return Ok(leg) };
+        let registrations = tested.registrations.iter().map(|it| Datum::text(it.as_str()));
+        let mut row = leg_row(&tested.leg, tested.rotation);
+        row.push(array(PgType::Text, registrations));
+        row.push(tested.filed_seats.map_or(Datum::Null, Datum::Int4));
+
+        let mut result = Vec::with_capacity(1);
+        condition.evaluate(&row, &mut result)?;
+        Ok(matches!(result.first(), Some(Datum::Bool(true))).then_some(tested))
     }
 
     /// Formats a token with public positions.
@@ -111,25 +140,66 @@ impl RowWriter {
     }
 }
 
-/// Formats a leg with all columns of `legs` but its version.
-fn json(leg: Option<&PlacedLeg>) -> Datum {
-    leg.map_or(Datum::Null, |(leg, rotation)| Datum::jsonb_text(leg_json(leg, *rotation, None)))
+/// The values that all rows of a transaction share.
+#[derive(Clone, Debug, Default)]
+struct ChangeValues {
+    /// `change_id`, `changed_at` and `changed_by`.
+    identity: [Datum; 3],
+    /// `note`, `correlation_id`, `undoes` and `cause`.
+    reasons: [Datum; 4],
 }
 
-/// Appends a row. `leg` holds the columns `leg_id`, `before` and `after`.
-fn append_row(
-    op: &str,
+impl ChangeValues {
+    fn of(header: &ChangeHeader) -> Self {
+        let Metadata { transaction, user, note, correlation, undoes, .. } = &header.metadata;
+        let id = transaction.map_or(Datum::Null, Datum::Uuid);
+        let identity = [id, Datum::TimestampTz(header.timestamp.microseconds()), Datum::text(user)];
+
+        let cause = header.cause.map(|cause| match cause {
+            Cause::Import => "import",
+            Cause::Merge => "merge",
+            Cause::Undo => "undo",
+        });
+        let undoes = match &**undoes {
+            [] => Datum::Null,
+            ids => array(PgType::Uuid, ids.iter().copied().map(Datum::Uuid)),
+        };
+        let text = |text: Option<&str>| text.map_or(Datum::Null, Datum::text);
+        let reasons = [text(note.as_deref()), text(correlation.as_deref()), undoes, text(cause)];
+        Self { identity, reasons }
+    }
+}
+
+/// A row of the feed. The default of a value is null.
+#[derive(Default)]
+struct Row {
+    op: &'static str,
+    /// `leg_id`, `before` and `after`.
     leg: [Datum; 3],
-    header: Option<&ChangeHeader>,
+    change: ChangeValues,
     position: Datum,
-    out: &mut Batch,
-) {
-    out.values.push(Datum::text(op));
-    out.values.extend(leg);
-    out.values.extend(header.map_or_else(<[Datum; 3]>::default, |header| {
-        let id = header.id.map_or(Datum::Null, Datum::Uuid);
-        [id, Datum::TimestampTz(header.timestamp.microseconds()), Datum::text(&header.user)]
-    }));
-    out.values.push(position);
-    out.rows += 1;
+    facts: Datum,
+}
+
+impl Row {
+    fn append(self, out: &mut Batch) {
+        out.values.push(Datum::text(self.op));
+        out.values.extend(self.leg);
+        out.values.extend(self.change.identity);
+        out.values.extend([self.position, self.facts]);
+        out.values.extend(self.change.reasons);
+        out.rows += 1;
+    }
+}
+
+/// Formats a leg with its related values, and all columns of `legs` but its version.
+fn json(leg: Option<&FeedLeg>) -> Datum {
+    leg.map_or(Datum::Null, |FeedLeg { leg, rotation, registrations, filed_seats }| {
+        let related = Related { registrations, filed_seats: *filed_seats };
+        Datum::jsonb_text(leg_json(leg, *rotation, Some(related)))
+    })
+}
+
+fn array(element: PgType, elements: impl Iterator<Item = Datum>) -> Datum {
+    Datum::Array(Arc::new(ArrayValue::list(element, elements.collect())))
 }

@@ -20,10 +20,11 @@ use rotabase_values::error::{Result, SqlError, error};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
+use super::transaction::Transaction;
 use crate::subscription::delivered::Delivered;
 
 /// The number of cached states at which the cache is emptied. A state takes about 300 bytes.
-const CACHED_LEGS_MAX: usize = 1 << 16;
+pub(super) const CACHED_LEGS_MAX: usize = 1 << 16;
 
 /// The number of delivered events that are fetched from the log together.
 const FETCHED_EVENTS_MAX: usize = 1 << 16;
@@ -44,7 +45,7 @@ enum LegClaimChange {
 pub(super) struct LegEvent {
     pub(super) id: LegId,
     pub(super) place: EventPlace,
-    owner: LegOwner,
+    pub(super) owner: LegOwner,
     change: LegClaimChange,
 }
 
@@ -70,8 +71,18 @@ impl LegEvent {
         Ok(Self { id, place: EventPlace::of(committed, ordinal), owner, change })
     }
 
+    /// Returns the leg that the event leaves in its aggregate.
+    pub(super) fn placed_leg(&self) -> Option<PlacedLeg> {
+        match self.change {
+            LegClaimChange::Add(leg) | LegClaimChange::Amend(leg) => {
+                Some((leg, self.owner.rotation()))
+            }
+            LegClaimChange::Remove => None,
+        }
+    }
+
     /// Returns whether the event can reveal or hide another aggregate's claim.
-    pub(super) fn needs_all_claims(&self) -> bool {
+    fn needs_all_claims(&self) -> bool {
         !matches!(self.change, LegClaimChange::Amend(_))
     }
 }
@@ -120,6 +131,19 @@ impl LegState {
         newest.map(|claim| (claim.leg, claim.owner.rotation()))
     }
 
+    /// Returns the oldest undelivered event of the leg that precedes a transaction.
+    pub(super) fn predecessor(
+        &mut self,
+        source: HistorySource<'_>,
+        of: &Transaction,
+    ) -> Option<EventPlace> {
+        while self.upcoming.pop_front_if(|place| source.is_delivered(*place)).is_some() {}
+
+        let is_earlier = |it: &EventPlace| it.timestamp <= of.header.timestamp && !of.contains(*it);
+        let mut earlier = self.upcoming.iter().copied().take_while(is_earlier);
+        earlier.find(|place| of.follows(*place) && !source.is_delivered(*place))
+    }
+
     pub(super) fn apply(&mut self, event: &LegEvent) {
         let (owner, since) = (event.owner, event.place.timestamp);
         self.newest = self.newest.max(since);
@@ -147,6 +171,13 @@ pub(super) struct Period {
     pub(super) last: Timestamp,
 }
 
+impl Period {
+    /// Returns the timestamps of a snapshot's events. The histories of a transaction's snapshot can have later ones.
+    pub(super) fn shown(snapshot: &Snapshot) -> Self {
+        Self { first: Timestamp::default(), last: snapshot.as_of().unwrap_or(Timestamp(u64::MAX)) }
+    }
+}
+
 /// The sources from which states are loaded.
 #[derive(Clone, Copy)]
 pub(super) struct HistorySource<'a> {
@@ -156,9 +187,8 @@ pub(super) struct HistorySource<'a> {
 }
 
 impl HistorySource<'_> {
-    /// Returns the places of a leg's events in a period, in commit order.
-    pub(super) fn places(&self, id: LegId, period: Period) -> Result<Vec<EventPlace>> {
-        let subject = Subject::Leg(id);
+    /// Returns the places of the events of a leg or a filing in a period, in commit order.
+    pub(super) fn places(&self, subject: Subject, period: Period) -> Result<Vec<EventPlace>> {
         let from = subject.key().uint8(period.first.0);
         let range = Range { from, ..state::until(subject, period.last) };
         let mut places = Vec::new();
@@ -171,6 +201,11 @@ impl HistorySource<'_> {
 
     pub(super) fn is_delivered(&self, place: EventPlace) -> bool {
         self.delivered.contains(place.shard, place.position)
+    }
+
+    /// Returns whether an event and all earlier ones of its shard are delivered.
+    pub(super) fn is_in_prefix(&self, place: EventPlace) -> bool {
+        place.position <= self.delivered.prefix(place.shard)
     }
 }
 
@@ -192,14 +227,15 @@ impl LegStates {
         self.0.entry(id).or_default()
     }
 
-    /// Loads the states to which `events` are about to be applied, and their upcoming events in `period`.
+    /// Loads the states to which `events` are about to be applied and those of `other_legs`, with their upcoming events in `period`.
     pub(super) fn load<'e>(
         &mut self,
         source: HistorySource<'_>,
         events: impl Iterator<Item = &'e LegEvent>,
+        other_legs: &[LegId],
         period: Period,
     ) -> Result<()> {
-        let mut legs = BTreeMap::<LegId, bool>::new();
+        let mut legs: BTreeMap<LegId, bool> = other_legs.iter().map(|id| (*id, false)).collect();
         for event in events {
             *legs.entry(event.id).or_default() |= event.needs_all_claims();
         }
@@ -225,13 +261,15 @@ impl LegStates {
                 self.0.get_mut(&id).filter(|it| it.is_complete || !needs_all_claims)
             {
                 let since = Period { first: period.first.min(state.newest), ..period };
-                let places = source.places(id, since)?.into_iter();
+                let places = source.places(Subject::Leg(id), since)?.into_iter();
                 state.upcoming = places.filter(|place| !source.is_delivered(*place)).collect();
                 continue;
             }
-            let always = Period { first: Timestamp::default(), last: Timestamp(u64::MAX) };
-            let (delivered, mut upcoming): (Vec<_>, Vec<_>) =
-                source.places(id, always)?.into_iter().partition(|it| source.is_delivered(*it));
+            let always = Period::shown(source.snapshot);
+            let (delivered, mut upcoming): (Vec<_>, Vec<_>) = source
+                .places(Subject::Leg(id), always)?
+                .into_iter()
+                .partition(|it| source.is_delivered(*it));
             // The state would skip an event, so the transaction that connects the two is split.
             if upcoming
                 .first()

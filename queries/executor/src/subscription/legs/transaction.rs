@@ -1,19 +1,21 @@
-//! Collects the leg events of a transaction from all shards.
+//! Collects the events of a transaction from all shards.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use rotabase_engine::entry::{Attempt, CommittedEntry};
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::entry::{Attempt, CommittedEntry, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, ShardId};
-use rotabase_engine::schedule::leg_of_event;
+use rotabase_engine::schedule::{AggregateId, Event, LegId, Schedule, leg_of_event};
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::Snapshot;
 use rotabase_projection::encoded::ChangeKey;
-use rotabase_projection::history::{EventPlace, between};
-use rotabase_projection::row::corrupted;
+use rotabase_projection::history::{EventPlace, Subject, between};
+use rotabase_projection::row::{corrupted, undecoded};
 use rotabase_projection::rows::ReadRows as _;
 use rotabase_values::error::Result;
-use uuid::Uuid;
 
 use super::log::{Run, before_entry};
 use super::state::LegEvent;
@@ -23,15 +25,26 @@ use crate::subscription::token::PositionRange;
 /// log entries. Larger chunks read the same earlier entries less often.
 pub(super) const CHUNK_EVENTS_MAX: usize = 1 << 14;
 
-/// The columns that all rows of a transaction share.
-#[derive(Debug)]
-pub(super) struct ChangeHeader {
-    pub(super) id: Option<Uuid>,
-    pub(super) timestamp: Timestamp,
-    pub(super) user: String,
+/// The maximum number of leg ids that a transaction lists. Only the history index identifies its further legs.
+const LISTED_LEGS_MAX: usize = 1 << 20;
+
+/// The operation that made a transaction. The greatest one that applies is reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Cause {
+    Import,
+    Merge,
+    Undo,
 }
 
-/// A committed transaction.
+/// The columns that all rows of a transaction share.
+#[derive(Clone, Debug)]
+pub(super) struct ChangeHeader {
+    pub(super) timestamp: Timestamp,
+    pub(super) metadata: Metadata,
+    pub(super) cause: Option<Cause>,
+}
+
+/// A committed transaction. Its cause, subjects and list of legs are complete once all parts have been read.
 #[derive(Debug)]
 pub(super) struct Transaction {
     pub(super) header: Arc<ChangeHeader>,
@@ -39,6 +52,11 @@ pub(super) struct Transaction {
     pub(super) parts: Vec<PositionRange>,
     /// The leg events, ordered by leg and then by place. `None` if the transaction must be read in chunks.
     pub(super) events: Option<Vec<LegEvent>>,
+    /// The rotations that it assigns or unassigns, and then the flights that it files, in ascending order.
+    pub(super) subjects: Vec<Subject>,
+    legs: Vec<LegId>,
+    /// The number of parts that have been read.
+    surveyed: usize,
 }
 
 impl Transaction {
@@ -46,21 +64,28 @@ impl Transaction {
     pub(super) fn of_run(run: &Run, feed: &dyn Feed, snapshot: &Snapshot) -> Result<Self> {
         let entry = &run.committed.entry;
         let first = entry.events.at(run.ordinals.start);
-        let metadata = entry.metadata.get(usize::from(first.metadata));
-        let header = Arc::new(ChangeHeader {
-            id: metadata.and_then(|it| it.transaction),
-            timestamp: entry.timestamp,
-            user: metadata.map_or_default(|it| it.user.clone()),
-        });
-        let Some((attempt, entries)) = several_entries(&run.committed) else {
-            let mut events = Vec::new();
-            append_leg_events(&run.committed, run.ordinals.clone(), &mut events)?;
-            events.sort_unstable_by_key(|event| (event.id, event.place));
-            return Ok(Self { header, parts: vec![run.range()], events: Some(events) });
+        let metadata = entry.metadata.get(usize::from(first.metadata)).cloned().unwrap_or_default();
+        let cause = (!metadata.undoes.is_empty()).then_some(Cause::Undo);
+        let mut transaction = Self {
+            header: Arc::new(ChangeHeader { timestamp: entry.timestamp, metadata, cause }),
+            parts: vec![run.range()],
+            events: None,
+            subjects: Vec::new(),
+            legs: Vec::new(),
+            surveyed: 0,
         };
-        let parts = find_parts(feed, snapshot, entry.timestamp, attempt, entries)?;
-        let (events, end) = read_chunk(feed, &parts, 0)?;
-        Ok(Self { header, events: (end == parts.len()).then_some(events), parts })
+
+        if let Some((attempt, entries)) = several_entries(&run.committed) {
+            transaction.parts = find_parts(feed, snapshot, entry.timestamp, attempt, entries)?;
+            let (events, end) = transaction.read_chunk(feed, 0)?;
+            transaction.events = (end == transaction.parts.len()).then_some(events);
+        } else {
+            let mut events = Vec::new();
+            transaction.read_part(0, &run.committed, &mut events)?;
+            events.sort_unstable_by_key(|event| (event.id, event.place));
+            transaction.events = Some(events);
+        }
+        Ok(transaction)
     }
 
     /// Reads the transaction of the event at `place`.
@@ -81,7 +106,7 @@ impl Transaction {
         self.parts.get(at).is_some_and(|it| it.shard == place.shard && it.after < place.position)
     }
 
-    /// Returns whether an event of one of this transaction's legs was committed before it. The timestamps of one
+    /// Returns whether an event that concerns one of this transaction's legs was committed before it. The timestamps of one
     /// aggregate ascend, except within a batch, whose order is that of the log.
     pub(super) fn follows(&self, place: EventPlace) -> bool {
         if place.timestamp != self.header.timestamp {
@@ -90,30 +115,93 @@ impl Transaction {
         let first = self.parts.iter().find(|part| part.shard == place.shard);
         first.is_some_and(|part| place.position <= part.after)
     }
+
+    /// Returns whether the transaction is known to have an event of a leg.
+    pub(super) fn lists_leg(&self, id: LegId) -> bool {
+        self.legs.binary_search(&id).is_ok()
+    }
+
+    /// Reads the parts from `from` onward, until they hold [`CHUNK_EVENTS_MAX`] events. Returns their leg events, ordered
+    /// by leg and then by place, and the index of the next part.
+    pub(super) fn read_chunk(
+        &mut self,
+        feed: &dyn Feed,
+        from: usize,
+    ) -> Result<(Vec<LegEvent>, usize)> {
+        let (mut events, mut count, mut next) = (Vec::new(), 0, from);
+        while count < CHUNK_EVENTS_MAX
+            && let Some(part) = self.parts.get(next)
+        {
+            let committed = read_entry(feed, part.shard, part.last.index())?;
+            self.read_part(next, &committed, &mut events)?;
+            (count, next) = (count + committed.entry.events.len(), next + 1);
+        }
+        events.sort_unstable_by_key(|event| (event.id, event.place));
+        Ok((events, next))
+    }
+
+    /// Appends the leg events of a part, whose entry is `committed`.
+    fn read_part(
+        &mut self,
+        number: usize,
+        committed: &CommittedEntry,
+        out: &mut Vec<LegEvent>,
+    ) -> Result<()> {
+        let is_new = number == self.surveyed;
+        for ordinal in ordinals(self.parts[number], committed) {
+            let stored = committed.entry.events.at(ordinal);
+            if let Some(id) = leg_of_event(stored.kind, stored.payload) {
+                out.push(LegEvent::decode(committed, ordinal)?);
+                if is_new && self.legs.len() < LISTED_LEGS_MAX {
+                    self.legs.push(id);
+                }
+            } else if is_new {
+                self.survey(committed, ordinal)?;
+            }
+        }
+
+        if is_new {
+            self.surveyed += 1;
+            if self.surveyed == self.parts.len() {
+                self.subjects.sort_shared_by_key(|subject| *subject);
+                self.subjects.dedup();
+                self.legs.sort_unstable();
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes the subject and the cause that an event other than a leg's implies.
+    fn survey(&mut self, committed: &CommittedEntry, ordinal: usize) -> Result<()> {
+        let stored = committed.entry.events.at(ordinal);
+        let aggregate = Schedule::decode_id(stored.aggregate);
+        let mut cause = None;
+        if let AggregateId::Flight(flight) = aggregate.map_err(|it| undecoded(committed, &it))? {
+            self.subjects.push(Subject::Filing(flight));
+            cause = Some(Cause::Import);
+        } else {
+            let event = Schedule::decode_event(stored.kind, stored.payload);
+            match event.map_err(|it| undecoded(committed, &it))? {
+                Event::RotationAssigned { rotation, .. }
+                | Event::RotationUnassigned { rotation } => {
+                    self.subjects.push(Subject::Rotation(rotation));
+                }
+                Event::ScenarioMerged => cause = Some(Cause::Merge),
+                _ => {}
+            }
+        }
+
+        if cause > self.header.cause {
+            Arc::make_mut(&mut self.header).cause = cause;
+        }
+        Ok(())
+    }
 }
 
 /// Returns the attempt and the number of entries of a transaction that spans several entries.
 pub(super) fn several_entries(committed: &CommittedEntry) -> Option<(Attempt, u64)> {
     let (attempt, parts) = committed.entry.step.committed()?;
     (parts.entries() > 1).then(|| (attempt, parts.entries()))
-}
-
-/// Reads whole entries from `parts[from]` onward, until they hold [`CHUNK_EVENTS_MAX`] events. Returns their leg events,
-/// ordered by leg and then by place, and the index of the next part.
-pub(super) fn read_chunk(
-    feed: &dyn Feed,
-    parts: &[PositionRange],
-    from: usize,
-) -> Result<(Vec<LegEvent>, usize)> {
-    let (mut events, mut count, mut next) = (Vec::new(), 0, from);
-    while let Some(part) = parts.get(next).filter(|_| count < CHUNK_EVENTS_MAX) {
-        let committed = read_entry(feed, part.shard, part.last.index())?;
-        let length = committed.entry.events.len();
-        append_leg_events(&committed, 0..length, &mut events)?;
-        (count, next) = (count + length, next + 1);
-    }
-    events.sort_unstable_by_key(|event| (event.id, event.place));
-    Ok((events, next))
 }
 
 /// Finds the entries of a transaction in the index of entries by timestamp.
@@ -143,21 +231,17 @@ fn find_parts(
     Ok(parts)
 }
 
-fn append_leg_events(
-    committed: &CommittedEntry,
-    ordinals: std::ops::Range<usize>,
-    out: &mut Vec<LegEvent>,
-) -> Result<()> {
-    for ordinal in ordinals {
-        let stored = committed.entry.events.at(ordinal);
-        if leg_of_event(stored.kind, stored.payload).is_some() {
-            out.push(LegEvent::decode(committed, ordinal)?);
-        }
-    }
-    Ok(())
+/// Returns the ordinals of a part's events in its entry.
+fn ordinals(part: PositionRange, committed: &CommittedEntry) -> Range<usize> {
+    let start = if part.after.index() == committed.index { part.after.ordinal() + 1 } else { 0 };
+    start..committed.entry.events.len().min(part.last.ordinal() + 1)
 }
 
-fn read_entry(feed: &dyn Feed, shard: ShardId, index: LogIndex) -> Result<CommittedEntry> {
+pub(super) fn read_entry(
+    feed: &dyn Feed,
+    shard: ShardId,
+    index: LogIndex,
+) -> Result<CommittedEntry> {
     let entry = feed.entry(shard, index)?;
     Ok(entry
         .ok_or_else(|| corrupted("the change index refers to an entry that is not in the log"))?)

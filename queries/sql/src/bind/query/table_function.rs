@@ -18,7 +18,7 @@ use super::from::{FromItem, is_rows_from, scan};
 use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::call::{BoundArguments, CallName, is_procedure};
 use crate::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace};
-use crate::catalog::functions::scenario_changes;
+use crate::catalog::functions::{leg_changes, scenario_changes};
 
 /// A bound function call in `FROM`.
 enum TableCall {
@@ -77,6 +77,7 @@ impl Binder<'_> {
                 && let Some(relation) = function_relation(function)
                     .or_else(|| fixes_relation(function))
                     .or_else(|| ferry_time::relation(function))
+                    .or_else(|| leg_changes::relation(function))
                     .or_else(|| scenario_changes::relation(function))
             {
                 let relation = self.as_of(&relation, None, name)?;

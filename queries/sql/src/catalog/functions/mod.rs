@@ -10,6 +10,7 @@ mod context;
 mod definitions;
 mod feed_lag;
 mod information_schema;
+pub(crate) mod leg_changes;
 mod locks;
 mod log;
 mod lookup;
@@ -37,6 +38,7 @@ static TABLES: &[&FunctionTable] = &[
     &definitions::TABLE,
     &feed_lag::TABLE,
     &super::house_rules::FUNCTIONS,
+    &leg_changes::TABLE,
     &locks::TABLE,
     &log::TABLE,
     &rotabase_executor::tables::FUNCTIONS,

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 
 use futures::TryStreamExt as _;
+use rotabase_tests::schedule::FEED_LEGS;
 use rotabase_tests::server::{DEADLINE, Server};
 use serde_json::Value;
-use tokio_postgres::{Client, CopyOutStream, Error};
+use tokio_postgres::{Client, CopyOutStream, Error, NoTls};
 
 /// A row of the feed. A null text column is empty.
 #[derive(Clone, Debug)]
@@ -20,9 +21,10 @@ pub(super) struct Row {
     pub(super) changed_at: String,
     pub(super) changed_by: String,
     pub(super) position: String,
+    pub(super) cause: String,
 }
 
-/// An open subscription in text format. Dropping it closes the connection.
+/// An open subscription in text format.
 pub(super) struct Feed {
     pub(super) client: Client,
     rows: Pin<Box<CopyOutStream>>,
@@ -43,9 +45,14 @@ impl Feed {
         let line = tokio::time::timeout(DEADLINE, self.rows.try_next()).await.expect("a row")?;
         let line = String::from_utf8(line.expect("the feed has no end").to_vec()).unwrap();
         let fields: Vec<String> = line.trim_end_matches('\n').split('\t').map(Into::into).collect();
-        let [op, leg_id, before, after, change_id, changed_at, changed_by, position] =
-            fields.try_into().unwrap();
-        Ok(Row { op, leg_id, before, after, change_id, changed_at, changed_by, position })
+        let [op, leg_id, before, after, change_id, changed_at, changed_by, position, .., cause] =
+            <[String; 13]>::try_from(fields).unwrap();
+        Ok(Row { op, leg_id, before, after, change_id, changed_at, changed_by, position, cause })
+    }
+
+    /// Ends the subscription. The driver keeps reading a dropped one.
+    pub(super) async fn cancel(self) {
+        self.client.cancel_token().cancel_query(NoTls).await.unwrap();
     }
 
     /// Returns the rows of the next transaction, including its `commit` row.
@@ -106,14 +113,17 @@ impl Mirror {
         let clauses = format!("{} WHERE {condition}", self.resume_clause(start));
         let client = server.connect().await;
         client.batch_execute("SET rotabase.consistency = strong").await.unwrap();
-        self.consume(&mut Feed::try_open(client, &clauses).await.unwrap(), u64::MAX).await;
+        let mut feed = Feed::try_open(client, &clauses).await.unwrap();
+        self.consume(&mut feed, u64::MAX).await;
+        feed.cancel().await;
     }
 
-    fn commit(&mut self, rows: Vec<Row>, commit: Row) {
+    pub(super) fn commit(&mut self, rows: Vec<Row>, commit: Row) {
         let mut seen = BTreeSet::new();
         for row in rows {
             assert!(seen.insert(row.leg_id.clone()), "a transaction has two rows for {row:?}");
-            assert!(row.change_id == commit.change_id && row.position.is_empty(), "{row:?}");
+            assert!(row.change_id == commit.change_id && row.cause == commit.cause, "{row:?}");
+            assert!(row.position.is_empty(), "{row:?}");
             let expected = match (row.before.is_empty(), row.after.is_empty()) {
                 (true, false) if row.changed_at.is_empty() => "snapshot",
                 (true, false) => "insert",
@@ -126,22 +136,26 @@ impl Mirror {
             if !row.after.is_empty() {
                 self.legs.insert(row.leg_id.clone(), row.after.clone());
             }
-            let (before, after) = (as_in_history(&row.before), as_in_history(&row.after));
-            if before != after {
-                self.steps.entry(row.leg_id).or_default().push((row.change_id, before, after));
-            }
+            self.steps.entry(row.leg_id).or_default().push((row.change_id, row.before, row.after));
         }
         self.position = Some(commit.position);
     }
 
     /// Asserts that the mirror holds exactly the legs that satisfy `condition`.
     pub(super) fn assert_equals_legs(&self, server: &Server, condition: &str) {
+        self.assert_equals_legs_as_of(server, condition, "");
+    }
+
+    /// Like [`Self::assert_equals_legs`], for a value of `rotabase.as_of`.
+    pub(super) fn assert_equals_legs_as_of(&self, server: &Server, condition: &str, time: &str) {
         let query = format!(
-            "SELECT id, rotation_id, flight_number, arrival_airport, \
-               to_char(departure_time AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI'), revision \
-             FROM legs WHERE {condition} ORDER BY id;"
+            "SET rotabase.as_of = '{time}'; \
+             SELECT id, rotation_id, flight_number, arrival_airport, \
+               to_char(departure_time AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI'), revision, \
+               to_json(registrations), coalesce(filed_seats::text, 'null') \
+             FROM ({FEED_LEGS}) legs WHERE {condition} ORDER BY id;"
         );
-        let stored = server.run(&query);
+        let stored = server.rows(&query);
         assert_eq!(self.legs.len(), stored.lines().count());
         for (leg, stored) in self.legs.values().zip(stored.lines()) {
             let leg: Value = serde_json::from_str(leg).unwrap();
@@ -149,30 +163,37 @@ impl Mirror {
             let (id, rotation, airport) =
                 (text("id"), text("rotation_id"), text("arrival_airport"));
             let (number, departure) = (&leg["flight_number"], &text("departure_time")[..16]);
-            assert_eq!(
-                format!("{id}|{rotation}|{number}|{airport}|{departure}|{}", leg["revision"]),
-                stored
-            );
+            let rest = ["revision", "registrations", "filed_seats"].map(|it| leg[it].to_string());
+            let mirrored =
+                format!("{id}|{rotation}|{number}|{airport}|{departure}|{}", rest.join("|"));
+            assert_eq!(mirrored, stored);
         }
     }
 
-    /// Asserts that the consumer received each transaction's net effect in `leg_history` once, and in that order.
+    /// Asserts that the consumer received each transaction's net effect in `leg_history` once, and in that order. It
+    /// skips the many legs of the carrier ZZ.
     pub(super) fn assert_equals_history(&self, server: &Server) {
-        let query = "SELECT leg_id, transaction_id, before, after FROM leg_history;";
+        let query = "SELECT leg_id, transaction_id, before, after FROM leg_history \
+                     WHERE coalesce(after, before) ->> 'carrier' <> 'ZZ';";
         let mut history: BTreeMap<String, Vec<Step>> = BTreeMap::new();
         for line in server.run(query).lines() {
             let fields: Vec<String> = line.split('|').map(Into::into).collect();
             let [leg, change, before, after] = fields.try_into().unwrap();
-            let (before, after) = (as_in_history(&before), as_in_history(&after));
             let steps = history.entry(leg).or_default();
             match steps.last_mut().filter(|last| last.0 == change) {
                 Some(last) => last.2 = after,
                 None => steps.push((change, before, after)),
             }
         }
-        for (leg, mut steps) in history {
-            steps.retain(|(_, before, after)| before != after);
-            assert_eq!(self.steps.get(&leg).cloned().unwrap_or_default(), steps, "leg {leg}");
+
+        let net_steps = |steps: &[Step]| -> Vec<Step> {
+            let shown =
+                steps.iter().map(|it| (it.0.clone(), as_in_history(&it.1), as_in_history(&it.2)));
+            shown.filter(|(_, before, after)| before != after).collect()
+        };
+        for (leg, steps) in history {
+            let received = self.steps.get(&leg).map_or(&[][..], Vec::as_slice);
+            assert_eq!(net_steps(received), net_steps(&steps), "leg {leg}");
         }
     }
 }
@@ -180,7 +201,6 @@ impl Mirror {
 /// Removes the fields of a leg that `leg_history` omits.
 fn as_in_history(leg: &str) -> String {
     let Ok(Value::Object(mut fields)) = serde_json::from_str(leg) else { return String::new() };
-    fields
-        .retain(|key, value| key != "revision" && !(key == "operating_carrier" && value.is_null()));
+    fields.retain(|key, _| !["revision", "registrations", "filed_seats"].contains(&key.as_str()));
     Value::Object(fields).to_string()
 }

@@ -1,82 +1,18 @@
 //! Consumers lose their connections at random under concurrent writers, and resume from their last position.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::join_all;
+use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
-use tokio_postgres::Client;
 
 use super::consumer::{Feed, Mirror};
-use super::{insert_legs, start_with_16_shards};
+use super::writers::{prepare, write_in_bulk, write_randomly};
 
 const WRITERS: u64 = 4;
-const STATEMENTS_PER_WRITER: u64 = 100;
-const ROTATIONS: u64 = 12;
-
-/// The SQLSTATE classes of statements that lose a race with another writer, or cannot be undone.
-const CONFLICT_CLASSES: [&str; 6] = ["22", "23", "40", "55", "0A", "P0"];
-
-fn rotation_id(number: u64) -> String {
-    format!("'00000000-0000-4000-8000-{number:012}'")
-}
-
-/// Returns a random write. `slot` numbers the legs that it may insert.
-fn random_write(random: &SplitMix, slot: u64) -> String {
-    let [one, other] = [(); 2].map(|()| rotation_id(random.below(ROTATIONS)));
-    let some = format!("flight_number % 40 = {}", random.below(40));
-    let delay =
-        "departure_time = departure_time + '1 minute', arrival_time = arrival_time + '1 minute'";
-    let reused = format!("'11111111-0000-4000-8000-{:012}'", random.below(3));
-    match random.below(14) {
-        0 | 1 => insert_legs(slot * 4, slot * 4 + random.below(4)),
-        2..=4 => format!("UPDATE legs SET rotation_id = {one} WHERE {some}"),
-        5 => format!("UPDATE legs SET {delay} WHERE {some}"),
-        6 => format!(
-            "UPDATE legs SET flight_number = flight_number + 1, arrival_airport = 'HAM' WHERE {some}"
-        ),
-        7 => format!(
-            "UPDATE legs SET rotation_id = CASE rotation_id WHEN {one} THEN {other}::uuid ELSE {one}::uuid END \
-             WHERE rotation_id IN ({one}, {other})"
-        ),
-        8 => format!(
-            "BEGIN; UPDATE legs SET rotation_id = NULL WHERE {some}; UPDATE legs SET {delay} WHERE {some}; \
-             UPDATE legs SET rotation_id = {one} WHERE {some}; COMMIT"
-        ),
-        9 => format!("DELETE FROM legs WHERE {some} AND flight_number % 3 = 0"),
-        10 => format!(
-            "DELETE FROM rotations WHERE id = {one}; INSERT INTO rotations (id) VALUES ({one})"
-        ),
-        11 => format!("DELETE FROM legs WHERE id = {reused}"),
-        // A deleted id returns in another flight, which is usually in another shard.
-        12 => format!(
-            "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time) \
-             VALUES ({reused}, 'YY', {}, '2026-01-01', 'FRA', 'MUC', '2026-01-01 10:00Z', '2026-01-01 11:00Z')",
-            1 + random.below(999)
-        ),
-        _ => String::new(),
-    }
-}
-
-async fn write(client: Client, writer: u64) {
-    let random = SplitMix::new(writer);
-    for number in 0..STATEMENTS_PER_WRITER {
-        let mut sql = random_write(&random, 100 + number * WRITERS + writer);
-        if sql.is_empty() {
-            let newest = "SELECT id::text FROM changes ORDER BY changed_at DESC LIMIT 1";
-            let id: String = client.query_one(newest, &[]).await.unwrap().get(0);
-            sql = format!("CALL undo('{id}')");
-        }
-        if let Err(error) = client.batch_execute(&sql).await {
-            let code = error.code().map_or("", |code| code.code());
-            assert!(
-                CONFLICT_CLASSES.iter().any(|class| code.starts_with(class)),
-                "{sql}: {error:?}"
-            );
-            client.batch_execute("ROLLBACK").await.unwrap();
-        }
-    }
-}
+const WRITES_PER_WRITER: u64 = 60;
 
 /// Reads a few rows per connection, from a random server each time, until `is_done` is set.
 async fn consume(
@@ -90,41 +26,41 @@ async fn consume(
         let mut feed = Feed::open(servers[random.index(servers.len())], &clauses).await;
         for _ in 0..=random.below(3) {
             let position = mirror.position.clone();
-            let rows = 1 + random.below(300);
+            // Only a long read completes a large transaction.
+            let rows = if random.below(3) == 0 { 20_000 } else { 1 + random.below(300) };
             mirror.consume(&mut feed, rows).await;
             // The connection can be reused only after a heartbeat, because `consume` discards a partial transaction.
             if !mirror.is_at_heartbeat || mirror.position == position {
                 break;
             }
         }
+        feed.cancel().await;
     }
     mirror
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "slow"]
-async fn killed_consumers_end_with_exactly_the_legs_of_the_database() {
+async fn check_killed_consumers(shards: u16) {
     let directory = tempfile::tempdir().unwrap();
-    let primary = start_with_16_shards(&directory.path().join("primary"));
-    let rotations = (0..ROTATIONS).map(|number| format!("({})", rotation_id(number)));
-    let rotations = rotations.collect::<Vec<_>>().join(", ");
-    let setup = format!("INSERT INTO rotations (id) VALUES {rotations}; {}", insert_legs(0, 79));
-    primary.run(&setup);
-    let replica =
-        Server::start_on(&directory.path().join("replica"), &["--replica-of", &primary.address()]);
+    let primary = Server::start_with_shards(shards);
+    prepare(&primary).await;
+    let replica = Server::start_on(directory.path(), &["--replica-of", &primary.address()]);
 
     let is_done = AtomicBool::new(false);
     let writers = async {
-        let mut tasks = Vec::new();
+        let mut tasks = vec![tokio::spawn(write_in_bulk(TestClient::to(&primary).await))];
         for writer in 0..WRITERS {
-            tasks.push(tokio::spawn(write(primary.connect().await, writer)));
+            let client = TestClient::to(&primary).await;
+            tasks.push(tokio::spawn(write_randomly(client, writer, WRITES_PER_WRITER)));
         }
         let results = join_all(tasks).await;
         is_done.store(true, Ordering::Release);
         results.into_iter().for_each(Result::unwrap);
     };
-    let assigned = "rotation_id IS NOT NULL AND arrival_airport = 'MUC'";
-    let consumers = [(1, "", "true"), (2, "WITH SNAPSHOT", "true"), (3, "WITH SNAPSHOT", assigned)];
+    let consumers = [
+        (1, "", "true"),
+        (2, "WITH SNAPSHOT", "carrier <> 'ZZ'"),
+        (3, "WITH SNAPSHOT", "'D-1' = ANY (registrations) OR filed_seats = 151"),
+    ];
     let consuming = consumers.map(|consumer| consume([&primary, &replica], consumer, &is_done));
     let ((), mut mirrors) = tokio::join!(writers, join_all(consuming));
 
@@ -136,9 +72,76 @@ async fn killed_consumers_end_with_exactly_the_legs_of_the_database() {
     // A replay sees the whole log at once, and so merges the shards in another order.
     let mut replayed = Mirror::default();
     replayed.catch_up(&primary, "", "true").await;
+    replayed.assert_equals_legs(&primary, "true");
     replayed.assert_equals_history(&primary);
 
     primary.run("TRUNCATE legs;");
     replayed.catch_up(&replica, "", "true").await;
     replayed.assert_equals_legs(&primary, "true");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
+async fn killed_consumers_of_one_shard_end_with_the_legs_of_the_database() {
+    check_killed_consumers(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
+async fn killed_consumers_of_16_shards_end_with_the_legs_of_the_database() {
+    check_killed_consumers(16).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_transaction_of_one_writer_leaves_the_legs_as_of_its_time() {
+    let server = Server::start_with_shards(16);
+    prepare(&server).await;
+    write_randomly(TestClient::to(&server).await, 0, WRITES_PER_WRITER).await;
+
+    let (mut feed, mut mirror) = (Feed::open(&server, "").await, Mirror::default());
+    let mut rows = Vec::new();
+    loop {
+        let row = feed.next().await.unwrap();
+        match row.op.as_str() {
+            "heartbeat" => break,
+            "commit" => {
+                let time = row.changed_at.clone();
+                mirror.commit(std::mem::take(&mut rows), row);
+                mirror.assert_equals_legs_as_of(&server, "true", &time);
+            }
+            _ => rows.push(row),
+        }
+    }
+    mirror.assert_equals_legs(&server, "true");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn since_cuts_a_log_of_concurrent_writers_at_its_time() {
+    let server = Server::start_with_shards(2);
+    prepare(&server).await;
+    let server = &server;
+    let write =
+        |writer| async move { write_randomly(TestClient::to(server).await, writer, 40).await };
+    join_all((0..WRITERS).map(write)).await;
+
+    // The timestamp of a shard decreases after each of the first times.
+    let times = "SELECT recorded_at FROM events \
+        WINDOW log AS (PARTITION BY shard ORDER BY position) \
+        ORDER BY recorded_at < lag(recorded_at) OVER log DESC NULLS LAST, position LIMIT 8;";
+    for time in server.rows(times).lines() {
+        let sent = server
+            .rows(&format!("COPY (SUBSCRIBE TO events SINCE '{time}' UNTIL CURRENT) TO STDOUT;"));
+        let later = server
+            .rows(&format!("COPY (SELECT * FROM events WHERE recorded_at > '{time}') TO STDOUT;"));
+        let [sent, later] = [&sent, &later]
+            .map(|rows| rows.lines().filter(|row| !row.starts_with("-1")).collect::<BTreeSet<_>>());
+        assert!(sent == later, "{time}");
+
+        let rows = "SELECT change_id, leg_id, before, after FROM leg_changes";
+        let all = format!("{rows}('-infinity') WHERE changed_at > '{time}' ORDER BY 1, 2;");
+        assert!(
+            server.rows(&format!("{rows}('{time}') ORDER BY 1, 2;")) == server.rows(&all),
+            "{time}"
+        );
+    }
 }

@@ -5,6 +5,7 @@ mod cut_off;
 mod foreign_positions;
 mod killed_consumers;
 mod rows;
+mod writers;
 
 use std::path::Path;
 

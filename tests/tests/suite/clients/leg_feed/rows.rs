@@ -72,8 +72,10 @@ async fn rows_have_all_columns_and_a_position_within_a_move_is_rejected() {
     let keys = |json: &str| {
         format!("SELECT array_agg(k ORDER BY k) FROM legs, jsonb_object_keys({json}) k;")
     };
-    let [sent, stored] = [&format!("'{}'", inserted[0].after), "to_jsonb(legs) - 'version'"]
-        .map(|it| server.run(&keys(it)));
+    let related = r#"'{"registrations": 0, "filed_seats": 0}'"#;
+    let stored = format!("(to_jsonb(legs) - 'version') || {related}");
+    let [sent, stored] =
+        [&format!("'{}'", inserted[0].after), &stored].map(|it| server.run(&keys(it)));
     assert_eq!(sent, stored);
     for number in 2..8 {
         server.run(&format!("UPDATE legs SET flight_number = {number};"));
@@ -103,6 +105,29 @@ async fn transactions_of_several_chunks_have_one_row_per_leg() {
     mirror.consume(&mut Feed::open(&server, "WHERE true").await, 13_000).await;
     mirror.catch_up(&server, "", "true").await;
     mirror.assert_equals_legs(&server, "true");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn old_token_can_cover_an_assignment_without_its_predecessor() {
+    let server = Server::start();
+    // The tokens of the leg feed cover whole log entries.
+    let newest = "SELECT max(position) | 1048575 FROM events;";
+    let setup = format!(
+        "INSERT INTO airplanes (registration) VALUES ('D-A'), ('D-B'); \
+         INSERT INTO rotations (name) VALUES ('R1'); {} \
+         UPDATE legs SET rotation_id = (SELECT id FROM rotations); {newest} \
+         INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-A', 'R1'), ('D-B', 'R1'); {newest} \
+         DELETE FROM airplane_rotations WHERE registration = 'D-A'; {newest}",
+        insert_legs(0, 0)
+    );
+    let positions = server.rows(&setup);
+    let [start, assigned, unassigned] = positions.lines().collect::<Vec<_>>().try_into().unwrap();
+
+    let token = format!("AFTER '0:{start},0:{assigned}-{unassigned}'");
+    let rows = Feed::open(&server, &token).await.transaction().await;
+    assert_eq!(operations(&rows), "update commit");
+    assert!(rows[0].before.contains(r#""registrations": [],"#), "{rows:?}");
+    assert!(rows[0].after.contains(r#""registrations": ["D-B"],"#), "{rows:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -147,7 +172,8 @@ async fn archived_entries_supply_changes_and_earlier_values() {
 async fn csv_has_a_header_and_binary_has_jsonb_values() {
     let server = Server::start();
     server.run(&insert_legs(0, 0));
-    let header = "op,leg_id,before,after,change_id,changed_at,changed_by,position\n";
+    let header = "op,leg_id,before,after,change_id,changed_at,changed_by,position,\
+                  facts,note,correlation_id,undoes,cause\n";
     for (format, expected) in [("csv, header", header), ("binary", "\u{1}{\"id\": \"")] {
         let client = server.connect().await;
         let sql = format!("COPY (SUBSCRIBE TO leg_changes) TO STDOUT (FORMAT {format})");

@@ -16,7 +16,7 @@ const PROMPT: &str = "rotabase=# ";
 /// Separates the output of consecutive examples.
 const SEPARATOR: &str = "@@example@@";
 
-/// This page's SQL is for PostgreSQL. `foreign_tables.rs` runs it.
+/// This page's `sql` blocks are for PostgreSQL. `foreign_tables.rs` runs them.
 const POSTGRESQL_PAGE: &str = "docs/guide/integration.md";
 
 #[derive(Debug)]
@@ -49,7 +49,7 @@ fn transcript(page: &Page, block: Range<usize>) -> Vec<Example> {
 fn examples(page: &Page) -> Vec<Example> {
     let mut examples = Vec::new();
     for block in page.code_blocks() {
-        if block.language == "sql" {
+        if block.language == "sql" && page.name != POSTGRESQL_PAGE {
             examples.push(Example { input: page.lines[block.lines].join("\n"), output: None });
         } else {
             examples.extend(transcript(page, block.lines));
@@ -108,7 +108,7 @@ fn check(page: &Page, examples: &[Example]) -> Vec<String> {
 #[test]
 fn sql_examples_print_the_output_shown() {
     let (mut problems, mut count) = (Vec::new(), 0);
-    for page in Page::all().iter().filter(|page| page.name != POSTGRESQL_PAGE) {
+    for page in &Page::all() {
         let examples = examples(page);
         count += examples.len();
         if !examples.is_empty() {
