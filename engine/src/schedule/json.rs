@@ -27,8 +27,8 @@ pub fn row_json(row: &RowState) -> String {
     jsonb_text(&AsObject(row))
 }
 
-/// Returns a leg in the form of the leg feed: all its fields, its rotation and any `related` values.
-pub fn leg_json(leg: &Leg, rotation: Option<RotationId>, related: Option<Related<'_>>) -> String {
+/// Returns a leg in the form of the leg feed: all its fields, its rotation and the `related` values.
+pub fn leg_json(leg: &Leg, rotation: Option<RotationId>, related: Related<'_>) -> String {
     jsonb_text(&AsObject(LegIn(leg, LegForm::Feed(rotation, related))))
 }
 
@@ -203,7 +203,7 @@ enum LegForm<'a> {
     Run(&'a FiledLegs),
     /// A row of a history, which has no revision.
     History(Option<RotationId>),
-    Feed(Option<RotationId>, Option<Related<'a>>),
+    Feed(Option<RotationId>, Related<'a>),
 }
 
 impl Fields for LegIn<'_> {
@@ -238,7 +238,7 @@ impl Fields for LegIn<'_> {
         if !matches!(form, LegForm::History(_)) {
             map.serialize_entry("revision", revision)?;
         }
-        if let LegForm::Feed(_, Some(related)) = form {
+        if let LegForm::Feed(_, related) = form {
             map.serialize_entry("filed_seats", &related.filed_seats)?;
         }
         if let LegForm::History(rotation) | LegForm::Feed(rotation, _) = form {
@@ -251,7 +251,7 @@ impl Fields for LegIn<'_> {
         map.serialize_entry("aircraft_type", &aircraft_type.map(Text))?;
         map.serialize_entry("day_of_origin", &Text(day_of_origin))?;
         map.serialize_entry("flight_number", &number.get())?;
-        if let LegForm::Feed(_, Some(related)) = form {
+        if let LegForm::Feed(_, related) = form {
             map.serialize_entry("registrations", &Texts(related.registrations))?;
         }
 

@@ -188,7 +188,10 @@ fn other_history(detail: String) -> SqlError {
 
 fn other_selection() -> SqlError {
     error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the token is for another source or condition")
-        .with_detail("The consumer lacks the earlier rows that only this subscription selects.")
+        .with_detail(
+            "The consumer lacks the earlier rows that only this subscription selects. A condition \
+             on times also depends on TimeZone.",
+        )
         .with_hint(
             "Give the consumer a new store, and start without the token. To resume without the \
              omitted history, delete the token's check, from the semicolon on.",

@@ -48,10 +48,16 @@ pub(super) async fn next_horizon(database: &Database) -> Result<Positions> {
 
 /// Returns a snapshot with every acknowledged write. Fails with 57P03 if the leaders or the upstream are unreachable.
 pub(super) async fn current_snapshot(database: &Database) -> Result<Snapshot> {
-    let barrier = reach_barrier(database).await?;
-    if barrier.is_some_and(|barrier| database.projections().reached(&barrier)) {
-        return Ok(database.projections().snapshot());
+    // During an election, the node counts as disconnected for a moment.
+    let began = tokio::time::Instant::now();
+    while began.elapsed() < BARRIER_TIMEOUT {
+        let barrier = reach_barrier(database).await?;
+        if barrier.is_some_and(|barrier| database.projections().reached(&barrier)) {
+            return Ok(database.projections().snapshot());
+        }
+        tokio::time::sleep(PARTITION_CHECK_INTERVAL).await;
     }
+
     Err(error!(CANNOT_CONNECT_NOW, "node cannot determine the current end of the log")
         .with_detail("SINCE and UNTIL CURRENT need a response from the leaders or the upstream.")
         .with_hint("Subscribe on another node, or retry later."))

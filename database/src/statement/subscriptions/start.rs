@@ -1,6 +1,6 @@
 //! The steps that subscriptions share: finding the starting point, and checking the role's privilege.
 
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::Subscribe;
@@ -45,7 +45,7 @@ pub(super) async fn skipped_events(
             let token = events_until(&*feed, &snapshot, time, &eval.cancel)?;
             Delivered::read(&*feed, &token, selection)
         };
-        return blocking_for(statement, skipped).await;
+        return blocking_for(statement, skipped).await.map_err(as_closed_feed);
     }
 
     let token = database.parse_token(subscribe.after.as_deref().unwrap_or("0"))?;
@@ -54,7 +54,15 @@ pub(super) async fn skipped_events(
         statement.wait(database.require_committed(&highest)).await??;
         context.visibility.wait_for(&highest, statement).await?;
     }
-    statement.wait(database.delivered_events(token, Some(selection))).await?
+    statement.wait(database.delivered_events(token, Some(selection))).await?.map_err(as_closed_feed)
+}
+
+/// Reports an unavailable archive with 57P01, as a running subscription does, so that consumers retry.
+fn as_closed_feed(mut error: SqlError) -> SqlError {
+    if error.state == SqlState::IO_ERROR {
+        error.state = SqlState::ADMIN_SHUTDOWN;
+    }
+    error
 }
 
 /// The SELECT privilege that a subscription needs for as long as it runs.

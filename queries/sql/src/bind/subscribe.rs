@@ -36,6 +36,7 @@ impl Subscribe {
         followed: Followed,
         predicate: Option<Expr>,
         columns: Arc<[OutputColumn]>,
+        time_zone: &str,
     ) -> Self {
         let source = match &followed {
             Followed::Events => "events",
@@ -43,11 +44,18 @@ impl Subscribe {
             Followed::Entries => "entries",
             Followed::View(view) => &view.name,
         };
+
+        // The session's zone decides the meaning of a literal without one, and of a timestamp's date or hour.
+        let is_instant = |expr: &Expr| expr.ty() == PgType::TimestampTz;
+        let is_local = time_zone != "UTC"
+            && predicate.as_ref().is_some_and(|it| walk::any_expression(it, is_instant));
+        let tokens = node.condition_tokens.iter().map(String::as_str);
+
         Self {
             after: node.after.clone(),
             since: node.since.clone(),
             until_current: node.until_current,
-            selection: Selection::new(source, node.condition_tokens.iter().map(String::as_str)),
+            selection: Selection::new(source, tokens.chain(is_local.then_some(time_zone))),
             followed,
             predicate,
             columns,
@@ -71,7 +79,13 @@ impl Binder<'_> {
                 return Err(unsupported("a condition on rotabase.entries"));
             }
             let columns = output_columns(&ENTRIES_COLUMNS);
-            return Ok(Subscribe::new(node, Followed::Entries, None, columns));
+            return Ok(Subscribe::new(
+                node,
+                Followed::Entries,
+                None,
+                columns,
+                &self.settings.time_zone_name,
+            ));
         }
         let relation = match self.find_entry(&node.relation)? {
             Entry::Relation(relation) => relation,
@@ -91,7 +105,13 @@ impl Binder<'_> {
         let columns = super::query::from::scan(&relation).0.columns;
         let row = NamedRelation::of_relation(&relation);
         let predicate = self.bind_subscription_condition(row, node.predicate.as_ref())?;
-        Ok(Subscribe::new(node, Followed::Events, predicate, columns))
+        Ok(Subscribe::new(
+            node,
+            Followed::Events,
+            predicate,
+            columns,
+            &self.settings.time_zone_name,
+        ))
     }
 
     fn reject_snapshot(&self, node: &SubscribeNode) -> Result<()> {
@@ -139,7 +159,8 @@ impl Binder<'_> {
         }
 
         let followed = Followed::LegChanges { with_snapshot: node.with_snapshot };
-        Ok(Subscribe::new(node, followed, predicate, output_columns(&LEG_CHANGES_COLUMNS)))
+        let columns = output_columns(&LEG_CHANGES_COLUMNS);
+        Ok(Subscribe::new(node, followed, predicate, columns, &self.settings.time_zone_name))
     }
 
     fn bind_subscription_condition(

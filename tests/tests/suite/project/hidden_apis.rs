@@ -20,6 +20,7 @@ const HOMONYMS: &[(&str, &str)] = &[
     ("serde", "from_utf8_lossy"),
     ("serde", "size_hint"),
     ("tokio", "RecvError"),
+    ("toml", "SerializeMap"),
     ("uuid", "v1"),
 ];
 

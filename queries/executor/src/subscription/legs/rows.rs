@@ -196,7 +196,7 @@ impl Row {
 fn json(leg: Option<&FeedLeg>) -> Datum {
     leg.map_or(Datum::Null, |FeedLeg { leg, rotation, registrations, filed_seats }| {
         let related = Related { registrations, filed_seats: *filed_seats };
-        Datum::jsonb_text(leg_json(leg, *rotation, Some(related)))
+        Datum::jsonb_text(leg_json(leg, *rotation, related))
     })
 }
 

@@ -107,13 +107,13 @@ impl Transaction {
     }
 
     /// Returns whether an event that concerns one of this transaction's legs was committed before it. The timestamps of one
-    /// aggregate ascend, except within a batch, whose order is that of the log.
+    /// aggregate ascend, except within a batch, whose order is that of the log. A transaction in several shards follows no
+    /// event of its own timestamp, because two shards can hold two such transactions in opposite orders.
     pub(super) fn follows(&self, place: EventPlace) -> bool {
         if place.timestamp != self.header.timestamp {
             return place.timestamp < self.header.timestamp;
         }
-        let first = self.parts.iter().find(|part| part.shard == place.shard);
-        first.is_some_and(|part| place.position <= part.after)
+        self.parts.iter().all(|part| part.shard == place.shard && place.position <= part.after)
     }
 
     /// Returns whether the transaction is known to have an event of a leg.
