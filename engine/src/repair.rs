@@ -14,7 +14,8 @@ use crate::db::{Db, DbOptions, Direction, Durability, Family, KeyRange, StoreErr
 use crate::entry::EntryReader;
 use crate::env::Timestamp;
 use crate::log::{
-    Committed, Leader, LogChange, LogOptions, LogRow, LogStore, RowKind, families, meta, row,
+    Committed, Identity, Leader, LogChange, LogOptions, LogRow, LogStore, RowKind, families, meta,
+    row,
 };
 use crate::position::{LogIndex, ShardId};
 use crate::rebuild::{rebuild_derived, recorded_commit_index};
@@ -34,6 +35,9 @@ pub trait EntrySource {
     fn begin(&mut self, _shard: ShardId, _record: &MetadataLookup<'_>) -> Result<(), StoreError> {
         Ok(())
     }
+
+    /// Called before a shard is copied, with the log's identity and the commit index that the shard has saved.
+    fn describe_log(&mut self, _identity: Identity, _committed: Option<Committed>) {}
 
     /// Returns consecutive entries of the newest log of a shard starting at `from`, or an empty list if that log ends
     /// before it. They replace the local entries from there on.
@@ -197,6 +201,8 @@ impl LogRepair<'_> {
         let record =
             |name: &str| meta::read(&self.old, self.records, &meta::key(shard, name.as_bytes()));
         self.missing.begin(shard, &record)?;
+        let committed = self.committed(shard)?;
+        self.missing.describe_log(self.new.identity(), committed);
         let leaders = meta::read_leaders(&self.old, self.records, shard)?;
         let mut next = LogIndex(0);
         loop {

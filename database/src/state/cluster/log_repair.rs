@@ -6,48 +6,30 @@
 //!        log ──copied, with entries from peers──▶ log.mended ──renamed──▶ log
 //! ```
 //!
-//! A member fetches unreadable entries from other members. A read replica truncates its log at the first unreadable
-//! entry and receives the rest through normal replication. A single node has no source to repair from.
+//! A member fetches unreadable entries from other members, and a read replica from its upstreams. A single node has no
+//! source to repair from.
 
 use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use rotabase_engine::db::{DbOptions, StoreError};
-use rotabase_engine::log::LogRow;
-use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::repair::{EntrySource, Gap, RepairReport};
+use rotabase_engine::db::DbOptions;
+use rotabase_engine::repair::{EntrySource, RepairReport};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::cluster::RepairSource;
 
 use super::member::{is_member, others};
 use super::repair_directories::{Directories, failed, sync};
 use crate::state::node::DatabaseConfig;
+use crate::state::replica::UpstreamSource;
 
 /// The name of the marker file that describes the corruption. It stays in the data directory until the log is repaired.
 const MARKER_FILE: &str = "DAMAGED";
 
-/// The repair source of a read replica. It returns no entries, because replication later resends everything after the
-/// truncated log.
-struct Upstream;
-
-impl EntrySource for Upstream {
-    fn rows(&mut self, _: ShardId, _: LogIndex) -> Result<Vec<LogRow>, StoreError> {
-        Ok(Vec::new())
-    }
-
-    fn gap_rows(&mut self, _: &Gap<'_>, _: LogIndex) -> Result<Vec<LogRow>, StoreError> {
-        Ok(Vec::new())
-    }
-
-    fn resends(&self, _: ShardId) -> bool {
-        true
-    }
-}
-
 /// Returns whether the database is a replica or a cluster member, and so can fetch lost log entries from other nodes.
 pub(crate) fn has_repair_source(config: &DatabaseConfig) -> bool {
-    config.replica.is_some() || (config.peer.is_some() && is_member(&config.path))
+    let has_upstream = config.replica.as_ref().is_some_and(|it| !it.nodes.is_empty());
+    has_upstream || (config.peer.is_some() && is_member(&config.path))
 }
 
 /// Durably marks the log for repair at the next open. `what` describes the corruption.
@@ -86,9 +68,6 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
         let noted = mark_for_repair(&config.path, "a table file of the log is corrupt");
         noted.map_err(|error| failed("begin the repair of the log", &error))?;
     }
-    if config.replica.is_some() {
-        crate::state::replica::seeding::begin(&config.path)?;
-    }
 
     let what = fs::read_to_string(config.path.join(MARKER_FILE)).unwrap_or_default();
     tracing::warn!(what = what.trim(), "log is corrupt; repairing it from other nodes");
@@ -112,9 +91,11 @@ fn source(
     config: &DatabaseConfig,
     wanted: &Arc<()>,
 ) -> Result<Option<Box<dyn EntrySource + Send>>> {
-    let Some(peer) = config.peer.as_ref().filter(|_| config.replica.is_none()) else {
-        return Ok(Some(Box::new(Upstream)));
-    };
+    if let Some(options) = &config.replica {
+        return Ok(Some(Box::new(UpstreamSource::new(options.clone(), Arc::downgrade(wanted)))));
+    }
+
+    let Some(peer) = &config.peer else { return Ok(None) };
     let (members, cluster, here) = others(&config.path)?;
     let (security, wanted) = (Arc::clone(&peer.security), Arc::downgrade(wanted));
     let members = RepairSource::new(members, cluster, here, security, wanted);

@@ -25,6 +25,7 @@ pub(crate) mod clients;
 mod follow;
 mod options;
 pub(crate) mod progress;
+mod repair_source;
 mod requests;
 pub(crate) mod seeding;
 mod status;
@@ -34,6 +35,7 @@ mod upstream;
 
 pub(crate) use follow::{fetch_hello, follow};
 pub use options::ReplicaOptions;
+pub(crate) use repair_source::UpstreamSource;
 pub(crate) use status::Replica;
 pub(crate) use streams::{ReplicationStreams, StreamProgress};
 pub use tls::UpstreamTls;

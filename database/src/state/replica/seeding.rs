@@ -10,7 +10,7 @@ use crate::state::node::completeness::CompletenessRecord;
 
 const MARKER_FILE: &str = "SEEDING";
 
-/// Sets the marker durably. Called before the log is created, or truncated by a repair.
+/// Sets the marker durably. Called before the log is created.
 pub(crate) fn begin(data: &Path) -> Result<()> {
     CompletenessRecord::forget(data);
     let created = File::create(data.join(MARKER_FILE)).and_then(|_| File::open(data)?.sync_all());

@@ -143,7 +143,7 @@ impl Replica {
 
     /// Returns whether a greeting comes from the database whose log this replica stores.
     pub(super) fn is_own_cluster(&self, hello: &Hello) -> bool {
-        hello.cluster == self.identity.cluster.to_string() && hello.shards == self.identity.shards
+        hello.is_of(self.identity)
     }
 
     /// Whether an upstream is connected.

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures::stream::ReadyChunks;
 use futures::{Stream as _, StreamExt as _};
 use rotabase_engine::db::StoreError;
-use rotabase_engine::log::{Leader, LogRow, RowKind};
+use rotabase_engine::log::{Identity, Leader, LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::{SqlError, SqlState};
@@ -125,6 +125,11 @@ pub(crate) struct Hello {
 }
 
 impl Hello {
+    /// Returns whether the sender stores the log with this identity.
+    pub(super) fn is_of(&self, identity: Identity) -> bool {
+        self.cluster == identity.cluster.to_string() && self.shards == identity.shards
+    }
+
     fn decode(json: &[u8]) -> Result<Self, UpstreamError> {
         let malformed = |_| UpstreamError::Malformed("hello");
         let members: serde_json::Value = serde_json::from_slice(json).map_err(malformed)?;
