@@ -83,7 +83,10 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
                 )
         }
         WriteError::Store(error @ StoreError::Corrupted(_)) => {
-            SqlError::from(error).with_detail("Nothing was stored.").with_hint(DAMAGE_HINT)
+            SqlError::from(error).with_detail("Nothing was stored.").with_hint(format!(
+                "If a file is corrupt, retry: the node repairs it, or logs that it cannot. \
+                 {DAMAGE_HINT}"
+            ))
         }
         WriteError::Store(error) => error.into(),
         WriteError::Key(error) => key_error(error),
