@@ -53,8 +53,12 @@ pub async fn rebootstrap(
     let clock = Arc::new(HybridClock::of(&NodeConfig::default(), clock));
     let feed = NodeFeed::open(Arc::clone(&log), FEED_BYTES.get())?;
     for shard in (0..log.shards()).map(ShardId) {
-        let state_machine =
-            StateMachine::open(shard, Arc::clone(&log), Arc::clone(&feed), Arc::clone(&clock))?;
+        let state_machine = StateMachine::open_without_membership(
+            shard,
+            Arc::clone(&log),
+            Arc::clone(&feed),
+            Arc::clone(&clock),
+        )?;
         take_over(&log, shard, state_machine, cluster).await?;
     }
     crate::torn::record_whole(store).await?;

@@ -124,6 +124,21 @@ impl StateMachine {
         feed: Arc<NodeFeed>,
         clock: Arc<HybridClock>,
     ) -> Result<Self, StoreError> {
+        let opened = Self::open_without_membership(shard, log, feed, clock)?;
+        if let Some(applied) = opened.log.applied(shard) {
+            let membership = read_membership(&*opened.log, shard, &applied)?;
+            opened.state.lock().membership = membership;
+        }
+        Ok(opened)
+    }
+
+    /// Like [`Self::open`], for a caller that replaces the membership. The entry of the old one may be corrupt.
+    pub(crate) fn open_without_membership(
+        shard: ShardId,
+        log: Arc<dyn ShardLog>,
+        feed: Arc<NodeFeed>,
+        clock: Arc<HybridClock>,
+    ) -> Result<Self, StoreError> {
         let mut state = AppliedState::default();
         if let Some(applied) = log.applied(shard) {
             let last = log.last(shard).map(|(index, _)| index);
@@ -137,7 +152,6 @@ impl StateMachine {
             clock.observe(applied.timestamp);
             state.log_id = Some(records::log_id_of(applied.index, applied.leader));
             state.entries = applied.entries;
-            state.membership = read_membership(&*log, shard, &applied)?;
         }
 
         let mut prepared = log.prepared(shard)?;

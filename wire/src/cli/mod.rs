@@ -24,6 +24,8 @@ mod peer_security;
 mod promote;
 mod reload;
 mod runtime;
+mod salvage;
+mod scratch;
 mod serve;
 mod signals;
 mod start;

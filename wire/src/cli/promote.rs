@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use rotabase_database::internal::backup::{
-    ArchiveOptions, Survivor, SurvivorKind, check_archive, conversion_warnings,
+    ArchiveOptions, LogState, Survivor, SurvivorKind, check_archive, conversion_warnings,
     convert_to_single_node, describe_effect, find_log_corruption, inspect_directory,
     planned_losses, survivor_kind,
 };
@@ -15,7 +15,7 @@ use rotabase_database::internal::env::{SystemClock, SystemRandom};
 
 use super::backup::open_existing;
 use super::error::CliError;
-use super::{DataArguments, maintain, print, runtime};
+use super::{DataArguments, maintain, print, runtime, salvage};
 use crate::units;
 
 #[derive(Args, Debug)]
@@ -48,17 +48,10 @@ struct ConversionArguments {
     yes: bool,
 }
 
-/// The state of a log that may be converted.
-enum LogState {
-    Intact,
-    /// The log is corrupt, and the operator has passed `--salvage`.
-    Salvaged,
-}
-
 /// Converts a read replica into a writable single-node database.
 pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
     let data = maintain::existing(&arguments.data.data)?.to_owned();
-    match survivor_kind(&data)? {
+    match kind_of(&data)? {
         SurvivorKind::Replica => {}
         SurvivorKind::Member => {
             let message =
@@ -75,6 +68,7 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
     convert(
         &data,
         archive.as_ref(),
+        log,
         arguments.conversion.yes,
         "the old database and its replicas can no longer connect to it",
     )?;
@@ -88,7 +82,7 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
 /// Converts a cluster member into a single-node database after permanent quorum loss.
 pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     let data = maintain::existing(&arguments.data.data)?.to_owned();
-    match survivor_kind(&data)? {
+    match kind_of(&data)? {
         SurvivorKind::Member => {}
         SurvivorKind::Replica => {
             let message =
@@ -105,6 +99,7 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     convert(
         &data,
         archive.as_ref(),
+        log,
         arguments.conversion.yes,
         "the other members can no longer connect to it; never start them again",
     )?;
@@ -121,6 +116,15 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     }
 }
 
+/// Returns the kind of a directory, and prints what opening its log has truncated. No later run can report that.
+fn kind_of(data: &Path) -> Result<SurvivorKind, CliError> {
+    let (kind, torn) = survivor_kind(data)?;
+    if let Some(torn) = torn {
+        print(&format!("warning: {torn}; another node may have more writes"))?;
+    }
+    Ok(kind)
+}
+
 /// Reads the whole local log, with a progress bar on a terminal. Fails if it is corrupt, unless it is to be salvaged.
 fn check_log(data: &Path, arguments: &ConversionArguments) -> Result<LogState, CliError> {
     const TEMPLATE: &str = "checking the log {wide_bar} {human_pos} of {human_len} entries";
@@ -132,7 +136,7 @@ fn check_log(data: &Path, arguments: &ConversionArguments) -> Result<LogState, C
     });
 
     let Some(corruption) = found? else { return Ok(LogState::Intact) };
-    if !(arguments.salvage && corruption.is_salvageable) {
+    if !arguments.salvage {
         return Err(corruption.refusal(data).into());
     }
 
@@ -198,11 +202,16 @@ fn print_data_loss(data: &Path, survivor: &Survivor, others: &str) -> Result<(),
 fn convert(
     data: &Path,
     archive: Option<&ArchiveOptions>,
+    log: LogState,
     yes: bool,
     consequence: &str,
 ) -> Result<(), CliError> {
+    if log == LogState::Salvaged {
+        salvage::rehearse(data, archive)?;
+    }
+
     let prefix = if yes { "" } else { "with --yes: " };
-    for transaction in planned_losses(data, archive)? {
+    for transaction in planned_losses(data, archive, log)? {
         print(&format!("{prefix}{}", describe_effect(&transaction)))?;
     }
     if !yes {
@@ -216,6 +225,7 @@ fn convert(
     runtime::new()?.block_on(convert_to_single_node(
         data,
         archive,
+        log,
         Arc::new(SystemClock),
         &random,
     ))?;

@@ -1,6 +1,6 @@
 //! `rotabase verify`. It checks a working copy of the data directory, because opening a database changes its files.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,9 +9,8 @@ use rotabase_database::internal::cluster::{CLUSTER_DIRECTORY, is_member};
 use rotabase_database::internal::database::{
     Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY,
 };
-use rotabase_database::internal::env::SystemRandom;
 use rotabase_database::internal::replica::ReplicaOptions;
-use rotabase_engine::db::{StoreError, WorkingCopy};
+use rotabase_engine::db::{Db, DbOptions, StoreError};
 use rotabase_engine::domain::Domain;
 use rotabase_engine::index::check_older_index;
 use rotabase_engine::log::{LogOptions, LogStore};
@@ -19,73 +18,24 @@ use rotabase_engine::rebuild::complete_index;
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::verify;
 use rotabase_queries::error::SqlError;
-use rotabase_queries::projection::{self, past_directory};
+use rotabase_queries::projection::{self, compare_with_log};
 use rotabase_queries::types::wording::counted;
 use rotabase_raft::cluster::control::Control;
 use rotabase_raft::{NodeType, committed_end, recorded_node_type};
 
-use super::directory::TemporaryDirectory;
 use super::error::CliError;
 use super::maintain::{archive_of, existing, open_log, print_damage};
+use super::scratch::Scratch;
 use super::{logging, print, runtime};
 
 /// The maximum number of problems that `verify` prints per log. Further problems are only counted.
 const PROBLEMS_PRINTED_MAX: usize = 20;
 
-/// The files beside the stores that decide whether a database opens.
-const STATE_FILES: [&str; 3] = ["catalog.json", "PROMOTING", "RECOVERING"];
-
-/// A temporary copy of a data directory. The original stays locked while it exists.
-struct Scratch<'d> {
-    original: &'d Path,
-    path: PathBuf,
-    _directory: TemporaryDirectory,
-    _stores: Vec<WorkingCopy>,
-}
-
-impl<'d> Scratch<'d> {
-    fn of(original: &'d Path) -> Result<Self, CliError> {
-        let failed =
-            |error| CliError::io(format!("read directory \"{}\"", original.display()), error);
-        let directory = TemporaryDirectory::new("verify", &SystemRandom::new())?;
-        let path = directory.path().canonicalize().map_err(failed)?;
-
-        let projections = Path::new(PROJECTIONS_DIRECTORY);
-        let mut names = vec![PathBuf::from(LOG_DIRECTORY), PathBuf::from(CLUSTER_DIRECTORY)];
-        if original.join(projections).exists() {
-            for entry in original.join(projections).read_dir().map_err(failed)? {
-                names.push(projections.join(entry.map_err(failed)?.file_name()));
-            }
-        }
-        names.retain(|name| {
-            original.join(name).is_dir()
-                && *name != past_directory(projections)
-                && !name.ends_with("lost+found")
-        });
-
-        let copy = |name| WorkingCopy::create(&original.join(name), &path.join(name));
-        let stores = names.iter().map(copy).collect::<Result<_, _>>()?;
-        for name in STATE_FILES.iter().filter(|name| original.join(name).exists()) {
-            std::fs::copy(original.join(name), path.join(name)).map_err(failed)?;
-        }
-        Ok(Self { original, path, _directory: directory, _stores: stores })
-    }
-
-    /// Makes a message name the operator's files instead of their copies.
-    fn with_original_paths(&self, message: &str) -> String {
-        message.replace(&*self.path.to_string_lossy(), &self.original.to_string_lossy())
-    }
-
-    fn print(&self, line: &str) -> Result<(), CliError> {
-        print(&self.with_original_paths(line))
-    }
-}
-
 /// Verifies a data directory without changing it.
 pub(super) fn run(data: &Path) -> Result<(), CliError> {
     // Opening the copy logs a warning for each store that the next start would rebuild.
     logging::start_for_warnings()?;
-    let scratch = Scratch::of(existing(data)?)?;
+    let scratch = Scratch::of(existing(data)?, "verify")?;
     verify_copy(&scratch).map_err(|error| {
         let hint = match &error {
             CliError::Store(error) if error.is_disk_full() => {
@@ -107,6 +57,7 @@ fn verify_copy(scratch: &Scratch) -> Result<(), CliError> {
     let mut problems = verify_log::<Schedule>(scratch, "log", &store)?;
     if problems == 0 && has_projections {
         problems += verify_transactions(&store, replica.is_none() && !is_member(data))?;
+        problems += verify_projection_files(scratch, &store)?;
     }
     let has_uncommitted = store.shards().any(|shard| {
         store.index().applied(shard).map(|applied| applied.index) < store.marks(shard).last
@@ -182,6 +133,23 @@ fn verify_transactions(store: &LogStore, is_single_node: bool) -> Result<u64, Cl
         ))?;
     }
     Ok(u64::try_from(torn.len()).unwrap_or(u64::MAX))
+}
+
+/// Prints the corruption for which opening the database would replace the projections, and returns the number of problems.
+fn verify_projection_files(scratch: &Scratch, log: &LogStore) -> Result<u64, CliError> {
+    let root = scratch.path.join(PROJECTIONS_DIRECTORY);
+    let cause = match compare_with_log(&root, log, &DbOptions::default()) {
+        Err(StoreError::Corrupted(cause)) => Some(cause),
+        _ => {
+            let stores = root.read_dir().into_iter().flatten().flatten();
+            let mut recorded = stores.flat_map(|store| Db::corrupt_files(&store.path()));
+            recorded.next().map(|file| format!("the file {} has a corrupt block", file.name))
+        }
+    };
+
+    let Some(cause) = cause else { return Ok(0) };
+    scratch.print(&format!("projections: {cause}"))?;
+    Ok(1)
 }
 
 /// Opens the database so that the projections catch up with the log, and then checks their consistency.

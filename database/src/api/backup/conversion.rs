@@ -4,26 +4,37 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::env::Clock;
 use rotabase_engine::log::LogStore;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::delete_projections;
-use rotabase_raft::DirectoryStore;
 use rotabase_raft::torn::{AffectedTransaction, RepairEffect, TornRepair};
+use rotabase_raft::{DirectoryStore, NodeError};
 use uuid::Uuid;
 
+use super::log_check::LogState;
 use crate::state::node::PROJECTIONS_DIRECTORY;
 use crate::state::sqlstate::utc;
+
+/// Plans the repair of a log's torn transactions.
+pub(super) fn plan_repair(log: &LogStore, state: LogState) -> Result<TornRepair> {
+    match TornRepair::plan(log) {
+        Err(StoreError::Corrupted(_)) if state == LogState::Salvaged => Ok(TornRepair::default()),
+        repair => Ok(repair?),
+    }
+}
 
 /// Closes the log `store` of the directory `data`, and drops its torn transactions. Returns the transactions that were
 /// dropped or kept in part. `cluster` is the database's new cluster ID.
 pub(super) fn drop_torn(
     data: &Path,
     store: Arc<DirectoryStore>,
+    state: LogState,
     cluster: Uuid,
 ) -> Result<Vec<AffectedTransaction>> {
     store.close();
-    let repair = TornRepair::plan(store.log_store())?;
+    let repair = plan_repair(store.log_store(), state)?;
     if !repair.transactions().is_empty() {
         delete_projections(&data.join(PROJECTIONS_DIRECTORY))?;
         repair.apply(store.log_store(), cluster.as_u64_pair().1)?;
@@ -39,7 +50,10 @@ pub(super) async fn take_over(
 ) -> Result<()> {
     let converted = rotabase_raft::rebootstrap(&store, cluster, clock).await;
     store.close();
-    converted.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))
+    converted.map_err(|error| match error {
+        NodeError::Store(error) => error.into(),
+        error => SqlError::new(SqlState::IO_ERROR, error.to_string()),
+    })
 }
 
 /// Returns the torn transactions of a full node's log whose missing entries exist on no node. With `is_single_node`, no other

@@ -11,41 +11,63 @@ use rotabase_engine::rebuild::DERIVED_FAMILIES;
 use rotabase_queries::error::{Result, SqlError, error};
 
 use super::archive::READ_BYTES;
+use crate::api::open::repair::Corruption;
 use crate::state::node::LOG_DIRECTORY;
 
 const OTHER_SOURCES: &str = "Use the data directory of another node, or restore a backup.";
+
+/// Whether a log that is to be converted may have unreadable entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogState {
+    /// An unreadable entry is an error.
+    Intact,
+    /// The search for torn transactions is skipped if it meets an unreadable entry. The caller must check that the
+    /// projections of a converted copy reach the end of the log, which a torn transaction prevents.
+    Salvaged,
+}
 
 /// The first corruption in a log.
 #[derive(Clone, Debug)]
 pub struct LogCorruption {
     /// The storage's description of it.
     pub cause: String,
-    /// Whether the log can be converted anyway. With several shards, the search for torn transactions needs every entry.
-    pub is_salvageable: bool,
 }
 
 impl LogCorruption {
     /// Returns the error that refuses the conversion of the directory `data`.
     pub fn refusal(self, data: &Path) -> SqlError {
-        let last_resort = if self.is_salvageable {
-            "A converted log can never be repaired. If neither exists, add --salvage, and then \
-             dump the tables into a new database."
-        } else {
-            "--salvage cannot convert a corrupt log with several shards."
-        };
-
         error!(DATA_CORRUPTED, "cannot convert \"{}\", whose log is corrupt", data.display())
             .with_detail(self.cause)
-            .with_hint(format!("{OTHER_SOURCES} {last_resort}"))
+            .with_hint(format!(
+                "{OTHER_SOURCES} A converted log can never be repaired. If neither exists, add \
+                 --salvage, and then dump the tables into a new database."
+            ))
     }
+}
+
+/// Returns the error for a corrupt log that even `--salvage` cannot convert. `limit` is the reason, as a clause.
+pub fn unsalvageable(data: &Path, limit: &str, cause: String) -> SqlError {
+    let data = data.display();
+    error!(DATA_CORRUPTED, "cannot convert \"{data}\", even with --salvage, because {limit}")
+        .with_detail(cause)
+        .with_hint(format!(
+            "{OTHER_SOURCES} Otherwise keep this directory, and start it as before once the other \
+             nodes have returned."
+        ))
 }
 
 /// Opens the log of a directory that is to be converted.
 pub(super) fn open_log(data: &Path) -> Result<Arc<LogStore>> {
-    LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default()).map_err(|error| match error {
-        StoreError::Corrupted(_) => SqlError::from(error).with_hint(format!(
-            "{OTHER_SOURCES} If only the index is corrupt, `rotabase rebuild` repairs it."
-        )),
+    let path = data.join(LOG_DIRECTORY);
+    LogStore::open(&path, &LogOptions::default()).map_err(|error| match error {
+        StoreError::Corrupted(_) if Corruption::of(data).affects_only_index() => {
+            SqlError::from(error).with_hint("The index is corrupt. Run `rotabase rebuild` first.")
+        }
+        StoreError::Corrupted(cause) => {
+            let limit = "its log opens only if the metadata, the write-ahead log and the last \
+                         entry of each shard are intact";
+            unsalvageable(data, limit, cause)
+        }
         error => error.into(),
     })
 }
@@ -66,10 +88,7 @@ pub fn find_log_corruption(
         while next < end {
             progress(read, total);
             let rows = match log.read(shard, next..end, READ_BYTES) {
-                Err(StoreError::Corrupted(cause)) => {
-                    let is_salvageable = log.identity().shards == 1;
-                    return Ok(Some(LogCorruption { cause, is_salvageable }));
-                }
+                Err(StoreError::Corrupted(cause)) => return Ok(Some(LogCorruption { cause })),
                 rows => rows?,
             };
 
@@ -84,6 +103,5 @@ pub fn find_log_corruption(
     let file = recorded.find(|file| !DERIVED_FAMILIES.contains(&&*file.family));
     Ok(file.map(|file| LogCorruption {
         cause: format!("The file {} has a corrupt block.", file.name),
-        is_salvageable: true,
     }))
 }

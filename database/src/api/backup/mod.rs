@@ -28,7 +28,7 @@ mod tls;
 pub use archive::{attach as attach_archive, check_readable as check_archive_readable};
 pub use client::Client;
 pub use conversion::{describe_effect, name_transaction, torn_for_good};
-pub use log_check::{LogCorruption, find_log_corruption};
+pub use log_check::{LogCorruption, LogState, find_log_corruption, unsalvageable};
 pub use offline::take_offline;
 pub use promotion::{
     Survivor, SurvivorKind, check_archive, conversion_warnings, convert_to_single_node,

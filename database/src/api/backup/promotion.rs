@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use rotabase_engine::db::DbOptions;
+use rotabase_engine::db::{DbOptions, StoreError, TornTail};
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -14,8 +14,8 @@ use rotabase_raft::torn::{self, AffectedTransaction, TornRepair};
 use rotabase_raft::{DirectoryStore, NodeType, names_other_nodes};
 
 use super::archive::{attach, check_readable};
-use super::conversion::{describe_effect, drop_torn, take_over};
-use super::log_check::open_log;
+use super::conversion::{describe_effect, drop_torn, plan_repair, take_over};
+use super::log_check::{LogState, open_log};
 use super::repeated_versions::damage_warning_of;
 use super::restore::{io_error, sync_directory};
 use crate::state::cluster::{CLUSTER_DIRECTORY, is_member, logged_catalog, newest_catalog};
@@ -56,17 +56,25 @@ pub struct Survivor {
 }
 
 /// Returns the kind of a stopped node's directory. Fails for a write node.
-pub fn survivor_kind(data: &Path) -> Result<SurvivorKind> {
+///
+/// The first open after a crash truncates an unreadable end of the write-ahead log, so this also returns that loss.
+pub fn survivor_kind(data: &Path) -> Result<(SurvivorKind, Option<TornTail>)> {
     let store = open_log(data)?;
     reject_write_node(&store, data)?;
-    kind_of(&store, data)
+    Ok((kind_of(&store, data)?, store.torn_tail().cloned()))
 }
 
 /// Inspects the data directory of a stopped node.
 pub fn inspect_directory(data: &Path) -> Result<Survivor> {
     let store = open_log(data)?;
     let kind = kind_of(&store, data)?;
-    let newest = store.newest_event_time()?.map(rotabase_engine::env::Timestamp::microseconds);
+    let newest = match store.newest_event_time() {
+        Err(StoreError::Corrupted(_)) => {
+            store.shards().filter_map(|it| store.index().applied(it)).map(|it| it.timestamp).max()
+        }
+        newest => newest?,
+    };
+    let newest = newest.map(rotabase_engine::env::Timestamp::microseconds);
     let complete = CompletenessRecord::read(data).filter(|_| !seeding::is_incomplete(data));
     let database = store.identity().cluster.to_string();
     Ok(Survivor { kind, database, complete, newest, has_archived: store.has_archived() })
@@ -89,7 +97,7 @@ fn kind_of(log: &LogStore, data: &Path) -> Result<SurvivorKind> {
 pub fn conversion_warnings(data: &Path, kind: SurvivorKind) -> Vec<String> {
     let mut warnings = Vec::new();
     if kind == SurvivorKind::Replica && seeding::is_incomplete(data) {
-        let warning = "the replica has not caught up since it was created or repaired, so writes of any age may be missing";
+        let warning = "the replica has not caught up since it was created, so writes of any age may be missing";
         warnings.push(warning.to_owned());
     }
     let logged = logged_catalog(data).unwrap_or_else(|error| {
@@ -138,10 +146,11 @@ pub fn check_archive(data: &Path, archive: Option<&ArchiveOptions>) -> Result<()
 pub fn planned_losses(
     data: &Path,
     archive: Option<&ArchiveOptions>,
+    state: LogState,
 ) -> Result<Vec<AffectedTransaction>> {
     let store = open_log(data)?;
     attach(&store, archive)?;
-    Ok(TornRepair::plan(&store)?.transactions().to_vec())
+    Ok(plan_repair(&store, state)?.transactions().to_vec())
 }
 
 /// Returns whether an earlier release converted this log and left torn transactions in it. Each log is read only once.
@@ -165,6 +174,7 @@ pub(crate) async fn is_left_torn(store: &DirectoryStore) -> Result<bool> {
 pub async fn convert_to_single_node(
     data: &Path,
     archive: Option<&ArchiveOptions>,
+    state: LogState,
     clock: Arc<dyn Clock>,
     random: &dyn Random,
 ) -> Result<()> {
@@ -193,7 +203,7 @@ pub async fn convert_to_single_node(
         created.map_err(|error| io_error("begin the conversion", &error))?;
     }
 
-    for transaction in drop_torn(data, store, cluster)? {
+    for transaction in drop_torn(data, store, state, cluster)? {
         tracing::warn!("{}", describe_effect(&transaction));
     }
     take_over(open()?, cluster, clock).await?;

@@ -19,6 +19,7 @@ use rotabase_raft::torn::AffectedTransaction;
 use super::archive::RESTORED_FROM;
 use super::conversion::{drop_torn, take_over};
 use super::error::{REPAIR_HINT, backup_error};
+use super::log_check::LogState;
 use super::new_log::{NewLog, append};
 use super::repeated_versions::{Repair, add_corrected, enforce_rules, renumber};
 use super::reshard::{OnProgress, ReshardProgress, check_shard_count, reshard};
@@ -224,7 +225,7 @@ async fn write_log(
         copy.restore_as_fork(&options.wanted, random, |shard, rows| append(&store, shard, rows));
     let restored = restored.await.map_err(backup_error)?;
 
-    let losses = drop_torn(&options.data, store, name)?;
+    let losses = drop_torn(&options.data, store, LogState::Intact, name)?;
     new_log.check_writes()?;
     let repair = renumber(&LogStore::open(log, &new_log.options)?, random)?;
     take_over(new_log.open()?, name, Arc::clone(&options.clock)).await?;

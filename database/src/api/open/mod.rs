@@ -38,6 +38,7 @@ use uuid::Uuid;
 
 use super::open::checks::{CheckedDirectory, check_beside_log};
 use super::open::repair::{Corruption, repair, wait_until_released};
+use crate::api::backup::LogState;
 use crate::api::backup::promotion::{convert_to_single_node, is_left_torn};
 use crate::state::env::are_on_one_disk;
 use crate::state::node::acknowledged::Acknowledged;
@@ -366,7 +367,8 @@ impl Database {
 
             let archive = config.archive.as_ref();
             let clock = Arc::clone(&config.clock);
-            convert_to_single_node(&config.path, archive, clock, &*config.random).await?;
+            convert_to_single_node(&config.path, archive, LogState::Intact, clock, &*config.random)
+                .await?;
             return Self::opening(config, failures).await;
         }
 

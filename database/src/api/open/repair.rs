@@ -46,6 +46,11 @@ impl Corruption {
     pub(crate) fn affects_index(&self) -> bool {
         !self.index.is_empty()
     }
+
+    /// Like [`Self::affects_index`], but only if no file with log entries or metadata is corrupt.
+    pub(crate) fn affects_only_index(&self) -> bool {
+        self.affects_index() && self.log.is_empty()
+    }
 }
 
 /// Whether reopening the database in `data` repairs or isolates corruption that was found while it was open.

@@ -23,8 +23,8 @@ fn query(server: &Server, sql: &str) -> String {
 
 const NAMES: &str = "SELECT name, count(*) FROM rotations GROUP BY 1 ORDER BY 1;";
 
-#[test]
-fn recover_drops_and_reports_a_transaction_that_reached_only_some_shards() {
+/// Runs the script `before`, and returns a stopped cluster whose node 3 has only part of a later transaction.
+pub(super) fn cluster_with_torn_member(before: &str) -> Cluster {
     // Nodes 1 and 2 each lead two shards as their only voter, and node 3 only copies them.
     let mut cluster = Cluster::start_with_shards(1, 4);
     cluster.command(1, &["voters", "1"]).expect_success();
@@ -38,7 +38,7 @@ fn recover_drops_and_reports_a_transaction_that_reached_only_some_shards() {
         };
         (led("1") == 2 && led("2") == 2).then_some(()).ok_or(format!("{shards:?}"))
     });
-    query(cluster.node(3), &format!("{} {NAMES}", insert("before")));
+    query(cluster.node(3), &format!("{before} {NAMES}"));
     cluster.stop(3);
     query(cluster.node(1), &insert("torn"));
     let independent = "INSERT INTO rotations (name) VALUES ('independent');";
@@ -57,7 +57,12 @@ fn recover_drops_and_reports_a_transaction_that_reached_only_some_shards() {
     });
     cluster.stop(3);
     cluster.kill(1);
+    cluster
+}
 
+#[test]
+fn recover_drops_and_reports_a_transaction_that_reached_only_some_shards() {
+    let cluster = cluster_with_torn_member(&insert("before"));
     let data = cluster.data(3);
     offline(&["verify"], &data).expect_success();
     assert!(offline(&["recover"], &data).out.contains("with --yes: dropped transaction"));
