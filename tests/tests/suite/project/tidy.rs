@@ -192,6 +192,7 @@ const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
             "database/src/api/blocking.rs",
             "database/src/state/env.rs",
             "database/src/state/node/owner.rs",
+            "database/src/state/replica/repair_source.rs",
             "wire/src/cli",
         ],
     ),
