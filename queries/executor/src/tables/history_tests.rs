@@ -30,7 +30,10 @@ fn rows(kind: Kind, snapshot: &Snapshot, access: &AccessPath, at_once: usize) ->
 }
 
 fn text(value: &Datum) -> String {
-    format!("{value:?}")
+    match value {
+        Datum::Jsonb(document) => document.tree().to_string(),
+        other => format!("{other:?}"),
+    }
 }
 
 /// Returns the key of the period or rule that an event is about, from its state before or after the event.
@@ -103,11 +106,11 @@ proptest! {
                 backward,
             };
             for id in last.keys() {
-                let own: Vec<String> =
-                    all.iter().filter(|row| text(&row[0]) == *id).map(|row| format!("{row:?}")).collect();
+                let own: Vec<_> =
+                    all.iter().filter(|row| text(&row[0]) == *id).map(|row| row.each_ref().map(text)).collect();
                 let id = &all.iter().find(|row| text(&row[0]) == *id).unwrap()[0];
                 let found = rows(kind, &snapshot, &one_subject(id.clone(), false), at_once);
-                prop_assert_eq!(found.iter().map(|row| format!("{row:?}")).collect::<Vec<_>>(), own);
+                prop_assert_eq!(found.iter().map(|row| row.each_ref().map(text)).collect::<Vec<_>>(), own);
                 again.extend(found);
             }
             prop_assert_eq!(again.len(), all.len());

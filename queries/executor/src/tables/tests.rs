@@ -128,6 +128,7 @@ fn sortable(value: &Datum) -> Sortable {
         Datum::Int8(number) | Datum::TimestampTz(number) => Sortable::Number(*number),
         Datum::Text(text) => Sortable::Text(text.to_string()),
         Datum::Uuid(id) => Sortable::Uuid(*id),
+        Datum::Jsonb(document) => Sortable::Text(document.tree().to_string()),
         other => Sortable::Text(format!("{other:?}")),
     }
 }
