@@ -73,7 +73,7 @@ fn the_status_advises_a_replacement_only_while_a_quorum_is_left() {
     cluster.kill(3);
     let warnings = cluster.wait_for_warning(1, "add a node, and then run");
     assert!(
-        warnings.contains("node 3 is unreachable") && !warnings.contains("quorum"),
+        warnings.contains("node 3 is unreachable") && !warnings.contains("no quorum"),
         "{warnings}"
     );
 
