@@ -217,8 +217,8 @@ async fn view_expansion_is_limited() {
 #[tokio::test]
 async fn repeated_parsing_and_binding_are_limited() {
     let capped = Capped::start().await;
-    capped.expect(&format!("SELECT {}", nested("position(@, 1)", "1", 6)), "42883").await;
-    capped.expect(&format!("SELECT {}", nested("position(@, 1)", "1", 40)), "54001").await;
+    // A parser that tries each form of `position` in turn would need 2^40 steps.
+    capped.expect(&format!("SELECT {}", nested("position(@, 1)", "1", 40)), "42883").await;
     let bound_twice = "WITH RECURSIVE r AS (SELECT 1 UNION (@)) SELECT * FROM r";
     let result = capped.result(&nested(bound_twice, "SELECT 1", 40)).await;
     assert!(matches!(&*result, "1" | "54001"), "{result}");
