@@ -116,7 +116,7 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
     }
 }
 
-/// Returns the kind of a directory, and prints what opening its log has truncated. No later run can report that.
+/// Returns the kind of a directory, and prints any truncation of its log. No later run can report it.
 fn kind_of(data: &Path) -> Result<SurvivorKind, CliError> {
     let (kind, torn) = survivor_kind(data)?;
     if let Some(torn) = torn {

@@ -12,7 +12,7 @@ use uuid::Uuid;
 const HASH_DIGITS: usize = 16;
 
 /// Identifies a transaction by its id, or by its timestamp if it has none. A restore can change timestamps, but no ids.
-/// The default stands for a shard without covered events.
+/// A shard without covered events has the default value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct TransactionMark(u128);
 

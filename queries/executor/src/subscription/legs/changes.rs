@@ -191,7 +191,7 @@ impl ChangeReader {
 
         let work = events.len() + chunk.other_legs.len();
         if chunk.subjects.len() < transaction.subjects.len() {
-            // Its subjects affect so many legs that the transaction counts as large.
+            // It affects too many legs for one chunk, so it is read as a large transaction.
             transaction.events = None;
             return Ok(work);
         }
