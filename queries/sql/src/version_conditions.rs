@@ -4,8 +4,13 @@
 //! `IN`. It can pass through any expression, view, subquery or `WITH` query on the way.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
-use rotabase_executor::plan::{AggregateCall, Expr, JoinKind, Plan, PlanNode, SubqueryKind, walk};
+use rotabase_executor::exec::Versioned;
+use rotabase_executor::plan::references::uses_row;
+use rotabase_executor::plan::{
+    AggregateCall, Expr, JoinKind, Plan, PlanNode, SetOperationKind, SubqueryKind, walk,
+};
 use rotabase_executor::tables::Target;
 use rotabase_values::error::{Result, SqlError};
 
@@ -30,7 +35,7 @@ type Row = Vec<Origins>;
 #[derive(Default)]
 struct Analysis {
     /// The table of each scan.
-    scans: Vec<Target>,
+    scans: Vec<Versioned>,
     ctes: BTreeMap<usize, Row>,
     /// The rows of the enclosing queries, innermost last.
     outer: Vec<Row>,
@@ -44,7 +49,9 @@ struct Analysis {
     scans_of_ctes: BTreeMap<usize, BTreeSet<usize>>,
     /// The number of `NOT` operators above the current expression.
     negations: usize,
-    /// Whether a subquery tests the version of rows that the statement needs to be absent.
+    /// The scans in which a condition searches for rows beyond an expected version, as `version > n` does.
+    superseded: BTreeSet<usize>,
+    /// Whether the statement tests the version of rows that it needs to be absent.
     tests_absent_rows: bool,
     /// The scans of target tables whose commands carry the expected version themselves.
     expected: BTreeSet<usize>,
@@ -53,7 +60,7 @@ struct Analysis {
 impl Bound {
     /// Returns the tables in which a write or a locking query must collect the streams that it matches. Fails with 0A000
     /// for a condition on `legs.version` that names no stream, and for one that no matching row can bind.
-    pub fn tested_versions(&self) -> Result<Vec<Target>> {
+    pub fn tested_versions(&self) -> Result<Vec<Versioned>> {
         let locks = matches!(self, Self::Query(BoundQuery { locking: Some(_), .. }));
         if !(self.writes() || locks || self.has_locking_queries()) {
             return Ok(Vec::new());
@@ -71,7 +78,7 @@ impl Bound {
             if !is_expected && !analysis.tested.contains(&(scan, Role::Version)) {
                 continue;
             }
-            if table == Target::Legs
+            if table == Versioned::Table(Target::Legs)
                 && !analysis.tested.contains(&(scan, Role::Revision))
                 && !analysis.named.contains(&scan)
             {
@@ -98,9 +105,12 @@ fn version_without_stream() -> SqlError {
 }
 
 fn negated_version() -> SqlError {
-    SqlError::unsupported("a condition on version is not supported in a negated subquery")
+    SqlError::unsupported("a condition on version is not supported for rows that may be absent")
         .with_detail("Only the version of a row that matches can be required until COMMIT.")
-        .with_hint("Use EXISTS with the opposite condition, such as \"version = n\".")
+        .with_hint(
+            "Use EXISTS or an inner join with the opposite condition, such as \"version = n\". In \
+             events, compare max(version).",
+        )
 }
 
 impl Analysis {
@@ -148,7 +158,7 @@ impl Analysis {
     fn conflict_action(&mut self, table: Target, action: &ConflictAction) {
         let ConflictAction::Update { assignments, condition, .. } = action else { return };
         let scan = self.scans.len();
-        let existing = self.scan(table, 0..table.columns().len());
+        let existing = self.scan(Versioned::Table(table), table.columns().iter().copied());
         for (_, value) in assignments {
             self.value(value, &existing);
         }
@@ -161,16 +171,15 @@ impl Analysis {
         }
     }
 
-    fn scan(&mut self, table: Target, columns: impl Iterator<Item = usize>) -> Row {
+    fn scan<'n>(&mut self, table: Versioned, columns: impl Iterator<Item = &'n str>) -> Row {
         let scan = self.scans.len();
         self.scans.push(table);
         self.reached.push(scan);
-        let role = |column: usize| match (table, table.columns()[column]) {
+        let role = |column| match (table, column) {
             (_, "version") => Some(Role::Version),
-            (Target::Legs, "revision") => Some(Role::Revision),
-            (Target::Legs, "rotation_id") | (Target::Rotations, "id" | "name") => {
-                Some(Role::Stream)
-            }
+            (Versioned::Table(Target::Legs), "revision") => Some(Role::Revision),
+            (Versioned::Table(Target::Legs), "rotation_id")
+            | (Versioned::Table(Target::Rotations), "id" | "name") => Some(Role::Stream),
             _ => None,
         };
         columns.map(|column| role(column).map(|it| (scan, it)).into_iter().collect()).collect()
@@ -187,11 +196,13 @@ impl Analysis {
 
     /// Records the conditions of a plan, and returns the origins of its output. Missing columns have none.
     fn plan(&mut self, plan: &Plan) -> Row {
+        let first = self.reached.len();
         let mut row = match &plan.node {
             PlanNode::Scan { relation, columns, .. } => {
-                let table = Target::of_relation(relation.schema());
-                let current = table.filter(|_| relation.instant().is_none());
-                current.map_or_default(|it| self.scan(it, columns.iter().copied()))
+                let schema = relation.schema();
+                let current = Versioned::of(schema).filter(|_| relation.instant().is_none());
+                let names = columns.iter().map(|it| &*schema.columns[*it].name);
+                current.map_or_default(|it| self.scan(it, names))
             }
             PlanNode::Project { input, expressions } => {
                 let input = self.plan(input);
@@ -203,27 +214,25 @@ impl Analysis {
                 input
             }
             PlanNode::Join { left, right, kind, on, lateral } => {
-                let mut row = self.plan(left);
-                let width = row.len();
-                let right = if *lateral { self.nested(right, &row) } else { self.plan(right) };
-                row.extend(right);
-                if let Some(on) = on {
-                    self.condition(on, &row);
-                }
-                if matches!(kind, JoinKind::Semi | JoinKind::Anti) {
-                    row.truncate(width);
-                }
-                row
+                self.join([left, right], *kind, on.as_ref(), *lateral)
             }
             PlanNode::Aggregate { input, group, aggregates, .. } => {
                 let input = self.plan(input);
                 let mut row: Row = group.iter().map(|it| self.value(it, &input)).collect();
                 row.extend(aggregates.iter().map(|call| self.aggregate(call, &input)));
+                if group.is_empty() {
+                    self.tolerate_absence(first..self.reached.len());
+                }
                 row
             }
-            PlanNode::SetOperation { left, right, .. } => {
+            PlanNode::SetOperation { kind, left, right, .. } => {
                 let left = self.plan(left);
-                merged(left, self.plan(right))
+                let middle = self.reached.len();
+                let right = self.plan(right);
+                if *kind == SetOperationKind::Except {
+                    self.tolerate_absence(middle..self.reached.len());
+                }
+                merged(left, right)
             }
             PlanNode::RecursiveUnion { cte, start, step, .. } => {
                 self.cte(*cte, start);
@@ -259,6 +268,37 @@ impl Analysis {
         row
     }
 
+    fn join(&mut self, sides: [&Plan; 2], kind: JoinKind, on: Option<&Expr>, lateral: bool) -> Row {
+        let [left, right] = sides;
+        let first = self.reached.len();
+        let mut row = self.plan(left);
+        let (width, middle) = (row.len(), self.reached.len());
+        let right = if lateral { self.nested(right, &row) } else { self.plan(right) };
+        row.extend(right);
+        let end = self.reached.len();
+
+        if let Some(on) = on {
+            self.condition(on, &row);
+        }
+        match kind {
+            JoinKind::Inner | JoinKind::Semi => {}
+            JoinKind::Left | JoinKind::Anti => self.tolerate_absence(middle..end),
+            JoinKind::Right => self.tolerate_absence(first..middle),
+            JoinKind::Full => self.tolerate_absence(first..end),
+        }
+
+        if matches!(kind, JoinKind::Semi | JoinKind::Anti) {
+            row.truncate(width);
+        }
+        row
+    }
+
+    /// Records that the statement gets a row even if some of the `reached` scans find none. A search for a later version
+    /// then succeeds by finding nothing, as in `count(*) = 0`, and leaves no stream to bind.
+    fn tolerate_absence(&mut self, scans: Range<usize>) {
+        self.tests_absent_rows |= self.reached[scans].iter().any(|it| self.superseded.contains(it));
+    }
+
     fn aggregate(&mut self, call: &AggregateCall, input: &Row) -> Origins {
         let mut origins = Origins::new();
         walk::aggregate_expressions(call, &mut |it| origins.extend(self.value(it, input)));
@@ -289,6 +329,10 @@ impl Analysis {
             };
             let Some(sides) = sides else {
                 let origins = self.value(conjunct, row);
+                if is_beyond_constant(conjunct) {
+                    let versions = origins.iter().filter(|(_, role)| *role == Role::Version);
+                    self.superseded.extend(versions.map(|(scan, _)| *scan));
+                }
                 self.tested.extend(origins);
                 continue;
             };
@@ -355,6 +399,18 @@ impl Analysis {
         walk::parts(expr, &mut |part| origins.extend(self.value(part, row)));
         origins
     }
+}
+
+/// Returns whether a condition holds once a growing column has passed a value, as `c <> x`, `c > x` and `x < c` do.
+fn is_beyond_constant(condition: &Expr) -> bool {
+    let Expr::Call(call) = condition else {
+        return matches!(condition, Expr::IsDistinct { negated: false, .. });
+    };
+    let [left, right] = call.arguments.as_slice() else { return false };
+    let is_named = |ends: &[&str]| ends.iter().any(|end| call.function.name.ends_with(end));
+    is_named(&["ne"])
+        || (is_named(&["gt", "ge"]) && uses_row(left))
+        || (is_named(&["lt", "le"]) && uses_row(right))
 }
 
 /// Returns the scans whose rotation a value identifies.

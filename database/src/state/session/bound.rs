@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rotabase_queries::as_of::{Instant, instants};
 use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::{DirectPlan, KeyLookup, Settings, direct};
+use rotabase_queries::exec::{DirectPlan, KeyLookup, Settings, Versioned, direct};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::optimize::{StatisticsVersions, optimize_within, relations};
 use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute, may_wait};
@@ -18,7 +18,6 @@ use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{
     self, Bound, BoundQuery, ParsedStatement, RequiredPrivileges, Shape, Template,
 };
-use rotabase_queries::tables::Target;
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
 use rotabase_queries::types::{Datum, PgType};
 
@@ -101,7 +100,7 @@ pub(crate) struct BoundStatement {
     /// Whether it contains locking queries, which run before the rest of it.
     pub(crate) has_locking_queries: bool,
     /// The tables in which it must collect the streams that its conditions on `version` match.
-    pub(crate) tested_versions: Vec<Target>,
+    pub(crate) tested_versions: Vec<Versioned>,
     /// Whether each execution should be planned [for its values](Self::with_values).
     pub(crate) depends_on_values: bool,
     /// The time that the optimiser took.

@@ -6,11 +6,36 @@ use parking_lot::Mutex;
 use rotabase_engine::schedule::AggregateId;
 use rotabase_values::error::{Result, error};
 
-use super::tracked::Tracked;
+use super::tracked::{Derived, Tracked};
+use crate::relation::RelationSchema;
 use crate::tables::Target;
 
 /// The maximum number of streams whose versions one statement can require.
 const STREAMS_MAX: usize = 1 << 20;
+
+/// A relation whose column `version` counts the events of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Versioned {
+    /// A writable table.
+    Table(Target),
+    /// The table `events`.
+    Events,
+}
+
+impl Versioned {
+    /// Classifies a relation.
+    pub fn of(schema: &RelationSchema) -> Option<Self> {
+        let is_events = Tracked::of(schema) == Some(Self::Events.tracked());
+        Target::of_relation(schema).map(Self::Table).or(is_events.then_some(Self::Events))
+    }
+
+    fn tracked(self) -> Tracked {
+        match self {
+            Self::Table(table) => Tracked::of_table(table),
+            Self::Events => Tracked::Derived(Derived::Events),
+        }
+    }
+}
 
 #[derive(Debug)]
 pub(super) struct MatchedVersions {
@@ -20,8 +45,8 @@ pub(super) struct MatchedVersions {
 }
 
 impl MatchedVersions {
-    pub(super) fn new(tables: &[Target]) -> Self {
-        let tables = tables.iter().copied().map(Tracked::of_table).collect();
+    pub(super) fn new(tables: &[Versioned]) -> Self {
+        let tables = tables.iter().copied().map(Versioned::tracked).collect();
         Self { tables, streams: Mutex::default() }
     }
 

@@ -59,6 +59,7 @@ pub use cursor::Cursor;
 pub use direct::{DIRECT_ROWS_MAX, DirectPlan, direct};
 pub use evaluator::{Evaluator, evaluate};
 pub use key_lookup::KeyLookup;
+pub use matched_versions::Versioned;
 pub use read_ahead::{ReadAhead, Remainder};
 pub use reads::{
     AggregateKind, CONDITIONS_MAX, PartsRead, READ_AGGREGATES_MAX, READ_ROWS_MAX, ReadSet, Reads,

@@ -22,7 +22,7 @@ use rotabase_values::error::Result;
 use rustc_hash::FxHashSet;
 
 use super::condition::Condition;
-use super::matched_versions::MatchedVersions;
+use super::matched_versions::{MatchedVersions, Versioned};
 use super::row_reads::{Part, RowKeys, RowRead, RowReads};
 use super::tracked::Tracked;
 use crate::tables::Target;
@@ -174,7 +174,7 @@ impl Reads {
 
     /// Returns a handle for one statement that adds to `reads`, and also collects the streams of the rows that it
     /// selects from `tables`.
-    pub fn matching_versions(reads: Option<&Self>, tables: &[Target]) -> Self {
+    pub fn matching_versions(reads: Option<&Self>, tables: &[Versioned]) -> Self {
         Self {
             set: reads.map_or_default(|it| Arc::clone(&it.set)),
             kind: reads.map_or(ReadKind::Nothing, |it| it.kind),
@@ -211,7 +211,7 @@ impl Reads {
             && self.ignored.iter().all(|it| Tracked::of_table(*it) != relation)
     }
 
-    fn matched_in(&self, relation: Tracked) -> Option<&MatchedVersions> {
+    pub(super) fn matched_in(&self, relation: Tracked) -> Option<&MatchedVersions> {
         self.matched.as_ref().filter(|it| it.covers(relation))
     }
 

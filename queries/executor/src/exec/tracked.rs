@@ -125,7 +125,9 @@ impl Tracked {
             // `leg_ids`.
             Self::Derived(Derived::FlightSeries) => &[24],
             Self::Derived(Derived::RotationHistory) => &[0, 1],
-            Self::Changes | Self::Other | Self::Derived(Derived::Events) => &[],
+            // `aggregate_type` and `aggregate_id`.
+            Self::Derived(Derived::Events) => &[2, 3],
+            Self::Changes | Self::Other => &[],
             Self::Derived(_) => &[0],
             Self::Airports => &[0, 2],
             Self::Airplanes => &[0, 4],
@@ -315,6 +317,14 @@ impl Tracked {
         snapshot: &Snapshot,
         reads: &Reads,
     ) -> Result<()> {
+        // An event never changes, so only a condition on its version depends on its stream.
+        if self == Self::Derived(Derived::Events) {
+            if let Some(matched) = reads.matched_in(self) {
+                matched.extend(rows.filter_map(stream));
+            }
+            return Ok(());
+        }
+
         let committed = snapshot.committed();
         let has_own_events = !committed.is(snapshot);
         let mut looked_up: FxHashMap<AggregateId, Version> = FxHashMap::default();
@@ -409,6 +419,12 @@ impl Tracked {
 /// Returns whether a column of a writable table is derived from rows of `legs`.
 pub fn is_derived_from_legs(table: Target, column: usize) -> bool {
     Tracked::of_table(table).is_derived_from_legs(column)
+}
+
+/// Returns the aggregate with the type and the id that a row of `events` shows.
+fn stream(row: &[Datum]) -> Option<AggregateId> {
+    let [Datum::Text(kind), Datum::Text(id)] = row else { return None };
+    AggregateId::displayed_as(id).into_iter().find(|it| it.type_name() == kind.as_str())
 }
 
 /// Returns whether a leg is missing both with and without the transaction's own events. If the transaction has deleted
