@@ -320,8 +320,8 @@ pub struct Subscribe {
     pub since: Option<String>,
     /// Whether the subscription ends once it has sent the writes that precede it.
     pub until_current: bool,
-    /// The hash that binds the subscription's tokens to its source and condition.
-    pub selection: Selection,
+    /// The hash of the source and of the condition's text. [`Self::selection`] completes it.
+    pub(crate) text: Selection,
     /// The `WHERE` condition, over the columns of `events` or `legs`. A view's condition is part of its query.
     pub predicate: Option<Expr>,
     /// The output columns.

@@ -49,8 +49,8 @@ pub(crate) async fn copy_leg_changes(
     }
 
     let snapshot = with_snapshot.then(|| database.projections().snapshot());
-    let (is_since, selection) = (subscribe.since.is_some(), subscribe.selection);
     let exec = condition_context(context, &statement)?;
+    let (is_since, selection) = (subscribe.since.is_some(), subscribe.selection(&exec)?);
     let binary = copy.options.format == CopyFormat::Binary;
     let (feed, condition) = (database.node().feed(), subscribe.predicate.clone());
     let changes = blocking(move || {

@@ -31,9 +31,11 @@ pub(super) async fn skipped_events(
     subscribe: &Subscribe,
     statement: &running::StatementGuard,
 ) -> Result<Delivered> {
-    let (database, selection) = (context.database.clone(), subscribe.selection);
+    let database = context.database.clone();
+    let exec = condition_context(context, statement)?;
+    let selection = subscribe.selection(&exec)?;
     if let Some(since) = &subscribe.since {
-        let eval = condition_context(context, statement)?.eval;
+        let eval = exec.eval;
         let time = text::read(PgType::TimestampTz, since, &ReadContext::of(&eval))?;
         let Datum::TimestampTz(time) = time else {
             return Err(SqlError::internal("the time of SINCE has another type"));

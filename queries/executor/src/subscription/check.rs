@@ -11,6 +11,9 @@ use uuid::Uuid;
 /// The number of hexadecimal digits of one hash.
 const HASH_DIGITS: usize = 16;
 
+/// The hash of no bytes.
+const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+
 /// Identifies a transaction by its id, or by its timestamp if it has none. A restore can change timestamps, but no ids.
 /// A shard without covered events has the default value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -36,8 +39,13 @@ pub struct Selection(u64);
 impl Selection {
     /// Hashes the name of a source, and the lexical tokens of a condition.
     pub fn new<'a>(source: &'a str, condition: impl IntoIterator<Item = &'a str>) -> Self {
-        let words = std::iter::once(source).chain(condition);
-        Self(hash(words.flat_map(|word| word.bytes().chain([0]))))
+        std::iter::once(source).chain(condition).fold(Self(BASIS), Self::with)
+    }
+
+    /// Adds a value on which the meaning of the condition depends.
+    #[must_use]
+    pub fn with(self, word: &str) -> Self {
+        Self(hash(self.0, word.bytes().chain([0])))
     }
 }
 
@@ -52,7 +60,7 @@ pub struct TokenCheck {
 
 impl TokenCheck {
     pub(super) fn new(last: impl Iterator<Item = TransactionMark>, selection: Selection) -> Self {
-        Self { history: hash(last.flat_map(|mark| mark.0.to_be_bytes())), selection }
+        Self { history: hash(BASIS, last.flat_map(|mark| mark.0.to_be_bytes())), selection }
     }
 
     pub(super) fn parse(text: &str) -> Option<Self> {
@@ -72,10 +80,9 @@ impl fmt::Display for TokenCheck {
     }
 }
 
-fn hash(bytes: impl Iterator<Item = u8>) -> u64 {
-    const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+fn hash(start: u64, bytes: impl Iterator<Item = u8>) -> u64 {
     const PRIME: u64 = 0x100_0000_01b3;
-    bytes.fold(BASIS, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(PRIME))
+    bytes.fold(start, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(PRIME))
 }
 
 #[cfg(test)]

@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
-use rotabase_executor::plan::references::{columns, has_subquery, is_repeatable};
+use rotabase_executor::exec::{ExecContext, evaluate};
+use rotabase_executor::plan::references::{columns, has_subquery, is_repeatable, uses_row};
 use rotabase_executor::plan::{Expr, OutputColumn, walk};
 use rotabase_executor::relation::RelationKind;
 use rotabase_executor::subscription::{LEG_CHANGES_COLUMNS, RELATED_COLUMNS, Selection};
 use rotabase_executor::tables::legs;
+use rotabase_values::datetime::DateStyle;
 use rotabase_values::error::{Result, SqlError};
-use rotabase_values::{Datum, PgType};
+use rotabase_values::functions::Volatility;
+use rotabase_values::{Datum, PgType, text};
 use sqlparser::ast;
 
 use super::binder::{Binder, unsupported};
@@ -36,7 +39,6 @@ impl Subscribe {
         followed: Followed,
         predicate: Option<Expr>,
         columns: Arc<[OutputColumn]>,
-        time_zone: &str,
     ) -> Self {
         let source = match &followed {
             Followed::Events => "events",
@@ -45,21 +47,48 @@ impl Subscribe {
             Followed::View(view) => &view.name,
         };
 
-        // The session's zone decides the meaning of a literal without one, and of a timestamp's date or hour.
-        let is_instant = |expr: &Expr| expr.ty() == PgType::TimestampTz;
-        let is_local = time_zone != "UTC"
-            && predicate.as_ref().is_some_and(|it| walk::any_expression(it, is_instant));
         let tokens = node.condition_tokens.iter().map(String::as_str);
 
         Self {
             after: node.after.clone(),
             since: node.since.clone(),
             until_current: node.until_current,
-            selection: Selection::new(source, tokens.chain(is_local.then_some(time_zone))),
+            text: Selection::new(source, tokens),
             followed,
             predicate,
             columns,
         }
+    }
+
+    /// Returns the hash that binds the subscription's tokens to its source and to the meaning of its condition in this
+    /// session. A setting with its default value does not count.
+    pub fn selection(&self, context: &ExecContext) -> Result<Selection> {
+        let Some(predicate) = &self.predicate else { return Ok(self.text) };
+        let settings = &context.eval.settings;
+        let uses = |types: &[PgType]| {
+            walk::any_expression(predicate, |it| {
+                types.contains(&it.ty().element().unwrap_or(it.ty()))
+            })
+        };
+
+        // These settings decide the meaning of a literal, and a timestamp's date or hour.
+        let mut selection = self.text;
+        if settings.time_zone_name != "UTC" && uses(&[PgType::TimestampTz]) {
+            selection = selection.with(&settings.time_zone_name);
+        }
+        if settings.date_style != DateStyle::default()
+            && uses(&[PgType::Date, PgType::Timestamp, PgType::TimestampTz])
+        {
+            selection = selection.with(&settings.date_style.name());
+        }
+
+        let mut calls = Vec::new();
+        walk::visit(predicate, 0, &mut |it, _| calls.extend(reads_session(it).then_some(it)));
+        for call in calls {
+            let value = evaluate(call, &[], context)?;
+            selection = selection.with(&text::to_string(&value, call.ty(), settings));
+        }
+        Ok(selection)
     }
 }
 
@@ -79,13 +108,7 @@ impl Binder<'_> {
                 return Err(unsupported("a condition on rotabase.entries"));
             }
             let columns = output_columns(&ENTRIES_COLUMNS);
-            return Ok(Subscribe::new(
-                node,
-                Followed::Entries,
-                None,
-                columns,
-                &self.settings.time_zone_name,
-            ));
+            return Ok(Subscribe::new(node, Followed::Entries, None, columns));
         }
         let relation = match self.find_entry(&node.relation)? {
             Entry::Relation(relation) => relation,
@@ -105,13 +128,7 @@ impl Binder<'_> {
         let columns = super::query::from::scan(&relation).0.columns;
         let row = NamedRelation::of_relation(&relation);
         let predicate = self.bind_subscription_condition(row, node.predicate.as_ref())?;
-        Ok(Subscribe::new(
-            node,
-            Followed::Events,
-            predicate,
-            columns,
-            &self.settings.time_zone_name,
-        ))
+        Ok(Subscribe::new(node, Followed::Events, predicate, columns))
     }
 
     fn reject_snapshot(&self, node: &SubscribeNode) -> Result<()> {
@@ -160,7 +177,7 @@ impl Binder<'_> {
 
         let followed = Followed::LegChanges { with_snapshot: node.with_snapshot };
         let columns = output_columns(&LEG_CHANGES_COLUMNS);
-        Ok(Subscribe::new(node, followed, predicate, columns, &self.settings.time_zone_name))
+        Ok(Subscribe::new(node, followed, predicate, columns))
     }
 
     fn bind_subscription_condition(
@@ -192,6 +209,21 @@ fn reads_clock(expr: &Expr) -> bool {
         ("cast", [Expr::Literal(Datum::Text(text), _)]) => is_relative(text, call.ty),
         (name, arguments) => CLOCK_FUNCTIONS.contains(&(name, arguments.len())),
     }
+}
+
+/// Returns whether an expression has one value for all rows, which can differ between sessions, as `current_user` does.
+/// Arithmetic of times and casts of literals depend only on the time zone and the date style.
+fn reads_session(expr: &Expr) -> bool {
+    let Expr::Call(call) = expr else { return false };
+    let is_literal =
+        matches!((call.function.name, call.arguments.as_slice()), ("cast", [Expr::Literal(..)]));
+    let has_time = call
+        .arguments
+        .iter()
+        .any(|it| matches!(it.ty(), PgType::Date | PgType::Timestamp | PgType::TimestampTz));
+    call.function.volatility == Volatility::Stable
+        && !(is_literal || has_time || uses_row(expr))
+        && is_repeatable(expr)
 }
 
 fn output_columns(columns: &[(&str, PgType)]) -> Arc<[OutputColumn]> {

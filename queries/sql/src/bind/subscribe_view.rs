@@ -60,7 +60,7 @@ impl Binder<'_> {
         let columns = std::iter::once(op).chain(plan.columns.iter().cloned()).collect();
         let (name, with_snapshot) = (name.to_owned(), node.with_snapshot);
         let view = FollowedView { name, with_snapshot, node: Arc::new(node.clone()) };
-        Ok(Subscribe::new(node, Followed::View(view), None, columns, &self.settings.time_zone_name))
+        Ok(Subscribe::new(node, Followed::View(view), None, columns))
     }
 
     fn bind_followed_rows(&mut self, node: &SubscribeNode) -> Result<Plan> {
