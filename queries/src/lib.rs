@@ -34,6 +34,7 @@ pub use rotabase_values::{self as types, error};
 
 /// The tables that are derived from the feed. Their storage layout is visible only to the crates of the read side.
 pub mod projection {
+    pub use rotabase_projection::history::assignment_events;
     pub use rotabase_projection::readers::without_readers;
     pub use rotabase_projection::violations::ViolationScan;
     pub use rotabase_projection::{

@@ -71,7 +71,8 @@ fn with_reading(mut fields: Value, report: &Report) -> Value {
 /// Exports a file as a download.
 pub(crate) async fn unload(
     request: AuthenticatedRequest,
-    Query(options): Query<ExportOptions>,
+    Query(mut options): Query<ExportOptions>,
 ) -> Result<Response> {
+    options.find_omissions(&request).await?;
     download(&request, &options).await
 }

@@ -7,7 +7,9 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use rotabase_database::internal::session::outcome::{ChangedFlight, Listed};
-use rotabase_database::internal::session::{CopyStep, Session, SessionApi as _, TypedNotice};
+use rotabase_database::internal::session::{
+    Cause, CopyStep, Session, SessionApi as _, TypedNotice,
+};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::PgType;
 use rotabase_sheets::csv::Parser;
@@ -20,7 +22,7 @@ use tokio::sync::{Semaphore, mpsc};
 use super::csv::{records, write_record};
 use super::filter::{FilterTerm, condition, selects_whole_carriers};
 use super::parameters::{date_literal, literal, parse_time_mode};
-use super::tables::{VIOLATIONS, exported_tables, is_child, read_only_expression, sort_order};
+use super::tables::{VIOLATIONS, derived_expression, exported_tables, is_child, sort_order};
 use super::workbook_writer;
 use super::workbook_writer::Content;
 use crate::error::{HttpError, Result};
@@ -28,6 +30,9 @@ use crate::sessions::{AuthenticatedRequest, SessionResult, ask_optional, copied_
 
 /// The maximum number of row batches queued for the writer of a workbook.
 const BATCHES_MAX: usize = 4;
+
+/// The maximum number of attempts to omit unwritable legs. An error names only the first of the rarer ones.
+const OMISSIONS_MAX: usize = 8;
 
 /// Limits the number of workbooks that the process writes at a time, and with it their memory.
 static WORKBOOK_PERMITS: Semaphore = Semaphore::const_new(2);
@@ -56,6 +61,11 @@ pub(crate) struct ExportOptions {
     pub(crate) to: String,
     /// Whether an SSIM file or messages omit the legs with the service type P.
     pub(crate) omit_ferries: bool,
+    /// Whether an SSIM file or messages omit the legs that SSIM cannot represent, instead of failing.
+    omit_unwritable: bool,
+    /// The conditions that omit these legs, from the errors of earlier attempts.
+    #[serde(skip)]
+    omissions: Vec<String>,
     /// The point in time of an SSIM file, in UTC. The default is the present.
     #[serde(skip)]
     pub(crate) as_of: Option<String>,
@@ -118,7 +128,9 @@ impl ExportOptions {
     /// Returns whether only carriers and days are selected. Any other SSIM file lacks cancellations: it marks the days
     /// with omitted legs as incomplete, and its period does not cover the days that have lost all legs.
     pub(crate) fn selects_whole_days(&self) -> Result<bool> {
-        Ok(!self.omit_ferries && selects_whole_carriers(&self.filter_terms()?))
+        Ok(!self.omit_ferries
+            && self.omissions.is_empty()
+            && selects_whole_carriers(&self.filter_terms()?))
     }
 
     /// Returns whether ferry flights are the only legs that an SSIM file omits from its period. A UTC date at the end
@@ -126,7 +138,10 @@ impl ExportOptions {
     pub(crate) fn omits_only_ferries(&self) -> Result<bool> {
         let has_period = !self.from.is_empty() || !self.to.is_empty();
         let cuts_dates = has_period && self.time_mode()?.is_some_and(|it| it.name() == "utc");
-        Ok(self.omit_ferries && !cuts_dates && selects_whole_carriers(&self.filter_terms()?))
+        Ok(self.omit_ferries
+            && self.omissions.is_empty()
+            && !cuts_dates
+            && selects_whole_carriers(&self.filter_terms()?))
     }
 
     /// Returns the session settings for an SSIM file or for messages.
@@ -135,6 +150,19 @@ impl ExportOptions {
         settings
             .extend(self.as_of.iter().map(|it| ("rotabase.as_of".to_owned(), format!("{it}Z"))));
         settings
+    }
+
+    /// With `omit_unwritable`, adds the conditions with which an SSIM file or messages can be written.
+    pub(crate) async fn find_omissions(&mut self, request: &AuthenticatedRequest) -> Result<()> {
+        let is_wanted = self.omit_unwritable && matches!(self.format.as_str(), "ssim" | "ssm");
+        while is_wanted && self.omissions.len() < OMISSIONS_MAX {
+            let Err(refusal) = try_schedule(request, self).await else { break };
+            match refusal.cause.as_deref() {
+                Some(Cause::UnwritableLegs { condition }) => self.omissions.push(condition.clone()),
+                _ => return Err(refusal),
+            }
+        }
+        Ok(())
     }
 
     /// Returns the COPY statement for an SSIM file or for messages.
@@ -194,7 +222,7 @@ impl ExportOptions {
             to.map(|day| format!("day_of_origin <= {day}")),
             (self.omit_ferries && is_published).then(|| "service_type <> 'P'".to_owned()),
         ];
-        Ok(conditions.into_iter().flatten().collect())
+        Ok(conditions.into_iter().flatten().chain(self.omissions.iter().cloned()).collect())
     }
 
     /// Returns the WHERE clause for the table `name`. Rotations are selected by their legs, and airports and airplanes
@@ -277,10 +305,9 @@ impl ExportOptions {
             ),
             (_, name) => name.to_owned(),
         };
-        let stored = table
-            .columns
-            .iter()
-            .filter(|it| !matches!(it.usage, Usage::ReadOnly | Usage::Interpreted));
+        let stored = table.columns.iter().filter(|it| {
+            !matches!(it.usage, Usage::ReadOnly | Usage::Derived | Usage::Interpreted)
+        });
         self.query(table, &stored.map(expression).collect::<Vec<_>>())
     }
 
@@ -299,7 +326,7 @@ impl ExportOptions {
         let columns: Vec<&Column> = table.columns.iter().filter(is_shown).collect();
         let expression = |column: &&Column| match (column.usage, column.kind, time_mode) {
             _ if table.name == "timetable" => series_expression(column.name, time_mode, source),
-            (Usage::ReadOnly, ..) => read_only_expression(column).to_owned(),
+            (Usage::ReadOnly | Usage::Derived, ..) => derived_expression(column).to_owned(),
             (_, Kind::Time(offset), TimeMode::Local) if uses_zones => format!(
                 "coalesce({0} AT TIME ZONE (SELECT time_zone FROM airports WHERE code = {1}), {2})",
                 column.name,

@@ -59,11 +59,11 @@ pub(super) fn sort_order(table: &Table) -> &'static str {
     }
 }
 
-/// Returns the SQL expression for a read-only column.
-pub(super) fn read_only_expression(column: &Column) -> &'static str {
+/// Returns the SQL expression for a column that follows from other tables.
+pub(super) fn derived_expression(column: &Column) -> &'static str {
     match column.name {
         "rotation_read_only" => "(SELECT r.name FROM rotations r WHERE r.id = legs.rotation_id)",
-        "aircraft_read_only" => {
+        "aircraft" => {
             "(SELECT string_agg(a.registration, ' ' ORDER BY a.registration)
                 FROM airplane_rotations a WHERE a.rotation_id = legs.rotation_id)"
         }

@@ -195,7 +195,7 @@ impl AuthenticatedRequest {
     /// Streams the output of a `COPY … TO STDOUT`. A failure before the first rows returns an error. A later failure
     /// aborts the body, which the browser reports as a failed download.
     pub(crate) async fn copy_out(&self, settings: Settings, sql: String) -> Result<Body> {
-        let (sender, mut pieces) = mpsc::channel::<SqlResult<Bytes>>(PIECES_MAX);
+        let (sender, mut pieces) = mpsc::channel::<Result<Bytes>>(PIECES_MAX);
         let request = self.clone();
         tokio::spawn(async move {
             let out = sender.clone();
@@ -203,22 +203,23 @@ impl AuthenticatedRequest {
                 Box::pin(async move { give(session, &sql, &out).await })
             });
             if let Err(refusal) = work.await {
-                let _ = sender.send(Err(refusal.error)).await;
+                let _ = sender.send(Err(refusal)).await;
             }
         });
         let first = match pieces.recv().await {
-            Some(Err(error)) => return Err(error.into()),
+            Some(Err(refusal)) => return Err(refusal),
             first => first,
         };
         let rest = futures::stream::poll_fn(move |context| pieces.poll_recv(context));
-        Ok(Body::from_stream(futures::stream::iter(first).chain(rest)))
+        let pieces = futures::stream::iter(first).chain(rest);
+        Ok(Body::from_stream(pieces.map(|it| it.map_err(|refusal| refusal.error))))
     }
 }
 
 async fn give(
     session: &mut Session,
     sql: &str,
-    out: &mpsc::Sender<SqlResult<Bytes>>,
+    out: &mpsc::Sender<Result<Bytes>>,
 ) -> SqlResult<()> {
     let mut copy = session.copy_out(sql).await?;
     while let CopyStep::Rows(rows) = copy.source.next().await? {

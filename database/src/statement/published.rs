@@ -9,7 +9,7 @@ use rotabase_queries::sql::ScheduleExport;
 use rotabase_ssim::{ExportDefaults, InvalidDefault, SsimAttributes, SsimDetails};
 use rustc_hash::FxHashMap;
 
-use crate::state::session::api::{Notice, Severity};
+use crate::state::session::notices::TypedNotice;
 
 /// The maximum number of cached results.
 const CACHED_MAX: usize = 1024;
@@ -76,9 +76,9 @@ impl PublishedAttributes {
         self.filed.current_filing()
     }
 
-    /// Returns a warning about the renumbered legs whose filed attributes were not found, if there are any.
-    pub(super) fn warning(self) -> Option<Notice> {
-        self.filed.warning().map(|error| Notice { severity: Severity::Warning, error })
+    /// Returns a notice about the renumbered legs whose filed attributes were not found, if there are any.
+    pub(super) fn notice(self) -> Option<TypedNotice> {
+        self.filed.notice().map(|error| TypedNotice::new(error, None))
     }
 }
 

@@ -238,6 +238,12 @@ impl SsimAttributes {
         Some(OnwardFlight { flight: FlightId { carrier, number, suffix }, layover })
     }
 
+    /// Returns the attributes with a blank onward flight.
+    #[must_use]
+    pub fn without_onward_flight(&self) -> Self {
+        self.edited(|line, _| line.put(138, &[b' '; 9]))
+    }
+
     /// Returns whether the flight changes to another airplane of the same type before this leg (data element 210).
     pub fn changes_airplane(&self) -> bool {
         self.segments().any(|segment| segment.element() == "210")

@@ -233,18 +233,18 @@ pub(super) fn exceeded_limits(
         (times.contains(&None), SsimExportError::SECONDS),
         (
             shape.arrival_minutes - shape.departure_minutes > DAY_MINUTES,
-            "its block time exceeds 24 hours",
+            SsimExportError::BLOCK_TIME,
         ),
-        (variations.contains(&None), "its UTC offset is not between -1200 and +1400"),
+        (variations.contains(&None), SsimExportError::OFFSET),
         (
             carrier.len() == 3 && carrier.bytes().any(|byte| byte.is_ascii_digit()),
-            "its carrier has three characters and one is a digit",
+            SsimExportError::CARRIER,
         ),
         (
             leg.aircraft_type.is_some_and(|it| it.as_str().len() != 3),
-            "its aircraft type does not have three characters",
+            SsimExportError::AIRCRAFT_TYPE,
         ),
-        (dates.contains(&None), "its day of origin is not between 1970 and 2069"),
+        (dates.contains(&None), SsimExportError::YEAR),
         (shape.moments().is_none(), SsimExportError::DISTANT_ORIGIN),
     ];
     limits.into_iter().filter_map(|(is_exceeded, reason)| is_exceeded.then_some(reason))

@@ -18,7 +18,7 @@ const FLIGHT_DAYS: &[u8] = b"INCOMPLETE FLIGHT LIST";
 const INCOMPLETE: &[u8] = b"INCOMPLETE";
 const SELECTED_FLIGHTS: &[u8] = b"INCOMPLETE SELECTED FLIGHTS";
 
-/// The text at byte 149.
+/// The text at byte 149 of an export by release 0.1.
 const OMITS_UNWRITABLE: &[u8] = b"OMITS NON-SSIM LEGS";
 
 /// The part of its period for which a carrier block that Rotabase has written is complete.
@@ -68,9 +68,6 @@ impl ExportScope {
             (None, Some(days)) => put_days(line, FLIGHT_DAYS, days),
             (None, None) if self.selects_flights => line.put(109, SELECTED_FLIGHTS),
             (None, None) => line.put(109, INCOMPLETE),
-        }
-        if self.omits_unwritable {
-            line.put(149, OMITS_UNWRITABLE);
         }
     }
 }

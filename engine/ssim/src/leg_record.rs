@@ -279,7 +279,8 @@ fn times(
         if !is_surface(fields) {
             return Err(fault);
         }
-        findings.allow(fault, "surface legs take more than 24 hours, so exports omit them")?;
+        findings
+            .allow(fault, "surface legs take more than 24 hours, so they cannot be exported")?;
         return Ok((departure, arrival));
     }
     let text = "an arrival that precedes its departure is moved to the next possible date";

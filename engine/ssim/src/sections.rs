@@ -30,7 +30,6 @@ pub(super) struct Sections {
     pub(super) covered: BTreeSet<(i32, i32)>,
     /// The days of origin of the legs that are not selected.
     pub(super) omitted: BTreeSet<i32>,
-    pub(super) omits_unwritable: bool,
 }
 
 impl Sections {
@@ -75,7 +74,7 @@ impl Sections {
 
         let scope = ExportScope {
             complete_days,
-            omits_unwritable: self.omits_unwritable,
+            omits_unwritable: false,
             selects_flights,
             flight_days: (selects_flights && section.is_complete).then_some(section.days),
         };

@@ -2,7 +2,6 @@
 //!
 //! Legs arrive in flight order. The writer groups an airline's legs into series, and writes them when the next airline
 //! begins. Each [`Section`] of the airline becomes one carrier block, in which the records of a flight are adjacent.
-//! Series that keep a shared itinerary variation go into further blocks with the same period.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,12 +48,30 @@ impl SsimExportError {
     /// The reason for a leg whose times are too far from its day of origin.
     pub const DISTANT_ORIGIN: &str = "it departs or arrives more than a week after its day of origin, or more than a day before it";
 
+    /// The reason for a leg that takes more than a day.
+    pub const BLOCK_TIME: &str = "its block time exceeds 24 hours";
+
+    /// The reason for a leg with a UTC offset that no record can state.
+    pub const OFFSET: &str = "its UTC offset is not between -1200 and +1400";
+
+    /// The reason for a leg whose carrier is no airline designator.
+    pub const CARRIER: &str = "its carrier has three characters and one is a digit";
+
+    /// The reason for a leg whose aircraft type is no IATA code.
+    pub const AIRCRAFT_TYPE: &str = "its aircraft type does not have three characters";
+
+    /// The reason for a leg whose year has no unambiguous form of two digits.
+    pub const YEAR: &str = "its day of origin is not between 1970 and 2069";
+
+    /// The reason for the first leg of a flight with more series than itinerary variations. It counts for all its legs.
+    pub const SERIES: &str = "its flight has more than 990 series";
+
     /// Like [`Self::reason_for`], but returns all limits that the leg exceeds.
     pub fn reasons_for(leg: &Leg) -> impl Iterator<Item = &'static str> + use<> {
         chain::exceeded_limits(leg, &chain::unchecked_shape(leg, None))
     }
 
-    /// Returns the limit of the format that a leg exceeds, if exports have to omit the leg for its own values.
+    /// Returns the limit of the format that a leg exceeds, if its own values prevent an export.
     pub fn reason_for(leg: &Leg) -> Option<&'static str> {
         chain::shape(leg, None).err()
     }
@@ -73,7 +90,8 @@ impl SsimExportError {
     }
 }
 
-/// The legs that were omitted from a file because SSIM cannot represent them.
+/// The legs that were omitted from a file because SSIM cannot represent them. A receiver may cancel them, so do not
+/// send such a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SsimLeftOut {
     /// The number of omitted legs.
@@ -111,8 +129,6 @@ pub struct CarrierOptions {
 pub struct SsimWritten {
     /// The omitted legs.
     pub left_out: SsimLeftOut,
-    /// The flights with more series than itinerary variations, for which the carrier record is repeated.
-    pub repeated_flights: BTreeSet<FlightId>,
     /// Descriptions of the first [`ERRORS_MAX`] segment data records that are omitted, because their flight no longer
     /// reaches the off point.
     pub ended_segments: Vec<String>,
@@ -180,7 +196,8 @@ pub struct SsimWriter {
 /// The chains of a flight, each with its days of origin in ascending order.
 #[derive(Debug)]
 struct FlightChains {
-    flight: FlightId,
+    /// The leg that an error about the whole flight names.
+    first: Leg,
     chains: BTreeMap<Chain, Vec<i32>>,
 }
 
@@ -204,9 +221,6 @@ type DatedRoute = (i32, AirportCode, AirportCode);
 fn dated_route(leg: &Leg) -> DatedRoute {
     (leg.designator.day_of_origin.0, leg.designator.departure_airport, leg.arrival_airport)
 }
-
-/// The series under one carrier record.
-type Block<'c> = Vec<(FlightId, Series<'c>)>;
 
 /// Returns a leg's departure and arrival, with days counted from the day of origin.
 fn moments(shape: &Shape, mode: TimeMode) -> (Moment, Moment) {
@@ -299,7 +313,6 @@ impl SsimWriter {
         if self.mode == TimeMode::Utc
             && let Some(reason) = SsimExportError::utc_reason_for(leg)
         {
-            self.sections.entry(flight.carrier).or_default().omits_unwritable = true;
             return self.written.left_out.add(SsimExportError::new(leg, reason));
         }
         self.legs.push((*leg, attributes.cloned()));
@@ -367,10 +380,8 @@ impl SsimWriter {
         let Some(flight) = self.flight else { return };
         let rerouted_days = self.take_rerouted_days();
         let sections = self.sections.entry(flight.carrier).or_default();
-        let left_out = &mut self.written.left_out;
-        let left_out_before = left_out.count;
-        let chains = chain::chains(std::mem::take(&mut self.legs), left_out);
-        sections.omits_unwritable |= left_out.count > left_out_before;
+        let first = self.legs.first().map(|(leg, _)| *leg);
+        let chains = chain::chains(std::mem::take(&mut self.legs), &mut self.written.left_out);
 
         for (chain, days) in &chains {
             let shift = flight_date(0, &chain.legs[0], self.mode);
@@ -382,8 +393,8 @@ impl SsimWriter {
                 self.rerouted.entry(flight).or_default().insert(chain.clone());
             }
         }
-        if !chains.is_empty() {
-            self.flights.push(FlightChains { flight, chains });
+        if let Some(first) = first.filter(|_| !chains.is_empty()) {
+            self.flights.push(FlightChains { first, chains });
         }
     }
 
@@ -396,35 +407,34 @@ impl SsimWriter {
 
         for section in sections.divide() {
             let heading = sections.heading(section, self.mode, self.selects_flights);
-            let blocks = self.blocks_of(section, &flights);
-            if blocks.is_empty() && section.is_complete {
-                // All flights of the section are cancelled.
-                self.write_block(carrier, heading, &[], out);
-            }
-            for block in blocks {
+            let block = self.series_of(section, &flights);
+            // A complete section without series cancels all its flights.
+            if !block.is_empty() || section.is_complete {
                 self.write_block(carrier, heading, &block, out);
             }
         }
         self.rerouted.clear();
     }
 
-    /// Numbers the series of a section. They form one block, unless some of a flight share a variation.
-    fn blocks_of<'c>(&mut self, section: Section, flights: &'c [FlightChains]) -> Vec<Block<'c>> {
-        let mut blocks: BTreeMap<usize, Block<'c>> = BTreeMap::new();
+    /// Returns the numbered series of a section, without the flights that have too many.
+    fn series_of<'c>(
+        &mut self,
+        section: Section,
+        flights: &'c [FlightChains],
+    ) -> Vec<(FlightId, Series<'c>)> {
+        let mut block = Vec::new();
         for chains in flights {
             let mut series = chains.series_in(section);
-            if variations::renumber(&mut series).is_err() {
-                self.written.repeated_flights.insert(chains.flight);
+            if variations::renumber(&mut series).is_ok() {
+                block.extend(series.into_iter().map(|it| (chains.first.designator.flight, it)));
+                continue;
             }
 
-            let mut blocks_used: BTreeMap<u32, usize> = BTreeMap::new();
-            for series in series {
-                let used = blocks_used.entry(series.variation).or_default();
-                blocks.entry(*used).or_default().push((chains.flight, series));
-                *used += 1;
-            }
+            let legs = series.iter().flat_map(|it| it.period.dates().flat_map(|_| &it.chain.legs));
+            self.written.left_out.add(SsimExportError::new(&chains.first, SsimExportError::SERIES));
+            self.written.left_out.count += legs.skip(1).map(|_| 1).sum::<u64>();
         }
-        blocks.into_values().collect()
+        block
     }
 
     fn write_block(

@@ -141,7 +141,8 @@ impl Matcher<'_> {
     pub(crate) fn assign(&self, table: &'static Table) -> Assignment {
         let chosen = |field: &Field<'_>| match field.choices.column.as_deref() {
             Some(IGNORED) => Role::Ignored,
-            name => name.and_then(|it| table.column(it)).map_or(Role::Unused(None), Role::Used),
+            Some(name) => table.column(name).map_or(Role::Unused(None), Role::Used),
+            None => self.exported_aircraft(table, field).map_or(Role::Unused(None), Role::Used),
         };
         let mut roles: Vec<Role> = self.fields.iter().map(chosen).collect();
         let mut ranks: Vec<Option<Rank>> = vec![None; roles.len()];
@@ -165,6 +166,20 @@ impl Matcher<'_> {
             self.assign_by_values(table, &mut roles);
         }
         Assignment { table, roles, ties, doubtful, fit, is_inferred: false }
+    }
+
+    /// Returns the column for the aircraft in an exported sheet of legs. Beside the ids, it repeats the tail assignment.
+    /// Release 0.1 marked it as read-only.
+    fn exported_aircraft(&self, table: &Table, field: &Field<'_>) -> Option<&'static Column> {
+        let has = |id| {
+            let title = table.get(id).map(Column::title);
+            self.fields.iter().any(|it| Some(it.heading) == title)
+        };
+        let is_exported = table.id == TableId::Legs
+            && matches!(field.heading, "Aircraft" | "Aircraft (read-only)")
+            && has(ColumnId::Id)
+            && has(ColumnId::RotationId);
+        table.get(ColumnId::Aircraft).filter(|_| is_exported)
     }
 
     /// Returns the only source of a timetable's days, if most of its cells are no usual days. Ignoring it would make all

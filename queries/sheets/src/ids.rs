@@ -42,7 +42,6 @@ named_ids! {
     /// Identifies a column within its table.
     ColumnId {
         Aircraft = "aircraft",
-        AircraftReadOnly = "aircraft_read_only",
         AircraftType = "aircraft_type",
         Airport = "airport",
         ArrivalAirport = "arrival_airport",

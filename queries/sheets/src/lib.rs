@@ -92,6 +92,7 @@ pub use rows::{Rows, Value, flight_dates};
 use sheet::Sheet;
 use tables::Table;
 use used_types::UsedTypes;
+pub use values::aircraft_types::iata_code;
 use values::dates::Calendar;
 pub use values::durations::parse_ground_time;
 pub use workbook::WORKBOOK_BYTES_MAX;

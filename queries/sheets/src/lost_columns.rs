@@ -79,7 +79,7 @@ impl Sheet<'_> {
             return;
         }
 
-        let is_optional = |it: &&Column| it.usage == Usage::Optional || !it.is_recognised();
+        let is_optional = |it: &&Column| it.usage == Usage::Optional || it.id == ColumnId::Position;
         for column in self.table.columns.iter().filter(is_optional) {
             if let Some(content) = Content::of(column)
                 && self.is_lost(field, column, &content)

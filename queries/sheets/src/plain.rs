@@ -81,6 +81,13 @@ fn parse<'s>(
         |expected, parse: &dyn Fn(&str) -> Option<Datum>| sheet.parse(column.id, expected, parse);
     let code = |code: &dyn ToString| Datum::text(code.to_string());
     Ok(match column.kind {
+        Kind::Name if column.id == ColumnId::Aircraft => with("registrations", &|text| {
+            let words = text.split([' ', ',']).filter(|it| !it.is_empty());
+            let found = words
+                .filter(|it| !codes::is_unassigned(it))
+                .map(|it| Some(known.fleet.find(it.parse().ok()?).to_string()));
+            Some(Datum::text(found.collect::<Option<Vec<_>>>()?.join(" ")))
+        }),
         Kind::Name => names(sheet, column),
         Kind::Id => with("an id from an export", &|text| text.parse().ok().map(Datum::Uuid)),
         Kind::Number if column.id == ColumnId::Revision => {

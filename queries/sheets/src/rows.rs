@@ -3,6 +3,7 @@
 use rotabase_engine::schedule::{AirportCode, FlightId};
 use rotabase_values::Datum;
 use rotabase_values::datetime::DAY;
+use rotabase_values::error::SqlError;
 
 use crate::grid::index;
 use crate::legs::Discarded;
@@ -81,6 +82,8 @@ pub struct Rows {
     pub timetable_start: Option<i64>,
     /// The columns of a complete schedule that could have further legs, but that are ignored.
     pub discarded: Option<Discarded>,
+    /// The lines that a comparison with the other sheets has refused, each with its error.
+    pub refused: Vec<(u64, SqlError)>,
     /// The line of each row of the sheet.
     pub(crate) lines: Vec<u32>,
     /// The values of each row of the sheet, without those of [`LEG_COLUMNS`] for legs.
@@ -106,6 +109,7 @@ impl Rows {
             has_utc_dates: true,
             timetable_start: None,
             discarded: None,
+            refused: Vec::new(),
             lines: Vec::new(),
             values: Vec::new(),
             order: Order::Rows(Vec::new()),
@@ -143,6 +147,13 @@ impl Rows {
     pub(crate) fn own(&self, row: u32) -> &[Value] {
         let width = self.values.len() / self.lines.len().max(1);
         &self.values[index(row) * width..][..width]
+    }
+
+    /// Replaces a value of the leg at `at`. The `column` is a position after those that all legs have.
+    pub fn set_leg_value(&mut self, at: usize, column: usize, value: Value) {
+        let row = index(self.dated_legs()[at].row);
+        let width = self.values.len() / self.lines.len();
+        self.values[row * width + column - LEG_COLUMNS.len()] = value;
     }
 
     /// Returns whether the row at `at` is a leg whose day of origin only follows from its departure.

@@ -85,7 +85,7 @@ impl Sheet<'_> {
             format!("Change {changes} in the file, and in legs, airplanes and ground_time_rules.");
         self.warn(
             error!(WARNING, "{name} and stored rows have aircraft types that are not IATA codes")
-                .with_detail("They match each other, but an SSIM export omits such legs.")
+                .with_detail("They match each other, but SSIM cannot represent such legs.")
                 .with_hint(hint),
         );
     }
@@ -99,7 +99,7 @@ impl Sheet<'_> {
 
         let (name, example) = (field.name(), self.example(field, first.row));
         let detail = format!(
-            "{} and {code} count as different types, and an SSIM export omits the legs of the \
+            "{} and {code} count as different types, and SSIM cannot represent the legs of the \
              former. The fleet, the legs and the ground time rules must use the same codes. \
              The layout changes {}.",
             first.text(),

@@ -1,7 +1,7 @@
 //! The tables that files can contain, and the headings by which their columns are recognised.
 
 use Kind::{AircraftType, Airport, Date, Id, Instant, Minutes, Name, Number, Text, Time};
-use Usage::{Ignored, ImportOnly, Interpreted, Optional, ReadOnly, Required};
+use Usage::{Derived, Ignored, ImportOnly, Interpreted, Optional, ReadOnly, Required};
 
 pub use crate::ids::{ColumnId, TableId};
 use crate::words::folded;
@@ -66,6 +66,8 @@ pub enum Usage {
     ImportOnly,
     /// An import derives stored values from the column or checks them, and an export omits it.
     Interpreted,
+    /// An exported workbook derives the column from another table, and an import applies its edited cells.
+    Derived,
     /// An exported workbook shows the column, and an import ignores it.
     ReadOnly,
     /// Other exports and the console's pages have the column, and an import ignores it.
@@ -142,7 +144,14 @@ const GROUND_TIME: Column = define(
 );
 const REGISTRATION: Column = define(
     ColumnId::Registration,
-    &["Registration", "Aircraft registration", "Tail ID", "Aircraft ID", "Aircraft"],
+    &[
+        "Registration",
+        "Aircraft registration",
+        "Tail ID",
+        "Aircraft ID",
+        "Aircraft",
+        "Aircraft (read-only)",
+    ],
     Kind::Registration,
     Required,
 );
@@ -358,7 +367,7 @@ pub static TABLES: [Table; 9] = [
             SERVICE_TYPE,
             OPERATING_CARRIER,
             define(ColumnId::RotationReadOnly, &["Rotation (read-only)"], Text, ReadOnly),
-            define(ColumnId::AircraftReadOnly, &["Aircraft (read-only)"], Text, ReadOnly),
+            define(ColumnId::Aircraft, &["Aircraft"], Name, Derived),
             DEPARTURE_OFFSET,
             ARRIVAL_OFFSET,
             LEG_SEQUENCE,
@@ -539,9 +548,10 @@ impl Column {
     }
 
     /// Returns whether a heading can select the column. A position needs a layout, because an airport in a fleet list
-    /// can also be a home base, and because earlier releases load such a list without it.
+    /// can also be a home base, and because earlier releases load such a list without it. A derived column needs the
+    /// other headings of an export.
     pub(crate) fn is_recognised(&self) -> bool {
-        self.id != ColumnId::Position
+        self.id != ColumnId::Position && self.usage != Derived
     }
 
     /// Returns whether an import uses the values.

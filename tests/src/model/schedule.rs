@@ -288,27 +288,16 @@ impl Draft {
         records.len()
     }
 
-    /// A new rotation replaces each older one that the file omits and of whose time it covers at least half.
+    /// Each listed rotation gets exactly the listed airplanes.
     fn copy_assignments(&mut self, rows: &[Row]) -> usize {
-        let before = self.schedule.clone();
+        let stored: Vec<Row> = self.schedule.table(Table::AirplaneRotations).cloned().collect();
+        for old in stored.iter().filter(|it| !rows.contains(it)) {
+            if rows.iter().any(|row| row[&RotationId] == old[&RotationId]) {
+                self.unassign(&old[&Registration], old[&RotationId].clone());
+            }
+        }
         for row in rows {
-            let (registration, rotation) = (&row[&Registration], &row[&RotationId]);
-            let assigned = before.rotations_of(registration);
-            if assigned.contains(rotation) {
-                continue;
-            }
-            for older in assigned {
-                let assignment =
-                    Table::AirplaneRotations.row([registration.clone(), older.clone()]);
-                let spans = before.span(&older).zip(before.span(rotation));
-                let is_covered = spans.is_some_and(|(old, new)| {
-                    2 * (old.1.min(new.1) - old.0.max(new.0)) >= old.1 - old.0
-                });
-                if is_covered && !rows.contains(&assignment) {
-                    self.unassign(registration, older);
-                }
-            }
-            self.assign(registration, rotation);
+            self.assign(&row[&Registration], &row[&RotationId]);
         }
         rows.len()
     }

@@ -5,6 +5,7 @@ use axum::extract::{Path, Query, RawQuery};
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use maud::{Html, html};
+use rotabase_database::internal::session::Cause;
 use rotabase_database::internal::session::outcome::{ChangedFlight, Listed};
 use rotabase_queries::error::SqlState;
 use serde::Deserialize;
@@ -21,6 +22,8 @@ use crate::pages::common::{Reader, layout, listing, wording};
 use crate::sessions::AuthenticatedRequest;
 
 const TITLE: &str = "Export";
+
+const OMIT_UNWRITABLE: &str = "omit_unwritable=true";
 
 /// The format in which the times of marks sort as text.
 const MARK_FORMAT: &str = "YYYY-MM-DD\"T\"HH24:MI:SS.US";
@@ -62,7 +65,8 @@ pub(super) async fn answer(
     }
 
     let marks = Marks::read(&request, &headers);
-    let response = respond(&request, options, &form, marks, &query.unwrap_or_default()).await;
+    let query = query.unwrap_or_default();
+    let response = respond(&request, options, &form, marks, &query).await;
     let refusal = match response {
         Ok(response) => return response,
         Err(refusal) => for_planners(refusal),
@@ -71,14 +75,27 @@ pub(super) async fn answer(
     let body = html! {
         main.page.message {
             (layout::refused(&refusal, &request.login.role))
-            p.actions { a.button href=(request.link("/data")) { "Back" } }
+            p.actions {
+                @if has_unwritable_legs(&refusal) && !query.contains(OMIT_UNWRITABLE) {
+                    a.button href={ "?" (query) "&" (OMIT_UNWRITABLE) } { "Download without these legs" } " "
+                }
+                a.button href=(request.link("/data")) { "Back" }
+            }
         }
     };
     layout::rejection(&request, "/data", TITLE, &refusal, Ok(body)).await
 }
 
+/// Returns whether an export has failed for legs that SSIM cannot represent.
+fn has_unwritable_legs(refusal: &HttpError) -> bool {
+    matches!(refusal.cause.as_deref(), Some(Cause::UnwritableLegs { .. }))
+}
+
 /// Names the form's field in place of an option of COPY.
 fn for_planners(mut refusal: HttpError) -> HttpError {
+    if has_unwritable_legs(&refusal) {
+        refusal = refusal.with_hint("Correct these legs, or download the others.");
+    }
     let error = &mut refusal.error;
     error.message = match (error.state, error.column.as_deref()) {
         (SqlState::INVALID_PARAMETER_VALUE, Some(field @ ("configurations" | "terminals"))) => {
@@ -125,6 +142,8 @@ async fn respond(
     if options.format == "ssim" && !form.partner.trim().is_empty() && request.scenario.is_none() {
         options.as_of = request.row("SELECT to_char(now(), $1)", &[MARK_FORMAT]).await?;
     }
+
+    options.find_omissions(request).await?;
 
     let needs_check = form.wants_review() || options.as_of.is_some();
     if needs_check && (is_messages || options.format == "ssim") {

@@ -34,6 +34,11 @@ pub enum Cause {
         /// The codes of the airports. Empty if the role cannot read legs.
         airports: Vec<String>,
     },
+    /// An export has legs that SSIM cannot represent.
+    UnwritableLegs {
+        /// The SQL condition on `legs` that omits them.
+        condition: String,
+    },
     /// An undo conflicts with a later change.
     LaterChange {
         /// The id of the later change.

@@ -11,8 +11,9 @@
 //!
 //! # COPY TO
 //!
-//! Rows are encoded one batch at a time as the client consumes them ([`export`]). The endless streams of SUBSCRIBE are
-//! in [`crate::statement::subscriptions`].
+//! Rows are encoded one batch at a time as the client consumes them ([`export`]). An SSIM file or a set of messages is
+//! spooled first, so that a failed export sends nothing. The endless streams of SUBSCRIBE are in
+//! [`crate::statement::subscriptions`].
 
 mod commands;
 mod conversion;

@@ -22,7 +22,7 @@ use rotabase_sheets::{
 };
 
 use super::conversion::sheets::sheet::SheetInput;
-use super::conversion::sheets::{complete, next_version};
+use super::conversion::sheets::{complete, next_version, workbook};
 use super::formats::encoding::utf8;
 use super::formats::spool::{Spooled, disk_error};
 use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges};
@@ -250,7 +250,8 @@ async fn read_sheets(
                     complete::take_flights(&mut it, period, &options, &mut report, &cancel)?;
                 Ok((it, Some((flights, discarded))))
             }),
-            None => import.and_then(|it| {
+            None => import.and_then(|mut it| {
+                workbook::compare(&mut it.sheets, overwrite, &snapshot, &cancel)?;
                 if compares_legs {
                     warnings = next_version::warnings(&it.sheets, overwrite, &snapshot, &cancel)?;
                 }

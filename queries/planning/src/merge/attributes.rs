@@ -200,15 +200,15 @@ impl FiledAttributes {
         Ok(self.foreign_ids.as_ref().and_then(|flights| flights.get(&id).copied()))
     }
 
-    /// Returns a warning about the renumbered legs whose attributes were not found, if there are any.
-    pub fn warning(self) -> Option<SqlError> {
+    /// Returns a notice about the renumbered legs whose attributes were not found, if there are any.
+    pub fn notice(self) -> Option<SqlError> {
         if self.missing_count == 0 {
             return None;
         }
         let message =
             "renumbered legs are exported without booking classes, configuration and segment data";
         let legs = first_lines(self.missing.into_iter().collect(), self.missing_count);
-        let error = SqlError::new(SqlState::WARNING, message)
+        let error = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
             .with_detail(format!(
                 "Legs whose original flight is cancelled or has another route:\n{legs}"
             ))

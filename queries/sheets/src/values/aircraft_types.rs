@@ -59,7 +59,7 @@ static IATA_CODES: LazyLock<BTreeMap<String, &str>> = LazyLock::new(|| {
 });
 
 /// Returns the IATA code for an ICAO code such as `B738`, or for a name such as `Boeing 737-800`.
-pub(crate) fn iata_code(text: &str) -> Option<&'static str> {
+pub fn iata_code(text: &str) -> Option<&'static str> {
     let exact = |name: &str| IATA_CODES.get(name).copied();
     // Without a hyphen, the digits may be a serial number.
     let find = |name: &str| {

@@ -9,6 +9,7 @@ mod clutter;
 mod complete_sheets;
 mod concurrent_users;
 mod defaults;
+mod edited_workbooks;
 mod editing;
 mod empty_to_export;
 mod figures;

@@ -146,7 +146,6 @@ fn second_import_of_a_timetable_names_the_legs_that_the_first_one_added() {
 
 #[test]
 fn second_import_of_a_timetable_does_not_drop_a_reverted_or_repeated_edit() {
-    const GONE: &str = "their exported series no longer exist";
     let (server, client) = shuttle();
     let workbook = export(&client, "schedule.xlsx").bytes;
     let [headings, out, back] = timetable(&client);
@@ -157,10 +156,9 @@ fn second_import_of_a_timetable_does_not_drop_a_reverted_or_repeated_edit() {
         assert_eq!(load(&client, "overwrite=true", &[&headings, &out, &back]).status, 200);
         assert_rejected(&upload(&client, "", &workbook), "40001", "leg RB100/");
     }
-    assert!(!with("100", "200").body.contains(GONE) && !with("100", "200").body.contains(GONE));
-    let answer = with("100", "300").body;
-    assert!(answer.contains(GONE) && answer.contains("RB100/02NOV26"), "{answer}");
-    assert_eq!(asked(&server, COUNT), "42");
+    assert_eq!([with("100", "200").status, with("100", "200").status], [200; 2]);
+    assert_rejected(&with("100", "300"), "40001", "RB100 has changed");
+    assert_eq!(asked(&server, COUNT), "28");
 }
 
 #[test]

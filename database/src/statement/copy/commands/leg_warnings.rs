@@ -2,7 +2,7 @@
 //! exports cannot represent, and an SSIM offset that contradicts the airport's time zone. The legs are stored as given.
 
 use rotabase_engine::schedule::{AirportCode, Command, FlightDesignator, Leg, UtcTime};
-use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::planning::check::offset_text;
 use rotabase_queries::projection::TimeZones;
 use rotabase_queries::tables::CommandRequest;
@@ -52,6 +52,12 @@ impl LegList {
                 .with_detail(first_lines(self.lines, self.count))
                 .with_hint(hint)
         })
+    }
+
+    /// Like [`Self::warning`], for a notice.
+    pub(crate) fn notice(self, fault: &str, hint: &str) -> Option<SqlError> {
+        let state = SqlState::SUCCESSFUL_COMPLETION;
+        self.warning(fault, hint).map(|it| SqlError { state, ..it })
     }
 }
 
@@ -138,7 +144,7 @@ impl SuspiciousLegs {
         );
         let values = self.unexportable.warning(
             "a value that SSIM files and messages cannot represent",
-            "Exports omit such legs. Use whole minutes, and the IATA codes of airlines and \
+            "An export of such legs fails. Use whole minutes, and the IATA codes of airlines and \
              aircraft types.",
         );
         origins.into_iter().chain(values)

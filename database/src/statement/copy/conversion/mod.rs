@@ -2,6 +2,7 @@
 
 mod airplane_rotations;
 pub(super) mod converter;
+mod deleted_legs;
 mod fields;
 mod identity;
 mod input;

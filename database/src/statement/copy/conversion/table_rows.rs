@@ -15,6 +15,7 @@ use rustc_hash::FxHashSet;
 
 use super::airplane_rotations::AirplaneRotations;
 use super::converter::CopyConverter;
+use super::deleted_legs::DeletedLegs;
 use super::identity::RowIds;
 use super::moved_legs::{LEGS_MAX, MovedLegs};
 use super::on_conflict::ExistingRows;
@@ -50,6 +51,8 @@ pub(super) struct TableRows {
     /// The source of the ids that rows omit, unless these are random.
     ids: Option<RowIds>,
     moved: MovedLegs,
+    /// The check of `COPY legs` with `ON_CONFLICT`. A sheet is checked before its rows arrive, so that they can be skipped.
+    deleted: Option<DeletedLegs>,
     /// The leg ids seen in the input so far.
     leg_ids: FxHashSet<LegId>,
     /// Whether the snapshot has legs. If not, the input's legs need no lookup.
@@ -80,6 +83,8 @@ impl TableRows {
             ids: identifies
                 .then(|| RowIds::new(converter.snapshot.clone(), action, has_stored_legs)),
             moved: MovedLegs::default(),
+            deleted: (has_stored_legs && !is_sheet && action != CopyConflict::Refuse)
+                .then(DeletedLegs::default),
             leg_ids: FxHashSet::default(),
             has_stored_legs,
             assignments: (target == Target::AirplaneRotations).then(AirplaneRotations::default),
@@ -128,6 +133,12 @@ impl TableRows {
             command::insert(self.target, &row, given.is_some(), &mut || converter.new_id())?;
         if let Some(id) = leg_id {
             self.note_leg_id(converter, id)?;
+            if let Some(deleted) = &mut self.deleted {
+                let revision = self.target.revision_column().and_then(|it| row[it].as_ref());
+                let exported = revision.filter(|it| !it.is_null());
+                let leg = exported.map(|_| legs::read_leg(&change.row)).transpose()?;
+                deleted.add(&converter.snapshot, (line, id), leg.map(|it| it.0.designator))?;
+            }
         } else if self.target == Target::Legs && self.ids.is_some() {
             converter.output.leg_ids = converter.output.leg_ids.max(LegIdSource::FoundFree);
             if !self.identify_leg(line, &row, &mut change)? {
@@ -215,6 +226,11 @@ impl TableRows {
 
     /// Sends the deferred commands and queues the notices, after the last row.
     pub(super) fn finish(mut self, converter: &mut CopyConverter) -> Result<ExistingCounts> {
+        if let Some(deleted) = &self.deleted {
+            let hint =
+                "Export the legs again, or leave the row's \"revision\" empty to restore the leg.";
+            deleted.refuse(converter, hint);
+        }
         let unmoved = self.moved.send(converter)?;
         let mut counts = ExistingCounts::default();
         if let Some(existing) = &mut self.existing {

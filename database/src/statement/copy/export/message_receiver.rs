@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{DayOfOrigin, FlightId, LegId};
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::projection::{Days, Snapshot};
 use rotabase_ssim::{MessageWriter, UnsentField};
 
-use crate::state::session::api::{Notice, Severity};
+use crate::state::session::notices::TypedNotice;
 use crate::state::sqlstate::describe;
 
 /// More days than lie between two days of origin whose flights can depart on the same UTC date.
@@ -74,8 +74,8 @@ fn too_many_legs() -> SqlError {
         .with_hint("Export fewer days of origin at a time.")
 }
 
-/// Returns the warning about the values that messages erase or leave outdated, if there are any.
-pub(super) fn unsent_warning(fields: &[UnsentField]) -> Option<Notice> {
+/// Returns the notice about the values that messages erase or leave outdated, if there are any.
+pub(super) fn unsent_notice(fields: &[UnsentField]) -> Option<TypedNotice> {
     if fields.is_empty() {
         return None;
     }
@@ -85,8 +85,8 @@ pub(super) fn unsent_warning(fields: &[UnsentField]) -> Option<Notice> {
         (name, legs, leg) => format!("{name} of {legs} legs, such as {leg}"),
     };
     let lines = fields.iter().map(line).collect::<Vec<_>>().join("\n");
-    let error = SqlError::new(SqlState::WARNING, "messages cannot carry some fields of their legs")
+    let error = error!(SUCCESSFUL_COMPLETION, "messages cannot carry some fields of their legs")
         .with_detail(format!("The receiver loses these values, or keeps outdated ones:\n{lines}"))
         .with_hint("Send the output of COPY ssim for these flights.");
-    Some(Notice { severity: Severity::Warning, error })
+    Some(TypedNotice::new(error, None))
 }

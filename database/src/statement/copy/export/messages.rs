@@ -20,10 +20,11 @@ use rotabase_queries::tables::legs;
 use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_ssim::{ExportDefaults, FlightVersions, MessageWriter, SsimAttributes};
 
-use super::message_receiver::{add_former_legs, unsent_warning};
+use super::message_receiver::{add_former_legs, unsent_notice};
 use super::onward::{FormerDepartures, OnwardCheck};
 use super::review::Review;
-use super::ssim::{Pieces, Written, stream, warning};
+use super::spooled::{Written, export};
+use super::unwritable::Unwritable;
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;
@@ -31,6 +32,7 @@ use crate::state::session::cause::LastCause;
 use crate::state::session::outcome::{ChangedFlight, Listed, count};
 use crate::state::session::running;
 use crate::state::sqlstate::date;
+use crate::statement::copy::formats::spool::Spool;
 use crate::statement::published::{Published, PublishedAttributes, parse_defaults};
 use crate::statement::read::{PastReads, reading, snapshot_as_of, wait_until_current};
 use crate::statement::ssim_merge::missing_zones;
@@ -38,9 +40,6 @@ use crate::transaction::StatementContext;
 
 /// The longest wait for an `UNTIL` that is in this node's future, because it comes from another clock.
 const UNTIL_WAIT_MAX: Duration = Duration::from_secs(2);
-
-/// The number of lines per output chunk.
-const LINES_TOGETHER: usize = 4096;
 
 /// The maximum number of changed flights that are described.
 const CHANGED_FLIGHTS_MAX: usize = 500;
@@ -94,7 +93,7 @@ pub(super) async fn copy_messages_out(
         reads.note_all_legs();
     }
     let filter = filter.map(|filter| Evaluator::new(std::slice::from_ref(filter), &exec));
-    let export = MessageExport {
+    let messages = MessageExport {
         filter: filter.transpose()?,
         end: end.unwrap_or_else(|| exec.snapshot.clone()),
         exec,
@@ -105,12 +104,10 @@ pub(super) async fn copy_messages_out(
         defaults,
         cause: context.cause.clone(),
     };
-    let entry = context.database.shared().copies.begin(
-        settings.backend_pid,
-        "schedule_messages",
-        "COPY TO",
-    );
-    Ok(stream(context, statement, move |pieces| export.write(pieces, &entry)))
+    export(context, "schedule_messages", statement, move |spool, entry| {
+        messages.write(spool, entry)
+    })
+    .await
 }
 
 /// Returns the schedule at `until`, once no change can get a timestamp up to that time. An export that starts there then
@@ -153,7 +150,7 @@ struct MessageExport {
 }
 
 impl MessageExport {
-    fn write(&self, pieces: &Pieces, entry: &Entry) -> Result<Written> {
+    fn write(&self, spool: &mut Spool, entry: &Entry) -> Result<Written> {
         let (now, cancel) = (&self.end, &self.exec.eval.cancel);
         let flights =
             now.flights_changed_since(&self.past, self.since, &|| cancel.check().is_err())?;
@@ -165,6 +162,7 @@ impl MessageExport {
         let mut published_now = PublishedAttributes::new(now, cancel, self.defaults.clone());
         let mut review = Review::new(now, cancel)?;
         let mut changed_flights = Listed::default();
+        let mut unwritable = Unwritable::of_messages();
         let (written, unsent) = with_offsets(&self.exec.snapshot, |offsets| {
             let mut writer = MessageWriter::new(self.utc, offsets);
             let mut former = FormerDepartures::default();
@@ -172,7 +170,11 @@ impl MessageExport {
                 cancel.check()?;
                 let before = self.legs(&self.past, flight, &mut published_then)?;
                 let after = self.legs(now, flight, &mut published_now)?;
-                let Some(versions) = self.versions(&before, &after) else { continue };
+                let Some(mut versions) = self.versions(&before, &after) else { continue };
+                blank_ended_onward(&mut versions, &after, &mut review)?;
+                for (row, _) in &after {
+                    unwritable.add(&row.leg);
+                }
                 writer.flight(flight, &versions);
 
                 let days = writer.changed_days(flight);
@@ -200,16 +202,12 @@ impl MessageExport {
         if !written.missing_zones.is_empty() {
             return Err(missing_zones(&written.missing_zones, true, &self.cause));
         }
-        let lines: Vec<&str> = written.text.split_inclusive('\n').collect();
-        for chunk in lines.chunks(LINES_TOGETHER) {
-            pieces.send(chunk.concat().into_bytes())?;
-        }
+        unwritable.check(&written.left_out, &self.exec.snapshot, &self.cause)?;
+        spool.write(written.text.as_bytes())?;
         entry.rows(written.legs);
 
-        let notices =
-            [warning(&written.left_out), unsent_warning(&unsent), published_now.warning()];
-        let notices =
-            notices.into_iter().flatten().map(Into::into).chain(review.finish()?).collect();
+        let notices = [unsent_notice(&unsent), published_now.notice(), review.finish()?];
+        let notices = notices.into_iter().flatten().collect();
         Ok(Written { legs: written.legs, notices, changed_flights })
     }
 
@@ -306,6 +304,29 @@ impl MessageExport {
         filter.evaluate(&values, &mut result)?;
         Ok(matches!(result.first(), Some(Datum::Bool(true))))
     }
+}
+
+/// Removes the onward flights that no longer operate from both versions of a leg, so that they cause no message of their
+/// own. `after` has the legs of `versions.after`.
+fn blank_ended_onward(
+    versions: &mut FlightVersions,
+    after: &[(LegRow, Published)],
+    review: &mut Review<'_>,
+) -> Result<()> {
+    let mut ended = BTreeMap::new();
+    for ((row, published), (_, attributes)) in after.iter().zip(&mut versions.after) {
+        if let Some(blanked) = review.without_ended_onward(&row.leg, published)? {
+            *attributes = blanked.attributes;
+            ended.insert(row.leg.id, published.onward);
+        }
+    }
+
+    for (leg, attributes) in &mut versions.before {
+        if ended.get(&leg.id) == Some(&attributes.onward_flight()) {
+            *attributes = attributes.without_onward_flight();
+        }
+    }
+    Ok(())
 }
 
 /// Adds a flight to the list, if it has `days` that get a message.

@@ -6,4 +6,6 @@ mod onward;
 pub(super) mod output;
 mod periods;
 mod review;
+mod spooled;
 mod ssim;
+mod unwritable;

@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::merge::filed_legs;
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::projection::{Days, Snapshot};
 use rotabase_queries::relation::Bound;
 use rotabase_queries::tables::FlightCursor;
 use rotabase_queries::types::Datum;
@@ -22,6 +22,9 @@ const ONWARD_DISTANCE_MAX: i64 = 12 * DAY;
 
 /// The maximum number of cached timetables.
 const TIMETABLES_MAX: usize = 32;
+
+/// The maximum number of present and former legs that are examined for one onward flight.
+const FORMER_LEGS_MAX: usize = 64;
 
 /// The reason why an onward flight is wrong.
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +73,29 @@ impl<'s> OnwardCheck<'s> {
             return Ok(Some(OnwardFault::Cancelled));
         }
         Ok(next.map(OnwardFault::OtherLeg))
+    }
+
+    /// Returns whether the onward flight of a leg has been cancelled or moved. One that the schedule has never had may be
+    /// known to the receiver.
+    pub(super) fn has_ended(&mut self, leg: &Leg, onward: OnwardFlight) -> Result<bool> {
+        let expected = Expected::new(leg, onward);
+        if self.find(&expected)?.is_some() {
+            return Ok(false);
+        }
+        if self.timetable(expected.flight)?.filed.iter().any(|it| expected.matches(it)) {
+            return Ok(true);
+        }
+
+        // The carrier's own cancellation leaves no filing.
+        let day = expected.likely_designators()[0].day_of_origin.0;
+        let days = Days { first: day, last: day };
+        let ids =
+            self.snapshot.legs_ever_of_flight(onward.flight, days, FORMER_LEGS_MAX, &|| false)?;
+        let rows = self.snapshot.legs(&Vec::from_iter(ids.unwrap_or_default()))?;
+        let is_left = |it: &Leg| {
+            it.designator.flight == onward.flight && it.designator.day_of_origin.0 == day
+        };
+        Ok(!rows.is_empty() && !rows.iter().flatten().any(|it| is_left(&it.leg)))
     }
 
     /// Returns the departure that the onward flight of a leg denotes, if it exists.

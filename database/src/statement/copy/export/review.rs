@@ -11,7 +11,7 @@ use rotabase_queries::planning::needs_airplane;
 use rotabase_queries::planning::season::is_automatic;
 use rotabase_queries::projection::{Count, LegRow, Snapshot, ViolationScan};
 use rotabase_queries::types::wording::{counted, listed};
-use rotabase_ssim::{SsimExportError, SsimRefused, SsimWritten};
+use rotabase_ssim::{SsimRefused, SsimWritten};
 use rustc_hash::FxHashMap;
 
 use super::onward::{OnwardCheck, OnwardFault};
@@ -120,16 +120,26 @@ impl<'s> Review<'s> {
         })
     }
 
-    /// Checks a leg, unless the export has to omit it.
+    /// Returns the attributes of a leg with a blank onward flight, if that flight no longer operates.
+    pub(super) fn without_ended_onward(
+        &mut self,
+        leg: &Leg,
+        published: &Published,
+    ) -> Result<Option<Published>> {
+        let Some(onward) = published.onward else { return Ok(None) };
+        Ok(self.onward.has_ended(leg, onward)?.then(|| Published {
+            attributes: published.attributes.without_onward_flight(),
+            onward: None,
+            ..*published
+        }))
+    }
+
     pub(super) fn add_leg(
         &mut self,
         leg: &Leg,
         rotation: Option<RotationId>,
         published: &Published,
     ) -> Result<()> {
-        if SsimExportError::reason_for(leg).is_some() {
-            return Ok(());
-        }
         let flight = leg.designator.flight;
         let label = || leg.label().to_string();
 

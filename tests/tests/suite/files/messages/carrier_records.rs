@@ -45,8 +45,10 @@ fn variations_skip_multiples_of_100_until_they_run_out() {
     assert!(!fitting.err.contains("WARNING") && !fitting.err.contains("STRICT"), "{}", fitting.err);
 
     let all = server.psql("COPY ssim TO STDOUT;");
-    assert_eq!(fields(&all.out, '2', 1, 2).len(), 991);
-    assert!(all.err.contains("repeats the carrier record for RB1."), "{}", all.err);
+    assert!(all.out.is_empty() && all.err.contains("could not write 991 legs"), "{all:?}");
+    assert!(all.err.contains("RB1/01JAN26 FRA-MUC: its flight has more than 990"), "{}", all.err);
+    let condition = all.err.split_once("add: ").unwrap().1.lines().next().unwrap();
+    assert_eq!(server.rows(&format!("SELECT count(*) FROM legs {condition}")), "0");
     assert_eq!(server.rows("SELECT max(itinerary_variation) FROM flight_series"), "1");
 }
 

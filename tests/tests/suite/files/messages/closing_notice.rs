@@ -54,14 +54,21 @@ fn the_notice_covers_only_the_exported_legs() {
 }
 
 #[test]
-fn cancelled_onward_flights_are_reported_and_still_written() {
+fn cancelled_onward_flights_are_written_blank() {
     let server = with_shuttle();
     apply(&server, "SSM|CNL|RB002|03NOV26 03NOV26 2");
     server.rows("DELETE FROM legs WHERE flight_number = 2 AND day_of_origin = '2026-11-08'");
     server.rows("UPDATE legs SET suffix = 'Z' WHERE day_of_origin = '2026-11-05'");
 
-    assert_eq!(problems(&server, FILE), ["2 legs whose onward flight is cancelled or missed"]);
-    assert!(!fields(&copy_out(&server, FILE), '3', 138, 146).contains(&""));
+    assert_eq!(problems(&server, FILE), [""; 0]);
+    let file = copy_out(&server, FILE);
+    let records = fields(&file, '3', 29, 35).into_iter().zip(fields(&file, '3', 138, 146));
+    let blank = records.filter(|(_, onward)| onward.is_empty());
+    assert_eq!(blank.map(|(days, _)| days.replace(' ', "")).collect::<String>(), "27", "{file}");
+
+    let messages = copy_out(&server, "COPY schedule_messages TO STDOUT (SINCE '2000-01-01')");
+    let of_tuesday = messages.split("\n\n").find(|it| it.contains("RB001\n03NOV26")).unwrap();
+    assert!(messages.contains("6/RB002") && !of_tuesday.contains("6/RB002"), "{messages}");
 }
 
 #[test]

@@ -128,7 +128,7 @@ fn meals_and_restrictions_survive_or_cause_a_warning() {
     assert_agree(&sender, &partner);
 
     let notices = publish(&sender, &partner, || sender.rows(REROUTE));
-    assert!(notices.contains("WARNING:  messages cannot carry"), "{notices}");
+    assert!(notices.contains("NOTICE:  messages cannot carry"), "{notices}");
     assert!(notices.contains("traffic restrictions of 56 legs"), "{notices}");
     assert_eq!(partner.rows("SELECT count(onward_flight) FROM leg_details"), "56");
 }

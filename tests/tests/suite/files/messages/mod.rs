@@ -9,6 +9,7 @@ mod merging;
 mod partners;
 mod planner_edits;
 mod privileges;
+mod remedies;
 mod round_trip;
 mod seats;
 pub(crate) mod unsent;

@@ -44,7 +44,7 @@ fn renumbered_legs_keep_their_cabin_and_segment_data() {
     server.run(&format!("DELETE FROM legs;\nCOPY legs FROM STDIN;\n{dump}\\.\n"));
     for export in ["COPY ssim TO STDOUT", &changes] {
         let printed = server.psql(&format!("{export};"));
-        assert!(printed.err.contains("WARNING:  renumbered legs"), "{}", printed.err);
+        assert!(printed.err.contains("NOTICE:  renumbered legs"), "{}", printed.err);
     }
 }
 

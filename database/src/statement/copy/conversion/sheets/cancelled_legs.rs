@@ -1,22 +1,20 @@
-//! Keeps an outdated export from silently restoring the legs that have been cancelled since.
-//!
-//! A file none of whose legs is stored is a reload after a deletion, so it only causes a warning.
+//! Finds the rows of an exported sheet whose legs have been cancelled since.
 
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{FlightDesignator, LegId};
-use rotabase_queries::error::{Remedy, Result, error};
+use rotabase_queries::error::Result;
 use rotabase_queries::sql::CopyConflict;
-use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 use rotabase_sheets::Rows;
-use rotabase_sheets::tables::{ColumnId, TableId};
+use rotabase_sheets::tables::ColumnId;
 
 use super::later_legs::LaterLegs;
 use super::row::each_row;
 use crate::state::session::api::Severity;
 use crate::statement::copy::commands::leg_warnings::LegList;
 use crate::statement::copy::conversion::converter::CopyConverter;
+use crate::statement::copy::conversion::deleted_legs::DeletedLegs;
 
 /// Checks the rows of a sheet of legs that have an id and a revision. Returns the lines that it has refused.
 pub(super) fn check(rows: &Rows, converter: &mut CopyConverter) -> Result<BTreeSet<u64>> {
@@ -25,45 +23,35 @@ pub(super) fn check(rows: &Rows, converter: &mut CopyConverter) -> Result<BTreeS
     else {
         return Ok(BTreeSet::new());
     };
-    let mut cancelled = Vec::new();
-    let stored = each_row(rows, converter, |converter, row| {
+    let mut deleted = DeletedLegs::default();
+    each_row(rows, converter, |converter, row| {
         let Some(Datum::Uuid(id)) = row.datum(id) else { return Ok(false) };
-        let (id, snapshot) = (LegId(*id), &converter.snapshot);
-        let is_stored = snapshot.leg(id)?.is_some();
-        if !is_stored && row.datum(revision).is_some() && snapshot.has_leg_history(id)? {
-            cancelled.extend(row.designator(rows).map(|it| (row.line, it)));
-        }
-        Ok(is_stored)
+        let exported = row.datum(revision).and_then(|_| row.designator(rows));
+        deleted.add(&converter.snapshot, (row.line, LegId(*id)), exported).map(|()| true)
     })?;
-    if stored > 0 && converter.copy.options.on_conflict == CopyConflict::Update {
+    if deleted.has_stored_leg && converter.copy.options.on_conflict == CopyConflict::Update {
         LaterLegs::check_sheet(rows, converter)?;
     }
-    let options = &converter.copy.options;
-    if stored == 0 || options.ssim.overwrite || options.on_conflict != CopyConflict::Update {
-        warn(&cancelled, converter);
-        return Ok(BTreeSet::new());
+
+    let hint = "Export the legs again, or add OVERWRITE to restore the leg.";
+    if !converter.copy.options.ssim.overwrite && deleted.refuse(converter, hint) {
+        return Ok(deleted.rows.into_iter().map(|(line, _)| line).collect());
     }
-    for (line, designator) in &cancelled {
-        let leg = designator.label();
-        let error = error!(SERIALIZATION_FAILURE, "leg {leg} was cancelled after it was exported")
-            .with_hint("Export the legs again, or add OVERWRITE to restore the leg.")
-            .with_remedy(Remedy::IgnoreRevisions);
-        converter.fault(error, TableId::Legs.name(), *line);
-    }
-    Ok(cancelled.into_iter().map(|(line, _)| line).collect())
+    report(&deleted.rows, converter);
+    Ok(BTreeSet::new())
 }
 
 /// Names the cancelled legs that the given lines restore.
-pub(super) fn warn(restored: &[(u64, FlightDesignator)], converter: &mut CopyConverter) {
+pub(super) fn report(restored: &[(u64, FlightDesignator)], converter: &mut CopyConverter) {
     let mut list = LegList::default();
     for (line, designator) in restored {
         list.add(|| format!("Line {line} restores leg {}.", designator.label()));
     }
-    let warning = list.warning(
+    let notice = list.notice(
         "a cancellation that this file reverts",
         "To keep the cancellations, use a new export.",
     );
-    if let Some(warning) = warning.filter(|_| converter.output.effects.may_read(Target::Legs)) {
-        converter.output.notice(Severity::Warning, warning);
+    if let Some(notice) = notice {
+        converter.output.notice(Severity::Notice, notice);
     }
 }

@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use rotabase_engine::schedule::LegId;
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::LegRow;
-use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 use rotabase_queries::undo::leg_created;
 use rotabase_sheets::Rows;
@@ -43,7 +42,7 @@ impl LaterLegs {
             others.retain(|it| !in_file.contains(&it.leg.designator));
             this.add(&exported, others, converter)?;
         }
-        this.warn(converter);
+        this.report(converter);
         Ok(())
     }
 
@@ -70,14 +69,14 @@ impl LaterLegs {
         Ok(())
     }
 
-    pub(super) fn warn(self, converter: &mut CopyConverter) {
-        let warning = self.0.warning(
+    pub(super) fn report(self, converter: &mut CopyConverter) {
+        let notice = self.0.notice(
             "been added later than the exported legs, and the import keeps such legs",
             "An edited timetable cancels only legs that existed when it was exported. To cancel \
              later ones, export the timetable again and edit that file.",
         );
-        if let Some(warning) = warning.filter(|_| converter.output.effects.may_read(Target::Legs)) {
-            converter.output.notice(Severity::Warning, warning);
+        if let Some(notice) = notice {
+            converter.output.notice(Severity::Notice, notice);
         }
     }
 }

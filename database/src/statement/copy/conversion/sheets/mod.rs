@@ -10,3 +10,4 @@ mod row;
 pub(crate) mod sheet;
 mod stored_days;
 mod timetable;
+pub(crate) mod workbook;

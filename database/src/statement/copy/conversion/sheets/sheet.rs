@@ -86,7 +86,7 @@ impl SheetInput {
         let skipped = |converter: &CopyConverter| {
             converter.output.skipped.as_ref().map_or_default(|it| (it.count, it.refused))
         };
-        let (mut refused, mut cancelled) = Default::default();
+        let (mut refused, mut cancelled) = (BTreeSet::new(), 0);
         if self.rows.table.id == TableId::Timetable
             && converter.copy.options.on_conflict == CopyConflict::Update
         {
@@ -94,6 +94,11 @@ impl SheetInput {
             (refused, cancelled) = (timetable.refused, timetable.cancelled);
         } else if self.rows.table.id == TableId::Legs {
             refused = cancelled_legs::check(&self.rows, &mut converter)?;
+        }
+        for (line, error) in &self.rows.refused {
+            if refused.insert(*line) {
+                converter.fault(error.clone(), self.rows.table.target(), *line);
+            }
         }
         let mut counts = match converter.copy.target.clone() {
             CopyTarget::Table { table, .. } => {

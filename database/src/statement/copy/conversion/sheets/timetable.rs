@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{FlightDesignator, FlightId, Leg};
 use rotabase_queries::error::{Remedy, Result, error};
 use rotabase_queries::planning::merge::FlightList;
 use rotabase_queries::projection::LegRow;
-use rotabase_queries::tables::{Target, legs};
+use rotabase_queries::tables::legs;
 use rotabase_raft::Request;
 use rotabase_sheets::Rows;
 use rotabase_sheets::stamps::ExportedSeries;
@@ -62,32 +62,6 @@ pub(super) struct Timetable<'r> {
     kept_legs: LegList,
     unchecked_legs: LegList,
     unchecked_flights: FlightList,
-}
-
-/// Names the rows that add legs although their series is `gone`. An earlier import may have moved it to another flight.
-fn warn_of_gone_series(
-    gone: &[&ExportedSeries],
-    adding: &BTreeSet<u64>,
-    converter: &mut CopyConverter,
-) {
-    let lines = gone.iter().filter_map(|series| {
-        let line = series.lines.iter().find(|it| adding.contains(it))?;
-        let leg = series.designators().next()?.label();
-        Some(format!("Line {line} was exported as the series that starts with leg {leg}."))
-    });
-    let lines: Vec<String> = lines.collect();
-    if !lines.is_empty() && converter.output.effects.may_read(Target::Legs) {
-        let warning = error!(
-            WARNING,
-            "rows add legs but replace none, because their exported series no longer exist"
-        )
-        .with_detail(lines.join("\n"))
-        .with_hint(
-            "If these rows were imported before, the legs from that import still exist too. To \
-             replace them, export the timetable again and edit that file.",
-        );
-        converter.output.notice(Severity::Warning, warning);
-    }
 }
 
 impl<'r> Timetable<'r> {
@@ -160,14 +134,30 @@ impl<'r> Timetable<'r> {
                 lost.push((*series, this.lost_legs(series, &exported, &legs)));
             }
         }
+        this.refuse_gone_series(&gone, &adding, converter);
         for (series, legs) in lost {
             this.cancel(series, &legs, converter)?;
         }
-        cancelled_legs::warn(&restored, converter);
-        later.warn(converter);
-        this.warn(converter);
-        warn_of_gone_series(&gone, &adding, converter);
+        cancelled_legs::report(&restored, converter);
+        later.report(converter);
+        this.report(converter);
         Ok(this)
+    }
+
+    /// Refuses the rows that are `adding` legs although their series is `gone`. An earlier import may have moved the series
+    /// to another flight, which would then operate twice.
+    fn refuse_gone_series(
+        &mut self,
+        gone: &[&ExportedSeries],
+        adding: &BTreeSet<u64>,
+        converter: &mut CopyConverter,
+    ) {
+        for series in gone.iter().filter(|it| it.lines.iter().any(|line| adding.contains(line))) {
+            if let Some(first) = series.designators().next() {
+                let change = (first, "cancelled or moved, like all legs of its series");
+                self.refuse(&series.lines, change, converter);
+            }
+        }
     }
 
     /// A sheet of legs detects later changes by their revisions, and can itself have adapted offsets to the time zones.
@@ -315,33 +305,28 @@ impl<'r> Timetable<'r> {
         Ok(())
     }
 
-    fn warn(&mut self, converter: &mut CopyConverter) {
-        let cancelled = std::mem::take(&mut self.cancelled_legs).warning(
+    fn report(&mut self, converter: &mut CopyConverter) {
+        let cancelled = std::mem::take(&mut self.cancelled_legs).notice(
             "been removed from the timetable, and the import cancels such legs",
             "An exported row replaces all legs of its series, so removing a day cancels that \
              day's leg. To change only some days, clear its \"Export stamp\".",
         );
-        let kept = std::mem::take(&mut self.kept_legs).warning(
+        let kept = std::mem::take(&mut self.kept_legs).notice(
             "been kept on days that the timetable omits",
             "Only a row with an \"Export stamp\" of this database cancels the days that are \
              removed from it.",
         );
-        let unchecked = std::mem::take(&mut self.unchecked_legs).warning(
+        let unchecked = std::mem::take(&mut self.unchecked_legs).notice(
             "new values that could not be checked against later edits",
             "A row without an \"Export stamp\" of this database can revert the work of others. \
              Check these legs, or edit a new export.",
         );
-        if converter.output.effects.may_read(Target::Legs) {
-            if let Some(warning) = cancelled {
-                converter.output.notice(Severity::Warning, warning);
-            }
-            if let Some(warning) = unchecked {
-                let flights = std::mem::take(&mut self.unchecked_flights);
-                converter.output.notice_with_cause(warning, NoticeCause::UncheckedEdits(flights));
-            }
-            if let Some(warning) = kept {
-                converter.output.notice(Severity::Warning, warning);
-            }
+        if let Some(notice) = unchecked {
+            let flights = std::mem::take(&mut self.unchecked_flights);
+            converter.output.notice_with_cause(notice, NoticeCause::UncheckedEdits(flights));
+        }
+        for notice in cancelled.into_iter().chain(kept) {
+            converter.output.notice(Severity::Notice, notice);
         }
     }
 }

@@ -1,0 +1,92 @@
+//! Writes an SSIM file or a set of messages completely, and only then streams it to the client.
+
+use std::io::{BufRead as _, BufReader};
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use rotabase_queries::error::Result;
+use rotabase_raft::offload;
+use rotabase_sheets::Seekable;
+
+use crate::state::blocking::blocking_for;
+use crate::state::node::copy_progress::Entry;
+use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice};
+use crate::state::session::notices::TypedNotice;
+use crate::state::session::outcome::{ChangedFlight, Listed};
+use crate::state::session::running;
+use crate::statement::copy::formats::spool::{Spool, disk_error};
+use crate::transaction::StatementContext;
+
+/// The size at which a chunk of output ends with its current line.
+const CHUNK_BYTES: usize = 256 << 10;
+
+/// The result of an export.
+pub(super) struct Written {
+    pub(super) legs: u64,
+    pub(super) notices: Vec<TypedNotice>,
+    pub(super) changed_flights: Listed<ChangedFlight>,
+}
+
+/// Runs `write` on a blocking thread. If it succeeds, returns the stream of its lines. `source` names the relation.
+pub(super) async fn export(
+    context: &mut StatementContext,
+    source: &'static str,
+    statement: running::StatementGuard,
+    write: impl FnOnce(&mut Spool, &Entry) -> Result<Written> + Send + 'static,
+) -> Result<Execution> {
+    let shared = context.database.shared();
+    let entry = shared.copies.begin(context.settings.shared().backend_pid, source, "COPY TO");
+    let mut spool = Spool::sparing(shared.spill_reserve.clone());
+    let work = move || Ok((write(&mut spool, &entry)?, spool.complete()?.reader()?, entry));
+    let (mut written, reader, entry) = blocking_for(&statement, work).await?;
+
+    let level = context.settings.message_level();
+    written.notices.retain(|it| level.admits(it.notice.severity));
+    let lines = BufReader::new(reader);
+    let source = SpooledExport { lines, written, statement, _entry: entry };
+    Ok(Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) }))
+}
+
+struct SpooledExport {
+    lines: BufReader<Box<dyn Seekable + Send>>,
+    written: Written,
+    statement: running::StatementGuard,
+    /// Lists the export in `pg_stat_progress_copy` until the client has read it.
+    _entry: Arc<Entry>,
+}
+
+impl SpooledExport {
+    fn step(&mut self) -> Result<CopyStep> {
+        self.statement.cancel().check().map_err(|error| self.statement.explain(error))?;
+
+        let mut rows = CopyRows::default();
+        while rows.bytes.len() < CHUNK_BYTES
+            && self.lines.read_until(b'\n', &mut rows.bytes).map_err(|it| disk_error(&it))? > 0
+        {
+            rows.ends.push(rows.bytes.len());
+        }
+        if rows.ends.is_empty() {
+            return Ok(CopyStep::Done(format!("COPY {}", self.written.legs)));
+        }
+        Ok(CopyStep::Rows(rows))
+    }
+}
+
+impl CopySource for SpooledExport {
+    fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
+        async { offload::run(|| self.step()) }.boxed()
+    }
+
+    fn take_notices(&mut self) -> Vec<Notice> {
+        self.take_typed_notices().into_iter().map(|it| it.notice).collect()
+    }
+
+    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
+        std::mem::take(&mut self.written.notices)
+    }
+
+    fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {
+        std::mem::take(&mut self.written.changed_flights)
+    }
+}
