@@ -26,6 +26,12 @@ impl SsimRecord {
         &self.expansion.leg
     }
 
+    /// Returns the first and the last day of origin of the period, on which the leg need not operate.
+    pub fn period(&self) -> (i32, i32) {
+        let Expansion { period, departure_days, .. } = &self.expansion;
+        (period.from - departure_days, period.to - departure_days)
+    }
+
     /// Returns the dated legs in date order. Ids are derived from the record, so duplicate records yield duplicate ids.
     pub fn legs(&self) -> impl Iterator<Item = Leg> {
         self.expansion.legs()

@@ -73,12 +73,23 @@ pub struct CopyOptions {
     pub encoding: Option<Encoding>,
     /// The action for input rows whose key already exists.
     pub on_conflict: CopyConflict,
+    /// The answers to the conflicts of an import.
+    pub answers: ConflictAnswers,
     /// The options for importing an SSIM file.
     pub ssim: SsimLoad,
     /// The options for schedule messages, and the time mode of an SSIM export.
     pub messages: MessageCopy,
     /// The options for publishing the schedule.
     pub export: ScheduleExport,
+}
+
+/// The values of `ACCEPT` and `KEEP`, as unparsed text.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ConflictAnswers {
+    /// The conflicts in which the input prevails.
+    pub accept: Option<String>,
+    /// The conflicts in which the stored schedule prevails.
+    pub keep: Option<String>,
 }
 
 /// The options of `COPY ssim TO`. `COPY schedule_messages TO` shares the configurations and the terminals.
@@ -113,6 +124,7 @@ pub struct MessageCopy {
 
 /// The options of `COPY ssim FROM`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an option")]
 pub struct SsimLoad {
     /// The end date for open-ended periods in the file, as unparsed text.
     pub horizon: Option<String>,
@@ -120,6 +132,8 @@ pub struct SsimLoad {
     pub overwrite: bool,
     /// Whether to cancel previously imported legs that are missing from the file.
     pub replace: bool,
+    /// Whether the file is only a part of the schedule, and cancels no leg. Sheets share this option.
+    pub partial: bool,
     /// Whether to reject a file even for format deviations that do not change its meaning.
     pub strict: bool,
 }
@@ -189,6 +203,7 @@ impl Default for CopyOptions {
             force_not_null: CopyColumns::None,
             force_null: CopyColumns::None,
             encoding: None,
+            answers: ConflictAnswers::default(),
             ssim: SsimLoad::default(),
             messages: MessageCopy::default(),
             export: ScheduleExport::default(),

@@ -186,6 +186,8 @@ remedies! {
     IgnoreRevisions = "file_revision",
     /// Import the SSIM file with `OVERWRITE`, which withdraws ad hoc changes.
     WithdrawAdHoc = "file_ad_hoc",
+    /// Decide the conflicts of an import with `ACCEPT` or `KEEP`.
+    DecideConflicts = "file_conflict",
     /// Set the time zones of airports.
     SetTimeZones = "airport_time_zone",
     /// Undo a later change as well.

@@ -172,6 +172,7 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
                  If they are not edits, import the version from which the legs come.",
             )
         }
+        NoticeCause::Decisions(_) => Text::new("The import decides conflicts.").detail(detail),
         NoticeCause::UnregisteredAirports(codes) => Text::new(unregistered_airports(codes)),
         NoticeCause::UnregisteredMaintenanceAirports(codes) => {
             Text::new(format!("The file has unregistered airports: {codes}."))

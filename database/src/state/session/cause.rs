@@ -6,6 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rotabase_engine::schedule::Refusal;
 use rotabase_queries::error::SqlError;
+use rotabase_queries::planning::merge::{Conflict, FileQuestion};
 use rotabase_queries::tables::Target;
 use serde::Serialize;
 
@@ -38,6 +39,13 @@ pub enum Cause {
     UnwritableLegs {
         /// The SQL condition on `legs` that omits them.
         condition: String,
+    },
+    /// A file can be a whole schedule or a part of one, and the results differ.
+    FileQuestion(FileQuestion),
+    /// An import has conflicts without an answer.
+    FileConflicts {
+        /// All its conflicts, including the answered ones. Empty if the role cannot read their table.
+        conflicts: Vec<Conflict>,
     },
     /// An undo conflicts with a later change.
     LaterChange {

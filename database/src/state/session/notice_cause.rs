@@ -1,7 +1,7 @@
 //! The values that the usual notices of imports and exports name, as data. The console words them for planners.
 
 use rotabase_engine::schedule::{AircraftType, Carrier};
-use rotabase_queries::planning::merge::FlightList;
+use rotabase_queries::planning::merge::{Conflict, FlightList};
 use rotabase_sheets::SheetCause;
 
 use super::outcome::Listed;
@@ -33,6 +33,8 @@ pub enum NoticeCause {
     BaselineFiled(u64),
     /// The stored legs differ from a baseline.
     BaselineDiffers(FlightList),
+    /// `ACCEPT` and `KEEP` have decided these conflicts.
+    Decisions(Vec<Conflict>),
     /// Legs use the unregistered airports in this list.
     UnregisteredAirports(String),
     /// Maintenance periods use the unregistered airports in this list.

@@ -174,7 +174,7 @@ async fn store_parts(
             Err(error) if !is_recognised => Err(schedule_file::with_file_type(error, part)),
             stored => stored,
         };
-        let ReadRows { counts, notices, trace, missing_zone, .. } =
+        let ReadRows { counts, notices, input_notices, trace, missing_zone, .. } =
             stored.map_err(|error| match part.copy.options.on_conflict {
                 CopyConflict::Refuse => located(error),
                 CopyConflict::Update | CopyConflict::Ignore => located(raced(error)),
@@ -194,7 +194,7 @@ async fn store_parts(
             .is_ok();
         let shown =
             notices.into_iter().filter(|it| may_read || it.notice.severity == Severity::Warning);
-        stored_notices.extend(shown.map(|mut it| {
+        stored_notices.extend(shown.chain(input_notices).map(|mut it| {
             it.notice.error = located(it.notice.error);
             it
         }));

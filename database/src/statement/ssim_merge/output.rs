@@ -3,7 +3,7 @@
 use rotabase_engine::schedule::{AggregateId, Carrier, Leg, LegId, RotationId};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::planning::check::{block_time_text, is_implausibly_long};
-use rotabase_queries::planning::merge::{AffectedEdit, MergeReport, MergeSink};
+use rotabase_queries::planning::merge::{AffectedEdit, Conflicts, MergeReport, MergeSink};
 use rotabase_queries::tables::{CommandRequest, Target};
 use rotabase_queries::types::wording::{counted, first_lines, listed};
 use rotabase_raft::Request;
@@ -58,6 +58,10 @@ impl MergeSink for MergeOutput<'_> {
     fn send(&mut self, record: u64, request: CommandRequest) -> Result<()> {
         let CommandRequest { id, expected_version, command } = request;
         self.output.send(record, [Request::new(id, command).expecting(expected_version)])
+    }
+
+    fn conflicts(&mut self) -> &mut Conflicts {
+        &mut self.output.conflicts
     }
 
     fn keep(&mut self, owner: AggregateId, leg: LegId) {

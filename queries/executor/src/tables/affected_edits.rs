@@ -113,11 +113,7 @@ impl Edit {
         now_filed: Option<Leg>,
     ) -> Self {
         let fields = match &before {
-            Some(before) => {
-                let renumbered =
-                    LegField::of(&[FieldGroup::Flight]).filter(|it| it.differs(&filed, before));
-                renumbered.chain(main_fields(|it| it.differs(&filed, before))).collect()
-            }
+            Some(before) => edited_fields(|it| it.differs(&filed, before)),
             None => LegField::planned().collect(),
         };
         let is_kept = deviates(now_filed.as_ref(), after.as_ref());
@@ -143,13 +139,21 @@ pub fn overruled_edits(change: &dyn Change, ids: &[LegId]) -> Result<Vec<Edit>> 
     let is_needed_after = |leg: &Leg| is_needed(leg) || filed_before.contains_key(&filed_key(leg));
     let filed_after = filed_legs(change, Side::After, &flights, &is_needed_after)?;
 
+    // A renumbered leg that is cancelled, or that regains its number, was filed under its former flight.
+    let has_left = |leg: &&Leg| {
+        !filed_before.contains_key(&filed_key(leg))
+            && after.get(&leg.id).is_none_or(|it| it.flight() != leg.flight())
+    };
+    let left: BTreeSet<LegId> = before.values().filter(has_left).map(|leg| leg.id).collect();
+    let former = former_filings(change, &left, &flights)?;
+
     let mut edits = restored_legs(change, &added, &filed_before, &filed_after)?;
     for (&id, edited) in &before {
-        let filed = filed_before.get(&filed_key(edited)).copied();
+        let filed = filed_before.get(&filed_key(edited)).or(former.get(&id)).copied();
         let leg = after.get(&id).copied();
         let is_changed = |field: LegField| leg.is_none_or(|it| field.differs(edited, &it));
         let mut fields = match (&filed, &leg) {
-            (Some(filed), _) => main_fields(|it| it.differs(filed, edited) && is_changed(it)),
+            (Some(filed), _) => edited_fields(|it| it.differs(filed, edited) && is_changed(it)),
             // All values of a leg without a filing are a planner's.
             (None, Some(_)) => LegField::planned().filter(|it| is_changed(*it)).collect(),
             (None, None) => continue,
@@ -175,6 +179,27 @@ pub fn overruled_edits(change: &dyn Change, ids: &[LegId]) -> Result<Vec<Edit>> 
         }
     }
     Ok(edits)
+}
+
+/// Returns the values with which the legs `ids` were filed for one of `flights`, or for a flight whose filing the change
+/// replaces.
+fn former_filings(
+    change: &dyn Change,
+    ids: &BTreeSet<LegId>,
+    flights: &BTreeSet<FlightId>,
+) -> Result<BTreeMap<LegId, Leg>> {
+    let mut former = BTreeMap::new();
+    if ids.is_empty() {
+        return Ok(former);
+    }
+    let mut all = change.refiled_flights();
+    all.extend(flights);
+    for flights in all.chunks(FLIGHTS_TOGETHER) {
+        let flights = flights.iter().copied().collect();
+        let filed = filed_legs(change, Side::Before, &flights, &|leg| ids.contains(&leg.id))?;
+        former.extend(filed.into_values().map(|leg| (leg.id, leg)));
+    }
+    Ok(former)
 }
 
 /// Returns an edit for each of the `added` legs that replaces a filed leg which a planner had deleted.
@@ -302,6 +327,12 @@ pub fn newly_filed_legs(change: &dyn Change, is_needed: &dyn Fn(&Leg) -> bool) -
 fn deviates(one: Option<&Leg>, other: Option<&Leg>) -> bool {
     let (Some(one), Some(other)) = (one, other) else { return one.is_some() != other.is_some() };
     LegField::ALL.iter().any(|it| it.group() != FieldGroup::Numbers && it.differs(one, other))
+}
+
+/// Returns the selected fields of the flight number, and the [`main_fields`].
+fn edited_fields(is_selected: impl Fn(LegField) -> bool) -> Vec<LegField> {
+    let renumbered = LegField::of(&[FieldGroup::Flight]).filter(|it| is_selected(*it));
+    renumbered.chain(main_fields(&is_selected)).collect()
 }
 
 /// Returns the selected planned fields, or else the selected dependent ones.

@@ -9,6 +9,7 @@ use rotabase_projection::Snapshot;
 use rotabase_ssim::Reasons;
 use rotabase_values::error::Result;
 
+use super::conflicts::Conflicts;
 use super::counts::ImportCounts;
 use super::edits::Writes;
 use super::flight::LegChange;
@@ -20,6 +21,9 @@ use super::violations::ViolationCounter;
 pub trait MergeSink {
     /// Takes the next command. `record` is the number of the file's record that causes it, or else 0.
     fn send(&mut self, record: u64, request: CommandRequest) -> Result<()>;
+
+    /// Returns the statement's answers to conflicts, and the conflicts so far.
+    fn conflicts(&mut self) -> &mut Conflicts;
 
     /// Records a leg that needs no command, because it already has the merged values.
     fn keep(&mut self, owner: AggregateId, leg: LegId);

@@ -24,6 +24,7 @@ mod ad_hoc;
 mod attributes;
 mod boundary;
 mod commands;
+mod conflicts;
 mod counts;
 mod coverage;
 mod edits;
@@ -55,6 +56,7 @@ mod warnings;
 
 pub use attributes::{DetailSource, FiledAttributes};
 pub use commands::MergeSink;
+pub use conflicts::{Conflict, ConflictKind, Conflicts, Decision, FileQuestion};
 pub use file::{SsimFile, merge_file};
 pub use filed_runs::{FiledRun, filed_seats};
 pub use filing::filed_legs;

@@ -70,14 +70,20 @@ impl Snapshot {
 
     /// Returns whether the carrier has a leg whose day of origin is in `from..=to`.
     pub fn has_legs_between(&self, carrier: Carrier, from: i32, to: i32) -> Result<bool> {
-        let mut found = false;
-        let range = Range::prefix(Key::of_carrier(table::DESIGNATORS, carrier));
-        self.visit(&range, Direction::Forward, &mut |key, _| {
-            let day = Fields(&key[1..]).designator()?.day_of_origin.0;
-            found = (from..=to).contains(&day);
-            Ok(if found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
-        })?;
-        Ok(found)
+        let mut range = Range::prefix(Key::of_carrier(table::DESIGNATORS, carrier));
+        let designator = |key: &[u8], _: &[u8]| Fields(&key[1..]).designator();
+        // The keys of each flight and airport are ordered by day, so two seeks skip a whole series.
+        while let Some(mut next) = self.first(&range, Direction::Forward, designator)? {
+            let day = next.day_of_origin.0;
+            if (from..=to).contains(&day) {
+                return Ok(true);
+            }
+            next.day_of_origin.0 = if day < from { from } else { i32::MAX };
+            let key = Key::designator(&next);
+            let Some(key) = (if day < from { Some(key) } else { key.successor() }) else { break };
+            range.from = key;
+        }
+        Ok(false)
     }
 
     /// Returns the carrier's distinct flights in a table whose keys start with a flight. Seeks past each flight instead

@@ -21,7 +21,7 @@ use crate::bound::{
 };
 use crate::catalog::Entry;
 use crate::copy_options::{
-    CopyColumns, CopyConflict, CopyOptions, MessageCopy, ScheduleExport, SsimLoad,
+    ConflictAnswers, CopyColumns, CopyConflict, CopyOptions, MessageCopy, ScheduleExport, SsimLoad,
 };
 use crate::statement::{CopyNode, CopySubject, ForceColumns, Node};
 
@@ -53,6 +53,11 @@ impl Binder<'_> {
         let is_schedule = matches!(&node.subject, CopySubject::Table { name, .. } if self.pseudo_table(name).is_some_and(|it| it != PseudoTable::LegRotations));
         if !is_schedule && !node.from && node.predicate.is_some() {
             bail!(SYNTAX_ERROR, "WHERE clause not allowed with COPY TO");
+        }
+        if !is_schedule && (options.ssim.partial || options.answers != ConflictAnswers::default()) {
+            let message = "PARTIAL, ACCEPT and KEEP can only be used to import a schedule file";
+            let error = SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
+            return Err(error.with_hint("Use them with COPY schedule FROM."));
         }
         if !is_schedule && options.ssim != SsimLoad::default() {
             let message = "HORIZON, REPLACE, OVERWRITE and STRICT can only be used with COPY ssim";

@@ -34,7 +34,8 @@ fn check_options(
     let hint = match (format, from) {
         (ScheduleFormat::Ssim, true) => {
             valid.ssim.clone_from(&options.ssim);
-            "Valid options are HORIZON, REPLACE, OVERWRITE and STRICT."
+            valid.answers.clone_from(&options.answers);
+            "Valid options are HORIZON, REPLACE, PARTIAL, ACCEPT, KEEP, OVERWRITE and STRICT."
         }
         (ScheduleFormat::Ssim, false) => {
             valid.messages.utc = options.messages.utc;
@@ -45,7 +46,8 @@ fn check_options(
             valid.ssim.horizon.clone_from(&options.ssim.horizon);
             valid.messages.sent_on.clone_from(&options.messages.sent_on);
             valid.messages.skips_errors = options.messages.skips_errors;
-            "Valid options are SENT_ON, HORIZON and ON_ERROR."
+            valid.answers.clone_from(&options.answers);
+            "Valid options are SENT_ON, HORIZON, ACCEPT, KEEP and ON_ERROR."
         }
         (ScheduleFormat::Messages, false) => {
             valid.messages =

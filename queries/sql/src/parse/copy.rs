@@ -9,8 +9,8 @@ use super::explain::boolean;
 use super::token_cursor::TokenCursor;
 use super::{parse_expressions, parse_statement};
 use crate::copy_options::{
-    CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, ScheduleExport, ScheduleLoad,
-    SheetVersion, SsimLoad,
+    ConflictAnswers, CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy,
+    ScheduleExport, ScheduleLoad, SheetVersion, SsimLoad,
 };
 use crate::statement::{CopyNode, CopySubject, ForceColumns, Node, Source, SubscribeNode};
 
@@ -30,7 +30,9 @@ struct RawOptions {
     horizon: Option<String>,
     overwrite: Option<bool>,
     replace: Option<bool>,
+    partial: Option<bool>,
     strict: Option<bool>,
+    answers: ConflictAnswers,
     messages: MessageCopy,
     export: ScheduleExport,
     /// Whether the subject is named `schedule`, which has more formats and options.
@@ -224,9 +226,14 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
         "complete" | "baseline" if raw.is_schedule => {
             raw.schedule.version.replace(sheet_period(cursor, name)?).is_some()
         }
-        "partial" if raw.is_schedule => {
-            is_partial(cursor)? && raw.schedule.version.replace(SheetVersion::Partial).is_some()
+        "partial" => {
+            let is_partial = is_partial(cursor)?;
+            let has_version =
+                is_partial && raw.schedule.version.replace(SheetVersion::Partial).is_some();
+            raw.partial.replace(is_partial).is_some() || has_version
         }
+        "accept" => raw.answers.accept.replace(text(cursor, name)?).is_some(),
+        "keep" => raw.answers.keep.replace(text(cursor, name)?).is_some(),
         "cancel_limit" if raw.is_schedule => {
             raw.schedule.cancel_limit.replace(cancel_limit(cursor)?).is_some()
         }
@@ -482,8 +489,10 @@ fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])
             horizon: raw.horizon,
             overwrite: raw.overwrite.unwrap_or_default(),
             replace: raw.replace.unwrap_or_default(),
+            partial: raw.partial.unwrap_or_default(),
             strict: raw.strict.unwrap_or_default(),
         },
+        answers: raw.answers,
         messages: raw.messages,
         export: raw.export,
         on_conflict,

@@ -70,6 +70,7 @@ pub(super) fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlErro
             "To accept the change of one date, import it as an SSM with NEW XASM or CNL XASM. \
              To accept all, select \"Revert edits and ASMs\", which applies to all flights."
         }
+        Some(Remedy::DecideConflicts) => "Decide the conflicts below.",
         Some(Remedy::SetTimeZones) => "Set the time zones below.",
         Some(Remedy::UndoLaterChange | Remedy::UseFullNode | Remedy::PrepareAgain) | None => {
             return error;

@@ -4,12 +4,15 @@
 //! fixed in one pass. No commands are sent after the first bad record, unless `ON_ERROR ignore` skips it.
 
 use rotabase_engine::schedule::{AggregateId, Command, LegId, Schedule};
-use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Part;
 use rotabase_queries::planning::check::ImportTrace;
+use rotabase_queries::planning::merge::{ConflictKind, Conflicts};
 use rotabase_queries::planning::needs_airplane;
 use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql::CopyOptions;
 use rotabase_queries::tables::MissingZone;
+use rotabase_queries::tables::Target;
 use rotabase_queries::types::wording::{counted_plain, first_lines};
 use rotabase_raft::{Request, WriteError};
 use rotabase_ssim::Reasons;
@@ -21,7 +24,7 @@ use super::warnings::Airports;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::roles::Effects;
 use crate::state::session::api::{Notice, Severity};
-use crate::state::session::cause::LastCause;
+use crate::state::session::cause::{Cause, LastCause};
 use crate::state::session::notice_cause::NoticeCause;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::Outcome;
@@ -52,6 +55,8 @@ pub(crate) struct CommandSink {
     leading_refusals: usize,
     /// The notices to send to the client.
     notices: Vec<TypedNotice>,
+    /// The notices that reveal no stored row.
+    pub(crate) input_notices: Vec<TypedNotice>,
     /// The airports that the input's legs use.
     airports: Airports,
     /// Whether the input writes a leg that needs an airplane and has no rotation. A check needs no hint, and leaves it unset.
@@ -63,6 +68,8 @@ pub(crate) struct CommandSink {
     /// The effects of the commands, whose privileges are checked at the end.
     pub(crate) effects: Effects,
     pub(crate) cause: LastCause,
+    /// The answers of `ACCEPT` and `KEEP`, and the conflicts so far.
+    pub(crate) conflicts: Conflicts,
     /// Whether the client has set `rotabase.note`.
     pub(crate) has_note: bool,
     /// The trace of this input, if the session keeps traces.
@@ -81,8 +88,18 @@ pub(crate) struct Skipped {
 }
 
 impl CommandSink {
-    pub(crate) fn new(chunks: mpsc::Sender<Chunk>, context: &StatementContext) -> Self {
-        Self {
+    pub(crate) fn new(
+        chunks: mpsc::Sender<Chunk>,
+        options: &CopyOptions,
+        context: &StatementContext,
+    ) -> Result<Self> {
+        let (accept, keep) = (options.answers.accept.as_deref(), options.answers.keep.as_deref());
+        let conflicts = match context.import_traces {
+            Some(_) => Conflicts::ignored(),
+            None => Conflicts::new(accept, keep, options.ssim.overwrite)?,
+        };
+        Ok(Self {
+            conflicts,
             chunks,
             chunk: Chunk::default(),
             faults: Vec::new(),
@@ -93,6 +110,7 @@ impl CommandSink {
             line_noun: None,
             leading_refusals: 0,
             notices: Vec::new(),
+            input_notices: Vec::new(),
             airports: Airports::default(),
             has_open_legs: false,
             missing_zone: None,
@@ -101,7 +119,7 @@ impl CommandSink {
             cause: context.cause.clone(),
             has_note: context.note().is_some(),
             trace: context.import_traces.is_some().then(ImportTrace::default),
-        }
+        })
     }
 
     /// Sets the reasons that become the default note. A write cannot change its note after its first command.
@@ -193,6 +211,17 @@ impl CommandSink {
         self.notices.push(TypedNotice::new(error, Some(cause)));
     }
 
+    /// Queues a notice that describes only the input, so that a role without the SELECT privilege gets it too.
+    pub(crate) fn input_notice(&mut self, error: SqlError) {
+        self.input_notice_with_cause(error, None);
+    }
+
+    /// Like [`Self::input_notice`], with the values that the notice names.
+    pub(crate) fn input_notice_with_cause(&mut self, error: SqlError, cause: Option<NoticeCause>) {
+        let notice = SqlError { state: SqlState::SUCCESSFUL_COMPLETION, ..error };
+        self.input_notices.push(TypedNotice::new(notice, cause));
+    }
+
     /// Queues the notice that reports an outcome.
     pub(crate) fn outcome(&mut self, outcome: Outcome) {
         self.notices.push(outcome.into());
@@ -244,9 +273,30 @@ impl CommandSink {
         self.notice(Severity::Notice, notice.with_hint(FINDINGS_HINT));
     }
 
+    /// Fails if a conflict has no answer. Otherwise queues the notice that lists the decisions.
+    fn check_conflicts(&mut self) -> Result<()> {
+        let mut conflicts = self.conflicts.list();
+        let may_read = conflicts.iter().all(|it| {
+            let is_period = it.kind == ConflictKind::Maintenance;
+            self.effects.may_read(if is_period { Target::MaintenancePeriods } else { Target::Legs })
+        });
+
+        if let Some(error) = self.conflicts.refusal(may_read) {
+            conflicts.retain(|_| may_read);
+            return Err(self.cause.record(error, Cause::FileConflicts { conflicts }));
+        }
+        if let Some(notice) = self.conflicts.notice().filter(|_| may_read) {
+            self.notice_with_cause(notice, NoticeCause::Decisions(conflicts));
+        }
+        Ok(())
+    }
+
     /// Flushes the commands and returns the notices. If there were bad records, returns the first error, with all
     /// recorded ones in its detail.
     pub(crate) fn finish(mut self, snapshot: &Snapshot) -> Result<Vec<TypedNotice>> {
+        if self.faults.is_empty() {
+            self.check_conflicts()?;
+        }
         std::mem::take(&mut self.effects).check()?;
         if self.faults.is_empty() {
             self.flush()?;

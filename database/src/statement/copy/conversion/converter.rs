@@ -34,6 +34,8 @@ pub(crate) struct ReadRows {
     pub(crate) counts: Counts,
     /// The notices to send to the client.
     pub(crate) notices: Vec<TypedNotice>,
+    /// The notices that reveal no stored row.
+    pub(crate) input_notices: Vec<TypedNotice>,
     pub(crate) trace: Option<ImportTrace>,
     /// The rows of [`CommandSink::keep`].
     pub(crate) kept: Vec<(AggregateId, Part)>,
@@ -85,7 +87,7 @@ impl CopyConverter {
         let shared = context.database.shared();
         Ok(Self {
             copy: copy.clone(),
-            output: CommandSink::new(chunks, context),
+            output: CommandSink::new(chunks, &copy.options, context)?,
             fields: FieldDecoder {
                 settings: context.settings.shared(),
                 now: context.now(),
@@ -113,8 +115,9 @@ impl CopyConverter {
         }
         let kept = self.output.kept.take().unwrap_or_default();
         let missing_zone = self.output.missing_zone;
+        let input_notices = std::mem::take(&mut self.output.input_notices);
         let notices = self.output.finish(&self.snapshot)?;
-        Ok(ReadRows { counts, notices, trace, kept, missing_zone })
+        Ok(ReadRows { counts, notices, input_notices, trace, kept, missing_zone })
     }
 
     /// Queues the commands of the record on `line`.

@@ -98,7 +98,7 @@ impl CopyConverter {
 
     /// Returns the statement's options for an SSIM import.
     fn load_options(&self) -> Result<LoadOptions> {
-        let SsimLoad { horizon, overwrite, replace, strict } = &self.copy.options.ssim;
+        let SsimLoad { horizon, overwrite, replace, strict, .. } = &self.copy.options.ssim;
         let horizon = self.date_option(horizon.as_deref())?;
         let ssim = SsimOptions { horizon, strict: *strict, ..SsimOptions::default() };
         let skips = self.copy.options.messages.skips_errors == Some(true);
