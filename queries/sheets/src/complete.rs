@@ -5,17 +5,16 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::Carrier;
-use rotabase_values::error::{Result, error};
+use rotabase_values::error::{Result, invalid};
 
 use crate::bad_file;
 use crate::field::Field;
-use crate::findings::SheetCause;
 use crate::report::Report;
 use crate::rows::Rows;
 use crate::sheet::Sheet;
 use crate::tables::ColumnId;
 
-/// The columns that assign legs. Assignments are the planners' work, and have no filed value to merge with.
+/// The columns that assign legs.
 pub(crate) const ASSIGNMENTS: [ColumnId; 3] =
     [ColumnId::Rotation, ColumnId::RotationId, ColumnId::Registration];
 
@@ -28,7 +27,7 @@ pub struct FlightFacts {
     pub has_local_dates: bool,
     /// Whether a sheet has the ids, the stamps or the headings of an export.
     pub is_export: bool,
-    /// Whether flights have rotations or registrations, which a complete schedule ignores.
+    /// Whether flights have rotations or registrations.
     pub has_assignments: bool,
 }
 
@@ -56,6 +55,11 @@ impl Sheet<'_> {
         self.field(ColumnId::Id).or(self.field(ColumnId::ExportStamp)).map(Field::name)
     }
 
+    /// Returns whether the legs can only be a planner's edits.
+    pub(crate) fn has_edits(&self) -> bool {
+        self.export_column().is_some() || self.numbers_flights()
+    }
+
     /// Returns the names of the columns that assign any leg.
     fn assignment_columns(&self) -> Vec<String> {
         let fields = ASSIGNMENTS.iter().filter_map(|id| self.field(*id));
@@ -67,10 +71,10 @@ impl Sheet<'_> {
         self.options.is_complete && self.table.has_legs()
     }
 
-    /// Fails if the sheet cannot be part of a complete schedule, and warns about its assignments.
+    /// Fails if the sheet cannot be part of a complete schedule.
     pub(crate) fn check_whole_schedule(&self) -> Result<()> {
         if let Some(name) = self.export_column() {
-            return Err(bad_file(
+            return Err(invalid(
                 "a complete or partial schedule cannot have leg ids or export stamps",
             )
             .with_detail(format!(
@@ -79,7 +83,7 @@ impl Sheet<'_> {
             .with_hint("Import it as an update of existing rows."));
         }
         if self.numbers_flights() {
-            return Err(bad_file("a complete or partial schedule cannot use number_flights_from")
+            return Err(invalid("a complete or partial schedule cannot use number_flights_from")
                 .with_detail("The numbers would denote other legs in each version of the file.")
                 .with_hint("Add a column of flight numbers."));
         }
@@ -90,21 +94,6 @@ impl Sheet<'_> {
                     "Line {line} is hidden, and a filter must not cancel or split flights."
                 ))
                 .with_hint("Load the hidden rows, or delete those that do not operate."));
-        }
-
-        let names = self.assignment_columns();
-        if !names.is_empty() {
-            let detail = format!(
-                "The import ignores {}. Matched legs keep their rotations, and new legs are open.",
-                names.join(" and ")
-            );
-            let hint = "Assign legs in a sheet with the headings Rotation, Flight, From and Date.";
-            let warning = error!(
-                WARNING,
-                "rotations and registrations are ignored in a complete or partial schedule"
-            );
-            let cause = SheetCause::IgnoredAssignments { columns: names };
-            self.warn_with_cause(warning.with_detail(detail).with_hint(hint), cause);
         }
         Ok(())
     }

@@ -55,11 +55,6 @@ impl List {
 /// The values that a warning about a sheet names.
 #[derive(Clone, Debug)]
 pub enum SheetCause {
-    /// A complete schedule has rotations or registrations.
-    IgnoredAssignments {
-        /// The names of their columns.
-        columns: Vec<String>,
-    },
     /// Rows overlap stored maintenance periods that the file does not list.
     OverlappedPeriods {
         /// The line, the airplane and the stored time of the first periods.

@@ -351,7 +351,7 @@ pub fn read(
         import.sheets.push(Rows { sheet: index, ..rows });
         report.add_findings(index, name, findings);
     }
-    if options.is_complete {
+    if !options.has_edits && import.sheets.iter().all(|it| !it.is_edit) {
         legs::join_across_sheets(&mut import.sheets);
     }
     report.flight_dates = flight_dates(&import.sheets).map(|(from, to)| (date(from), date(to)));

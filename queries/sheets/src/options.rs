@@ -11,6 +11,7 @@ use crate::layout::Layout;
 
 /// The options of `COPY schedule` that concern sheets.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is an option")]
 pub struct Options {
     /// The delimiter of a CSV file. By default, it is recognised from the headings.
     pub delimiter: Option<u8>,
@@ -32,8 +33,10 @@ pub struct Options {
     pub skips_errors: bool,
     /// Whether a question with a customary answer takes that answer, with a warning.
     pub assumes_answers: bool,
-    /// Whether the flights are the whole schedule of their carriers, as with `COMPLETE` and `BASELINE`.
+    /// Whether the flights are the whole schedule of their carriers, or a part of it, as with `COMPLETE` and `PARTIAL`.
     pub is_complete: bool,
+    /// Whether the flights are a planner's edits, as with `ON_CONFLICT` alone.
+    pub has_edits: bool,
 }
 
 /// The stored rows that complete a file.

@@ -62,6 +62,8 @@ pub(crate) struct DatedLeg {
     /// Whether the row states the day of origin. Otherwise it is that of the flight's first leg.
     pub(crate) is_origin_stated: bool,
     pub(crate) sequence: Value<i32>,
+    /// The numbers of days that the row's period has before and after this leg.
+    pub(crate) series: Option<[i32; 2]>,
 }
 
 /// The rows of one sheet, in an order that does not depend on that of the file.
@@ -78,8 +80,8 @@ pub struct Rows {
     pub export: Export,
     /// Whether the dates of all legs are written in UTC.
     pub has_utc_dates: bool,
-    /// The first day of a timetable's earliest period, on which no flight need operate.
-    pub timetable_start: Option<i64>,
+    /// Whether the legs have ids, export stamps or generated numbers, so that they are a planner's edits.
+    pub is_edit: bool,
     /// The columns of a complete schedule that could have further legs, but that are ignored.
     pub discarded: Option<Discarded>,
     /// The lines that a comparison with the other sheets has refused, each with its error.
@@ -107,7 +109,7 @@ impl Rows {
             columns,
             export: Export::default(),
             has_utc_dates: true,
-            timetable_start: None,
+            is_edit: false,
             discarded: None,
             refused: Vec::new(),
             lines: Vec::new(),
@@ -161,6 +163,11 @@ impl Rows {
         matches!(&self.order, Order::Legs(legs) if !legs[at].is_origin_stated)
     }
 
+    /// Returns the numbers of days that the period of a timetable's row has before and after the leg at `at`.
+    pub fn series(&self, at: usize) -> Option<[i32; 2]> {
+        self.dated_legs().get(at)?.series
+    }
+
     /// Returns the flight, the airport and the time of each leg's departure, sorted.
     pub fn departures(&self) -> Vec<(FlightId, AirportCode, i64)> {
         let Order::Legs(legs) = &self.order else { return Vec::new() };
@@ -196,8 +203,8 @@ impl Rows {
     }
 }
 
-/// Returns the first and the last date of the flights in `sheets`, in days since 2000. They are UTC dates if all sheets
-/// have these, and otherwise days of origin.
+/// Returns the first and the last date that the flights in `sheets` state, in days since 2000. A timetable states its
+/// periods. They are UTC dates if all sheets have these, and otherwise days of origin.
 pub fn flight_dates(sheets: &[Rows]) -> Option<(i32, i32)> {
     let utc = sheets.iter().all(|it| it.has_utc_dates);
     let date = |leg: &DatedLeg| {
@@ -209,8 +216,9 @@ pub fn flight_dates(sheets: &[Rows]) -> Option<(i32, i32)> {
     let is_first =
         |leg: &DatedLeg| !matches!(leg.sequence, Value::Stated(2..) | Value::Derived(2..));
     let legs = || sheets.iter().flat_map(Rows::dated_legs);
-    let last = legs().max_by_key(|leg| (is_first(leg), date(leg)));
-    legs().map(date).min().zip(last.map(date))
+    let end = |leg: &DatedLeg| (is_first(leg), date(leg) + leg.series.map_or(0, |it| it[1]));
+    let start = |leg: &DatedLeg| date(leg) - leg.series.map_or(0, |it| it[0]);
+    legs().map(start).min().zip(legs().map(end).max().map(|(_, last)| last))
 }
 
 /// Returns the values of `carrier`, `flight_number` and `suffix`.

@@ -155,39 +155,10 @@ pub struct ScheduleLoad {
     pub layout: Option<String>,
     /// Whether `ON_AMBIGUITY` is `warn` rather than `stop`, if it is specified.
     pub assumes_answers: Option<bool>,
-    /// The value of `COMPLETE`, `BASELINE` or `PARTIAL`.
-    pub version: Option<SheetVersion>,
+    /// The period of `COMPLETE`.
+    pub complete: Option<String>,
     /// The number of legs of each carrier that `COMPLETE` may cancel, if it is specified.
     pub cancel_limit: Option<u64>,
-}
-
-impl ScheduleLoad {
-    /// Returns whether `BASELINE` is specified.
-    pub fn is_baseline(&self) -> bool {
-        matches!(self.version, Some(SheetVersion::Baseline(_)))
-    }
-}
-
-/// The use of a file's sheets as a version of the schedule. Periods are unparsed text.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SheetVersion {
-    /// They are the whole schedule of their carriers for this period.
-    Complete(String),
-    /// They are the previous version for this period.
-    Baseline(String),
-    /// They are a part of the next version.
-    Partial,
-}
-
-impl SheetVersion {
-    /// Returns the name of the option.
-    pub fn option(&self) -> &'static str {
-        match self {
-            Self::Complete(_) => "COMPLETE",
-            Self::Baseline(_) => "BASELINE",
-            Self::Partial => "PARTIAL",
-        }
-    }
 }
 
 impl Default for CopyOptions {

@@ -57,7 +57,7 @@ pub use bind::{
 pub use bound::*;
 pub use copy_options::{
     ConflictAnswers, CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy,
-    ScheduleExport, ScheduleLoad, SheetVersion, SsimLoad,
+    ScheduleExport, ScheduleLoad, SsimLoad,
 };
 pub(crate) use named_relations::{named_relations, qualified};
 pub use parse::lex::{NAME_BYTES_MAX, STATEMENT_BYTES_MAX};

@@ -6,10 +6,10 @@ use rotabase_database::internal::session::{Severity, TypedNotice};
 use rotabase_database::internal::{ExportProblem, NoticeCause};
 use rotabase_engine::schedule::{AggregateId, AircraftType, UtcTime};
 use rotabase_queries::planning::merge::FlightList;
-use rotabase_queries::types::wording::{and_more, date, first_lines, listed, utc};
+use rotabase_queries::types::wording::{date, first_lines, listed, utc};
 use rotabase_sheets::SheetCause;
 
-use crate::format::{Address, counted, time};
+use crate::format::{counted, time};
 use crate::pages::common::wording::capitalised;
 
 /// The maximum number of flights in a list.
@@ -68,40 +68,6 @@ pub(super) fn render(typed: &TypedNotice) -> Html {
     }
 }
 
-/// Renders the legs that a partial schedule may replace, with a link to each on the `board`.
-pub(super) fn render_outdated(list: &FlightList, board: &Address) -> Html {
-    let lines = list.flights().take(FLIGHTS_MAX).map(|(flight, span)| {
-        let more = usize::try_from(span.legs).unwrap_or(usize::MAX) - span.earliest.len();
-        let (name, legs) = (AggregateId::Flight(*flight).to_string(), counted(span.legs, "leg"));
-        let last = time::day(&date(span.last));
-        html! {
-            (name) ": " (legs) " on " (span.weekdays()) ": "
-            @for (at, (day, id)) in span.earliest.iter().enumerate() {
-                @if at > 0 { ", " }
-                a href=(board.with("leg", id)) target="_blank" { (time::weekday(&date(*day))) }
-            }
-            @if let Some(more) = and_more(more) { " " (more) " until " (last) }
-        }
-    });
-    let more = and_more(list.flights().len().saturating_sub(FLIGHTS_MAX));
-
-    html! {
-        div.notice {
-            p { "Warning: " (outdated(list).sentence) }
-            p.detail { @for line in lines { (line) br; } @if let Some(more) = more { (more) } }
-            p.hint { (outdated(list).advice) }
-        }
-    }
-}
-
-fn outdated(list: &FlightList) -> Text {
-    Text::of_flights("The partial schedule keeps", list, "that it may replace").advice(
-        "Cancel these legs if they no longer operate, or import the whole schedule as \
-         \"Complete schedule\". With this file, that choice would also cancel the flights that it \
-         omits.",
-    )
-}
-
 /// Like [`render`], for an export that omits only ferry flights from its period.
 pub(super) fn render_without_ferries(typed: &TypedNotice) -> Html {
     if !matches!(typed.cause.as_deref(), Some(NoticeCause::IncompletePeriod)) {
@@ -117,10 +83,7 @@ pub(super) fn render_without_ferries(typed: &TypedNotice) -> Html {
 
 /// Returns whether a notice reports planners' work that the import may revert.
 pub(super) fn reports_reverted_edits(notice: &TypedNotice) -> bool {
-    matches!(
-        notice.cause.as_deref(),
-        Some(NoticeCause::UncheckedEdits(_) | NoticeCause::RestoredLegs)
-    )
+    matches!(notice.cause.as_deref(), Some(NoticeCause::UncheckedEdits(_)))
 }
 
 fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
@@ -133,10 +96,6 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
             Text::of_flights("The import keeps", list, "that the file omits")
                 .advice("They count as planners' own legs. Cancel them if they do not operate.")
         }
-        NoticeCause::KeptOmittedLegs(list) => {
-            Text::of_flights("The import keeps", list, "that the file omits").advice(hint)
-        }
-        NoticeCause::KeptOutdatedLegs(list) => outdated(list),
         NoticeCause::Boundary(lines) => Text::new(
             "The import changes flights that may continue across the boundary of its period.",
         )
@@ -145,9 +104,6 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
         NoticeCause::UncheckedEdits(list) => {
             Text::of_flights("The file overwrites", list, "that planners may have edited")
                 .advice(hint)
-        }
-        NoticeCause::RestoredLegs => {
-            Text::new("The file restores cancelled legs.").detail(detail).advice(hint)
         }
         NoticeCause::OutsidePeriod(list) => {
             Text::of_flights("The file has", list, "outside the period").advice(
@@ -162,16 +118,6 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
             "The import keeps the flights of other carriers in the period: {}.",
             listed(carriers.iter(), CODES_MAX)
         )),
-        NoticeCause::BaselineFiled(legs) => {
-            Text::new(format!("The previous version has {}.", counted(legs, "leg")))
-                .advice("No leg changes. Import the next version as \"Complete schedule\".")
-        }
-        NoticeCause::BaselineDiffers(list) => {
-            Text::of_flights("The schedule differs in", list, "from this version").advice(
-                "Later versions keep these differences as planners' edits. \
-                 If they are not edits, import the version from which the legs come.",
-            )
-        }
         NoticeCause::Decisions(_) => Text::new("The import decides conflicts.").detail(detail),
         NoticeCause::UnregisteredAirports(codes) => Text::new(unregistered_airports(codes)),
         NoticeCause::UnregisteredMaintenanceAirports(codes) => {
@@ -206,11 +152,6 @@ pub(super) fn unregistered_airports(codes: &str) -> String {
 
 fn of_sheet(cause: &SheetCause) -> Text {
     match cause {
-        SheetCause::IgnoredAssignments { columns } => {
-            Text::new(format!("A complete or partial schedule ignores {}.", columns.join(" and ")))
-                .detail("Existing legs keep their aircraft, and new legs are unassigned.")
-                .advice("To use the file's assignments, import it as \"Add or update rows\".")
-        }
         SheetCause::OverlappedPeriods { first, count } => {
             let lines = first.iter().map(|(line, aircraft, period)| {
                 let [start, end] = [period.departure(), period.arrival()].map(day_and_clock);

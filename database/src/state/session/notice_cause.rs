@@ -13,26 +13,16 @@ pub enum NoticeCause {
     CancelledLegs(FlightList),
     /// A replacing file keeps the omitted legs that have no filing.
     KeptUnfiledLegs(FlightList),
-    /// A partial sheet keeps omitted legs that its rows probably replace.
-    KeptOutdatedLegs(FlightList),
     /// An import changes flights that the adjacent period may have. The lines name them without ids and times.
     Boundary(String),
-    /// An ordinary sheet keeps the legs that it omits.
-    KeptOmittedLegs(FlightList),
     /// An ordinary sheet changes legs that planners may have edited.
     UncheckedEdits(FlightList),
-    /// An ordinary sheet adds cancelled legs again. The notice's detail lists them.
-    RestoredLegs,
     /// A complete sheet has legs outside its period.
     OutsidePeriod(FlightList),
     /// A complete sheet has later legs of flights from before its period.
     SkippedThroughLegs(FlightList),
     /// A complete sheet keeps the filed legs of these carriers.
     OtherCarriers(Vec<Carrier>),
-    /// A baseline has filed this number of legs.
-    BaselineFiled(u64),
-    /// The stored legs differ from a baseline.
-    BaselineDiffers(FlightList),
     /// `ACCEPT` and `KEEP` have decided these conflicts.
     Decisions(Vec<Conflict>),
     /// Legs use the unregistered airports in this list.

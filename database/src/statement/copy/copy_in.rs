@@ -176,7 +176,7 @@ async fn store_parts(
         };
         let ReadRows { counts, notices, input_notices, trace, missing_zone, .. } =
             stored.map_err(|error| match part.copy.options.on_conflict {
-                CopyConflict::Refuse => located(error),
+                CopyConflict::Refuse => located(copy.with_filing_hint(error)),
                 CopyConflict::Update | CopyConflict::Ignore => located(raced(error)),
             })?;
         rows += counts.rows;

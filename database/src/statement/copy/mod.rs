@@ -7,7 +7,7 @@
 //! command is decided. Bad input therefore stores nothing, and a slow client blocks no other session.
 //!
 //! `COPY schedule` first recognises its file, and reads the rows of a CSV file or a workbook ([`schedule_file`]). Each sheet then
-//! takes the same path, except that the flights of a complete schedule are merged together.
+//! takes the same path, except that the flights of all sheets are merged together, unless they are a planner's edits.
 //!
 //! # COPY TO
 //!

@@ -1,7 +1,7 @@
 //! `COPY schedule FROM STDIN`: recognises the type of a file, and turns it into the parts of a COPY.
 //!
 //! An SSIM file and messages are one part each, which stays spooled. The crate `rotabase_sheets` reads a CSV file or a workbook
-//! into typed rows, with one part for each sheet ([`SheetInput`]). The flights of a complete schedule share one part.
+//! into typed rows, with one part for each sheet ([`SheetInput`]). The flights share one part, unless they are a planner's edits.
 
 use std::io::Read as _;
 use std::sync::Arc;
@@ -13,7 +13,6 @@ use rotabase_queries::projection::Count;
 use rotabase_queries::sql::{
     CopyConflict, CopyFrom, CopyOptions, CopyTarget, LOADING_HINT, ScheduleLoad,
 };
-use rotabase_queries::tables::Target;
 use rotabase_queries::types::datetime;
 use rotabase_sheets::tables::{TABLES, TableId};
 use rotabase_sheets::{
@@ -22,7 +21,7 @@ use rotabase_sheets::{
 };
 
 use super::conversion::sheets::sheet::SheetInput;
-use super::conversion::sheets::{complete, next_version, workbook};
+use super::conversion::sheets::{complete, workbook};
 use super::formats::encoding::utf8;
 use super::formats::spool::{Spooled, disk_error};
 use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges};
@@ -33,7 +32,7 @@ use crate::state::session::notice_cause::NoticeCause;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::statement::read::wait_until_latest;
-use crate::statement::ssim_merge::{CompleteFlights, SheetAction};
+use crate::statement::ssim_merge::{CompleteFlights, SheetMode};
 use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
 
@@ -59,7 +58,11 @@ pub(super) async fn read(
             .with_hint("Omit FORMAT, or use FORMAT xlsx."));
     }
     complete::check_options(&copy.options, load, format)?;
-    let ignored = ignored_options(&copy.options, load, format, context.import_traces.is_some());
+    // A check gives the same options to all its files.
+    let ignored = match foreign_options(&copy.options, load, format) {
+        Some(error) if context.import_traces.is_none() => return Err(error),
+        error => error.map(|it| SqlError { state: SqlState::WARNING, hint: None, ..it }),
+    };
     let (parts, mut notices) = match format {
         Format::Csv | Format::Workbook => {
             read_sheets(context, (copy, load), (format, spooled), statement).await?
@@ -68,7 +71,6 @@ pub(super) async fn read(
             check_privileges(context, &CopyFrom { target: CopyTarget::Ssim, ..copy.clone() })?;
             let target =
                 if format == Format::Ssim { CopyTarget::Ssim } else { copy.target.clone() };
-            // These files are always merged with the stored legs.
             let options = CopyOptions { on_conflict: CopyConflict::Refuse, ..copy.options.clone() };
             let part = CopyPart {
                 copy: CopyFrom { target, options, ..copy.clone() },
@@ -122,46 +124,42 @@ pub(super) fn with_file_type(error: SqlError, part: &CopyPart) -> SqlError {
     error.with_detail(format!("The input looks like {}.", format.noun())).with_hint(LOADING_HINT)
 }
 
-/// Returns a warning about the options that have no meaning for a file's type.
-fn ignored_options(
-    options: &CopyOptions,
-    load: &ScheduleLoad,
-    format: Format,
-    is_check: bool,
-) -> Option<SqlError> {
-    let can_skip = is_check || format != Format::Ssim;
+/// Returns an error about the options that have no meaning for a file's type.
+fn foreign_options(options: &CopyOptions, load: &ScheduleLoad, format: Format) -> Option<SqlError> {
     let is_sheet = matches!(format, Format::Csv | Format::Workbook);
-    let is_baseline = load.is_baseline();
-    let ignored = [
+    let foreign = [
         ("TIME_MODE", options.messages.utc.is_some() && !is_sheet),
         ("DATE_ORDER", load.date_order.is_some() && !is_sheet),
         ("CARRIER", load.carrier.is_some() && !is_sheet),
         ("DATE or PERIOD", load.days.is_some() && !is_sheet),
         ("LAYOUT", load.layout.is_some() && !is_sheet),
-        ("ON_CONFLICT ignore", options.on_conflict == CopyConflict::Ignore && !is_sheet),
+        ("ON_CONFLICT", options.on_conflict != CopyConflict::Refuse && !is_sheet),
         ("DELIMITER", load.delimiter.is_some() && format != Format::Csv),
-        ("ON_ERROR", options.messages.skips_errors == Some(true) && !can_skip),
         ("SENT_ON", options.messages.sent_on.is_some() && format != Format::Messages),
-        ("OVERWRITE", options.ssim.overwrite && (format == Format::Messages || is_baseline)),
-        ("CANCEL_LIMIT", load.cancel_limit.is_some() && is_baseline),
+        ("OVERWRITE", options.ssim.overwrite && format == Format::Messages),
+        ("COMPLETE", load.complete.is_some() && !is_sheet),
+        ("PARTIAL", options.ssim.partial && format == Format::Messages),
         ("REPLACE", options.ssim.replace && format != Format::Ssim),
         ("STRICT", options.ssim.strict && format != Format::Ssim),
     ];
-    let ignored: Vec<&str> =
-        ignored.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(name, _)| name).collect();
-    if ignored.is_empty() {
+    let foreign: Vec<&str> = foreign.into_iter().filter(|it| it.1).map(|it| it.0).collect();
+    if foreign.is_empty() {
         return None;
     }
 
-    let noun = if is_baseline { "a baseline" } else { format.noun() };
-    let warning = error!(WARNING, "these options are ignored for {noun}: {}", ignored.join(", "));
-    if options.ssim.replace && is_sheet && load.version.is_none() {
-        return Some(warning.with_hint(
-            "To cancel the flights that a sheet omits, specify its period, \
-             as in COMPLETE '2027-03-28/2027-10-30'.",
-        ));
-    }
-    Some(warning)
+    let hint = if options.ssim.replace && is_sheet {
+        "To cancel the flights that a sheet omits, specify its period, \
+         as in COMPLETE '2027-03-28/2027-10-30'."
+    } else if load.complete.is_some() && format == Format::Ssim {
+        "To cancel the flights that an SSIM file omits, use REPLACE."
+    } else {
+        "Remove these options."
+    };
+    let (noun, names) = (format.noun(), foreign.join(", "));
+    Some(
+        error!(INVALID_PARAMETER_VALUE, "these options do not apply to {noun}: {names}")
+            .with_hint(hint),
+    )
 }
 
 fn sheet_options(
@@ -175,6 +173,9 @@ fn sheet_options(
                 .with_hint("Valid values are dmy, mdy and ymd.")
         })
     };
+    let is_complete = load.complete.is_some() || options.ssim.partial;
+    // A check combines its files row by row, and reports the rows that repeat a leg.
+    let has_edits = options.on_conflict != CopyConflict::Refuse || context.import_traces.is_some();
     Ok(Options {
         delimiter: load.delimiter,
         time_mode: options
@@ -192,7 +193,8 @@ fn sheet_options(
         layout: load.layout.as_deref().map(Layout::parse).transpose()?.unwrap_or_default(),
         skips_errors: options.messages.skips_errors == Some(true),
         assumes_answers: load.assumes_answers == Some(true),
-        is_complete: load.version.is_some(),
+        is_complete,
+        has_edits: has_edits && !is_complete,
     })
 }
 
@@ -210,9 +212,7 @@ async fn read_sheets(
     // since the export.
     let is_new_fleet = format == Format::Workbook && snapshot.count(Count::Airplanes)? == 0;
     let mut memory = PoolShare::new(&context.resources.memory_pool);
-    let (period, overwrite) = (load.version.clone(), copy.options.ssim.overwrite);
-    let compares_legs = copy.options.on_conflict == CopyConflict::Update
-        && context.names.effects().may_read(Target::Legs);
+    let (period, overwrite) = (load.complete.clone(), copy.options.ssim.overwrite);
 
     let lookup = SheetLookup::new(context, copy, snapshot.clone(), statement)?;
     let read = move || {
@@ -240,28 +240,25 @@ async fn read_sheets(
             ),
         };
 
-        let mut warnings = Vec::new();
-        let import = match &period {
-            Some(period) => import.map_err(complete::without_skipping).and_then(|mut it| {
-                let bytes = |rows: &Rows| rows.bytes() + rows.count() * complete::LEG_BYTES;
-                memory.resize(it.sheets.iter().map(bytes).sum())?;
-                let discarded = it.sheets.iter_mut().filter_map(|it| it.discarded.take()).collect();
-                let flights =
-                    complete::take_flights(&mut it, period, &options, &mut report, &cancel)?;
-                Ok((it, Some((flights, discarded))))
-            }),
-            None => import.and_then(|mut it| {
+        let import =
+            if options.is_complete { import.map_err(complete::without_skipping) } else { import };
+        let import = import.and_then(|mut it| {
+            let has_edits = options.has_edits || it.sheets.iter().any(|it| it.is_edit);
+            if !options.is_complete && (has_edits || report.flight_dates.is_none()) {
                 workbook::compare(&mut it.sheets, overwrite, &snapshot, &cancel)?;
-                if compares_legs {
-                    warnings = next_version::warnings(&it.sheets, overwrite, &snapshot, &cancel)?;
-                }
                 memory.resize(it.sheets.iter().map(Rows::bytes).sum())?;
-                Ok((it, None))
-            }),
-        };
-        Ok((import, warnings, report, memory))
+                return Ok((it, None));
+            }
+            let bytes = |rows: &Rows| rows.bytes() + rows.count() * complete::LEG_BYTES;
+            memory.resize(it.sheets.iter().map(bytes).sum())?;
+            let discarded = it.sheets.iter_mut().filter_map(|it| it.discarded.take()).collect();
+            let flights =
+                complete::take_flights(&mut it, period.as_deref(), &options, &mut report, &cancel)?;
+            Ok((it, Some((flights, discarded))))
+        });
+        Ok((import, report, memory))
     };
-    let (import, warnings, report, memory) = blocking_for(statement, read).await?;
+    let (import, report, memory) = blocking_for(statement, read).await?;
     let report = context.import_report.insert(report).clone();
     let (Import { sheets, messages, causes }, flights) =
         import.map_err(|error| statement.explain(error))?;
@@ -292,7 +289,7 @@ async fn read_sheets(
         parts.insert(flights_at, flights_part(context, (copy, load), flights, discarded, &memory)?);
     }
     parts.extend(position_parts(context, copy, &parts)?);
-    Ok((parts, messages.into_iter().map(|it| with_cause(it, &causes)).chain(warnings).collect()))
+    Ok((parts, messages.into_iter().map(|it| with_cause(it, &causes)).collect()))
 }
 
 fn with_cause(message: SqlError, causes: &[(SqlError, SheetCause)]) -> TypedNotice {
@@ -322,7 +319,7 @@ fn position_parts(
     Ok(positions)
 }
 
-/// Returns the part that merges the flights of a complete schedule, as an SSIM file is merged.
+/// Returns the part that merges the flights of all sheets, as an SSIM file is merged.
 fn flights_part(
     context: &StatementContext,
     (copy, load): (&CopyFrom, &ScheduleLoad),
@@ -331,15 +328,15 @@ fn flights_part(
     memory: &Arc<PoolShare>,
 ) -> Result<CopyPart> {
     let options = CopyOptions { on_conflict: CopyConflict::Refuse, ..copy.options.clone() };
-    let action = if load.is_baseline() {
-        SheetAction::FileAsBaseline
-    } else {
-        SheetAction::Merge { overwrite: options.ssim.overwrite, cancel_limit: load.cancel_limit }
+    let mode = SheetMode {
+        is_stated: load.complete.is_some() || options.ssim.partial,
+        overwrite: options.ssim.overwrite,
+        cancel_limit: load.cancel_limit,
     };
 
     let copy = CopyFrom { target: CopyTarget::Ssim, options, ..copy.clone() };
     check_privileges(context, &copy)?;
-    let flights = Arc::new(CompleteFlights::new(flights, discarded, action, memory));
+    let flights = Arc::new(CompleteFlights::new(flights, discarded, mode, memory));
     Ok(CopyPart { copy, input: PartInput::Flights(flights) })
 }
 

@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 
 use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::planning::merge::{FileOptions, SsimFile, merge_file};
+use rotabase_queries::planning::merge::{FileOptions, FlightList, SsimFile, merge_file};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::wording::{counted, first_lines};
 use rotabase_ssim::{
@@ -14,6 +14,7 @@ use rotabase_ssim::{
 };
 
 use super::output::{MergeOutput, outcome, warn};
+use super::question::ask;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::api::Severity;
 use crate::state::session::outcome::Outcome;
@@ -40,6 +41,7 @@ pub(crate) struct LoadOptions {
     pub(crate) ssim: SsimOptions,
     pub(crate) overwrite: bool,
     pub(crate) replace: bool,
+    pub(crate) partial: bool,
     /// Present if `rotabase check` loads the file, and will report its impossible through stops.
     pub(crate) check: Option<BadRecords>,
 }
@@ -86,11 +88,15 @@ pub(crate) fn load(
     }
 
     let file = SsimFile { blocks, records, legs: summary.legs };
+    let may_ask = !options.replace && !options.partial && options.check.is_none();
     let options = FileOptions { overwrite: options.overwrite, replace: options.replace };
     let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
     let mut sink = MergeOutput::new(output);
     let report = merge_file(file, options, threads, snapshot, &mut sink, cancel)?;
     sink.finish(&report);
+    if may_ask && report.has_filed_flight {
+        ask(&FlightList::default(), &report.omissions.omitted, None, output)?;
+    }
 
     output.outcome(Outcome::Import(outcome(&report, summary.legs, output)));
     warn(report, output);

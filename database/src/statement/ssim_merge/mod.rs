@@ -1,5 +1,5 @@
 //! `COPY ssim FROM STDIN` and `COPY schedule_messages FROM STDIN`: reads the spooled input, reports progress, and limits
-//! errors and notices to the data that the role may read. The flights of a complete sheet take the same path.
+//! errors and notices to the data that the role may read. The flights of a sheet take the same path.
 //!
 //! The crate `rotabase_ssim` parses the input, [`rotabase_queries::planning::merge`] computes the commands, and
 //! [`crate::statement::copy`] stores them.
@@ -9,9 +9,10 @@ mod message_input;
 mod message_notices;
 mod messages;
 mod output;
+mod question;
 mod sheet;
 
 pub(crate) use file::{BadRecords, LoadOptions, load};
 pub(crate) use message_input::{missing_zones, read_messages};
 pub(crate) use messages::apply_messages;
-pub(crate) use sheet::{CompleteFlights, SheetAction};
+pub(crate) use sheet::{CompleteFlights, SheetMode};

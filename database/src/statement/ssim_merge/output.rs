@@ -20,7 +20,7 @@ use crate::statement::copy::{CommandSink, LegList};
 const EDIT_LINES_MAX: usize = 20;
 
 /// The maximum number of carriers that a notice names.
-const CARRIERS_LISTED_MAX: usize = 20;
+pub(super) const CARRIERS_LISTED_MAX: usize = 20;
 
 /// The sink of one merge.
 pub(super) struct MergeOutput<'a> {
@@ -35,7 +35,7 @@ impl<'a> MergeOutput<'a> {
         Self { output, long_legs: LegList::default() }
     }
 
-    /// Completes the required privileges, and warns about the long legs unless a check reports them as findings.
+    /// Completes the required privileges, and names the long legs unless a check reports them as findings.
     pub(super) fn finish(self, report: &MergeReport) {
         let Self { output, long_legs } = self;
         // No leg command shows the UPDATE of a leg that has changed only in its filed attributes.
@@ -49,7 +49,7 @@ impl<'a> MergeOutput<'a> {
              is read as one on the next day.",
         );
         if let Some(warning) = warning.filter(|_| output.trace.is_none()) {
-            output.notice(Severity::Warning, warning);
+            output.input_notice(warning);
         }
     }
 }
@@ -62,6 +62,10 @@ impl MergeSink for MergeOutput<'_> {
 
     fn conflicts(&mut self) -> &mut Conflicts {
         &mut self.output.conflicts
+    }
+
+    fn opens_overlaps(&self) -> bool {
+        self.output.opens_overlaps()
     }
 
     fn keep(&mut self, owner: AggregateId, leg: LegId) {
@@ -111,10 +115,6 @@ pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
             output
                 .notice_with_cause(notice, NoticeCause::KeptUnfiledLegs(omissions.unfiled.clone()));
         }
-        if let Some(warning) = omissions.outdated_warning() {
-            let cause = NoticeCause::KeptOutdatedLegs(omissions.outdated.clone());
-            output.notice_with_cause(warning, cause);
-        }
 
         if let Some(notice) = edits_notice(&report) {
             output.notice(Severity::Notice, notice);
@@ -124,13 +124,13 @@ pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
                 Some((_, lines)) => {
                     output.notice_with_cause(warning, NoticeCause::Boundary(lines.clone()));
                 }
-                None => output.notice(Severity::Warning, warning),
+                None => output.notice(Severity::Notice, warning),
             }
         }
     } else if let Some(mut warning) = report.suppression_summary {
         let detail = warning.detail.get_or_insert_default();
         detail.push_str(" The details require the SELECT privilege on legs.");
-        output.notice(Severity::Warning, warning);
+        output.input_notice(warning);
     }
 }
 

@@ -18,8 +18,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::boundary::{cut_retimings, is_at_boundary};
 use super::counts::differs;
 use super::coverage::{FlightDate, Scope, dates_of, first_legs};
+use super::filed_runs::has_same_route;
 use super::filing::{FileLeg, on_day};
-use super::flight::{FlightMerge, LegChange, free_id};
+use super::flight::{Doubt, FlightMerge, LegChange, free_id};
 use super::known::{StoredFlight, movement};
 use super::options::MergeOptions;
 use super::retiming::{Departures, Retimings, departures, departures_on, retimings};
@@ -37,6 +38,7 @@ pub(super) struct AdHocDays {
     /// The number of the file's legs on these days.
     superseded: u64,
     warnings: LegWarnings,
+    doubts: Vec<Doubt>,
 }
 
 /// A filed leg of an ad hoc day.
@@ -70,8 +72,9 @@ impl BasicFlights<'_> {
 
     fn is_withdrawn(&self, date: FlightDate) -> bool {
         let MergeOptions { coverage, overwrite, is_wiped, .. } = self.options;
-        (*overwrite && self.is_specified(date))
-            || (*is_wiped && (self.is_stated(date) || coverage.includes(date)))
+        self.options.withdrawn_days.contains(&date.day)
+            || (*overwrite && self.is_specified(date))
+            || (*is_wiped && (self.is_stated(date) || coverage.has_date(date)))
     }
 
     fn is_repeated(&self, date: FlightDate) -> bool {
@@ -257,9 +260,15 @@ impl AdHocDays {
         });
         let operating: Vec<_> = operating.filter_map(|it| decoded(&it.filed)).collect();
 
-        for (leg, new) in displaced_legs(&before, &after, &operating) {
-            self.warnings.push(&LegWarning::Displaced { leg, new, carried: Carried::Asm });
-        }
+        let has_route =
+            |legs: &[(Leg, _)], leg: &Leg| legs.iter().any(|it| has_same_route(&it.0, leg));
+        let left = before.iter().map(|it| it.0).find(|it| !has_route(&after, it));
+        let mut new_routes = after.iter().map(|it| it.0).filter(|it| !has_route(&before, it));
+        let rerouted = left.zip(new_routes.find(|it| !has_route(&operating, it)));
+        let carried = displaced_legs(&before, &after, &operating).into_iter().chain(rerouted);
+        // A part leaves the basic schedule of the day as it is.
+        self.doubts
+            .extend(carried.filter(|_| is_specified).map(|(old, new)| Doubt::AdHoc { old, new }));
         for change in SuppressedChange::find(&before, &after, &operating) {
             self.warnings.push(&LegWarning::Suppressed(change));
         }
@@ -268,6 +277,7 @@ impl AdHocDays {
     /// Adds the ad hoc days to the result of merging the other days of `stored`.
     pub(super) fn restore(&self, stored: &StoredFlight, merge: &mut FlightMerge) {
         merge.tally.warnings.add(self.warnings.clone());
+        merge.doubts.extend(&self.doubts);
         if self.filed.is_empty() {
             return;
         }

@@ -25,6 +25,10 @@ pub trait MergeSink {
     /// Returns the statement's answers to conflicts, and the conflicts so far.
     fn conflicts(&mut self) -> &mut Conflicts;
 
+    /// Returns whether a leg stays open if it overlaps another one in the rotation that its row names. Otherwise that
+    /// rotation refuses it.
+    fn opens_overlaps(&self) -> bool;
+
     /// Records a leg that needs no command, because it already has the merged values.
     fn keep(&mut self, owner: AggregateId, leg: LegId);
 
@@ -44,6 +48,8 @@ pub(super) struct ImportState {
     pub(super) tally: ImportCounts,
     /// The changes to legs in rotations, which are applied after all flights are merged.
     in_rotations: BTreeMap<RotationId, Vec<RotationLegChange>>,
+    /// The legs that join each rotation after those changes, each with the number of its record.
+    arrivals: BTreeMap<RotationId, Vec<(u64, Leg)>>,
     writes: Writes,
 }
 
@@ -57,11 +63,14 @@ impl ImportState {
         output: &mut dyn MergeSink,
     ) -> Result<()> {
         let mut violations = ViolationCounter::new(snapshot);
+        let mut additions = Vec::new();
         for (rotation, changes) in std::mem::take(&mut self.in_rotations) {
             cancel.check()?;
             let legs = snapshot.legs_of_rotation(rotation)?;
             let legs: Vec<Leg> = legs.iter().map(|row| row.leg).collect();
-            let replanned = replan(rotation, &legs, changes);
+            let mut replanned = replan(rotation, &legs, changes);
+            let arrivals = self.arrivals.remove(&rotation).unwrap_or_default();
+            additions.extend(replanned.add(rotation, arrivals, output.opens_overlaps()));
             violations.replanned(rotation, [&legs, &replanned.legs], &mut self.tally)?;
             for (record, request) in replanned.requests {
                 output.send(record, request)?;
@@ -70,6 +79,10 @@ impl ImportState {
                 output.note_displaced(leg.id, rotation);
                 self.tally.released(leg);
             }
+        }
+        // A leg must leave its former rotation first.
+        for (record, request) in additions {
+            output.send(record, request)?;
         }
         violations.finish(&mut self.tally)?;
 
@@ -85,7 +98,7 @@ impl ImportState {
     ) -> Result<()> {
         self.writes.add(flight, &of)?;
 
-        let MergedFlight { compared, before, filing } = of;
+        let MergedFlight { compared, before, filing, .. } = of;
         let id = AggregateId::Flight(flight);
         for row in compared.confirmed {
             output.keep(row.owner.aggregate(), row.leg.id);
@@ -95,7 +108,20 @@ impl ImportState {
             if let Some(leg) = with_new_times(&change) {
                 output.note_new_times(leg);
             }
+            let target = compared.assigned.get(&change.leg().id).copied();
             let (row, after) = match change {
+                LegChange::Scheduled(leg) if let Some(rotation) = target => {
+                    self.add_arrival(rotation, record, leg);
+                    continue;
+                }
+                LegChange::Rescheduled(row, leg) if let Some(rotation) = target => {
+                    self.add_arrival(
+                        rotation,
+                        record,
+                        Leg { revision: row.leg.next_revision(), ..leg },
+                    );
+                    (row, None)
+                }
                 LegChange::Scheduled(leg) => {
                     let command = Command::ScheduleOpenLeg(Box::new(leg));
                     output.send(record, request(id, command))?;
@@ -123,10 +149,15 @@ impl ImportState {
         self.tally.add(compared.tally);
         Ok(())
     }
+
+    fn add_arrival(&mut self, rotation: RotationId, record: u64, leg: Leg) {
+        self.in_rotations.entry(rotation).or_default();
+        self.arrivals.entry(rotation).or_default().push((record, leg));
+    }
 }
 
 /// Returns the request that replaces the filing `before`.
-pub(super) fn file_flight(flight: FlightId, before: &Filing, filing: Filing) -> CommandRequest {
+fn file_flight(flight: FlightId, before: &Filing, filing: Filing) -> CommandRequest {
     let command = Command::FileFlight { filing, replaced: Some(before.checksum()) };
     request(AggregateId::Flight(flight), command)
 }

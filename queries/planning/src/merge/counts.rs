@@ -9,7 +9,7 @@ use rotabase_values::error::{SqlError, error};
 use rotabase_values::wording::{counted, grouped};
 
 use super::flight::{LegChange, designated};
-use super::omissions::Omissions;
+use super::omissions::{FlightList, Omissions};
 use super::report::{AffectedEdit, LegCounts, MergeReport};
 use super::warnings::{Input, LegWarnings};
 use crate::describe;
@@ -48,16 +48,19 @@ impl ImportCounts {
         self.counts.kept += 1;
     }
 
-    /// Returns a warning if most of a file's `legs` stay deleted, which suggests an attempt to start afresh.
+    /// Returns a notice if most of a file's `legs` stay deleted, which suggests an attempt to start afresh.
     pub(super) fn deleted_warning(&self, legs: u64) -> Option<SqlError> {
         (self.deleted > legs / 2).then(|| {
             let (deleted, legs) = (grouped(self.deleted), counted(legs, "leg", "legs"));
-            error!(WARNING, "the import did not restore {deleted} of the file's {legs}")
-                .with_detail("A leg that was deleted after an earlier import stays deleted.")
-                .with_hint(
-                    "Import the file with OVERWRITE to restore its legs. \
+            error!(
+                SUCCESSFUL_COMPLETION,
+                "the import did not restore {deleted} of the file's {legs}"
+            )
+            .with_detail("A leg that was deleted after an earlier import stays deleted.")
+            .with_hint(
+                "Import the file with OVERWRITE to restore its legs. \
                      To start afresh, use TRUNCATE legs instead of DELETE.",
-                )
+            )
         })
     }
 
@@ -78,6 +81,19 @@ impl ImportCounts {
         self.counts.kept += u64::from(difference(after, file) != Difference::None);
         self.counts.unknown +=
             u64::from(!was_filed && difference(before, after) != Difference::None);
+    }
+
+    /// Returns the count that includes a change.
+    pub(super) fn count_of(&mut self, change: &LegChange) -> &mut u64 {
+        match change {
+            LegChange::Scheduled(_) => &mut self.counts.scheduled,
+            LegChange::Cancelled(_) => &mut self.counts.cancelled,
+            LegChange::Rescheduled(row, leg) => match difference(&row.leg, leg) {
+                Difference::None => &mut self.counts.same,
+                Difference::Others => &mut self.counts.changed,
+                Difference::Times => &mut self.counts.retimed,
+            },
+        }
     }
 
     /// Counts a leg that had to leave its rotation.
@@ -143,22 +159,20 @@ impl ImportCounts {
             boundary: self.warnings.boundary(input),
             warnings: self.warnings.into_errors(input).collect(),
             omissions: Omissions::default(),
+            changed: FlightList::default(),
+            has_filed_flight: false,
         }
     }
 }
 
-/// Returns the warning for an export that has ended the protection of planners' edits.
+/// Returns the notice for an export that has ended the protection of planners' edits.
 pub(super) fn filed_edits_warning() -> SqlError {
-    error!(WARNING, "the edits and options in this export now count as filed values")
+    error!(SUCCESSFUL_COMPLETION, "the edits and options in this export now count as filed values")
         .with_detail(
             "The next file that lacks these edits reverts them, \
              and overruled_edits() will not list them. \
              The seats and terminals of an SSIM export take precedence over the options \
              CONFIGURATIONS and TERMINALS of later exports.",
-        )
-        .with_hint(
-            "To keep protecting the edits from later files, and to keep the options in effect, \
-             roll back or undo this import.",
         )
 }
 

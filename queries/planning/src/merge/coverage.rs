@@ -163,6 +163,8 @@ pub(super) struct Coverage {
     pub(super) omits_unwritable: bool,
     /// Whether a flight outside the periods can lack legs, as the rows of a sheet can.
     pub(super) is_partial_outside: bool,
+    /// The dates that the rows of a partial sheet state. Its period has all dates.
+    pub(super) partial_sheet: Option<Period>,
 }
 
 impl Coverage {
@@ -197,6 +199,16 @@ impl Coverage {
     /// Returns whether a period includes the date.
     pub(super) fn includes(&self, date: FlightDate) -> bool {
         self.periods.iter().any(|period| period.includes(date))
+    }
+
+    /// Returns the periods that the file states.
+    pub(super) fn stated_periods(&self) -> &[Period] {
+        self.partial_sheet.as_ref().map_or(&self.periods, std::slice::from_ref)
+    }
+
+    /// Returns whether one of these includes the date.
+    pub(super) fn has_date(&self, date: FlightDate) -> bool {
+        self.stated_periods().iter().any(|period| period.includes(date))
     }
 
     /// Returns whether the file has all flights of the date.

@@ -1,17 +1,23 @@
 //! Merges an SSIM file, several flights at a time.
 
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-use rotabase_engine::schedule::FlightId;
+use rotabase_engine::schedule::{FlightId, Leg};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_ssim::{CarrierBlock, SsimRecord};
 use rotabase_values::error::{Result, SqlError};
+use rustc_hash::FxHashSet;
 
 use super::commands::{ImportState, MergeSink};
-use super::counts::filed_edits_warning;
+use super::counts::{differs, filed_edits_warning};
+use super::doubts::Arbiter;
+use super::flight::LegChange;
 use super::import::{Import, MergedFlight};
-use super::omissions::Omissions;
+use super::known::{Slot, slot};
+use super::omissions::{FlightList, Omissions};
 use super::options::FileOptions;
 use super::report::MergeReport;
 use super::warnings::Input;
@@ -47,39 +53,153 @@ pub fn merge_file(
     merge_flights(&import, legs, threads, output, &mut |_, _| Ok(()))
 }
 
+/// Gets the final merge of a flight, and can refuse it.
+type Inspect<'i> = &'i mut dyn FnMut(FlightId, &MergedFlight) -> Result<()>;
+
 /// Merges all flights of an import with `legs` dated legs. `inspect` gets each flight, unless the database is empty.
-pub(super) fn merge_flights(
-    import: &Import<'_>,
+pub(super) fn merge_flights<'a>(
+    import: &'a Import<'a>,
     legs: u64,
     threads: NonZeroUsize,
-    output: &mut dyn MergeSink,
-    inspect: &mut dyn FnMut(FlightId, &MergedFlight) -> Result<()>,
+    output: &'a mut dyn MergeSink,
+    inspect: Inspect<'a>,
 ) -> Result<MergeReport> {
-    let (snapshot, cancel) = (import.snapshot, import.cancel);
-    let mut state = ImportState::default();
-    let mut omissions = Omissions::default();
+    let mut file = FileMerge {
+        import,
+        output,
+        inspect,
+        arbiter: Arbiter::new(import),
+        state: ImportState::default(),
+        held: BTreeMap::new(),
+        slots: OnceCell::new(),
+        omissions: Omissions::default(),
+        unfiled: Vec::new(),
+        changed: FlightList::default(),
+    };
+
+    // An export is filed only if it changes a leg, so its flights wait for the first change.
+    let (mut repeated, mut changes_legs, mut has_filed_flight) = (Vec::new(), false, false);
     for flights in import.flights()?.chunks(FLIGHTS_TOGETHER * threads.get().min(THREADS_MAX)) {
-        cancel.check()?;
-        for (flight, merged) in flights.iter().zip(merge_in_parallel(import, flights)?) {
-            if !import.is_empty {
-                inspect(*flight, &merged)?;
+        import.cancel.check()?;
+        for (&flight, merged) in flights.iter().zip(merge_in_parallel(import, flights)?) {
+            changes_legs |= !merged.compared.changes.is_empty();
+            has_filed_flight |= import.has_rows_of(flight) && !merged.before.is_empty();
+            file.compare(flight, &merged);
+            if !changes_legs && merged.filing.is_some() && import.is_export(flight) {
+                repeated.push((flight, merged));
+            } else {
+                file.decide(flight, merged)?;
             }
-            if import.replaces(*flight) {
-                merged.cancelled().for_each(|leg| omissions.cancelled.add(leg));
-                for leg in import.unfiled_legs(*flight, &merged)? {
-                    omissions.unfiled.add(&leg);
-                }
-            }
-            state.take(*flight, merged, output)?;
         }
     }
-    state.finish(snapshot, cancel, output)?;
+    for (flight, merged) in repeated {
+        if changes_legs { file.decide(flight, merged) } else { file.repeat(flight, merged) }?;
+    }
+    Ok(MergeReport { has_filed_flight, ..file.finish(legs)? })
+}
 
-    let about_file =
-        [state.tally.deleted_warning(legs), state.tally.files_edits.then(filed_edits_warning)];
-    let mut report = state.tally.into_report(Input::File);
-    report.warnings.splice(0..0, about_file.into_iter().flatten());
-    Ok(MergeReport { omissions, ..report })
+/// The merge of a file in progress.
+struct FileMerge<'a> {
+    import: &'a Import<'a>,
+    output: &'a mut dyn MergeSink,
+    inspect: Inspect<'a>,
+    arbiter: Arbiter<'a>,
+    state: ImportState,
+    /// The flights that may conflict with another one. They have at most the legs of the file and of their filings.
+    held: BTreeMap<FlightId, MergedFlight>,
+    /// The slots of the file's legs, once a flight omits a leg.
+    slots: OnceCell<FxHashSet<Slot>>,
+    omissions: Omissions,
+    /// The legs without a filing that a replacing file omits.
+    unfiled: Vec<Leg>,
+    changed: FlightList,
+}
+
+impl FileMerge<'_> {
+    /// Records the legs that a part changes or omits, whatever the answers to its conflicts are.
+    fn compare(&mut self, flight: FlightId, merged: &MergedFlight) {
+        if self.import.replaces(flight) {
+            return;
+        }
+        for leg in merged.cancelled().chain(&merged.compared.omitted) {
+            self.omissions.omitted.add(leg);
+        }
+        for (_, change) in &merged.compared.changes {
+            if let LegChange::Rescheduled(row, leg) = change
+                && differs(&row.leg, leg)
+            {
+                self.changed.add(&row.leg);
+            }
+        }
+    }
+
+    /// Decides the conflicts of a flight, and sends its commands unless it may conflict with another flight.
+    fn decide(&mut self, flight: FlightId, mut merged: MergedFlight) -> Result<()> {
+        if self.import.is_empty || self.output.conflicts().are_ignored() {
+            return self.send(flight, merged);
+        }
+        self.arbiter.decide_flight(flight, &mut merged, self.output.conflicts())?;
+
+        let is_in_slot =
+            |leg: &Leg| self.slots.get_or_init(|| self.import.slots()).contains(&slot(leg));
+        let may_conflict = merged.scheduled().chain(merged.rerouted()).next().is_some()
+            || merged.compared.omitted.iter().any(is_in_slot);
+        if may_conflict && !self.import.is_wiped(flight) {
+            self.held.insert(flight, merged);
+            return Ok(());
+        }
+        self.send(flight, merged)
+    }
+
+    /// Completes a flight of an export that changes no leg. Its filing stays, so that its edits remain protected. A
+    /// partner must still receive the new seats or terminals of a flight without edits.
+    fn repeat(&mut self, flight: FlightId, mut merged: MergedFlight) -> Result<()> {
+        let (tally, has_doubts) = (&mut merged.compared.tally, !merged.compared.doubts.is_empty());
+        if tally.files_edits || tally.counts.changed == 0 || has_doubts {
+            tally.counts.same += std::mem::take(&mut tally.counts.changed);
+            (tally.files_edits, tally.warnings) = Default::default();
+            merged.filing = None;
+        }
+        self.send(flight, merged)
+    }
+
+    fn send(&mut self, flight: FlightId, mut merged: MergedFlight) -> Result<()> {
+        merged.settle(flight, self.import.snapshot)?;
+        if !self.import.is_empty {
+            (self.inspect)(flight, &merged)?;
+        }
+        if self.import.replaces(flight) {
+            for leg in merged.cancelled().filter(|it| !self.arbiter.concerns(it)) {
+                self.omissions.cancelled.add(leg);
+            }
+            self.unfiled.extend(self.import.unfiled_legs(flight, &merged)?);
+        }
+        if !self.import.rotations.is_empty() {
+            merged.assign(&self.import.rotations, self.import.snapshot)?;
+        }
+        self.state.take(flight, merged, self.output)
+    }
+
+    fn finish(mut self, legs: u64) -> Result<MergeReport> {
+        let mut held = std::mem::take(&mut self.held);
+        self.arbiter.decide_across(&mut held, self.output.conflicts())?;
+        for (flight, merged) in held {
+            self.import.cancel.check()?;
+            self.send(flight, merged)?;
+        }
+
+        let Self { import, output, arbiter, mut state, mut omissions, unfiled, changed, .. } = self;
+        state.finish(import.snapshot, import.cancel, output)?;
+        for leg in unfiled.iter().filter(|it| !arbiter.concerns(it)) {
+            omissions.unfiled.add(leg);
+        }
+
+        let about_file =
+            [state.tally.deleted_warning(legs), state.tally.files_edits.then(filed_edits_warning)];
+        let mut report = state.tally.into_report(Input::File);
+        report.warnings.splice(0..0, about_file.into_iter().flatten());
+        Ok(MergeReport { omissions, changed, ..report })
+    }
 }
 
 /// Merges `flights` and returns the results in the same order.

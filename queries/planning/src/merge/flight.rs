@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
+use rotabase_engine::schedule::{FlightDesignator, Leg, LegId, RotationId};
 use rotabase_projection::LegRow;
 use rotabase_ssim as ssim;
 use rotabase_values::error::Result;
@@ -36,6 +36,40 @@ pub(super) enum LegChange {
     Cancelled(LegRow),
 }
 
+impl LegChange {
+    /// Returns the resulting leg, or the cancelled one.
+    pub(super) fn leg(&self) -> &Leg {
+        match self {
+            Self::Scheduled(leg) | Self::Rescheduled(_, leg) => leg,
+            Self::Cancelled(row) => &row.leg,
+        }
+    }
+}
+
+/// A match of a file's leg `new` that needs an answer. `now` is a stored leg.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Doubt {
+    /// The file changes the flight and day that a leg has left, or cancels it.
+    Moved { now: Leg, filed: Leg, new: Option<Leg> },
+    /// The file cancels the day to which a leg has moved.
+    CancelledOnNewDay { now: Leg, filed: Leg },
+    /// An edit would survive on another route or night.
+    EditCarried { now: LegRow, new: Leg },
+    /// The same for a deletion.
+    DeletionCarried { deleted: Leg, new: Leg },
+    /// The same for the ASM that supersedes the basic leg `old`.
+    AdHoc { old: Leg, new: Leg },
+    /// A leg moves by over 12 hours into the night of a deleted one.
+    Revived { deleted: Leg, new: Leg },
+    /// The file changes a leg that has no filing.
+    Unfiled { now: Leg, new: Leg },
+}
+
+/// Returns whether two legs have different routes, or depart over 12 hours apart.
+pub(super) fn is_elsewhere(one: &Leg, other: &Leg) -> bool {
+    !has_same_route(one, other) || ssim::is_far_apart(one, other)
+}
+
 /// The result of merging one flight.
 #[derive(Debug, Default)]
 pub(super) struct FlightMerge {
@@ -47,6 +81,13 @@ pub(super) struct FlightMerge {
     pub(super) filed: Vec<FileLeg>,
     /// The legs of the file that a planner has deleted, moved or renumbered, and that do not return.
     pub(super) kept_deleted: Vec<Leg>,
+    /// The filed legs that stay only because the file does not replace the schedule.
+    pub(super) omitted: Vec<Leg>,
+    /// The deleted legs that the file omits on its dates.
+    pub(super) dropped_deletions: Vec<Leg>,
+    pub(super) doubts: Vec<Doubt>,
+    /// The rotations that the rows of a sheet give to changed legs.
+    pub(super) assigned: FxHashMap<LegId, RotationId>,
     /// The merged legs whose place gets new attributes, but does not fit them, each with the leg that is filed there.
     misfits: Vec<(Leg, Leg)>,
     pub(super) tally: ImportCounts,
@@ -94,7 +135,7 @@ pub(super) fn compare(
         let absent =
             known.iter().filter(|it| it.now.is_none() && !it.is_matched).map(KnownLeg::leg);
         for deleted in absent.filter(|it| !stored.moved.contains_key(&it.id)) {
-            result.warn_revived(deleted);
+            result.doubt_revived(deleted);
         }
     }
     result.warn_about_incomplete_flights();
@@ -163,6 +204,15 @@ impl Merger<'_> {
                     && (known.crossing.is_some() || known.now.is_none())
                     && departed.contains(&known.date);
 
+                let is_dropped = coverage
+                    .partial_sheet
+                    .map_or(is_lacking && !is_partial && !is_omitted(known), |it| {
+                        it.includes(known.date)
+                    });
+                if is_cancelled || is_dropped {
+                    self.note_dropped(known, !is_cancelled && known.crossing.is_none());
+                }
+
                 if is_cancelled && !departs_outside {
                     self.cancel(known, has_flight);
                 } else {
@@ -177,6 +227,19 @@ impl Merger<'_> {
 
         if coverage.is_export {
             self.result.keep_numbers(first_change, known);
+        }
+    }
+
+    /// Records a leg that the file omits on its dates. `stays` is whether only `REPLACE` would cancel it.
+    fn note_dropped(&mut self, known: &KnownLeg<'_>, stays: bool) {
+        let moved = self.stored.moved.get(&known.leg().id);
+        match (known.now, moved) {
+            (None, None) => self.result.dropped_deletions.push(*known.leg()),
+            (Some(now), _) if stays => self.result.omitted.push(now.leg),
+            (None, Some(now)) if stays && !self.options.coverage.may_contain_edits() => {
+                self.result.omitted.push(*now);
+            }
+            _ => {}
         }
     }
 
@@ -229,12 +292,7 @@ impl Merger<'_> {
             if has_new_attributes {
                 self.result.note_new_attributes(&now.leg, &leg, &file.leg);
             }
-            if known.is_retimed && differs(&leg, &file.leg) {
-                self.result.warn_redated(known.leg(), &file.leg, Carried::Edit);
-            }
-            if let Some(filed) = known.filed.filter(|_| !self.options.overwrite) {
-                self.result.warn_displaced(&filed.leg, Some(&now.leg), &leg);
-            }
+            self.check_match(known, now, [&leg, &file.leg]);
             if leg != now.leg {
                 self.result.changes.push((file.record, LegChange::Rescheduled(*now, leg)));
             } else if self.options.overwrite {
@@ -244,14 +302,38 @@ impl Merger<'_> {
             self.result.tally.kept_edit();
             self.result.kept_deleted.push(file.leg);
         } else {
-            if known.is_retimed {
+            if is_elsewhere(known.leg(), &file.leg) {
+                let doubt = Doubt::DeletionCarried { deleted: *known.leg(), new: file.leg };
+                self.result.doubts.push(doubt);
+            } else if known.is_retimed {
                 self.result.warn_redated(known.leg(), &file.leg, Carried::Deletion);
             }
-            self.result.warn_displaced(known.leg(), None, &file.leg);
             self.result.tally.kept_cancelled();
             self.result.kept_deleted.push(file.leg);
         }
         self.result.filed.push(file);
+    }
+
+    /// Records the doubt or the notice about a stored leg that the `file`'s leg changes to `merged`.
+    fn check_match(&mut self, known: &KnownLeg<'_>, now: &LegRow, [merged, file]: [&Leg; 2]) {
+        let keeps_edit = differs(merged, file);
+        let Some(filed) = known.filed else {
+            // A type that the leg lacks contradicts no edit.
+            let has_other_type =
+                now.leg.aircraft_type.is_some_and(|it| Some(it) != merged.aircraft_type);
+            if self.origin(file.id).is_none()
+                && (movement(&now.leg) != movement(merged) || has_other_type)
+            {
+                self.result.doubts.push(Doubt::Unfiled { now: now.leg, new: *file });
+            }
+            return;
+        };
+
+        if keeps_edit && is_elsewhere(&filed.leg, file) && is_elsewhere(&now.leg, merged) {
+            self.result.doubts.push(Doubt::EditCarried { now: *now, new: *file });
+        } else if keeps_edit && known.is_retimed {
+            self.result.warn_redated(known.leg(), file, Carried::Edit);
+        }
     }
 
     /// Returns the values from which the carrier has changed a leg to `file`. Without them, the file wins.
@@ -355,28 +437,27 @@ impl FlightMerge {
         }
     }
 
-    /// Adds a warning if a leg moves by over 12 hours into the night of a `deleted` one, which has no match in the file.
-    fn warn_revived(&mut self, deleted: &Leg) {
+    /// Adds a doubt if a leg moves by over 12 hours into the night of a `deleted` one, which has no match in the file.
+    fn doubt_revived(&mut self, deleted: &Leg) {
         for (_, change) in &self.changes {
             if let LegChange::Rescheduled(row, new) = change
                 && ssim::is_far_apart(&row.leg, new)
                 && !ssim::is_far_apart(deleted, new)
                 && has_same_route(deleted, new)
             {
-                self.tally.warnings.push(&LegWarning::Revived { deleted: *deleted, new: *new });
+                self.doubts.push(Doubt::Revived { deleted: *deleted, new: *new });
             }
         }
     }
 
-    /// Adds a warning for each day that has both a new or changed leg and a leg that stays deleted.
+    /// Adds a warning for each day that has both a changed leg and a leg that stays deleted.
     fn warn_about_incomplete_flights(&mut self) {
         let mut days: FxHashMap<i32, Leg> =
             self.kept_deleted.iter().map(|leg| (leg.designator.day_of_origin.0, *leg)).collect();
         for (_, change) in &self.changes {
             let changed = match change {
-                LegChange::Scheduled(leg) => *leg,
                 LegChange::Rescheduled(row, leg) if differs(&row.leg, leg) => *leg,
-                LegChange::Rescheduled(..) | LegChange::Cancelled(_) => continue,
+                _ => continue,
             };
             if let Some(deleted) = days.remove(&changed.designator.day_of_origin.0) {
                 self.tally.warnings.push(&LegWarning::Incomplete { changed, deleted });

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rotabase_engine::schedule::{Carrier, Filing, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{
+    Carrier, Filing, FlightDesignator, FlightId, Leg, LegId, RotationId,
+};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::{Count, LegRow, Snapshot};
 use rotabase_ssim::{
@@ -18,9 +20,10 @@ use super::attributes::FiledAttributes;
 use super::coverage::{Coverage, Period, dates_of, flight_dates};
 use super::filing::{self, FileLeg, on_day};
 use super::flight::{FlightMerge, LegChange, compare, free_id};
-use super::known::{StoredFlight, movement};
+use super::known::{Slot, StoredFlight, movement, slot};
 use super::moves::{self, Move};
 use super::options::{FileOptions, MergeOptions};
+use super::wiped::has_legs;
 use crate::filing_history::never_filed;
 use crate::missed_changes::{ReturnedLeg, returned_legs};
 use crate::season::is_automatic;
@@ -31,8 +34,16 @@ pub(super) struct Import<'a> {
     pub(super) cancel: &'a Cancel,
     carriers: BTreeMap<Carrier, MergeOptions>,
     records: BTreeMap<FlightId, &'a [SsimRecord]>,
-    /// The legs of a complete sheet, which has no records. Those of each flight are ordered by day.
-    dated: BTreeMap<FlightId, Vec<FileLeg>>,
+    /// The flights of a sheet, which has no records.
+    dated: BTreeMap<FlightId, DatedFlight>,
+    /// The flights without rows that a partial sheet concerns.
+    pub(super) other_flights: BTreeSet<FlightId>,
+    /// The legs of a sheet without operating carriers that match a code share on another route.
+    pub(super) without_operator: FxHashSet<FlightDesignator>,
+    /// The rotations that the rows of a sheet name.
+    pub(super) rotations: FxHashMap<(FlightId, Slot), RotationId>,
+    /// For a sheet, returns the id that an unfiled sheet gives to a new leg.
+    pub(super) edit_id: Option<fn(&FlightDesignator) -> LegId>,
     /// Whether the database has no legs and no filings, so that all lookups can be skipped.
     pub(super) is_empty: bool,
     /// Whether some legs may have name-based ids from an earlier release, which lie outside their flight's id range.
@@ -41,15 +52,30 @@ pub(super) struct Import<'a> {
     origins: Mutex<FiledAttributes>,
 }
 
+/// The rows of one flight number in a sheet.
+#[derive(Default)]
+pub(super) struct DatedFlight {
+    /// The legs, ordered by day.
+    pub(super) legs: Vec<FileLeg>,
+    /// The first and the last day of origin of each period of a timetable.
+    pub(super) series: BTreeSet<(i32, i32)>,
+}
+
 /// The result of merging one flight, with its old and new filing.
 pub(super) struct MergedFlight {
     pub(super) compared: FlightMerge,
     pub(super) before: Filing,
     /// The new filing, if it differs from `before`.
     pub(super) filing: Option<Filing>,
+    /// Whether an answer has changed the merge since `filing` was computed.
+    pub(super) is_decided: bool,
 }
 
 impl MergedFlight {
+    pub(super) fn new(compared: FlightMerge, before: Filing, filing: Option<Filing>) -> Self {
+        Self { compared, before, filing, is_decided: false }
+    }
+
     pub(super) fn scheduled(&self) -> impl Iterator<Item = &Leg> {
         self.compared.changes.iter().filter_map(|(_, change)| match change {
             LegChange::Scheduled(leg) => Some(leg),
@@ -117,7 +143,14 @@ impl<'a> Import<'a> {
         let mut carriers = BTreeMap::new();
         for (carrier, coverage) in coverages {
             let is_wiped = !has_legs(snapshot, cancel, carrier, &coverage)?;
-            carriers.insert(carrier, MergeOptions { overwrite, replace, is_wiped, coverage });
+            let options = MergeOptions {
+                overwrite,
+                replace,
+                is_wiped,
+                coverage,
+                withdrawn_days: BTreeSet::new(),
+            };
+            carriers.insert(carrier, options);
         }
 
         Ok(Self {
@@ -126,6 +159,10 @@ impl<'a> Import<'a> {
             carriers,
             records: BTreeMap::new(),
             dated: BTreeMap::new(),
+            other_flights: BTreeSet::new(),
+            without_operator: FxHashSet::default(),
+            rotations: FxHashMap::default(),
+            edit_id: None,
             is_empty: snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?,
             may_be_named: snapshot.count(Count::NamedLegs)? > 0,
             origins: Mutex::new(FiledAttributes::new(snapshot, cancel)),
@@ -133,8 +170,8 @@ impl<'a> Import<'a> {
     }
 
     /// Adds the legs of a flight of a covered carrier.
-    pub(super) fn add_dated(&mut self, flight: FlightId, legs: Vec<FileLeg>) {
-        self.dated.insert(flight, legs);
+    pub(super) fn add_dated(&mut self, flight: FlightId, rows: DatedFlight) {
+        self.dated.insert(flight, rows);
     }
 
     /// Matches `file` with a flight, and returns the flight's state and its new filing. `OVERWRITE` does not apply, because
@@ -151,24 +188,45 @@ impl<'a> Import<'a> {
         Ok((inputs.stored, matched))
     }
 
-    /// Returns the legs of a flight that the file would cancel if it replaced the schedule within `coverage`.
-    pub(super) fn cancelled_within(
-        &self,
-        flight: FlightId,
-        coverage: &Coverage,
-    ) -> Result<Vec<Leg>> {
-        let options =
-            MergeOptions { replace: true, coverage: coverage.clone(), ..MergeOptions::default() };
-        let before = self.snapshot.filing(flight)?;
-        let inputs =
-            self.inputs(&options, flight, &filing::dated(&before)?, self.file_legs(flight))?;
-        let merged = MergedFlight { compared: inputs.merge(), before, filing: None };
-        Ok(merged.cancelled().copied().collect())
+    /// Returns whether the file has rows or records of a flight.
+    pub(super) fn has_rows_of(&self, flight: FlightId) -> bool {
+        self.dated.contains_key(&flight) || self.records.contains_key(&flight)
     }
 
-    /// Returns whether a sheet has rows of a flight.
-    pub(super) fn has_rows_of(&self, flight: FlightId) -> bool {
-        self.dated.contains_key(&flight)
+    /// Returns the first and the last day of origin of each period that the file states for a flight.
+    pub(super) fn series(&self, flight: FlightId) -> BTreeSet<(i32, i32)> {
+        let rows = self.dated.get(&flight).into_iter().flat_map(|it| it.series.iter().copied());
+        rows.chain(self.records_of(flight).iter().map(SsimRecord::period)).collect()
+    }
+
+    /// Returns the slots of all legs of the file.
+    pub(super) fn slots(&self) -> FxHashSet<Slot> {
+        let rows = self.dated.values().flat_map(|it| &it.legs).map(|it| it.leg);
+        let records = self.records.values().copied().flatten().flat_map(SsimRecord::legs);
+        rows.chain(records).map(|leg| slot(&leg)).collect()
+    }
+
+    pub(super) fn overwrites(&self, flight: FlightId) -> bool {
+        self.carriers[&flight.carrier].overwrite
+    }
+
+    /// Returns whether the flight's carrier has no stored leg on the file's dates.
+    pub(super) fn is_wiped(&self, flight: FlightId) -> bool {
+        self.carriers[&flight.carrier].is_wiped
+    }
+
+    /// Returns whether Rotabase has probably written the part of the file with the flight's carrier.
+    pub(super) fn is_export(&self, flight: FlightId) -> bool {
+        self.carriers[&flight.carrier].coverage.may_contain_edits()
+    }
+
+    pub(super) fn partial_sheet_period(&self, flight: FlightId) -> Option<Period> {
+        self.carriers[&flight.carrier].coverage.partial_sheet
+    }
+
+    pub(super) fn complete_sheet_period(&self, flight: FlightId) -> Option<Period> {
+        let MergeOptions { replace, coverage, .. } = &self.carriers[&flight.carrier];
+        coverage.periods.first().copied().filter(|_| *replace && self.edit_id.is_some())
     }
 
     /// Returns whether the file can cancel stored legs of a flight by omitting it.
@@ -197,23 +255,40 @@ impl<'a> Import<'a> {
         Ok(omitted.map(|(leg, _)| *leg).collect())
     }
 
-    /// Returns the flights of the file and the stored flights of its carriers, in ascending order.
+    /// Returns the flights of the file and the stored flights of its carriers, in ascending order. A partial sheet must
+    /// not cost a merge of the whole schedule, so it has only some of the latter.
     pub(super) fn flights(&self) -> Result<Vec<FlightId>> {
         let mut flights: BTreeSet<FlightId> =
             self.records.keys().chain(self.dated.keys()).copied().collect();
-        for carrier in self.carriers.keys() {
-            flights.extend(self.snapshot.flights_of_carrier(*carrier)?);
+        flights.extend(&self.other_flights);
+        for (carrier, options) in &self.carriers {
+            if options.coverage.partial_sheet.is_none() {
+                flights.extend(self.snapshot.flights_of_carrier(*carrier)?);
+            }
         }
         Ok(flights.into_iter().collect())
     }
 
     /// Merges a flight's records with its last filing and its stored legs.
     pub(super) fn flight(&self, flight: FlightId) -> Result<MergedFlight> {
-        let options = &self.carriers[&flight.carrier].for_flight(self.records_of(flight));
+        self.merge(flight, &self.carriers[&flight.carrier].for_flight(self.records_of(flight)))
+    }
+
+    /// Like [`Self::flight`], but withdraws the ASMs of some days of origin.
+    pub(super) fn flight_without_asms(
+        &self,
+        flight: FlightId,
+        withdrawn_days: BTreeSet<i32>,
+    ) -> Result<MergedFlight> {
+        let options = self.carriers[&flight.carrier].for_flight(self.records_of(flight));
+        self.merge(flight, &MergeOptions { withdrawn_days, ..options.into_owned() })
+    }
+
+    fn merge(&self, flight: FlightId, options: &MergeOptions) -> Result<MergedFlight> {
         if self.is_empty {
             let compared = compare(options, &self.file_legs(flight), &StoredFlight::default());
             let filing = Some(filing::of(&compared.filed));
-            return Ok(MergedFlight { compared, before: Filing::default(), filing });
+            return Ok(MergedFlight::new(compared, Filing::default(), filing));
         }
 
         let before = self.snapshot.filing(flight)?;
@@ -228,13 +303,10 @@ impl<'a> Import<'a> {
             compared.tally.counts.absent +=
                 u64::from(compared.filed.iter().all(|it| it.leg.id != *id));
         }
-        moves::warn(&inputs.stored, &compared.filed, &mut compared.tally.warnings);
-        moves::warn_renumbered(
-            &inputs.stored,
-            &compared.filed,
-            &|id| agreed.contains_key(&id),
-            &mut compared.tally.warnings,
-        );
+        moves::doubt_moved(&inputs.stored, &mut compared);
+        moves::doubt_renumbered(&inputs.stored, &|id| agreed.contains_key(&id), &mut compared);
+        compared.omitted.retain(|leg| !agreed.contains_key(&leg.id));
+        compared.kept_deleted.retain(|leg| !agreed.contains_key(&leg.id));
         compared.warn_misfits(&mut self.origins.lock())?;
         separate_ids(&inputs.stored, &mut compared);
 
@@ -243,7 +315,7 @@ impl<'a> Import<'a> {
         let filed = inputs.refiled.filter(|_| is_repeated).unwrap_or(filed);
         let filing =
             (!filing::is_same(&filed, &compared.filed)).then(|| filing::of(&compared.filed));
-        Ok(MergedFlight { compared, before, filing })
+        Ok(MergedFlight::new(compared, before, filing))
     }
 
     fn records_of(&self, flight: FlightId) -> &[SsimRecord] {
@@ -252,7 +324,7 @@ impl<'a> Import<'a> {
 
     /// Returns the file's dated legs of a flight, ordered by day.
     fn file_legs(&self, flight: FlightId) -> Vec<FileLeg> {
-        let mut legs = self.dated.get(&flight).cloned().unwrap_or_default();
+        let mut legs = self.dated.get(&flight).map_or_default(|it| it.legs.clone());
         for record in self.records_of(flight) {
             let attributes: Arc<[u8]> = record.attributes.stored().into();
             legs.extend(record.legs().map(|leg| FileLeg {
@@ -285,6 +357,7 @@ impl<'a> Import<'a> {
             for (FileLeg { leg, .. }, date) in stored.filed.iter().zip(dates_of(&stored.filed)) {
                 let is_covered = coverage.periods.is_empty()
                     || coverage.is_complete_on(date)
+                    || coverage.partial_sheet.is_some_and(|it| it.includes(date))
                     || (coverage.includes(date)
                         && !coverage.is_partial_on(date)
                         && !on_day(&file, date.day).is_empty());
@@ -523,40 +596,4 @@ fn separate_ids(stored: &StoredFlight, FlightMerge { filed, changes, .. }: &mut 
             leg.id = free_id(leg, &mut ids);
         }
     }
-}
-
-/// Returns whether a carrier has a stored leg in the periods of a file, or any leg if the file has no period.
-fn has_legs(
-    snapshot: &Snapshot,
-    cancel: &Cancel,
-    carrier: Carrier,
-    coverage: &Coverage,
-) -> Result<bool> {
-    if coverage.periods.is_empty() {
-        return Ok(snapshot.has_legs_between(carrier, i32::MIN, i32::MAX)?);
-    }
-
-    // A UTC date can differ from the day of origin by one, so only the legs show the dates at the ends of a period.
-    let mut has_legs_at_ends = false;
-    for &Period { from, to, utc, .. } in &coverage.periods {
-        cancel.check()?;
-        let margin = i32::from(utc);
-        if snapshot.has_legs_between(carrier, from + margin, to - margin)? {
-            return Ok(true);
-        }
-        has_legs_at_ends |= utc && snapshot.has_legs_between(carrier, from - 1, to + 1)?;
-    }
-    if !has_legs_at_ends {
-        return Ok(false);
-    }
-
-    for flight in snapshot.flights_of_carrier(carrier)? {
-        cancel.check()?;
-        let legs = snapshot.legs_of_flight(flight)?;
-        if flight_dates(legs.iter().map(|row| &row.leg)).into_iter().any(|it| coverage.includes(it))
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }

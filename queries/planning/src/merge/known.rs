@@ -92,6 +92,13 @@ pub(super) fn movement(leg: &Leg) -> Movement {
     )
 }
 
+/// The route and the departure time of a leg.
+pub(super) type Slot = ([AirportCode; 2], UtcTime);
+
+pub(super) fn slot(leg: &Leg) -> Slot {
+    (movement(leg).0, leg.block.departure())
+}
+
 /// Returns the known legs of a flight, ordered by day. On each day, stored and imported legs come first.
 pub(super) fn known_legs<'a>(
     options: &MergeOptions,

@@ -126,7 +126,7 @@ pub fn merge_messages(
         compared.warn_misfits(&mut merge.renumbered)?;
         let before = merge.filings.remove(&flight).unwrap_or_default();
         let filing = Some(filing::of(&compared.filed)).filter(|it| *it != before);
-        state.take(flight, MergedFlight { compared, before, filing }, output)?;
+        state.take(flight, MergedFlight::new(compared, before, filing), output)?;
     }
     state.finish(snapshot, cancel, output)?;
 

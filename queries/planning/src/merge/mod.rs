@@ -1,4 +1,4 @@
-//! The three-way merge of an SSIM file, a complete sheet or messages into a schedule that planners may have edited.
+//! The three-way merge of an SSIM file, a sheet or messages into a schedule that planners may have edited.
 //!
 //! ```text
 //! records ──by flight──▶ legs ──flight──▶ changes to open legs ──▶ commands
@@ -7,8 +7,8 @@
 //! ```
 //!
 //! Each flight stores the values from the last file (its filing). They are the merge base, which distinguishes the
-//! new file's changes from the planners' edits. `flight` merges each flight, and `rotation` then applies the changes to
-//! legs in rotations.
+//! new file's changes from the planners' edits. `flight` merges each flight, `doubts` decides its conflicts, and
+//! `rotation` then applies the changes to legs in rotations.
 //!
 //! [`merge_file`], [`SheetMerge`] and [`merge_messages`] send their commands to a [`MergeSink`], and report the effects. The caller parses
 //! the input, checks privileges and stores the commands. Exports read the filings through [`FiledAttributes`].
@@ -27,6 +27,7 @@ mod commands;
 mod conflicts;
 mod counts;
 mod coverage;
+mod doubts;
 mod edits;
 mod file;
 mod filed_runs;
@@ -42,7 +43,7 @@ mod moves;
 mod offsets;
 mod omissions;
 mod options;
-mod partial_sheet;
+mod outcomes;
 mod report;
 mod retiming;
 mod rotation;
@@ -53,6 +54,7 @@ mod sheet_flight;
 mod tests;
 mod violations;
 mod warnings;
+mod wiped;
 
 pub use attributes::{DetailSource, FiledAttributes};
 pub use commands::MergeSink;
@@ -64,8 +66,7 @@ pub use messages::{MergedMessages, MessageRejection, merge_messages};
 pub use offsets::with_offsets;
 pub use omissions::{FlightList, Omissions, Span};
 pub use options::FileOptions;
-pub use partial_sheet::OmittedNeighbour;
 pub use report::{AffectedEdit, LegCounts, MergeReport};
 pub use rotabase_executor::tables::affected_edits::EditOutcome;
 pub use sheet::{CompleteSheet, SheetMerge, SheetSurvey};
-pub use sheet_flight::SheetLeg;
+pub use sheet_flight::{Assignment, SheetLeg};

@@ -19,9 +19,10 @@ use rotabase_ssim::is_retimed_across_midnight;
 use super::counts::differs;
 use super::coverage::{FlightDate, dates_of};
 use super::filing::{FileLeg, on_day};
+use super::flight::{Doubt, FlightMerge, LegChange};
 use super::known::{StoredFlight, movement};
 use super::options::MergeOptions;
-use super::warnings::{LegWarning, LegWarnings};
+use super::warnings::LegWarning;
 
 /// The filed and the current values of a leg whose day of origin has changed.
 #[derive(Clone, Copy, Debug)]
@@ -175,8 +176,9 @@ fn successions(moves: &[Move]) -> Vec<(usize, usize)> {
     pairs
 }
 
-/// Adds a warning for each moved leg whose two days conflict in the new filing, `filed`.
-pub(super) fn warn(stored: &StoredFlight, filed: &[FileLeg], warnings: &mut LegWarnings) {
+/// Adds a doubt for each moved leg whose two days conflict in the new filing.
+pub(super) fn doubt_moved(stored: &StoredFlight, merge: &mut FlightMerge) {
+    let FlightMerge { filed, doubts, tally, .. } = merge;
     if stored.moved.is_empty() && stored.refiled.is_empty() {
         return;
     }
@@ -193,28 +195,27 @@ pub(super) fn warn(stored: &StoredFlight, filed: &[FileLeg], warnings: &mut LegW
             day(filed) == day(&before) || (is_retimed_across_midnight(&before, filed) && !is_agreed)
         };
         match *filings {
-            [] => warnings.push(&LegWarning::CancellationSkipped { now, filed: before }),
-            [filed] if is_former(&filed.leg) => warn_skipped(stored, now, &before, filed, warnings),
+            [] => doubts.push(Doubt::Moved { now, filed: before, new: None }),
+            [filed] if is_former(&filed.leg) => doubts.extend(changed(stored, now, before, filed)),
             [_] => {}
-            _ => warnings.push(&LegWarning::DayVacant { now, filed: before }),
+            _ => tally.warnings.push(&LegWarning::DayVacant { now, filed: before }),
         }
     }
 
     let unfiled = stored.legs.iter().map(|row| row.leg).filter(|it| !by_id.contains_key(&it.id));
     for now in unfiled.filter(|it| !stored.moved.contains_key(&it.id)) {
         if let Some(&filed) = stored.refiled.get(&now.id) {
-            warnings.push(&LegWarning::CancelledOnNewDay { now, filed });
+            doubts.push(Doubt::CancelledOnNewDay { now, filed });
         }
     }
 }
 
-/// Adds a warning for each renumbered leg whose former flight the new filing, `filed`, changes or cancels. `is_agreed`
-/// returns whether a file has a leg under its new number.
-pub(super) fn warn_renumbered(
+/// Adds a doubt for each renumbered leg whose former flight the new filing changes or cancels. `is_agreed` returns
+/// whether a file has a leg under its new number.
+pub(super) fn doubt_renumbered(
     stored: &StoredFlight,
-    filed: &[FileLeg],
     is_agreed: &dyn Fn(LegId) -> bool,
-    warnings: &mut LegWarnings,
+    FlightMerge { filed, changes, doubts, .. }: &mut FlightMerge,
 ) {
     if stored.moved.is_empty() {
         return;
@@ -228,31 +229,24 @@ pub(super) fn warn_renumbered(
         {
             continue;
         }
-        let is_former = |it: &&FileLeg| {
-            it.leg.designator == before.designator && dated_route(&it.leg) == dated_route(&before)
-        };
-        match by_id.get(&now.id) {
-            None if by_id.values().any(is_former) => {
-                warnings.push(&LegWarning::FormerLoaded { now, filed: before });
-            }
-            None => warnings.push(&LegWarning::CancellationSkipped { now, filed: before }),
-            Some(filed) => warn_skipped(stored, now, &before, filed, warnings),
+        if let Some(filed) = by_id.get(&now.id) {
+            doubts.extend(changed(stored, now, before, filed));
+            continue;
         }
+
+        // `OVERWRITE` has added the former flight again.
+        let new = changes.iter().find_map(|(_, change)| match change {
+            LegChange::Scheduled(leg) if dated_route(leg) == dated_route(&before) => Some(*leg),
+            _ => None,
+        });
+        doubts.push(Doubt::Moved { now, filed: before, new });
     }
 }
 
-/// Adds a warning if a file changes the place that the leg `now` has left from `before` to `filed`.
-fn warn_skipped(
-    stored: &StoredFlight,
-    now: Leg,
-    before: &Leg,
-    filed: &FileLeg,
-    warnings: &mut LegWarnings,
-) {
-    let mut former = on_day(&stored.filed, day(before)).iter();
-    if differs(&filed.leg, before) {
-        warnings.push(&LegWarning::ChangeSkipped { now, filed: *before, new: filed.leg });
-    } else if former.any(|it| it.leg.id == now.id && !it.has_attributes_of(filed)) {
-        warnings.push(&LegWarning::DetailsSkipped { now, filed: filed.leg });
-    }
+/// Returns a doubt if a file changes the values or the attributes of the flight `filed`, which the leg `now` has left.
+fn changed(stored: &StoredFlight, now: Leg, filed: Leg, new: &FileLeg) -> Option<Doubt> {
+    let mut former = on_day(&stored.filed, day(&filed)).iter();
+    let is_changed = differs(&new.leg, &filed)
+        || former.any(|it| it.leg.id == now.id && !it.has_attributes_of(new));
+    is_changed.then_some(Doubt::Moved { now, filed, new: Some(new.leg) })
 }

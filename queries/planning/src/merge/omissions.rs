@@ -25,19 +25,8 @@ pub struct Span {
     pub last: i32,
     /// The day and the id of the earliest legs.
     pub earliest: BTreeSet<(i32, LegId)>,
-    /// The weekdays of the legs, with Monday as the lowest bit.
-    weekdays: u8,
     /// Whether a leg departs on another UTC date, which a file may show instead.
     has_other_date: bool,
-}
-
-impl Span {
-    /// Returns the weekdays of the legs, as in `Mon, Wed`.
-    pub fn weekdays(&self) -> String {
-        let names = (0_u8..).zip(["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"]);
-        let own = names.filter(|(day, _)| self.weekdays >> day & 1 == 1);
-        own.map(|(_, name)| name).collect::<Vec<_>>().join(", ")
-    }
 }
 
 /// Legs that a message summarises by flight.
@@ -49,13 +38,11 @@ impl FlightList {
     pub fn add(&mut self, leg: &Leg) {
         let day = leg.designator.day_of_origin.0;
         let earliest = BTreeSet::new();
-        let empty =
-            Span { legs: 0, first: day, last: day, earliest, weekdays: 0, has_other_date: false };
+        let empty = Span { legs: 0, first: day, last: day, earliest, has_other_date: false };
         let span = self.0.entry(leg.designator.flight).or_insert(empty);
 
         (span.legs, span.first, span.last) =
             (span.legs + 1, span.first.min(day), span.last.max(day));
-        span.weekdays |= 1 << leg.designator.day_of_origin.weekday();
         span.has_other_date |= FlightDate::of(leg).utc != day;
         span.earliest.insert((day, leg.id));
         if span.earliest.len() > LEGS_NAMED_MAX {
@@ -81,12 +68,7 @@ impl FlightList {
     }
 
     /// Returns a line for each of the first flights.
-    pub fn detail(&self) -> String {
-        self.lines(|_| String::new())
-    }
-
-    /// Like [`Self::detail`], with a `remark` after the days of each flight.
-    fn lines(&self, remark: fn(&Span) -> String) -> String {
+    pub fn lines(&self) -> Vec<String> {
         let line = |(flight, span): (&FlightId, &Span)| {
             let days = if span.first == span.last {
                 format!("on {}", date(span.first))
@@ -95,9 +77,14 @@ impl FlightList {
             };
             let legs = counted(span.legs, "leg", "legs");
             let label = if span.has_other_date { " (by local day of origin)" } else { "" };
-            format!("{}: {legs} {days}{}{label}", AggregateId::Flight(*flight), remark(span))
+            format!("{}: {legs} {days}{label}", AggregateId::Flight(*flight))
         };
-        first_lines(self.0.iter().take(FLIGHTS_LISTED_MAX).map(line).collect(), self.0.len())
+        self.0.iter().take(FLIGHTS_LISTED_MAX).map(line).collect()
+    }
+
+    /// Returns these lines as one text, with the number of the other flights.
+    pub fn detail(&self) -> String {
+        first_lines(self.lines(), self.0.len())
     }
 
     /// Returns a message with the list as its detail, unless that is empty. `create` gets a text such as "2 legs".
@@ -107,15 +94,15 @@ impl FlightList {
     }
 }
 
-/// The stored legs that a replacing file or a partial sheet lacks.
+/// The stored legs that a file lacks.
 #[derive(Debug, Default)]
 pub struct Omissions {
-    /// The legs that the file cancels.
+    /// The legs that the file cancels, except for those in conflicts.
     pub cancelled: FlightList,
     /// The legs that stay, because they are not filed. Automatic ferry flights are not among them.
     pub unfiled: FlightList,
-    /// The legs that stay only because the sheet is partial, although its rows probably replace them.
-    pub outdated: FlightList,
+    /// The filed legs that a part omits on its dates, before any answer cancels them.
+    pub omitted: FlightList,
 }
 
 impl Omissions {
@@ -125,18 +112,6 @@ impl Omissions {
             error!(SUCCESSFUL_COMPLETION, "the import cancels {legs} that the file omits")
                 .with_hint("Check that these flights no longer operate on the omitted days.")
         })
-    }
-
-    /// Returns the warning that names the flights with outdated legs. It reveals stored legs.
-    pub fn outdated_warning(&self) -> Option<SqlError> {
-        let warning = self.outdated.message(|legs| {
-            error!(WARNING, "the partial schedule keeps {legs} that it may replace").with_hint(
-                "Delete these legs if they no longer operate, or load the whole schedule with \
-                 COMPLETE. With this file, that option would also cancel the flights that it \
-                 omits.",
-            )
-        })?;
-        Some(warning.with_detail(self.outdated.lines(|span| format!(", on {}", span.weekdays()))))
     }
 
     /// Returns the notice that names the flights with unfiled legs. It reveals stored legs.

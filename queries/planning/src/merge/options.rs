@@ -25,6 +25,8 @@ pub(super) struct MergeOptions {
     pub(super) replace: bool,
     /// Whether the carrier has no stored legs in the file's periods, so that its deleted legs load again.
     pub(super) is_wiped: bool,
+    /// The days of origin whose ASMs `ACCEPT` ends.
+    pub(super) withdrawn_days: BTreeSet<i32>,
     pub(super) coverage: Coverage,
 }
 

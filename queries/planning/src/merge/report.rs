@@ -4,7 +4,7 @@ use rotabase_executor::tables::affected_edits::{Edit, EditOutcome};
 use rotabase_values::error::SqlError;
 use serde::Serialize;
 
-use super::omissions::Omissions;
+use super::omissions::{FlightList, Omissions};
 
 /// The effects of a file or of messages on the schedule.
 #[derive(Debug)]
@@ -28,8 +28,12 @@ pub struct MergeReport {
     pub boundary: Option<(SqlError, String)>,
     /// A substitute for `warnings` that reveals only the number of changes that ASMs suppress, if there are any.
     pub suppression_summary: Option<SqlError>,
-    /// The stored legs that the file lacks, if it replaces the schedule or is a partial sheet.
+    /// The stored legs that the file lacks.
     pub omissions: Omissions,
+    /// The stored legs that a part changes, before any answer keeps them.
+    pub changed: FlightList,
+    /// Whether the file has a flight number with a filing.
+    pub has_filed_flight: bool,
 }
 
 /// A planner's edit or deletion that an import has affected.

@@ -6,6 +6,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 
 use rotabase_engine::schedule::{AggregateId, BlockTime, Command, Leg, LegId, RotationId, UtcTime};
 use rotabase_executor::tables::command::{CommandRequest, request};
+use rotabase_executor::tables::legs::add_leg;
 
 /// An import's change to one leg of a rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,6 +102,31 @@ pub(super) fn replan(
 }
 
 impl Replanned {
+    /// Adds legs to the rotation, and returns their commands. With `opens_overlaps`, a leg without a free slot stays open.
+    pub(super) fn add(
+        &mut self,
+        rotation: RotationId,
+        mut legs: Vec<(u64, Leg)>,
+        opens_overlaps: bool,
+    ) -> Vec<(u64, CommandRequest)> {
+        let mut times = OccupiedTimes::default();
+        self.legs.iter().filter(|_| opens_overlaps).for_each(|leg| times.insert(leg));
+        legs.sort_by_key(|(_, leg)| leg.block.departure());
+
+        let add = |(record, leg): (u64, Leg)| {
+            if opens_overlaps && !times.is_free_for(&leg) {
+                self.released.push(leg);
+                return (record, add_leg(&leg, None));
+            }
+            if opens_overlaps {
+                times.insert(&leg);
+            }
+            self.legs.push(leg);
+            (record, add_leg(&leg, Some(rotation)))
+        };
+        legs.into_iter().map(add).collect()
+    }
+
     /// Emits the commands for `moves`. One backward and one forward pass re-time each leg whose new slot is free. The
     /// remaining legs are all removed and then added at their new times.
     fn apply(

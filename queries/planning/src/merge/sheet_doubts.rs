@@ -1,38 +1,42 @@
-//! Finds the legs that a complete sheet probably doubles, cuts from their through flight, or gives the values of another
-//! flight. The merge stays as it is.
+//! Finds the legs that a sheet cuts from their through flight, or gives the values of another flight.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{Carrier, FiledLegs, Filing, FlightId, Leg, LegField, LegId};
+use rotabase_engine::schedule::{Carrier, FiledLegs, Filing, FlightId, Leg, LegField};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
-use rotabase_ssim::{SsimDetails, is_far_apart};
+use rotabase_ssim::SsimDetails;
 use rotabase_values::datetime::HOUR;
 use rotabase_values::error::Result;
-use rustc_hash::FxHashSet;
 
 use super::coverage::Period;
 use super::filed_runs::has_same_route;
 use super::filing::{FileLeg, malformed, on_day};
 use super::import::MergedFlight;
-use super::sheet_flight::SheetLeg;
+use super::sheet_flight::{FLIGHT_DAYS_MAX, SheetLeg};
 use super::warnings::{LegWarning, LegWarnings};
 
 /// The longest stop across which the reader of sheets joins two rows into a through flight.
 const STOP_MAX: i64 = 6 * HOUR;
 
-/// Warns about the cancelled legs that a file would also lack if its rows were selected by their date of departure.
-pub(super) fn warn_of_cut_legs(period: Period, merged: &MergedFlight, warnings: &mut LegWarnings) {
+/// Returns the cancelled legs that a file would also lack if its rows were selected by their date of departure, each
+/// with the previous leg of its flight.
+pub(super) fn cut_legs(period: Period, merged: &MergedFlight) -> Vec<(Leg, Leg)> {
+    let mut cut: Vec<(Leg, Leg)> = Vec::new();
     for cancelled in merged.cancelled().filter(|it| !period.includes_departure(it)) {
         let stated = on_day(&merged.compared.filed, cancelled.designator.day_of_origin.0);
-        let previous = stated.iter().filter(|it| it.record > 0).map(|it| it.leg).find(|it| {
-            it.leg_sequence < cancelled.leg_sequence
+        let precedes = |it: &Leg| {
+            it.has_flight_and_day_of(cancelled)
+                && it.leg_sequence < cancelled.leg_sequence
                 && it.arrival_airport == cancelled.designator.departure_airport
-        });
-        if let Some(previous) = previous.filter(|it| period.includes_departure(it)) {
-            warnings.push(&LegWarning::CutOff { cancelled: *cancelled, previous });
-        }
+        };
+        let listed = stated.iter().filter(|it| it.record > 0).map(|it| it.leg);
+        let previous = listed.filter(|it| period.includes_departure(it)).find(precedes);
+        // A flight can lose several legs.
+        let previous = previous.or_else(|| cut.iter().find(|it| precedes(&it.0)).map(|it| it.1));
+        cut.extend(previous.map(|it| (*cancelled, it)));
     }
+    cut
 }
 
 /// Warns about the cancelled legs before the `first` date of a sheet, which may only omit the days that have passed.
@@ -47,8 +51,8 @@ pub(super) fn warn_of_earlier_legs(
     }
 }
 
-/// Warns about the new legs that resemble or continue a stored leg which the file lacks.
-pub(super) fn warn_of_new_legs(
+/// Warns about the new legs that continue a stored leg which the file lacks.
+pub(super) fn warn_of_split_flights(
     snapshot: &Snapshot,
     period: Period,
     flight: FlightId,
@@ -58,21 +62,15 @@ pub(super) fn warn_of_new_legs(
     if merged.scheduled().next().is_none() {
         return Ok(());
     }
-    let effective = || merged.compared.filed.iter().filter(|it| it.layer().is_effective());
-    let filed: FxHashSet<LegId> = effective().map(|it| it.leg.id).collect();
-    let stated = effective().filter(|it| it.record > 0).map(|it| &it.leg);
-    let settled: FxHashSet<LegId> = stated.chain(merged.cancelled()).map(|it| it.id).collect();
-
+    let listed = merged.listed_ids();
     let stored = snapshot.legs_of_flight(flight)?;
-    for other in stored.iter().map(|row| row.leg).filter(|it| !settled.contains(&it.id)) {
+    let outside = stored.iter().map(|row| row.leg).filter(|it| !period.includes_departure(it));
+    let days = period.from - FLIGHT_DAYS_MAX..=period.to + FLIGHT_DAYS_MAX;
+    for other in outside.filter(|it| !listed.contains(&it.id) && days.contains(&period.date_of(it)))
+    {
         for &added in merged.scheduled() {
-            if resembles(&added, &other) && !filed.contains(&other.id) {
-                warnings.push(&LegWarning::Unmatched { added, other });
-            } else if is_repeated_outside(period, &added, &other) {
-                warnings.push(&LegWarning::InBothPeriods { added, outside: other });
-            }
             for (previous, next) in [(other, added), (added, other)] {
-                if is_split(&previous, &next) && !period.includes_departure(&other) {
+                if is_split(&previous, &next) {
                     warnings.push(&LegWarning::Split { previous, next });
                 }
             }
@@ -96,11 +94,6 @@ pub(super) fn warn_of_inherited_values(
     // A new leg would get the type J too.
     if row.lacks(LegField::ServiceType) && source.service_type.as_str() != "J" {
         values.push(format!("the service type {}", source.service_type));
-    }
-    if row.lacks(LegField::OperatingCarrier)
-        && let Some(carrier) = source.operating_carrier
-    {
-        values.push(format!("the operating carrier {carrier}"));
     }
     let code_shares = leg.decoded().map_or_default(|it| SsimDetails::of(&it).code_shares);
     if !code_shares.is_empty() {
@@ -152,19 +145,6 @@ pub(super) fn other_carriers(
         }
     }
     Ok(carriers)
-}
-
-fn resembles(one: &Leg, other: &Leg) -> bool {
-    !is_far_apart(one, other)
-        && (one.designator.departure_airport == other.designator.departure_airport
-            || one.arrival_airport == other.arrival_airport)
-}
-
-fn is_repeated_outside(period: Period, added: &Leg, other: &Leg) -> bool {
-    has_same_route(added, other)
-        && !is_far_apart(added, other)
-        && !period.includes_departure(added)
-        && !period.includes_departure(other)
 }
 
 /// Returns whether `next` begins a flight, although it would continue `previous` within one file.

@@ -1,11 +1,13 @@
-//! Supplies the values that a complete sheet does not state for the legs of one flight number.
+//! Supplies the values that a sheet does not state for the legs of one flight number.
 //!
 //! They repeat the filing, so that the merge finds no change in them. A stored leg supplies them only if it is not filed,
 //! because a planner's edit would otherwise become a filed value.
 
 use std::sync::{Arc, LazyLock};
 
-use rotabase_engine::schedule::{DayOfOrigin, FieldGroup, FilingLayer, Leg, LegField};
+use rotabase_engine::schedule::{
+    DayOfOrigin, FieldGroup, FilingLayer, Leg, LegField, Registration, RotationId,
+};
 use rotabase_ssim::{ExportDefaults, RETIMING_MICROSECONDS_MAX, SsimAttributes, leg_id};
 use rotabase_values::datetime::DAY;
 
@@ -16,9 +18,23 @@ use super::known::movement;
 /// The number of preceding rows among which a leg's previous one is searched.
 const PRECEDING_ROWS_MAX: usize = 16;
 
+/// The maximum number of days between a flight's day of origin and the departure of its last leg.
+pub(super) const FLIGHT_DAYS_MAX: i32 = 2;
+
 static BLANK: LazyLock<Arc<[u8]>> = LazyLock::new(|| SsimAttributes::blank().stored().into());
 
-/// A dated leg of a complete sheet.
+/// The rotation or the airplane that a row names.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Assignment {
+    /// The name of the rotation.
+    pub name: Option<String>,
+    /// The id of the rotation.
+    pub id: Option<RotationId>,
+    /// The airplane.
+    pub registration: Option<Registration>,
+}
+
+/// A dated leg of a sheet.
 #[derive(Clone, Debug)]
 pub struct SheetLeg {
     /// The values as read, with defaults for the others. The id has no meaning.
@@ -31,6 +47,10 @@ pub struct SheetLeg {
     pub derives_origin: bool,
     /// Whether the UTC offsets of the departure and of the arrival are known.
     pub has_offsets: [bool; 2],
+    /// The numbers of days that the period of a timetable's row has before and after this leg.
+    pub series: Option<[i32; 2]>,
+    /// The row's assignment, unless its cells are empty.
+    pub assignment: Option<Arc<Assignment>>,
 }
 
 impl SheetLeg {
@@ -50,7 +70,7 @@ impl SheetLeg {
                     keeps_offset(usize::from(*field == LegField::ArrivalUtcOffset))
                 }
                 FieldGroup::Numbers => *field == LegField::ItineraryVariation,
-                FieldGroup::Service => true,
+                FieldGroup::Service => *field != LegField::OperatingCarrier || own.0 == other.0,
                 FieldGroup::Flight | FieldGroup::Day | FieldGroup::Movement => false,
             };
             if is_repeated {
@@ -181,7 +201,7 @@ pub(super) fn distance(one: &Leg, other: &Leg) -> u64 {
     one.block.departure().0.abs_diff(other.block.departure().0)
 }
 
-pub(super) fn is_scheduled(filed: &FileLeg) -> bool {
+fn is_scheduled(filed: &FileLeg) -> bool {
     matches!(filed.layer(), FilingLayer::Basic | FilingLayer::Superseded)
 }
 

@@ -1,4 +1,4 @@
-//! The warnings about legs for which a file or messages have an unexpected result, or two plausible readings.
+//! The notices about legs for which a file or messages have a result that needs no answer, but may be unexpected.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,6 @@ use rotabase_ssim::SuppressedChange;
 use rotabase_values::error::{Remedy, SqlError, SqlState};
 use rotabase_values::wording::{counted, date, first_lines, utc};
 
-use super::filed_runs::has_same_route;
 use crate::describe;
 
 /// The maximum number of lines in a warning's detail.
@@ -52,20 +51,10 @@ impl Carried {
 /// A result that a planner should review. `now` is the stored leg before the import.
 #[derive(Clone, Debug)]
 pub(super) enum LegWarning {
-    /// The file cancels the flight and day that a leg has left.
-    CancellationSkipped { now: Leg, filed: Leg },
-    /// The former flight of a renumbered leg gets a new leg, as with `OVERWRITE`.
-    FormerLoaded { now: Leg, filed: Leg },
-    /// The file has `new` values for the flight and day that a leg has left.
-    ChangeSkipped { now: Leg, filed: Leg, new: Leg },
-    /// The file changes only the seats, terminals or other attributes of the flight and day that a leg has left.
-    DetailsSkipped { now: Leg, filed: Leg },
     /// The input changes the attributes of a place to which a leg with another route, type or time has come.
     Misfit { now: Leg, filed: Leg },
     /// The file agrees with a leg's new day, but the former day is still filed.
     DayVacant { now: Leg, filed: Leg },
-    /// The file cancels the day to which a leg has moved.
-    CancelledOnNewDay { now: Leg, filed: Leg },
     /// The file omits a leg that a planner has retimed out of its periods.
     KeptOutside(Leg),
     /// The file changes a flight that has a day of origin with dates inside and outside its periods.
@@ -76,34 +65,22 @@ pub(super) enum LegWarning {
     CancelledAtBoundary(Leg),
     /// The same for a leg that a planner has deleted or moved, so that only its filing is removed.
     UnfiledAtBoundary(Leg),
-    /// The file adds or changes a leg of a flight and day of which another leg stays deleted.
+    /// The file changes a leg of a flight and day of which another leg stays deleted.
     Incomplete { changed: Leg, deleted: Leg },
     /// A retiming across local midnight gives a leg the day of origin `day`.
     Redated { leg: Leg, day: DayOfOrigin, carried: Carried },
     /// A leg matches a `new` one that departs over 12 hours away, and so is probably the flight of another night.
     Displaced { leg: Leg, new: Leg, carried: Carried },
-    /// The file has the flight of a deleted leg's night on another day of origin.
-    Revived { deleted: Leg, new: Leg },
-    /// An edited or deleted leg matches a `new` one with another route.
-    OtherRoute { leg: Leg, new: Leg, carried: Carried },
-    /// The input cancels a deleted leg, and adds a `new` one that flies its route within a day.
-    Returning { deleted: Leg, new: Leg },
     /// A row of a sheet takes the described `values` from a leg with another route.
     Inherited { leg: Leg, source: Leg, values: Vec<String> },
     /// An ASM adds a flight that already departs on the other side of local midnight.
     DoubledByAsm { added: Leg, other: Leg },
     /// A retiming has put a leg and the ASM of another flight on one day of origin.
     SharesAdHocDay(Leg),
-    /// A sheet has a leg that resembles an unfiled one, but does not match it.
-    Unmatched { added: Leg, other: Leg },
     /// Two legs of a through flight come from the sheets of adjacent periods, and form two flights.
     Split { previous: Leg, next: Leg },
-    /// A sheet omits only the part of a through flight that departs after its period.
-    CutOff { cancelled: Leg, previous: Leg },
     /// A sheet cancels a leg before its `first` date.
     BeforeFirstDate { cancelled: Leg, first: i32 },
-    /// A sheet adds a leg that departs outside its period, where another file has already filed it.
-    InBothPeriods { added: Leg, outside: Leg },
     /// An ASM takes precedence over a change.
     Suppressed(SuppressedChange),
 }
@@ -116,26 +93,17 @@ enum Topic {
     Deletion,
     Midnight,
     Displacement,
-    OtherRoute,
-    Returning,
     Inherited,
     Doubling,
     Precedence,
-    Unmatched,
     ThroughFlight,
-    BothPeriods,
     LateStart,
 }
 
 impl LegWarning {
     fn topic(&self) -> Topic {
         match self {
-            Self::CancellationSkipped { .. }
-            | Self::FormerLoaded { .. }
-            | Self::ChangeSkipped { .. }
-            | Self::DetailsSkipped { .. }
-            | Self::DayVacant { .. }
-            | Self::CancelledOnNewDay { .. } => Topic::Move,
+            Self::DayVacant { .. } => Topic::Move,
             Self::Misfit { .. } => Topic::Misfit,
             Self::KeptOutside(_)
             | Self::Straddling(_)
@@ -144,45 +112,23 @@ impl LegWarning {
             | Self::UnfiledAtBoundary(_) => Topic::Boundary,
             Self::Incomplete { .. } => Topic::Deletion,
             Self::Redated { .. } | Self::SharesAdHocDay(_) => Topic::Midnight,
-            Self::Displaced { .. } | Self::Revived { .. } => Topic::Displacement,
-            Self::OtherRoute { .. } => Topic::OtherRoute,
-            Self::Returning { .. } => Topic::Returning,
+            Self::Displaced { .. } => Topic::Displacement,
             Self::Inherited { .. } => Topic::Inherited,
             Self::DoubledByAsm { .. } => Topic::Doubling,
             Self::Suppressed(_) => Topic::Precedence,
-            Self::Unmatched { .. } => Topic::Unmatched,
-            Self::Split { .. } | Self::CutOff { .. } => Topic::ThroughFlight,
+            Self::Split { .. } => Topic::ThroughFlight,
             Self::BeforeFirstDate { .. } => Topic::LateStart,
-            Self::InBothPeriods { .. } => Topic::BothPeriods,
         }
     }
 
     /// Names stored legs with `describe`, and those of the input with `without_id`.
-    #[expect(clippy::too_many_lines, reason = "one short arm for each warning")]
     fn line(&self, describe: fn(&Leg) -> String, without_id: fn(&Leg) -> String) -> String {
         let (leg, result) = match self {
-            Self::CancellationSkipped { now, filed } => {
-                (now, format!("stays, although the file cancels {}", former(now, filed)))
-            }
-            Self::FormerLoaded { now, filed } => {
-                (now, format!("stays, and the file also has {}", former(now, filed)))
-            }
-            Self::ChangeSkipped { now, filed, new } => {
-                let skipped = format!("the new flight {} was not loaded", without_id(new));
-                (now, format!("stays, although the file changes {}; {skipped}", former(now, filed)))
-            }
-            Self::DetailsSkipped { now, filed } => {
-                let kept = "keeps its terminals, seats and other details";
-                (now, format!("{kept}, although the file changes those of {}", former(now, filed)))
-            }
             Self::Misfit { now, filed } => {
                 (now, format!("has another route, type or time than {}", without_id(filed)))
             }
             Self::DayVacant { now, filed } => {
                 (now, format!("matches the file, so the filed flight of {} has no leg", day(filed)))
-            }
-            Self::CancelledOnNewDay { now, filed } => {
-                (now, format!("is cancelled with its new day, after a move from {}", day(filed)))
             }
             Self::KeptOutside(now) => {
                 (now, "is not cancelled, because it departs outside the period".to_owned())
@@ -190,8 +136,8 @@ impl LegWarning {
             Self::Straddling(leg) => {
                 (leg, "belongs to a flight with dates inside and outside the period".to_owned())
             }
-            Self::Doubled { added, outside } | Self::InBothPeriods { added, outside } => {
-                (added, format!("is new, and {} stays filed outside the period", describe(outside)))
+            Self::Doubled { added, outside } => {
+                (added, format!("is new, and {} was filed outside the period", describe(outside)))
             }
             Self::CancelledAtBoundary(leg) => {
                 (leg, "is cancelled, and loses its edits if the adjacent period has it".to_owned())
@@ -209,15 +155,6 @@ impl LegWarning {
                 let departure = utc(new.block.departure().0);
                 (leg, format!("{}, and matches the departure at {departure}", carried.as_state()))
             }
-            Self::Revived { deleted, new } => {
-                (deleted, format!("is deleted, but {} operates that night", without_id(new)))
-            }
-            Self::OtherRoute { leg, new, carried } => {
-                (leg, format!("{} as {}", carried.as_kept(), without_id(new)))
-            }
-            Self::Returning { deleted, new } => {
-                (deleted, format!("was deleted, and {} is new", without_id(new)))
-            }
             Self::Inherited { leg, source, values } => {
                 (leg, format!("inherits {} from {}", values.join(" and "), source.label()))
             }
@@ -227,16 +164,9 @@ impl LegWarning {
             Self::SharesAdHocDay(leg) => {
                 (leg, "shares its day with an ASM, which suppresses later changes".to_owned())
             }
-            Self::Unmatched { added, other } => {
-                (other, format!("stays, and does not match the file's {}", without_id(added)))
-            }
             Self::Split { previous, next } => {
                 (next, format!("begins a flight instead of continuing {}", without_id(previous)))
             }
-            Self::CutOff { cancelled, previous } => (
-                cancelled,
-                format!("is cancelled, because the file ends with {}", previous.label()),
-            ),
             Self::BeforeFirstDate { cancelled, first } => {
                 (cancelled, format!("is cancelled, and the file begins on {}", date(*first)))
             }
@@ -256,9 +186,7 @@ impl LegWarning {
                 | Self::Incomplete { .. }
                 | Self::DoubledByAsm { .. }
                 | Self::Inherited { .. }
-                | Self::Returning { .. }
                 | Self::Split { .. }
-                | Self::InBothPeriods { .. }
                 | Self::Displaced { carried: Carried::Asm, .. }
         )
     }
@@ -268,18 +196,7 @@ fn day(leg: &Leg) -> String {
     date(leg.designator.day_of_origin.0)
 }
 
-/// Names the `filed` flight whose place the leg `now` has left.
-fn former(now: &Leg, filed: &Leg) -> String {
-    if now.flight() == filed.flight() {
-        format!("the flight of {}", day(filed))
-    } else if has_same_route(now, filed) {
-        format!("its former flight {}", filed.label())
-    } else {
-        format!("{}, which has its former number", filed.label())
-    }
-}
-
-fn without_id(leg: &Leg) -> String {
+pub(super) fn without_id(leg: &Leg) -> String {
     let (departure, arrival) = (utc(leg.block.departure().0), utc(leg.block.arrival().0));
     format!("{} ({departure} to {arrival})", leg.label())
 }
@@ -291,21 +208,19 @@ impl Topic {
 
     fn warning(self, input: Input) -> SqlError {
         let (message, hint) = self.message_and_hint(input);
-        let warning = SqlError::new(SqlState::WARNING, message).with_hint(hint);
+        let warning = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message).with_hint(hint);
         if (self, input) == (Self::Precedence, Input::File) {
             return warning.with_remedy(Remedy::WithdrawAdHoc);
         }
         warning
     }
 
-    #[expect(clippy::too_many_lines, reason = "one short arm for each topic")]
     fn message_and_hint(self, input: Input) -> (&'static str, &'static str) {
         match self {
             Self::Move => (
-                "the file conflicts with legs that a planner has moved to another day or flight",
-                "A moved leg belongs to its new day and flight number, so the file's changes to \
-                 its former flight do not apply to it. Compare these flights with filed_legs, and \
-                 edit the legs that should have the file's values.",
+                "the file has both days of legs that a planner has moved",
+                "A moved leg belongs to its new day, so its former day counts as deleted. \
+                 Insert a leg there if both days operate.",
             ),
             Self::Misfit => (
                 "new seats, terminals or code shares do not apply to moved legs",
@@ -317,14 +232,12 @@ impl Topic {
             Self::Boundary if input == Input::Messages => (
                 "the messages change flights that may continue across the boundary of their periods",
                 "A cancellation matters only if the adjacent period has the flight, as after a \
-                 retiming. If so, undo the import \
-                 and apply the messages for the old and the new dates together.",
+                 retiming. If so, repeat the edits for its leg in that period.",
             ),
             Self::Boundary => (
                 "the file changes flights that may continue across the boundary of its period",
                 "A cancellation matters only if the adjacent period has the flight, as after a \
-                 retiming. If so, undo the import \
-                 and load a file that covers the dates on both sides of the boundary.",
+                 retiming. A file that covers both sides of the boundary keeps such a leg.",
             ),
             Self::Deletion => (
                 "the file changes flights of which a planner has removed a leg",
@@ -342,49 +255,25 @@ impl Topic {
                 "An edit, a deletion or an ASM stays with its day of origin, so it can now apply \
                  to the flight of another night. Check these days and the adjacent ones.",
             ),
-            Self::OtherRoute => (
-                "edits or deletions pass to flights with another route",
-                "An edit or a deletion stays with its flight number and day, even if the route \
-                 changes. If the number now denotes another flight, give these legs the values in \
-                 filed_legs, and insert the deleted ones.",
-            ),
-            Self::Returning => (
-                "deleted flights may operate again under another number or day",
-                "The carrier has cancelled legs that a planner had deleted, and has added similar \
-                 ones, to which the deletions do not apply. Delete the new legs if they are the \
-                 same flights.",
-            ),
             Self::Inherited => (
                 "rows inherit values from legs with another route",
                 "If the file lacks a column, a row gets that value from the existing leg with its \
-                 flight number and day. If the number now denotes another flight, add the columns \
-                 Service type and Operating carrier, and change the code shares with an SSIM file \
+                 flight number and day. If the number now denotes another flight, add the column \
+                 Service type, and change the code shares with an SSIM file \
                  or a message.",
             ),
             Self::Doubling => (
                 "an ASM adds a flight that already departs on the other side of local midnight",
-                "If the ASM was meant as a retiming, delete one of the legs, \
-                 or undo the import and apply a TIM or an RPL instead.",
-            ),
-            Self::Unmatched => (
-                "legs of the file may duplicate stored legs that have no filing",
-                "If both are the same leg, undo the import, give the stored leg the file's \
-                 day of origin and airports, and repeat the import.",
+                "If the ASM was meant as a retiming, delete one of the legs.",
             ),
             Self::ThroughFlight => (
                 "the boundary of the period cuts through flights",
-                "If these flights still continue, undo the import. Put all legs of a flight \
+                "Put all legs of a flight \
                  into the file that has its first leg, even if they depart after the period.",
             ),
             Self::LateStart => (
                 "the import cancels legs before the file's earliest date",
-                "If the file only omits past days, \
-                 undo the import and begin the period on the file's earliest date.",
-            ),
-            Self::BothPeriods => (
-                "the file adds legs that the adjacent period already has",
-                "Load the file of that period without these legs, which cancels the duplicates. \
-                 The new legs do not take over their edits and rotations.",
+                "To keep past days, begin the period on the file's earliest date.",
             ),
             Self::Precedence if input == Input::Messages => (
                 "ASMs take precedence over changes in the SSMs",

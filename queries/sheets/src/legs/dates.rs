@@ -9,7 +9,7 @@ use crate::layout::ColumnLayout;
 use crate::parsed::Parsed;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
-use crate::tables::{ColumnId, TableId};
+use crate::tables::ColumnId;
 use crate::values::dates::{Calendar, date_text, month, weekday};
 use crate::values::times::{Moment, moment};
 use crate::values::whole_number;
@@ -150,13 +150,6 @@ impl<'s> Dates<'s> {
         }
     }
 
-    /// Returns the first day of a timetable's earliest period.
-    pub(super) fn timetable_start(&self) -> Option<i64> {
-        let is_given = self.is_given && self.sheet.table.id == TableId::Timetable;
-        let periods = self.first.values.iter().flatten().map(|(first, _)| *first);
-        periods.min().or(self.sheet.calendar.period.filter(|_| is_given).map(|(first, _)| first))
-    }
-
     /// Returns the first row whose period has no end.
     fn open_period(&self) -> Option<usize> {
         let is_open = |row: &usize| {
@@ -227,13 +220,13 @@ impl<'s> Dates<'s> {
     }
 
     /// Replaces `dates` with those of a row. A single `None` means the date in the departure's cell.
-    /// `shown` converts a date of the period to the clock of the weekdays.
+    /// `shown` converts a date of the period to the clock of the weekdays. Returns that period, if the row has one.
     pub(super) fn of(
         &self,
         row: usize,
         shown: impl Fn(i64) -> i64,
         dates: &mut Vec<Option<i64>>,
-    ) -> Result<()> {
+    ) -> Result<Option<(i64, i64)>> {
         dates.clear();
         let (first, last) = if self.first.field.is_some() {
             let (first, own_last) = *self.first.required(row)?;
@@ -256,10 +249,10 @@ impl<'s> Dates<'s> {
                 });
             }
             dates.push(date);
-            return Ok(());
+            return Ok(None);
         } else {
             dates.push(self.of_parts(row)?);
-            return Ok(());
+            return Ok(None);
         };
         let (days, weeks) = (self.weekdays.of(row)?, self.weeks.get(row)?.copied().unwrap_or(1));
         if !(0..i64::from(PERIOD_DAYS_MAX)).contains(&(last - first)) {
@@ -285,6 +278,6 @@ impl<'s> Dates<'s> {
                 format!("line {} (no flight on the given days)", self.sheet.grid.lines[row])
             });
         }
-        Ok(())
+        Ok(Some((first, last)))
     }
 }

@@ -58,12 +58,16 @@ fn is_plain(column: &Column) -> bool {
         )
 }
 
+/// Returns the numbers of days that a period has before and after one of its dates.
+fn days_around(((first, last), date): ((i64, i64), i64)) -> [i32; 2] {
+    [date - first, last - date].map(|days| i32::try_from(days).unwrap_or_default())
+}
+
 pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>) -> Result<Rows> {
     let flights = Flights::read(sheet)?;
     let times = TimeColumns::read(sheet, known)?;
     let dates = Dates::read(sheet, &times.times[0], known.horizon)?;
-    let is_ignored = |it: &Column| sheet.is_whole_schedule() && ASSIGNMENTS.contains(&it.id);
-    let plain = PlainColumns::read(sheet, known, |it| is_plain(it) && !is_ignored(it))?;
+    let plain = PlainColumns::read(sheet, known, is_plain)?;
     let sequences = sheet.parse(ColumnId::LegSequence, "a whole number", |text| {
         whole_number(text).parse::<i32>().ok()
     });
@@ -71,7 +75,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     let mut checks = Checks::new(sheet, &times, &dates)?;
     let mut rows = Rows::new(sheet.table, LEG_COLUMNS.into_iter().chain(plain.ids()).collect());
     rows.has_suffixes = flights.have_suffixes() || !sheet.has(ColumnId::Id);
-    rows.timetable_start = dates.timetable_start();
+    rows.is_edit = sheet.has_edits();
     sheet.ask_zones(times.missing_zones());
     if sheet.findings.borrow().has_open_questions() {
         return Ok(rows);
@@ -86,7 +90,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
             cells.keep_offsets();
         }
         plain.push(row, &mut values)?;
-        dates.of(row, |date| times.date_of_weekday(&cells, date), &mut days)?;
+        let period = dates.of(row, |date| times.date_of_weekday(&cells, date), &mut days)?;
         let timings: Vec<_> =
             days.iter().map(|date| times.timing(row, &cells, *date)).collect::<Result<_>>()?;
         check_count(legs.len() + timings.len())?;
@@ -107,6 +111,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
                 offsets: timing.offsets,
                 origin: i32::try_from(timing.origin.unwrap_or(timing.local_date))
                     .unwrap_or_default(),
+                series: period.zip(*date).map(days_around),
                 is_origin_stated: timing.origin.is_some(),
                 sequence: sequence.map_or(no_sequence.clone(), |it| Value::Stated(*it)),
             });

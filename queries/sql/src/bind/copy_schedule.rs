@@ -6,7 +6,7 @@ use rotabase_executor::plan::references::{columns, has_subquery};
 use rotabase_executor::plan::{Expr, Plan, PlanNode, SortKey};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::{Target, legs};
-use rotabase_values::error::{Result, SqlError, error};
+use rotabase_values::error::{Result, SqlError, error, invalid};
 use sqlparser::ast;
 
 use super::binder::Binder;
@@ -90,7 +90,7 @@ impl Binder<'_> {
             return refuse(
                 "COPY schedule does not accept a column list or these options",
                 "Valid options are FORMAT, DELIMITER, ENCODING, TIME_MODE, DATE_ORDER, CARRIER, DATE, PERIOD, LAYOUT, \
-                 COMPLETE, PARTIAL, BASELINE, CANCEL_LIMIT, ON_CONFLICT, ON_ERROR, ON_AMBIGUITY, \
+                 COMPLETE, PARTIAL, ACCEPT, KEEP, CANCEL_LIMIT, ON_CONFLICT, ON_ERROR, ON_AMBIGUITY, \
                  and those of COPY ssim and COPY schedule_messages.",
             );
         }
@@ -123,7 +123,12 @@ impl Binder<'_> {
             let direction = if node.from { "FROM" } else { "TO" };
             let message =
                 format!("COPY {name} {direction} does not accept a column list or these options");
-            return Err(SqlError::unsupported(message).with_hint(hint).at(self.text.at_name(name)));
+            let error = if node.from && columns.is_empty() {
+                invalid(message)
+            } else {
+                SqlError::unsupported(message)
+            };
+            return Err(error.with_hint(hint).at(self.text.at_name(name)));
         }
         if node.from {
             let target = if format == ScheduleFormat::Ssim {

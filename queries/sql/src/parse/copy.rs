@@ -10,7 +10,7 @@ use super::token_cursor::TokenCursor;
 use super::{parse_expressions, parse_statement};
 use crate::copy_options::{
     ConflictAnswers, CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy,
-    ScheduleExport, ScheduleLoad, SheetVersion, SsimLoad,
+    ScheduleExport, ScheduleLoad, SsimLoad,
 };
 use crate::statement::{CopyNode, CopySubject, ForceColumns, Node, Source, SubscribeNode};
 
@@ -215,38 +215,47 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
         "overwrite" => raw.overwrite.replace(boolean(cursor, name)?).is_some(),
         "replace" => raw.replace.replace(boolean(cursor, name)?).is_some(),
         "strict" => raw.strict.replace(boolean(cursor, name)?).is_some(),
-        "date_order" if raw.is_schedule => {
-            raw.schedule.date_order.replace(text(cursor, name)?).is_some()
-        }
-        "carrier" if raw.is_schedule => raw.schedule.carrier.replace(text(cursor, name)?).is_some(),
-        "date" | "period" if raw.is_schedule => {
-            raw.schedule.days.replace(text(cursor, name)?).is_some()
-        }
-        "layout" if raw.is_schedule => raw.schedule.layout.replace(text(cursor, name)?).is_some(),
-        "complete" | "baseline" if raw.is_schedule => {
-            raw.schedule.version.replace(sheet_period(cursor, name)?).is_some()
-        }
-        "partial" => {
-            let is_partial = is_partial(cursor)?;
-            let has_version =
-                is_partial && raw.schedule.version.replace(SheetVersion::Partial).is_some();
-            raw.partial.replace(is_partial).is_some() || has_version
-        }
+        "partial" => raw.partial.replace(is_partial(cursor)?).is_some(),
         "accept" => raw.answers.accept.replace(text(cursor, name)?).is_some(),
         "keep" => raw.answers.keep.replace(text(cursor, name)?).is_some(),
-        "cancel_limit" if raw.is_schedule => {
-            raw.schedule.cancel_limit.replace(cancel_limit(cursor)?).is_some()
+        "complete" if !raw.is_schedule => {
+            return Err(invalid("COPY COMPLETE applies only to the sheets of COPY schedule")
+                .with_hint("For an SSIM file, use REPLACE.")
+                .at(position));
         }
-        "on_ambiguity" if raw.is_schedule => raw
-            .schedule
-            .assumes_answers
-            .replace(is_first(cursor, name, ["warn", "stop"])?)
-            .is_some(),
-        _ => {
-            return Err(error!(SYNTAX_ERROR, "option \"{name}\" not recognized").at(position));
-        }
+        _ if raw.is_schedule => sheet_option(cursor, &mut raw.schedule, name, position)?,
+        _ => return Err(unrecognised(name, position)),
     };
     if again { Err(redundant(position)) } else { Ok(()) }
+}
+
+/// Parses an option that only `COPY schedule` has, and returns whether the statement has it already.
+fn sheet_option(
+    cursor: &mut TokenCursor<'_>,
+    load: &mut ScheduleLoad,
+    name: &str,
+    position: Option<usize>,
+) -> Result<bool> {
+    Ok(match name {
+        "date_order" => load.date_order.replace(text(cursor, name)?).is_some(),
+        "carrier" => load.carrier.replace(text(cursor, name)?).is_some(),
+        "date" | "period" => load.days.replace(text(cursor, name)?).is_some(),
+        "layout" => load.layout.replace(text(cursor, name)?).is_some(),
+        "complete" => load.complete.replace(period(cursor)?).is_some(),
+        "cancel_limit" => load.cancel_limit.replace(cancel_limit(cursor)?).is_some(),
+        "on_ambiguity" => {
+            load.assumes_answers.replace(is_first(cursor, name, ["warn", "stop"])?).is_some()
+        }
+        "baseline" => {
+            let hint = "To file the previous version, load it with PARTIAL, KEEP 'all'.";
+            return Err(unrecognised(name, position).with_hint(hint));
+        }
+        _ => return Err(unrecognised(name, position)),
+    })
+}
+
+fn unrecognised(option: &str, position: Option<usize>) -> SqlError {
+    error!(SYNTAX_ERROR, "option \"{option}\" not recognized").at(position)
 }
 
 fn redundant(position: Option<usize>) -> SqlError {
@@ -295,14 +304,9 @@ fn format(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<bool> {
     Ok(raw.format.replace(format).is_some())
 }
 
-fn sheet_period(cursor: &mut TokenCursor<'_>, option: &str) -> Result<SheetVersion> {
-    let days = text(cursor, option)
-        .map_err(|error| error.with_hint("Specify the period, as in '2027-03-28/2027-10-30'."))?;
-    Ok(if option == "baseline" {
-        SheetVersion::Baseline(days)
-    } else {
-        SheetVersion::Complete(days)
-    })
+fn period(cursor: &mut TokenCursor<'_>) -> Result<String> {
+    text(cursor, "complete")
+        .map_err(|error| error.with_hint("Specify the period, as in '2027-03-28/2027-10-30'."))
 }
 
 fn is_partial(cursor: &mut TokenCursor<'_>) -> Result<bool> {
@@ -462,6 +466,9 @@ fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])
     }
     if header == CopyHeader::Match && !from {
         return Err(SqlError::unsupported("cannot use \"match\" with HEADER in COPY TO"));
+    }
+    if raw.partial == Some(true) && raw.replace == Some(true) {
+        return Err(invalid("COPY PARTIAL cannot be used with REPLACE"));
     }
     let on_conflict = raw.on_conflict.unwrap_or_default();
     if on_conflict != CopyConflict::Refuse && !from {

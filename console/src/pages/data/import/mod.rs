@@ -429,7 +429,7 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
 }
 
 fn render_notices(
-    request: &AuthenticatedRequest,
+    _request: &AuthenticatedRequest,
     notices: &[TypedNotice],
     report: &Report,
     preview: Option<&Preview>,
@@ -466,8 +466,7 @@ fn render_notices(
         .partition(is_harmless);
     html! {
         @for it in shown {
-            @if let Some(NoticeCause::KeptOutdatedLegs(list)) = it.cause.as_deref() { (notices::render_outdated(list, &request.link("/"))) }
-            @else { (notices::render(it)) }
+            (notices::render(it))
         }
         @if let Some(import) = import_outcome(notices).filter(|it| it.released.count > 0) {
             details {

@@ -93,8 +93,7 @@ pub(super) async fn file_first_version(
     upload.store_baseline(session).await?;
 
     // The baseline would take the filings from the legs that another user has imported since the first preview.
-    let differs =
-        |it: &TypedNotice| matches!(it.cause.as_deref(), Some(NoticeCause::BaselineDiffers(_)));
+    let differs = |it: &TypedNotice| matches!(it.cause.as_deref(), Some(NoticeCause::Decisions(_)));
     if session.take_typed_notices().iter().any(differs) {
         return Err(error!(SERIALIZATION_FAILURE, "the period has other legs than the file")
             .with_hint("Choose the file again."));
@@ -116,7 +115,7 @@ pub(super) async fn advise(
     notices: &mut [TypedNotice],
 ) {
     let keeps_legs =
-        |it: &TypedNotice| matches!(it.cause.as_deref(), Some(NoticeCause::KeptOmittedLegs(_)));
+        |it: &TypedNotice| matches!(it.cause.as_deref(), Some(NoticeCause::KeptUnfiledLegs(_)));
     let needs_advice = |it: &TypedNotice| keeps_legs(it) || reports_reverted_edits(it);
     if !notices.iter().any(needs_advice) {
         return;

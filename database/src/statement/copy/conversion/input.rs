@@ -14,6 +14,7 @@ use rotabase_ssim::{MessageOptions, SsimOptions};
 use super::converter::{CopyConverter, ReadRows, located};
 use super::leg_rotations::{self, LegRotations};
 use super::pipeline;
+use super::sheets::assignments::assign_filed;
 use super::table::{RowDecoder, TableRecords};
 use crate::state::node::copy_progress::Entry;
 use crate::statement::copy::formats::encoding::utf8;
@@ -89,22 +90,25 @@ impl CopyConverter {
         self.finish(Counts::stored(rows, 0, 0))
     }
 
-    /// Converts the flights of a complete schedule.
+    /// Converts the flights of a file's sheets, unless they are edits.
     pub(crate) fn merge(mut self, flights: &CompleteFlights, entry: &Entry) -> Result<ReadRows> {
-        let rows = flights.load(&self.snapshot, &mut self.output, &self.cancel)?;
+        let (snapshot, cancel) = (self.snapshot.clone(), self.cancel.clone());
+        let mut merge = flights.prepare(&snapshot, &cancel)?;
+        assign_filed(flights.legs(), &mut merge, &mut self)?;
+        let rows = flights.load(&merge, &mut self.output)?;
         entry.rows(rows);
         self.finish(Counts::stored(rows, 0, 0))
     }
 
     /// Returns the statement's options for an SSIM import.
     fn load_options(&self) -> Result<LoadOptions> {
-        let SsimLoad { horizon, overwrite, replace, strict, .. } = &self.copy.options.ssim;
+        let SsimLoad { horizon, overwrite, replace, partial, strict } = &self.copy.options.ssim;
         let horizon = self.date_option(horizon.as_deref())?;
         let ssim = SsimOptions { horizon, strict: *strict, ..SsimOptions::default() };
         let skips = self.copy.options.messages.skips_errors == Some(true);
         let bad_records = if skips { BadRecords::Skip } else { BadRecords::Refuse };
         let check = self.output.trace.is_some().then_some(bad_records);
-        Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace, check })
+        Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace, partial: *partial, check })
     }
 
     fn date_option(&self, text: Option<&str>) -> Result<Option<DayOfOrigin>> {

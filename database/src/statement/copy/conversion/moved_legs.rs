@@ -14,7 +14,6 @@ use rotabase_raft::{Request, WriteError};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::converter::CopyConverter;
-use crate::state::session::api::Severity;
 use crate::state::sqlstate::write_error;
 use crate::statement::copy::commands::leg_warnings::LegList;
 
@@ -132,7 +131,7 @@ impl MovedLegs {
             "no rotation, because of an overlap",
             "Correct the times, or assign these legs to another airplane.",
         ) {
-            converter.output.notice(Severity::Warning, warning);
+            converter.output.input_notice(warning);
         }
         Ok(unmoved)
     }

@@ -44,6 +44,7 @@ pub(super) struct ExistingCounts {
 /// The state of a COPY into one table while its rows arrive.
 pub(super) struct TableRows {
     target: Target,
+    is_sheet: bool,
     suspicious_legs: SuspiciousLegs,
     time_zones: TimeZones,
     /// The lookup of existing rows, if the statement has `ON_CONFLICT`.
@@ -74,6 +75,7 @@ impl TableRows {
         let identifies = is_sheet || (target, action) == (Target::Legs, CopyConflict::Update);
         Ok(Self {
             target,
+            is_sheet,
             suspicious_legs: SuspiciousLegs::default(),
             time_zones: converter.snapshot.time_zones()?,
             existing: converter
@@ -243,7 +245,11 @@ impl TableRows {
             }
         }
         for warning in self.suspicious_legs.warnings().chain(self.ids.and_then(RowIds::warning)) {
-            converter.output.notice(Severity::Warning, warning);
+            if self.is_sheet {
+                converter.output.input_notice(warning);
+            } else {
+                converter.output.notice(Severity::Warning, warning);
+            }
         }
         counts.kept +=
             self.assignments.map_or(Ok(0), |assignments| assignments.finish(converter))?;

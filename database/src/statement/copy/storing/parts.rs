@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::Result;
+use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::sql::{CopyConflict, CopyFrom, CopyTarget, dump};
 use rotabase_queries::tables::Target;
 
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
 use crate::state::session::notices::TypedNotice;
+use crate::statement::copy::commands::chunk::CONFLICT_HINT;
 use crate::statement::copy::conversion::sheets::sheet::SheetInput;
 use crate::statement::copy::formats::spool::Spooled;
 use crate::statement::ssim_merge::CompleteFlights;
@@ -35,7 +36,7 @@ pub(crate) enum PartInput {
     Sheet(Arc<SheetInput>),
     /// The positions in a fleet list, which become maintenance periods.
     Positions(Arc<SheetInput>),
-    /// The flights of a complete schedule, whose target is that of an SSIM file.
+    /// The flights of the sheets that are filed, whose target is that of an SSIM file.
     Flights(Arc<CompleteFlights>),
 }
 
@@ -43,6 +44,17 @@ impl CompleteCopy {
     /// Returns whether later parts must see the earlier ones, which takes a transaction.
     pub(crate) fn has_several_parts(&self) -> bool {
         self.parts.len() > 1
+    }
+
+    /// Completes the advice to add `ON_CONFLICT`, which alone would also turn the file's flights into edits.
+    pub(crate) fn with_filing_hint(&self, error: SqlError) -> SqlError {
+        let has_flights = self.parts.iter().any(|it| matches!(it.input, PartInput::Flights(_)));
+        if !has_flights || error.hint.as_deref() != Some(CONFLICT_HINT) {
+            return error;
+        }
+        error.with_hint(format!(
+            "{CONFLICT_HINT} Unless the flights are your own edits, also specify COMPLETE or PARTIAL."
+        ))
     }
 }
 
@@ -63,12 +75,6 @@ pub(crate) fn check_privileges(context: &StatementContext, copy: &CopyFrom) -> R
                 )?;
             }
             Ok(())
-        }
-        // A baseline has no leg commands, but decides which legs the next file adds, changes and cancels.
-        CopyTarget::Schedule(load) if load.is_baseline() => {
-            [Privilege::Insert, Privilege::Update, Privilege::Delete]
-                .into_iter()
-                .try_for_each(|it| names.check_write(it, Target::Legs))
         }
         CopyTarget::Schedule(_) => {
             let may_write = |table: &Target| {

@@ -35,7 +35,8 @@ impl CommandSource<'_> {
     /// the SELECT privilege. An SSIM import resolves overlaps itself.
     pub(super) fn lists_refusals(&self, context: &StatementContext) -> bool {
         let copy = &self.part.copy;
-        matches!(copy.target, CopyTarget::Table { .. } | CopyTarget::LegRotations(_))
+        (matches!(copy.target, CopyTarget::Table { .. } | CopyTarget::LegRotations(_))
+            || matches!(self.part.input, PartInput::Flights(_)))
             && context
                 .names
                 .check_privilege(Privilege::Select, PUBLIC, table_of(&copy.target))
@@ -73,7 +74,7 @@ impl CommandStream {
         let mut converter = CopyConverter::new(context, copy, chunks, statement)?;
         // With `ON_ERROR ignore`, a refused row is skipped, but a refused leg stays open instead.
         let skips = copy.options.messages.skips_errors == Some(true)
-            && matches!(input, PartInput::Sheet(_));
+            && matches!(input, PartInput::Sheet(_) | PartInput::Flights(_));
         converter.output.skipped = skips.then(Default::default);
         let line_noun = match input {
             PartInput::Sheet(sheet) | PartInput::Positions(sheet) => {

@@ -3,11 +3,13 @@
 //! A first pass over the rows creates the missing airplanes, rotations and tail assignments. Each leg then gets its rotation's
 //! id, so that one command moves and re-times it.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AggregateId, Command, Registration, RotationId};
+use rotabase_engine::schedule::{AggregateId, AircraftType, Command, Registration, RotationId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::planning::merge::{Assignment, ConflictKind, Decision, SheetLeg, SheetMerge};
+use rotabase_queries::projection::{LegRow, Snapshot};
 use rotabase_queries::tables::{Target, command};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::wording::listed;
@@ -18,7 +20,7 @@ use rotabase_sheets::{Rows, Topic};
 use super::row::{SheetRow, each_row};
 use crate::state::session::api::Severity;
 use crate::statement::copy::conversion::converter::CopyConverter;
-use crate::statement::copy::conversion::rotation_names::NamedRotations;
+use crate::statement::copy::conversion::rotation_names::{NamedRotations, RotationNames};
 
 /// The maximum number of rotation names and registrations in one sheet.
 const NAMES_MAX: usize = 100_000;
@@ -44,37 +46,160 @@ struct Rotation {
 #[derive(Default)]
 struct Airplane {
     line: u64,
-    aircraft_types: BTreeSet<String>,
+    aircraft_types: BTreeSet<AircraftType>,
     /// Whether a leg names the airplane but no rotation.
     needs_rotation: bool,
     rotations: BTreeMap<RotationId, Span>,
 }
 
-pub(super) struct LegAssignments<'r> {
-    rows: &'r Rows,
-    /// The positions of the rotation's name, the registration and the departure.
-    columns: [Option<usize>; 3],
+/// The cells of a row that assign its leg.
+#[derive(Clone, Copy)]
+struct Cells<'v> {
+    line: u64,
+    name: Option<&'v str>,
+    registration: Option<Registration>,
+    departure: i64,
+    aircraft_type: Option<AircraftType>,
+}
+
+impl<'v> Cells<'v> {
+    fn of_row(rows: &Rows, row: &'v SheetRow<'_>) -> Self {
+        let text = |id| row.text(rows.position(id));
+        let departure = row.datum(rows.position(ColumnId::DepartureTime));
+        Self {
+            line: row.line,
+            name: text(ColumnId::Rotation),
+            registration: text(ColumnId::Registration).and_then(|it| it.parse().ok()),
+            departure: if let Some(Datum::TimestampTz(time)) = departure { *time } else { 0 },
+            aircraft_type: text(ColumnId::AircraftType).and_then(|it| it.parse().ok()),
+        }
+    }
+}
+
+/// Assigns the new and the open legs of a filed sheet. A leg that has another rotation or airplane is a conflict.
+pub(crate) fn assign_filed(
+    legs: &[SheetLeg],
+    merge: &mut SheetMerge<'_>,
+    converter: &mut CopyConverter,
+) -> Result<()> {
+    let (mut assignments, mut stored) = (LegAssignments::default(), StoredRotations::default());
+    let mut wanted = Vec::new();
+    for row in legs {
+        let Some(Assignment { name, id, registration }) = row.assignment.as_deref() else {
+            continue;
+        };
+        converter.cancel.check()?;
+        let (leg, current) = (&row.leg, merge.rotation_of(row));
+        let mut cells = Cells {
+            line: row.line,
+            name: name.as_deref(),
+            registration: *registration,
+            departure: leg.block.departure().0,
+            aircraft_type: leg.aircraft_type,
+        };
+        let id = id.filter(|_| name.is_none() && registration.is_none());
+
+        if let Some(cause) = stored.contradiction(&cells, id, current, &converter.snapshot)? {
+            let cause = || format!("Line {} assigns {} {cause}.", row.line, leg.label());
+            let (names, day) = ([leg.flight()], leg.designator.day_of_origin.0);
+            let decision =
+                converter.output.conflicts.decide(ConflictKind::Reassigned, &names, day, cause)?;
+            if decision != Some(Decision::Accept) {
+                if current.is_some() {
+                    continue;
+                }
+                // The leg still joins its rotation, which keeps its airplane.
+                cells.registration = None;
+            }
+        }
+        assignments.collect(cells)?;
+        wanted.push((row, cells, id, current));
+    }
+
+    assignments.prepare(converter)?;
+    for (row, cells, id, current) in wanted {
+        let rotation = assignments.rotation(cells, current.as_slice())?.or(id);
+        if let Some(rotation) = rotation.filter(|it| Some(*it) != current) {
+            merge.assign(row, rotation);
+        }
+    }
+    Ok(())
+}
+
+/// The stored rotations that the rows of a sheet name or have their legs in.
+#[derive(Default)]
+struct StoredRotations {
+    names: RotationNames,
+    airplanes: BTreeMap<RotationId, Vec<Registration>>,
+}
+
+impl StoredRotations {
+    /// Describes how a row contradicts the `current` rotation of its leg, or the airplane of the rotation that it names.
+    fn contradiction(
+        &mut self,
+        cells: &Cells<'_>,
+        id: Option<RotationId>,
+        current: Option<RotationId>,
+        snapshot: &Snapshot,
+    ) -> Result<Option<String>> {
+        let named = match cells.name {
+            Some(name) => match name.trim().parse() {
+                Ok(id) => Some(RotationId(id)),
+                Err(_) => self.names.find(name, snapshot)?,
+            },
+            None => id,
+        };
+        if current.is_some() && (cells.name.is_some() || id.is_some()) && named != current {
+            let name =
+                cells.name.map_or_else(|| id.map_or_default(|it| it.to_string()), str::to_owned);
+            return Ok(Some(format!("to rotation {name}, but it is in another one")));
+        }
+
+        let Some((rotation, wanted)) = named.or(current).zip(cells.registration) else {
+            return Ok(None);
+        };
+        let airplanes = match self.airplanes.entry(rotation) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(unknown) => unknown.insert(
+                snapshot
+                    .airplanes_of_rotation(rotation)?
+                    .iter()
+                    .map(|it| it.registration)
+                    .collect(),
+            ),
+        };
+        Ok(match airplanes.first() {
+            Some(_) if airplanes.contains(&wanted) => None,
+            Some(other) => Some(format!("to {wanted}, but {other} flies its rotation")),
+            None if named.is_some() => None,
+            None => Some(format!("to {wanted}, but it is in a rotation without an airplane")),
+        })
+    }
+}
+
+#[derive(Default)]
+pub(super) struct LegAssignments {
     rotations: BTreeMap<String, Rotation>,
     airplanes: BTreeMap<Registration, Airplane>,
 }
 
-impl<'r> LegAssignments<'r> {
-    /// Sends the commands that the assignments need. Returns `None` if the sheet has no legs or no such columns.
-    pub(super) fn prepare(rows: &'r Rows, converter: &mut CopyConverter) -> Result<Option<Self>> {
-        let columns = [ColumnId::Rotation, ColumnId::Registration, ColumnId::DepartureTime]
-            .map(|id| rows.position(id));
-        if !rows.table.has_legs() || columns[..2] == [None, None] {
+impl LegAssignments {
+    /// Prepares the assignments of a sheet of edits. Returns `None` if it has no legs or no such columns.
+    pub(super) fn of_sheet(rows: &Rows, converter: &mut CopyConverter) -> Result<Option<Self>> {
+        let columns = [ColumnId::Rotation, ColumnId::Registration].map(|id| rows.position(id));
+        if !rows.table.has_legs() || columns == [None, None] {
             return Ok(None);
         }
-        let (mut this, aircraft_type) = (
-            Self { rows, columns, rotations: BTreeMap::new(), airplanes: BTreeMap::new() },
-            rows.position(ColumnId::AircraftType),
-        );
-        each_row(rows, converter, |_, row| {
-            this.collect(&row, row.text(aircraft_type)).map(|()| true)
-        })?;
-        let new_airplanes = this.register_airplanes(converter)?;
-        let [from_sheet, generated] = this.assign_rotations(converter)?;
+        let mut this = Self::default();
+        each_row(rows, converter, |_, row| this.collect(Cells::of_row(rows, &row)).map(|()| true))?;
+        this.prepare(converter)?;
+        Ok(Some(this))
+    }
+
+    /// Sends the commands that the collected rows need.
+    fn prepare(&mut self, converter: &mut CopyConverter) -> Result<()> {
+        let new_airplanes = self.register_airplanes(converter)?;
+        let [from_sheet, generated] = self.assign_rotations(converter)?;
         let lists = [
             ("airplanes", new_airplanes, false),
             ("rotations", from_sheet, false),
@@ -90,33 +215,22 @@ impl<'r> LegAssignments<'r> {
             };
             converter.output.notice(Severity::Notice, notice);
         }
-        Ok(Some(this))
+        Ok(())
     }
 
-    fn cells<'v>(&self, row: &'v SheetRow<'_>) -> (Option<&'v str>, Option<Registration>, i64) {
-        let [name, registration, departure] = self.columns;
-        let departure =
-            if let Some(Datum::TimestampTz(time)) = row.datum(departure) { *time } else { 0 };
-        (row.text(name), row.text(registration).and_then(|it| it.parse().ok()), departure)
-    }
-
-    fn collect(&mut self, row: &SheetRow<'_>, aircraft_type: Option<&str>) -> Result<()> {
-        let (name, registration, departure) = self.cells(row);
+    fn collect(&mut self, cells: Cells<'_>) -> Result<()> {
+        let Cells { line, name, registration, departure, aircraft_type } = cells;
         if let Some(registration) = registration {
             let airplane = self
                 .airplanes
                 .entry(registration)
-                .or_insert_with(|| Airplane { line: row.line, ..Airplane::default() });
+                .or_insert_with(|| Airplane { line, ..Airplane::default() });
             airplane.needs_rotation |= name.is_none();
-            if let Some(aircraft_type) = aircraft_type.filter(|it| {
-                airplane.aircraft_types.len() < 2 && !airplane.aircraft_types.contains(*it)
-            }) {
-                airplane.aircraft_types.insert(aircraft_type.to_owned());
-            }
+            airplane.aircraft_types.extend(aircraft_type);
         }
         if let Some(name) = name {
             let rotation = self.rotations.entry(name.to_owned()).or_insert(Rotation {
-                line: row.line,
+                line,
                 airplane: None,
                 span: NO_SPAN,
                 id: None,
@@ -158,7 +272,7 @@ impl<'r> LegAssignments<'r> {
                 .aircraft_types
                 .first()
                 .filter(|_| airplane.aircraft_types.len() == 1)
-                .map(Datum::text);
+                .map(|it| Datum::text(it.as_str()));
             let change =
                 command::insert(Target::Airplanes, &row, false, &mut || converter.new_id())?;
             converter.send(
@@ -213,14 +327,29 @@ impl<'r> LegAssignments<'r> {
         Ok(name)
     }
 
-    /// Returns the rotation of a row's leg. With only a registration, the leg stays with that airplane, or else joins its nearest
-    /// rotation.
-    pub(super) fn rotation(
+    /// Returns the rotation of the leg in a row of edits.
+    pub(super) fn rotation_of_row(
         &self,
+        rows: &Rows,
         row: &SheetRow<'_>,
         snapshot: &Snapshot,
     ) -> Result<Option<RotationId>> {
-        let (name, registration, departure) = self.cells(row);
+        let cells = Cells::of_row(rows, row);
+        let airplane = cells.registration.and_then(|it| self.airplanes.get(&it));
+        let has_choice = cells.name.is_none() && airplane.is_some_and(|it| it.rotations.len() > 1);
+        let mut current = Vec::new();
+        if let Some(designator) = has_choice.then(|| row.designator(rows)).flatten() {
+            current.extend(
+                snapshot.legs_by_designator(&designator)?.iter().filter_map(LegRow::rotation),
+            );
+        }
+        self.rotation(cells, &current)
+    }
+
+    /// Returns the rotation of a leg. With only a registration, the leg stays in a `current` rotation of that airplane, or else
+    /// joins its nearest one.
+    fn rotation(&self, cells: Cells<'_>, current: &[RotationId]) -> Result<Option<RotationId>> {
+        let Cells { name, registration, departure, .. } = cells;
         if let Some(name) = name {
             return self.rotations.get(name).and_then(|it| it.id.clone()).transpose();
         }
@@ -228,15 +357,8 @@ impl<'r> LegAssignments<'r> {
         else {
             return Ok(None);
         };
-        if let Some(designator) = (rotations.len() > 1).then(|| row.designator(self.rows)).flatten()
-        {
-            let mut stored = snapshot
-                .legs_by_designator(&designator)?
-                .into_iter()
-                .filter_map(|it| it.rotation());
-            if let Some(own) = stored.find(|it| rotations.contains_key(it)) {
-                return Ok(Some(own));
-            }
+        if let Some(own) = current.iter().find(|it| rotations.contains_key(it)) {
+            return Ok(Some(*own));
         }
         let distance = |(first, last): &Span| {
             first.saturating_sub(departure).max(departure.saturating_sub(*last))

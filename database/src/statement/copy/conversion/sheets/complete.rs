@@ -1,17 +1,22 @@
-//! The options `COMPLETE`, `PARTIAL` and `BASELINE`: turns all sheets of flights in a file into the input of one merge.
+//! Turns all sheets of flights in a file into the input of one merge.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{Leg, LegField, LegId};
+use rotabase_engine::schedule::{Leg, LegField, LegId, RotationId};
 use rotabase_queries::error::{Remedy, Result, SqlError, error};
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::planning::merge::{CompleteSheet, SheetLeg};
-use rotabase_queries::sql::{CopyOptions, ScheduleLoad, SheetVersion};
+use rotabase_queries::planning::merge::{Assignment, CompleteSheet, SheetLeg};
+use rotabase_queries::sql::{CopyOptions, ScheduleLoad};
 use rotabase_queries::tables::{Target, command, legs};
+use rotabase_queries::types::Datum;
 use rotabase_sheets::tables::ColumnId;
-use rotabase_sheets::{Counts, Format, Import, Options, Report, Rows, Value, given_days, in_sheet};
+use rotabase_sheets::{
+    Counts, Format, Import, Options, Report, Rows, Value, flight_dates, given_days, in_sheet,
+};
 use uuid::Uuid;
 
+use super::row::SheetRow;
 use crate::statement::copy::conversion::identity::leg_id;
 
 /// The memory for one leg: as read, and with its missing values.
@@ -23,21 +28,20 @@ pub(crate) fn check_options(
     load: &ScheduleLoad,
     format: Format,
 ) -> Result<()> {
-    let is_partial = load.version == Some(SheetVersion::Partial);
-    if load.cancel_limit.is_some() && (is_partial || load.version.is_none()) {
+    let is_partial = options.ssim.partial;
+    if load.cancel_limit.is_some() && load.complete.is_none() {
         return Err(error!(INVALID_PARAMETER_VALUE, "COPY CANCEL_LIMIT requires COMPLETE")
             .with_hint("Add the period, as in COMPLETE '2027-03-28/2027-10-30'."));
     }
-    let Some(option) = load.version.as_ref().map(SheetVersion::option) else { return Ok(()) };
-
-    if !matches!(format, Format::Csv | Format::Workbook) {
-        let noun = format.noun();
-        let advice = if is_partial { "omit it" } else { "use REPLACE" };
-        return Err(error!(INVALID_PARAMETER_VALUE, "COPY {option} cannot be used with {noun}")
-            .with_hint(format!(
-                "It applies to CSV files and workbooks. For an SSIM file, {advice}."
-            )));
+    if is_partial && load.complete.is_some() {
+        return Err(error!(INVALID_PARAMETER_VALUE, "COPY PARTIAL cannot be used with COMPLETE"));
     }
+    if !matches!(format, Format::Csv | Format::Workbook) || !(is_partial || load.complete.is_some())
+    {
+        return Ok(());
+    }
+
+    let option = if is_partial { "PARTIAL" } else { "COMPLETE" };
     if options.messages.skips_errors == Some(true) {
         let error =
             error!(INVALID_PARAMETER_VALUE, "COPY {option} cannot be used with ON_ERROR ignore");
@@ -60,15 +64,14 @@ pub(crate) fn without_skipping(error: SqlError) -> SqlError {
         .with_hint("Correct these rows. A complete or partial schedule cannot skip them.")
 }
 
-/// Removes the sheets of flights from `import`, and returns their legs. For a baseline, it removes the other sheets too.
+/// Removes the sheets of flights from `import`, and returns their legs. `complete` is the period of that option.
 pub(crate) fn take_flights(
     import: &mut Import,
-    version: &SheetVersion,
+    complete: Option<&str>,
     options: &Options,
     report: &mut Report,
     cancel: &Cancel,
 ) -> Result<CompleteSheet> {
-    let is_baseline = matches!(version, SheetVersion::Baseline(_));
     let (mut legs, mut utc) = (Vec::new(), true);
     let mut has_export_headings = false;
     for sheet in &mut report.sheets {
@@ -79,29 +82,26 @@ pub(crate) fn take_flights(
             utc &= rows.has_utc_dates;
             has_export_headings |= rows.export.has_headings;
             sheet.counts = Counts::stored(u64::try_from(rows.count()).unwrap_or(u64::MAX), 0, 0);
-        } else if is_baseline {
-            let notice = error!(SUCCESSFUL_COMPLETION, "a baseline does not store this table");
-            import.messages.push(in_sheet(name, notice));
         }
     }
-    let timetable_start = import.sheets.iter().filter_map(|it| it.timetable_start).min();
-    import.sheets.retain(|it| !it.table.has_legs() && !is_baseline);
+    let stated_dates = flight_dates(&import.sheets);
+    import.sheets.retain(|it| !it.table.has_legs());
 
-    let Some((first, last)) = &report.flight_dates else {
+    let Some(((first, last), stated_dates)) = report.flight_dates.as_ref().zip(stated_dates) else {
         return Err(error!(BAD_COPY_FILE_FORMAT, "the file has no flights")
             .with_hint("The file needs a sheet of legs or a timetable with rows."));
     };
     let day = |day: i64| {
         i32::try_from(day).map_err(|_| error!(DATETIME_FIELD_OVERFLOW, "date out of range"))
     };
-    let period = match version {
-        SheetVersion::Complete(days) | SheetVersion::Baseline(days) => {
-            let (from, to) = given_days(version.option(), days, options).map_err(|error| {
+    let period = match complete {
+        Some(days) => {
+            let (from, to) = given_days("COMPLETE", days, options).map_err(|error| {
                 error.with_detail(format!("The file has flights from {first} to {last}."))
             })?;
             Some((day(from)?, day(to)?))
         }
-        SheetVersion::Partial => None,
+        None => None,
     };
 
     sort_distinct(&mut legs)?;
@@ -109,9 +109,9 @@ pub(crate) fn take_flights(
         legs,
         period,
         utc,
-        timetable_start: timetable_start.map(day).transpose()?,
+        stated_dates,
         has_export_headings,
-        ordinary_id: |designator| LegId(leg_id(designator, 0)),
+        edit_id: |designator| LegId(leg_id(designator, 0)),
     })
 }
 
@@ -137,7 +137,10 @@ fn read_legs(rows: &Rows, legs: &mut Vec<SheetLeg>, cancel: &Cancel) -> Result<(
     let offsets =
         [ColumnId::DepartureUtcOffset, ColumnId::ArrivalUtcOffset].map(|id| rows.position(id));
 
-    let (mut values, mut missing) = (Vec::new(), None);
+    let assigning = [ColumnId::Rotation, ColumnId::RotationId, ColumnId::Registration]
+        .map(|id| rows.position(id));
+
+    let (mut values, mut missing, mut assignments) = (Vec::new(), None, BTreeSet::new());
     for at in 0..rows.count() {
         cancel.check()?;
         let line = rows.read(at, &mut values);
@@ -150,9 +153,35 @@ fn read_legs(rows: &Rows, legs: &mut Vec<SheetLeg>, cancel: &Cancel) -> Result<(
             missing: Arc::clone(missing.get_or_insert_with(|| missing_fields(rows, &values))),
             derives_origin: rows.derives_origin(at),
             has_offsets: offsets.map(|at| at.is_some_and(is_known)),
+            series: rows.series(at),
+            assignment: assignment(
+                &SheetRow { at, line, values: &values },
+                assigning,
+                &mut assignments,
+            ),
         });
     }
     Ok(())
+}
+
+/// Returns the assignment in the `columns` of a row. The rows with equal cells share one of the `known` ones.
+fn assignment(
+    row: &SheetRow<'_>,
+    [name, id, registration]: [Option<usize>; 3],
+    known: &mut BTreeSet<Arc<Assignment>>,
+) -> Option<Arc<Assignment>> {
+    let own = Assignment {
+        name: row.text(name).map(str::to_owned),
+        id: if let Some(Datum::Uuid(id)) = row.datum(id) { Some(RotationId(*id)) } else { None },
+        registration: row.text(registration).and_then(|it| it.parse().ok()),
+    };
+    if own == Assignment::default() {
+        return None;
+    }
+    if !known.contains(&own) {
+        known.insert(Arc::new(own.clone()));
+    }
+    known.get(&own).cloned()
 }
 
 /// Returns the leg that an INSERT of a row would store. `columns` has the position of each value in `legs`.

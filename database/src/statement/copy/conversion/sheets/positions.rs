@@ -79,13 +79,11 @@ pub(super) fn store(positions: &[Position], converter: &mut CopyConverter) -> Re
         if !names.is_empty() {
             let count = counted_plain(names.len(), "airplane that has", "airplanes that have");
             let names = listed(names.iter(), NAMED_MAX);
-            let warning = error!(WARNING, "skipped the position of {count} {cause}: {names}");
-            let warning = warning.with_hint(hint);
-            if outcome == Outcome::HasLegs {
-                converter.output.notice_with_cause(warning, NoticeCause::PositionsWithLegs(names));
-            } else {
-                converter.output.notice(Severity::Warning, warning);
-            }
+            let notice =
+                error!(SUCCESSFUL_COMPLETION, "skipped the position of {count} {cause}: {names}");
+            let cause =
+                (outcome == Outcome::HasLegs).then_some(NoticeCause::PositionsWithLegs(names));
+            converter.output.input_notice_with_cause(notice.with_hint(hint), cause);
         }
     }
 

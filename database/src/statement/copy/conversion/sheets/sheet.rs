@@ -7,21 +7,21 @@ use parking_lot::Mutex;
 use rotabase_engine::schedule::RotationId;
 use rotabase_queries::error::{Result, SqlError, bail};
 use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::projection::Count;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{CopyConflict, CopyTarget};
-use rotabase_queries::tables::Target;
+use rotabase_queries::tables::{Target, legs};
 use rotabase_queries::types::Datum;
 use rotabase_sheets::tables::{ColumnId, TableId};
 use rotabase_sheets::{Counts, Report, Rows, Value};
 
 use super::assignments::LegAssignments;
 use super::cancelled_legs;
+use super::edits::{Denoted, EditedLegs};
 use super::positions::{self, Position};
 use super::row::each_row;
-use super::stored_days::StoredDays;
 use super::timetable::Timetable;
 use crate::state::node::copy_progress::Entry;
-use crate::state::session::api::Severity;
 use crate::statement::copy::conversion::converter::{CopyConverter, ReadRows};
 use crate::statement::copy::conversion::leg_rotations::LegRotations;
 use crate::statement::copy::conversion::table_rows::{ExistingCounts, InputRow, TableRows};
@@ -126,6 +126,13 @@ impl SheetInput {
         converter.finish(counts)
     }
 
+    fn is_export(&self) -> bool {
+        let export = &self.rows.export;
+        export.has_headings
+            || !export.series.is_empty()
+            || self.rows.position(ColumnId::Id).is_some()
+    }
+
     fn convert_leg_rotations(&self, converter: &mut CopyConverter) -> Result<u64> {
         let (mut assignments, rotation) =
             (LegRotations::new(&[]), self.rows.position(ColumnId::Rotation));
@@ -155,14 +162,17 @@ impl SheetInput {
                 position(*id).filter(|_| *id != ColumnId::Revision || !self.ignores_revisions)
             })
             .collect();
-        let assignments = LegAssignments::prepare(&self.rows, converter)?;
+        let assignments = LegAssignments::of_sheet(&self.rows, converter)?;
         let rotation_column = position(ColumnId::RotationId).filter(|_| target == Target::Legs);
         let (mut rows, mut defaulted, mut derived) =
             (TableRows::new(table, target, converter, true)?, Vec::new(), Vec::new());
         let (mut checked_rotation, mut done) = (None, 0);
         let day_column = position(ColumnId::DayOfOrigin).unwrap_or_default();
         let action = converter.copy.options.on_conflict;
-        let mut days = StoredDays::new(&self.rows, &converter.snapshot, action)?;
+        let may_match = target == Target::Legs
+            && (converter.snapshot.count(Count::Legs)? > 0 || converter.snapshot.has_filings()?);
+        let mut edited =
+            may_match.then(|| EditedLegs::new(&self.rows, converter.snapshot.clone(), action));
         let mut positions = Vec::new();
         let taken = each_row(&self.rows, converter, |converter, row| {
             if refused_lines.contains(&row.line) {
@@ -187,20 +197,31 @@ impl SheetInput {
                 }
             }
             if let Some(column) = rotation_column {
-                let assigned =
-                    assignments.as_ref().map(|it| it.rotation(&row, &converter.snapshot));
+                let assigned = assignments
+                    .as_ref()
+                    .map(|it| it.rotation_of_row(&self.rows, &row, &converter.snapshot));
                 match (assigned.transpose()?, &values[column]) {
                     (Some(Some(rotation)), _) => values[column] = Some(Datum::Uuid(rotation.0)),
-                    (Some(None), None) => values[column] = Some(Datum::Null),
                     (_, Some(Datum::Uuid(id))) if checked_rotation != Some(*id) => {
                         check_rotation(converter, RotationId(*id))?;
                         checked_rotation = Some(*id);
                     }
+                    // An empty cell unassigns a leg only in an export.
+                    (Some(None), None) | (_, Some(Datum::Null)) => {
+                        values[column] = self.is_export().then_some(Datum::Null);
+                    }
                     _ => {}
                 }
             }
-            if let Some(day) = days.as_mut().map(|it| it.day_of(&row)).transpose()?.flatten() {
-                values[day_column] = Some(Datum::Date(day.0));
+            match edited
+                .as_mut()
+                .map(|it| it.denoted(&row, &mut converter.output.conflicts))
+                .transpose()?
+            {
+                Some(Denoted::Day(day)) => values[day_column] = Some(Datum::Date(day.0)),
+                Some(Denoted::Leg(id)) => values[legs::ID] = Some(Datum::Uuid(id.0)),
+                Some(Denoted::None) => return Ok(false),
+                Some(Denoted::Own) | None => {}
             }
             done += 1;
             entry.rows(done);
@@ -214,9 +235,6 @@ impl SheetInput {
             Ok(is_taken)
         })?;
         *self.positions.lock() = positions;
-        for warning in days.into_iter().flat_map(StoredDays::warnings) {
-            converter.output.notice(Severity::Warning, warning);
-        }
         Ok((taken, rows.finish(converter)?))
     }
 }

@@ -1,0 +1,63 @@
+//! The question whether a file without an option is a whole schedule, a part of one, or a planner's edits.
+
+use std::collections::BTreeSet;
+
+use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::planning::merge::{FileQuestion, FlightList};
+use rotabase_queries::tables::Target;
+use rotabase_queries::types::wording::{counted, grouped, listed};
+use rotabase_sheets::Topic;
+
+use super::output::CARRIERS_LISTED_MAX;
+use crate::state::session::cause::Cause;
+use crate::statement::copy::CommandSink;
+
+/// Fails with the question unless both lists are empty. A sheet offers the `period` of its rows.
+pub(super) fn ask(
+    changed: &FlightList,
+    omitted: &FlightList,
+    period: Option<String>,
+    output: &CommandSink,
+) -> Result<()> {
+    let flights = changed.flights().chain(omitted.flights());
+    let carriers: BTreeSet<String> = flights.map(|(it, _)| it.carrier.to_string()).collect();
+    if carriers.is_empty() {
+        return Ok(());
+    }
+
+    let may_read = output.effects.may_read(Target::Legs);
+    let of_carriers = |count: u64| {
+        let legs = counted(count, "stored leg", "stored legs");
+        format!("{legs} of {}", listed(carriers.iter(), CARRIERS_LISTED_MAX))
+    };
+    let message = match (changed.legs(), omitted.legs()) {
+        _ if !may_read => "the file may be the next version of a stored schedule".to_owned(),
+        (changed, 0) => format!("the file changes {}", of_carriers(changed)),
+        (0, omitted) => format!("the file omits {}", of_carriers(omitted)),
+        (changed, omitted) => {
+            format!("the file changes {}, and omits {}", of_carriers(changed), grouped(omitted))
+        }
+    };
+    let (whole, edits) = match &period {
+        Some(period) => {
+            (format!("COMPLETE '{period}'"), "\n- Its rows are my own edits: ON_CONFLICT update")
+        }
+        None => ("REPLACE".to_owned(), ""),
+    };
+    let error = Topic::Question
+        .message(SqlState::BAD_COPY_FILE_FORMAT, message)
+        .with_detail(format!(
+            "- It is the whole schedule: {whole}\n- It is a part of the next version: PARTIAL{edits}"
+        ))
+        .with_hint("Add one of these options. Only the first cancels the legs that the file omits.");
+
+    let question = FileQuestion {
+        is_sheet: period.is_some(),
+        carriers: carriers.iter().filter(|_| may_read).cloned().collect(),
+        period,
+        changed: may_read.then(|| changed.legs()),
+        omitted: may_read.then(|| omitted.legs()),
+        omitted_flights: if may_read { omitted.lines() } else { Vec::new() },
+    };
+    Err(output.cause.record(error, Cause::FileQuestion(question)))
+}

@@ -1,0 +1,190 @@
+//! Changes single legs in the merge of a flight, as an answer or an assignment requires, and keeps its counts right.
+
+use rotabase_engine::schedule::{FilingLayer, FlightId, Leg, LegId, RotationId};
+use rotabase_projection::{LegRow, Snapshot};
+use rotabase_values::error::Result;
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::conflicts::Decision;
+use super::filed_runs::has_same_route;
+use super::filing::{self, FileLeg, on_day};
+use super::flight::{FlightMerge, LegChange};
+use super::import::MergedFlight;
+use super::known::{Slot, slot};
+
+fn decrement(count: &mut u64) {
+    *count = count.saturating_sub(1);
+}
+
+impl MergedFlight {
+    /// Returns the new values of the stored legs that get another route.
+    pub(super) fn rerouted(&self) -> impl Iterator<Item = &Leg> {
+        self.compared.changes.iter().filter_map(|(_, change)| match change {
+            LegChange::Rescheduled(row, leg) if !has_same_route(&row.leg, leg) => Some(leg),
+            _ => None,
+        })
+    }
+
+    pub(super) fn filed_ids(&self) -> FxHashSet<LegId> {
+        let effective = self.compared.filed.iter().filter(|it| it.layer().is_effective());
+        effective.map(|it| it.leg.id).collect()
+    }
+
+    /// Returns the legs that the file lists, changes or cancels. It lists those of an ASM with their basic flight.
+    pub(super) fn listed_ids(&self) -> FxHashSet<LegId> {
+        let filed = &self.compared.filed;
+        let is_listed = |it: &&FileLeg| match it.layer() {
+            FilingLayer::Basic => it.record > 0,
+            FilingLayer::AdHoc => on_day(filed, it.day()).iter().any(|it| it.record > 0),
+            FilingLayer::Cancelled | FilingLayer::Superseded => false,
+        };
+        let changed = self.compared.changes.iter().map(|(_, change)| change.leg().id);
+        filed.iter().filter(is_listed).map(|it| it.leg.id).chain(changed).collect()
+    }
+
+    /// Removes the change of a leg, which then counts as unchanged. Returns the number of its record.
+    fn remove_change(&mut self, id: LegId) -> Option<u64> {
+        self.is_decided = true;
+        let at = self.compared.changes.iter().position(|(_, it)| it.leg().id == id)?;
+        let (record, change) = self.compared.changes.remove(at);
+        let tally = &mut self.compared.tally;
+        decrement(tally.count_of(&change));
+        if !matches!(change, LegChange::Cancelled(_)) {
+            tally.counts.same += 1;
+        }
+        Some(record)
+    }
+
+    /// Leaves a leg as it is stored, or absent. Its difference from the new filing then counts as an edit.
+    pub(super) fn withhold(&mut self, id: LegId) {
+        if self.remove_change(id).is_some() {
+            self.compared.tally.counts.kept += 1;
+        }
+    }
+
+    pub(super) fn withhold_day(&mut self, day: i32) {
+        let is_on_day = |change: &LegChange| match change {
+            LegChange::Scheduled(leg) => leg.designator.day_of_origin.0 == day,
+            LegChange::Rescheduled(row, _) | LegChange::Cancelled(row) => {
+                row.leg.designator.day_of_origin.0 == day
+            }
+        };
+        let changes = self.compared.changes.iter().filter(|(_, it)| is_on_day(it));
+        for id in changes.map(|(_, it)| it.leg().id).collect::<Vec<_>>() {
+            self.withhold(id);
+        }
+    }
+
+    /// Gives the `filed` values to a stored leg, or restores a deleted one.
+    pub(super) fn operate(&mut self, stored: Option<LegRow>, filed: Leg) {
+        let record = self.remove_change(filed.id).unwrap_or_default();
+        let change = match stored {
+            Some(row) if row.leg.eq_ignoring_revision(&filed) => return,
+            Some(row) => LegChange::Rescheduled(row, Leg { revision: row.leg.revision, ..filed }),
+            None => LegChange::Scheduled(filed),
+        };
+
+        let tally = &mut self.compared.tally;
+        decrement(&mut tally.counts.same);
+        decrement(&mut tally.counts.kept);
+        *tally.count_of(&change) += 1;
+        if stored.is_none() {
+            decrement(&mut tally.deleted);
+        }
+        self.compared.changes.push((record, change));
+    }
+
+    /// Files the file's leg `new` as the `stored` one, which takes its values unless the answer is `KEEP`.
+    pub(super) fn adopt(&mut self, new: &Leg, stored: LegRow, decision: Decision) {
+        let id = stored.leg.id;
+        if new.id != id {
+            self.withhold(new.id);
+            self.unfile(&stored.leg);
+            let own = self.compared.filed.iter_mut().filter(|it| it.layer().is_effective());
+            own.filter(|it| it.leg.id == new.id).for_each(|it| it.leg.id = id);
+        }
+        if decision == Decision::Accept {
+            self.operate(Some(stored), Leg { id, ..*new });
+        }
+    }
+
+    /// Cancels a stored leg, and removes it from the filing.
+    pub(super) fn cancel(&mut self, stored: LegRow) {
+        if self.remove_change(stored.leg.id).is_none() {
+            decrement(&mut self.compared.tally.counts.absent);
+        }
+        self.unfile(&stored.leg);
+        self.compared.tally.counts.cancelled += 1;
+        self.compared.changes.push((0, LegChange::Cancelled(stored)));
+    }
+
+    /// Removes a leg from the filing, with the basic leg that its ASM supersedes.
+    fn unfile(&mut self, leg: &Leg) {
+        self.compared.filed.retain(|it| match it.layer() {
+            FilingLayer::Superseded => it.leg.designator != leg.designator,
+            _ => it.leg.id != leg.id,
+        });
+    }
+
+    /// Revokes the cancellation of a leg, and files it as before.
+    pub(super) fn keep_filed(&mut self, id: LegId) -> Result<()> {
+        if self.remove_change(id).is_some() {
+            self.compared.tally.counts.absent += 1;
+            let before = filing::dated(&self.before)?.into_iter();
+            let own = before.filter(|it| it.leg.id == id && it.layer().is_effective());
+            self.compared.filed.extend(own);
+            self.compared.filed.sort_by_key(FileLeg::day);
+        }
+        Ok(())
+    }
+
+    /// Moves the listed legs to the `rotations` that their rows name.
+    pub(super) fn assign(
+        &mut self,
+        rotations: &FxHashMap<(FlightId, Slot), RotationId>,
+        snapshot: &Snapshot,
+    ) -> Result<()> {
+        let FlightMerge { filed, changes, assigned, tally, .. } = &mut self.compared;
+        let changed: FxHashSet<LegId> = changes.iter().map(|(_, it)| it.leg().id).collect();
+        for row in filed.iter().filter(|it| it.record > 0) {
+            let Some(&rotation) = rotations.get(&(row.leg.designator.flight, slot(&row.leg)))
+            else {
+                continue;
+            };
+            let is_ad_hoc = |it: &&FileLeg| {
+                it.layer().is_effective() && it.leg.designator == row.leg.designator
+            };
+            let ad_hoc = || on_day(filed, row.day()).iter().find(is_ad_hoc);
+            let Some(own) = Some(row).filter(|it| it.layer().is_effective()).or_else(ad_hoc) else {
+                continue;
+            };
+
+            if !changed.contains(&own.leg.id) {
+                let stored = snapshot.leg(own.leg.id)?;
+                let Some(stored) = stored.filter(|it| it.leg.has_flight_and_day_of(&own.leg))
+                else {
+                    continue;
+                };
+                changes.push((row.record, LegChange::Rescheduled(stored, stored.leg)));
+                decrement(&mut tally.counts.same);
+                tally.counts.changed += 1;
+            }
+            assigned.insert(own.leg.id, rotation);
+        }
+        Ok(())
+    }
+
+    /// Computes the filing and the designator violations again, if an answer has changed the merge.
+    pub(super) fn settle(&mut self, flight: FlightId, snapshot: &Snapshot) -> Result<()> {
+        if !self.is_decided {
+            return Ok(());
+        }
+        let compared = &mut self.compared;
+        (compared.tally.counts.appeared, compared.tally.counts.ended) = (0, 0);
+        compared.tally.count_designators(&snapshot.legs_of_flight(flight)?, &compared.changes);
+
+        let is_same = filing::is_same(&filing::dated(&self.before)?, &compared.filed);
+        self.filing = (!is_same).then(|| filing::of(&compared.filed));
+        Ok(())
+    }
+}
