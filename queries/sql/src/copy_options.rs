@@ -157,6 +157,8 @@ pub struct ScheduleLoad {
     pub assumes_answers: Option<bool>,
     /// The period of `COMPLETE`.
     pub complete: Option<String>,
+    /// The period of the former option `BASELINE`. It fails only after the input, which psql would otherwise run as SQL.
+    pub baseline: Option<String>,
     /// The number of legs of each carrier that `COMPLETE` may cancel, if it is specified.
     pub cancel_limit: Option<u64>,
 }

@@ -23,6 +23,7 @@ pub(crate) mod formats;
 mod schedule_file;
 mod storing;
 
+pub(crate) use commands::chunk::CarrierPeriod;
 pub(crate) use commands::leg_warnings::{LegList, SuspiciousLegs, offset_warning};
 pub(crate) use commands::sink::CommandSink;
 pub(crate) use commands::warnings::{MaintenanceAirports, ground_times_given};

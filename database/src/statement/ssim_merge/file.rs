@@ -87,6 +87,10 @@ pub(crate) fn load(
         output.notice(Severity::Warning, warning);
     }
 
+    let period = |it: &CarrierBlock| {
+        it.record.period.map(|(first, last)| (it.record.carrier, first.0, last.0))
+    };
+    output.claim(blocks.iter().filter_map(period).collect())?;
     let file = SsimFile { blocks, records, legs: summary.legs };
     let may_ask = !options.replace && !options.partial && options.check.is_none();
     let options = FileOptions { overwrite: options.overwrite, replace: options.replace };

@@ -19,7 +19,7 @@ use super::output::{MergeOutput, outcome, report_other_carriers, warn};
 use super::question::ask;
 use crate::state::session::notice_cause::NoticeCause;
 use crate::state::session::outcome::Outcome;
-use crate::statement::copy::{CommandSink, SuspiciousLegs};
+use crate::statement::copy::{CarrierPeriod, CommandSink, SuspiciousLegs};
 
 /// By default, a file may cancel one leg of a carrier for this number of legs that it has.
 const LEGS_PER_CANCELLATION: u64 = 4;
@@ -50,6 +50,14 @@ impl CompleteFlights {
         memory: &Arc<PoolShare>,
     ) -> Self {
         Self { sheet, discarded, mode, _memory: Arc::clone(memory) }
+    }
+
+    /// Returns the period of each carrier.
+    pub(crate) fn periods(&self) -> Vec<CarrierPeriod> {
+        let (first, last) = self.sheet.period.unwrap_or(self.sheet.stated_dates);
+        let carriers =
+            self.sheet.legs.chunk_by(|one, next| one.leg.carrier() == next.leg.carrier());
+        carriers.map(|it| (it[0].leg.carrier(), first, last)).collect()
     }
 
     pub(crate) fn legs(&self) -> &[SheetLeg] {

@@ -246,10 +246,7 @@ fn sheet_option(
         "on_ambiguity" => {
             load.assumes_answers.replace(is_first(cursor, name, ["warn", "stop"])?).is_some()
         }
-        "baseline" => {
-            let hint = "To file the previous version, load it with PARTIAL, KEEP 'all'.";
-            return Err(unrecognised(name, position).with_hint(hint));
-        }
+        "baseline" => load.baseline.replace(period(cursor)?).is_some(),
         _ => return Err(unrecognised(name, position)),
     })
 }
@@ -466,9 +463,6 @@ fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])
     }
     if header == CopyHeader::Match && !from {
         return Err(SqlError::unsupported("cannot use \"match\" with HEADER in COPY TO"));
-    }
-    if raw.partial == Some(true) && raw.replace == Some(true) {
-        return Err(invalid("COPY PARTIAL cannot be used with REPLACE"));
     }
     let on_conflict = raw.on_conflict.unwrap_or_default();
     if on_conflict != CopyConflict::Refuse && !from {

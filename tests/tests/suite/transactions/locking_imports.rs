@@ -64,6 +64,28 @@ async fn imports_of_new_legs_wait_for_the_flight() {
 }
 
 #[tokio::test]
+async fn imports_of_other_flights_wait_for_the_period() {
+    let (_server, one, other) = two_clients().await;
+    let replace = format!("{SSIM} (REPLACE)");
+    let next =
+        file("RB", "01MAR26", "31MAR26", &[Record::daily(8, ("01MAR26", "02MAR26"), (60, 110))]);
+
+    for (begin, code, flight) in [
+        ("", "00000", "8"),
+        ("BEGIN", "00000", "8"),
+        ("BEGIN ISOLATION LEVEL REPEATABLE READ", "40001", "7"),
+    ] {
+        one.run_all(&["TRUNCATE legs", "BEGIN"]).await;
+        one.copy(&replace, &season("02MAR26", 9)).await.unwrap();
+
+        other.run(begin).await;
+        assert_eq!(copy_behind(&other, &replace, &next, &one).await, code, "{begin}");
+        other.run("COMMIT").await;
+        assert_eq!(one.rows("SELECT DISTINCT flight_number FROM legs").await, [flight], "{begin}");
+    }
+}
+
+#[tokio::test]
 async fn truncate_waits_for_an_import_that_only_adds_legs() {
     let (_server, one, other) = two_clients().await;
     one.copy(SSIM, &season("02MAR26", 9)).await.unwrap();

@@ -1,6 +1,6 @@
 //! A batch of commands with their input lines, which locate a refusal.
 
-use rotabase_engine::schedule::Schedule;
+use rotabase_engine::schedule::{Carrier, Schedule};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::exec::AggregateKind;
 use rotabase_queries::tables::Target;
@@ -18,6 +18,9 @@ pub(crate) const CHUNK_COMMANDS: usize = PIECE_REQUESTS_MAX.full();
 pub(crate) const CONFLICT_HINT: &str =
     "Add WITH (ON_CONFLICT update) to update existing rows, or ON_CONFLICT ignore to skip them.";
 
+/// A carrier, and the first and the last date that a file has for it.
+pub(crate) type CarrierPeriod = (Carrier, i32, i32);
+
 /// A batch of commands that the reading thread passes to the session.
 #[derive(Debug, Default)]
 pub(crate) struct Chunk {
@@ -28,6 +31,8 @@ pub(crate) struct Chunk {
     pub(crate) leg_ids: LegIdSource,
     /// The reasons of the input's ASMs. Only its first chunk has them.
     pub(crate) reasons: Reasons,
+    /// The periods that the session must lock before it takes further chunks. Such a chunk has no commands.
+    pub(crate) claimed: Vec<CarrierPeriod>,
 }
 
 /// Converts a write error into a SQL error, and adds the input line of a refused command.

@@ -18,7 +18,7 @@ use rotabase_raft::{Request, WriteError};
 use rotabase_ssim::Reasons;
 use tokio::sync::mpsc;
 
-use super::chunk::{CHUNK_COMMANDS, Chunk, with_line};
+use super::chunk::{CHUNK_COMMANDS, CarrierPeriod, Chunk, with_line};
 use super::refusals::RefusalFinder;
 use super::warnings::Airports;
 use crate::state::node::leg_ids::LegIdSource;
@@ -125,6 +125,15 @@ impl CommandSink {
     /// Sets the reasons that become the default note. A write cannot change its note after its first command.
     pub(crate) fn set_reasons(&mut self, reasons: Reasons) {
         self.chunk.reasons = reasons;
+    }
+
+    /// Excludes other imports of the same carriers and periods. It must precede the first command.
+    pub(crate) fn claim(&mut self, periods: Vec<CarrierPeriod>) -> Result<()> {
+        if periods.is_empty() {
+            return Ok(());
+        }
+        self.chunk.claimed = periods;
+        self.flush()
     }
 
     /// Records a leg or an assignment that needs no command, because it is already as the input asks. COMMIT validates it.

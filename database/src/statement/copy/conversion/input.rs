@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::io::Read;
 
 use rotabase_engine::schedule::DayOfOrigin;
-use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::error::{Result, SqlState, invalid};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyTarget, LEG_ROTATIONS_COLUMNS, SsimLoad};
 use rotabase_queries::types::{Datum, Encoding, PgType};
@@ -93,6 +93,7 @@ impl CopyConverter {
     /// Converts the flights of a file's sheets, unless they are edits.
     pub(crate) fn merge(mut self, flights: &CompleteFlights, entry: &Entry) -> Result<ReadRows> {
         let (snapshot, cancel) = (self.snapshot.clone(), self.cancel.clone());
+        self.output.claim(flights.periods())?;
         let mut merge = flights.prepare(&snapshot, &cancel)?;
         assign_filed(flights.legs(), &mut merge, &mut self)?;
         let rows = flights.load(&merge, &mut self.output)?;
@@ -103,6 +104,9 @@ impl CopyConverter {
     /// Returns the statement's options for an SSIM import.
     fn load_options(&self) -> Result<LoadOptions> {
         let SsimLoad { horizon, overwrite, replace, partial, strict } = &self.copy.options.ssim;
+        if *replace && *partial {
+            return Err(invalid("COPY PARTIAL cannot be used with REPLACE"));
+        }
         let horizon = self.date_option(horizon.as_deref())?;
         let ssim = SsimOptions { horizon, strict: *strict, ..SsimOptions::default() };
         let skips = self.copy.options.messages.skips_errors == Some(true);

@@ -5,10 +5,12 @@
 
 use std::collections::BTreeSet;
 
+use rotabase_engine::domain::OWN_PART;
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::sql::CopyTarget;
 use rotabase_raft::{AttemptError, Request, WriteError};
 
-use super::locks::note_locks;
+use super::locks::{lock_periods, note_locks};
 use super::stream::{CommandSource, CommandStream};
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
@@ -16,7 +18,7 @@ use crate::state::sqlstate;
 use crate::statement::copy::commands::chunk::{Chunk, with_line};
 use crate::statement::copy::conversion::converter::ReadRows;
 use crate::transaction::StatementContext;
-use crate::transaction::locked_writes::note_kept;
+use crate::transaction::locked_writes::{note_kept, note_written};
 use crate::transaction::open_write::{
     Attempt, AttemptResult, classify, failed, has_changed, in_one_write,
 };
@@ -35,7 +37,13 @@ pub(crate) async fn store(
         let decided = decide_in_transaction(context, source, input, statement).await;
         return decided.map_err(|error| statement.explain(error));
     }
-    let error = match in_one_write(context, statement, Load(source)).await {
+    // The write must have the id of its period's locks, so that deadlocks are detected.
+    if matches!(source.part.copy.target, CopyTarget::Ssim) {
+        context.transaction.row_locks(context.database.node());
+    }
+    let written = in_one_write(context, statement, Load(source)).await;
+    context.transaction.unlock_rows();
+    let error = match written {
         Ok(rows) => return Ok(rows),
         Err(SubmitError::Write(error)) => sqlstate::write_error(error),
         Err(SubmitError::Sql(error)) if names_record(&error) && source.lists_refusals(context) => {
@@ -101,8 +109,15 @@ impl Attempt for Load<'_> {
                     }
                 }
                 // Errors in the input take precedence over write errors.
-                input.ended().await.map_err(failed)?;
-                Err(failure)
+                match input.ended().await {
+                    // Questions and conflicts depend on the snapshot, which is outdated.
+                    Err(error)
+                        if error.context.is_some() || !matches!(failure, AttemptError::Late(_)) =>
+                    {
+                        Err(failed(error))
+                    }
+                    _ => Err(failure),
+                }
             }
         }
     }
@@ -115,7 +130,16 @@ async fn decide(
     statement: &running::StatementGuard,
 ) -> AttemptResult<()> {
     while let Some(chunk) = statement.wait(input.waiting.recv()).await.map_err(failed)? {
-        let Chunk { requests, lines, leg_ids, reasons } = chunk;
+        let Chunk { requests, lines, leg_ids, reasons, claimed } = chunk;
+        if !claimed.is_empty() {
+            let changed = Box::pin(lock_periods(context, &claimed, &input.basis, statement))
+                .await
+                .map_err(failed)?;
+            if changed.is_empty() {
+                continue;
+            }
+            return Err(AttemptError::Late(changed.into_iter().map(|id| (id, None)).collect()));
+        }
         if let Some(note) = reasons.note() {
             context.parts.set_default_note(note);
         }
@@ -155,7 +179,18 @@ async fn decide_in_transaction(
         if refused.is_some() {
             continue;
         }
-        let Chunk { requests, lines, leg_ids, reasons } = chunk;
+        let Chunk { requests, lines, leg_ids, reasons, claimed } = chunk;
+        if !claimed.is_empty() {
+            let changed =
+                Box::pin(lock_periods(context, &claimed, &input.basis, statement)).await?;
+            if !changed.is_empty() && !context.transaction.is_locking() {
+                return Err(sqlstate::conflict()
+                    .with_detail("Another import has changed this carrier's schedule."));
+            }
+            // A locking transaction runs the statement again, because these rows have changed.
+            note_written(context, || changed.into_iter().map(|id| (id, Some(OWN_PART))).collect());
+            continue;
+        }
         if let Some(txn) = context.transaction.open_mut()
             && !requests.is_empty()
         {

@@ -28,6 +28,10 @@ pub(crate) fn check_options(
     load: &ScheduleLoad,
     format: Format,
 ) -> Result<()> {
+    if load.baseline.is_some() {
+        return Err(error!(INVALID_PARAMETER_VALUE, "COPY BASELINE no longer exists")
+            .with_hint("To file the previous version, load it with PARTIAL, KEEP 'all'."));
+    }
     let is_partial = options.ssim.partial;
     if load.cancel_limit.is_some() && load.complete.is_none() {
         return Err(error!(INVALID_PARAMETER_VALUE, "COPY CANCEL_LIMIT requires COMPLETE")
