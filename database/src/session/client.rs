@@ -553,6 +553,7 @@ impl Session {
 
         let bound = current_form(context, &prepared.statement)?.into_owned();
         let allowed = check_writable(context, bound.bound.tag()).is_ok()
+            && context.settings.check_scenario_is_chosen().is_ok()
             && context.names.check_statement(&bound.privileges).is_ok();
         (allowed && bound.remarks.is_none() && can_pipeline(&bound)).then_some(bound)
     }
@@ -746,10 +747,12 @@ fn works_without_role(bound: &Bound) -> bool {
     }
 }
 
-/// Fails with 25006 if the statement writes or locks rows in a read-only transaction.
+/// Fails with 25006 if the statement writes or locks rows in a read-only transaction, and with 55000 if it writes after
+/// a rollback has changed the session's scenario.
 fn check_may_write(context: &StatementContext, bound: &Bound) -> Result<()> {
     if bound.writes() {
         check_writable(context, bound.tag())?;
+        context.settings.check_scenario_is_chosen()?;
     }
     if let Bound::Query(query) | Bound::DeclareCursor(sql::DeclareCursor { query, .. }) = bound
         && let Some(lock) = query.locks

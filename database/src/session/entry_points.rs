@@ -21,7 +21,7 @@ use super::prepare::unbound;
 use crate::state::panics::{catch_async_panic, catch_panic};
 use crate::state::session::api::{
     CancelHandle, Conversion, ExecuteOptions, Execution, Notice, Notification, Prepared,
-    SessionApi, Severity, StatementLog, Statements,
+    SessionApi, StatementLog, Statements,
 };
 use crate::state::session::bound::SessionStatement;
 use crate::state::session::portals::Portals;
@@ -267,13 +267,7 @@ impl SessionApi for Session {
     }
 
     fn take_notices(&mut self) -> Vec<Notice> {
-        let mut notices = self.context.notices.take_admitted();
-        if let Some(error) = self.context.settings.take_reverted_scenario()
-            && self.context.settings.message_level().admits(Severity::Warning)
-        {
-            notices.push(Notice { severity: Severity::Warning, error });
-        }
-        notices
+        self.context.notices.take_admitted()
     }
 
     fn reported_parameters(&self) -> Vec<(String, String)> {

@@ -9,7 +9,7 @@ use rotabase_raft::offload;
 
 use super::client::Session;
 use super::reply::Reply;
-use super::{Cause, Notice, Severity, TypedNotice};
+use super::{Cause, Severity, TypedNotice};
 use crate::state::blocking::blocking;
 use crate::statement::procedures::replay;
 use crate::transaction::open::OpenTransaction;
@@ -19,10 +19,7 @@ impl Session {
     /// Removes and returns the queued notices, each with the outcome that it reports. `client_min_messages` does not
     /// filter them.
     pub fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
-        let mut notices = self.context.notices.take();
-        let reverted = self.context.settings.take_reverted_scenario();
-        notices.extend(reverted.map(|error| Notice { severity: Severity::Warning, error }.into()));
-        notices
+        self.context.notices.take()
     }
 
     /// Takes the cause of an error that the session has just returned, if it has a typed one. A ROLLBACK keeps the cause.

@@ -230,15 +230,14 @@ impl StatementContext {
         Ok(())
     }
 
-    /// Warns that the session's scenario does not contain a change of roles, grants or views.
+    /// Warns that the session's scenario does not contain a change of roles or grants.
     fn warn_of_shared_definition(&mut self) {
         let Some(scenario) = self.settings.scenario() else { return };
 
         let message =
             format!("this change applies to everyone, not only to scenario \"{scenario}\"");
         let warning = SqlError::new(SqlState::WARNING, message)
-            .with_detail("The plan and all scenarios share their views, roles and grants.")
-            .with_hint("To try a view privately, use CREATE TEMP VIEW, or BEGIN and ROLLBACK.");
+            .with_detail("The plan and all scenarios share their roles and grants.");
         self.notices.warn_once(warning);
     }
 

@@ -24,9 +24,9 @@ fn psql(conninfo: &str, script: &str) -> ProgramOutput {
 }
 
 #[test]
-fn a_rollback_warns_if_it_reverts_a_set_of_the_scenario() {
+fn writes_fail_after_a_rollback_reverts_a_set_of_the_scenario() {
     let server = with_scenario();
-    let to_plan = Some("the plan instead of scenario \"a\"");
+    let to_plan = Some("scenario \"a\", but now uses the plan.");
     let keyed = "SET rotabase.idempotency_key = 'k'; INSERT INTO rotations (name) VALUES ('r');";
     server.run(keyed);
     for (script, expected) in [
@@ -41,15 +41,19 @@ fn a_rollback_warns_if_it_reverts_a_set_of_the_scenario() {
             "BEGIN; SELECT set_config('rotabase.scenario', 'a', false); ROLLBACK;".to_owned(),
             to_plan,
         ),
-        (format!("{SET} BEGIN; RESET ALL; ROLLBACK;"), Some("scenario \"a\" instead of the plan")),
+        (
+            format!("{SET} BEGIN; RESET ALL; ROLLBACK;"),
+            Some("the plan, but now uses scenario \"a\"."),
+        ),
         (format!("{SET} BEGIN; {SET} ROLLBACK;"), None),
         (format!("BEGIN; {SET} SAVEPOINT s; ROLLBACK TO s; COMMIT;"), None),
         ("BEGIN; SET LOCAL rotabase.scenario = 'a'; ROLLBACK;".to_owned(), None),
         ("BEGIN; SAVEPOINT s; SET LOCAL rotabase.scenario = 'a'; ROLLBACK TO s;".to_owned(), None),
     ] {
-        let printed = psql(&server.conninfo(), &script).err;
-        let warning = "WARNING:  the rollback reverted rotabase.scenario: the session uses ";
-        let found = printed.lines().find_map(|line| Some(line.split_once(warning)?.1));
+        let printed =
+            psql(&server.conninfo(), &format!("{script} DELETE FROM legs WHERE false;")).err;
+        let detail = "DETAIL:  The session had selected ";
+        let found = printed.lines().find_map(|line| Some(line.split_once(detail)?.1));
         assert_eq!(found, expected, "{script}: {printed}");
     }
 }

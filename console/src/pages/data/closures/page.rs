@@ -116,13 +116,14 @@ async fn body(
     };
     Ok(html! {
         main.page {
-            (layout::title(TITLE, "Curfews and bans that “Plan season” and repairs obey", &html! {}))
+            (layout::title(TITLE, "Curfews and bans that planning obeys", &html! {}))
             div.bar { (tabs(request, "closures")) }
             @if let Some((error, _)) = refused { (layout::error(error)) }
             @else if asked.saved { p.success role="status" { b { "Saved. " } "No leg has changed. " a href=(request.link("/violations")) { "Violations" } " lists the breaches." } }
             p.note {
                 "A row with times is a daily curfew. A row without times bans aircraft from the airport. "
                 b { "Closures have no undo, and apply to the plan and all scenarios." }
+                @if let Some(scenario) = &request.scenario { " " b { "This page edits the plan, not only scenario “" (scenario) "”." } }
                 @if !request.is_administrator() { " Only an administrator can change them." }
             }
             (content)

@@ -70,8 +70,8 @@ pub(crate) struct SessionSettings {
     scenario: Option<String>,
     /// The value of `rotabase.scenario` that statements cannot change.
     pinned_scenario: Option<String>,
-    /// The unsent warning that a rollback has reverted a `SET` of the scenario.
-    reverted_scenario: Option<Box<SqlError>>,
+    /// The value of `rotabase.scenario` that the client has chosen last, if a rollback has reverted it.
+    reverted_scenario: Option<String>,
     verdict: bool,
     read_only: bool,
     serializable: bool,
@@ -224,6 +224,7 @@ impl SessionSettings {
     pub(crate) fn set_for_session(&mut self, name: &str, value: &str) -> Result<()> {
         self.set(name, value)?;
         self.replaced.remove(&name.to_ascii_lowercase());
+        self.note_choice(name);
         Ok(())
     }
 
@@ -271,9 +272,9 @@ impl SessionSettings {
     /// Resets a setting to the session's default until the transaction ends.
     pub(crate) fn reset_local(&mut self, name: &str) -> Result<()> {
         let before = self.get(name)?.to_owned();
-        let replaced = self.replaced.clone();
+        let lasting = (self.replaced.clone(), self.reverted_scenario.clone());
         self.reset(name)?;
-        self.replaced = replaced;
+        (self.replaced, self.reverted_scenario) = lasting;
         self.replaced.entry(name.to_ascii_lowercase()).or_insert(before);
         Ok(())
     }
@@ -282,6 +283,7 @@ impl SessionSettings {
     pub(crate) fn reset(&mut self, name: &str) -> Result<()> {
         let name = name.to_ascii_lowercase();
         self.replaced.remove(&name);
+        self.note_choice(&name);
         match self.defaults.get(&name).cloned() {
             Some(_) if is_fixed(&name) => {}
             Some(value) => self.assign(&name, &value)?,

@@ -31,6 +31,7 @@ pub(crate) async fn create_view(
     create: &CreateView,
     statement: &running::StatementGuard,
 ) -> Result<Execution> {
+    check_outside_scenario(context, "create or replace", &create.view.name)?;
     offload::rest().await;
     let (catalog, _) = context.names.catalog();
     let settings = context.settings.shared();
@@ -77,6 +78,10 @@ pub(super) async fn drop_views(
         if entry.is_some_and(Entry::is_temporary) { &mut temporary } else { &mut stored }
             .push(name.clone());
         named.extend(entry.cloned());
+    }
+
+    if let Some(name) = stored.first() {
+        check_outside_scenario(context, "drop", name)?;
     }
 
     let subjects = Subjects::of_views(stored.clone());
@@ -136,6 +141,7 @@ pub(super) async fn alter_view(
     change: &ViewChange,
     statement: &running::StatementGuard,
 ) -> Result<()> {
+    check_outside_scenario(context, "alter", name)?;
     let name = name.to_owned();
     let mut subjects = Subjects::of_views(vec![name.clone()]);
 
@@ -162,6 +168,20 @@ pub(super) async fn alter_view(
             .await
         }
     }
+}
+
+/// Fails with 0A000 in a scenario, where a change of the stored view `name` would also affect the plan.
+fn check_outside_scenario(context: &StatementContext, action: &str, name: &str) -> Result<()> {
+    let Some(scenario) = context.settings.scenario() else { return Ok(()) };
+    Err(SqlError::unsupported(format!("cannot {action} view {name} in a scenario"))
+        .with_detail(format!(
+            "The plan and all scenarios share their views, \
+             so the change would not be limited to scenario \"{scenario}\"."
+        ))
+        .with_hint(
+            "To change the view for everyone, run SET rotabase.scenario = '' first. \
+             For a private view, use CREATE TEMP VIEW.",
+        ))
 }
 
 /// Applies a change as the current role, and queues its notices. COMMIT adds those that are new then.
