@@ -1,8 +1,8 @@
 -- Loads one day of two airplanes into an empty database, for the guides to routing and scenarios.
 \set QUIET on
 INSERT INTO airports (code, minimum_ground_time, time_zone)
-  VALUES ('FRA', '30 minutes', 'Europe/Berlin'), ('HAM', DEFAULT, 'Europe/Berlin'),
-         ('MUC', DEFAULT, 'Europe/Berlin'), ('VIE', DEFAULT, 'Europe/Vienna');
+  VALUES ('FRA', '30 minutes', 'Europe/Berlin'), ('HAM', '30 minutes', 'Europe/Berlin'),
+         ('MUC', DEFAULT, 'Europe/Berlin'), ('VIE', '30 minutes', 'Europe/Vienna');
 INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-RBCA', '320'), ('D-RBCB', '320');
 INSERT INTO rotations (name) VALUES ('A'), ('B');
 INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-RBCA', 'A'), ('D-RBCB', 'B');

@@ -232,7 +232,7 @@ export class Changes {
         const ownFacts = effects && change.facts?.(effects, answer);
         const parts = [title, result, ...effects ? outcomeOf({ ...effects, facts: ownFacts ?? effects.facts }) : []];
         if (surprise) parts.push(`not shown in the preview: ${violationText(surprise)}`);
-        const warnings = answer.notices.filter(it => it.severity === 'WARNING').map(it => it.message);
+        const warnings = answer.notices.filter(it => it.needs_review).map(it => it.message);
         const isWarning = warnings.length > 0 || ownFacts?.some(it => it.is_loss) || (effects !== null && (hasWarnings(effects.counts) || effects.legs.some(it => it.before && it.loss === 'unassigned')));
         const text = [...parts, ...warnings].join(' · ');
         const offers = [

@@ -40,7 +40,7 @@
  *        & Record<'replan'|'allows_ferries', boolean> & Record<'opened'|'deleted_ferries'|'grounded_legs', Listed<SeasonLeg>>
  *        & Record<'missed_checks'|'parking_checks', Listed<SeasonCheck>>
  *        & Record<'dissolved_rotations'|'skipped_airplanes', Listed<string>>
- *        & Record<'missed_periods'|'unreachable_periods'|'unregistered_airports', Listed<string>>
+ *        & Record<'missed_periods'|'unreachable_periods', Listed<string>>
  *        & { left_by_reason: { reason: string, flights: Listed<SeasonLeg> }[], unknown_types: string[],
  *            added_ferries: Listed<SeasonLeg & { block_minutes: number, estimated: boolean }>,
  *            stranded_airplanes: Listed<Record<'registration'|'airport'|'since', string>>,
@@ -54,7 +54,7 @@
  */
 /**
  * `figures` has the numbers and words of the message of an outcome.
- * @typedef {{ severity: string, message: string, detail: string|null, constraint?: string, outcome?: { kind: string },
+ * @typedef {{ severity: string, needs_review?: boolean, message: string, detail: string|null, constraint?: string, outcome?: { kind: string },
  *    figures?: { field: string, count: number, label: string }[] }} Notice
  */
 

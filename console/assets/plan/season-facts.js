@@ -46,7 +46,6 @@ export function seasonFacts({ counts, departed, assigned, hand_built }, { notice
             ...loss(breaches?.added.count ?? 0, 'new breach of a house rule', 'new breaches of house rules'),
             ...loss(breaches?.unchecked.length ?? 0, 'house rule not checked', 'house rules not checked'),
             ...loss(missed, 'check is missed', 'checks are missed'),
-            ...loss(season.unregistered_airports.count, 'station is not registered', 'stations are not registered'),
             ...fact(sumOf(counts.violations.resolved), 'violation resolved', 'violations resolved'),
             ...loss(otherNew, 'new violation', 'new violations'),
             ...loss(remaining - missed, `${violation} remains in the period`, `${violation}s remain in the period`),

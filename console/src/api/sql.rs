@@ -78,13 +78,16 @@ pub(crate) fn result(reply: &Reply, session: &Session) -> Value {
 }
 
 /// Converts a notice to JSON. The notice of a procedure or an import also has its `outcome` and `figures`.
-pub(crate) fn notice(TypedNotice { notice, outcome, .. }: &TypedNotice) -> Value {
+pub(crate) fn notice(typed @ TypedNotice { notice, outcome, .. }: &TypedNotice) -> Value {
     let mut fields = as_json(&notice.error);
     if let Some(outcome) = outcome {
         (fields["outcome"], fields["figures"]) = (json!(outcome), json!(outcome.figures()));
     }
     if let Some(constraint) = &notice.error.constraint {
         fields["constraint"] = json!(constraint);
+    }
+    if typed.needs_review() {
+        fields["needs_review"] = json!(true);
     }
     fields["severity"] = json!(match notice.severity {
         Severity::Warning => "WARNING",

@@ -1,6 +1,6 @@
 //! The changes that the forms of pages make: a list of statements, with queries that describe their outcome.
 
-use rotabase_database::internal::session::{Session, Severity, TypedNotice};
+use rotabase_database::internal::session::{Session, TypedNotice};
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::planning::scenario::replay::Replay;
 use serde::Deserialize;
@@ -68,7 +68,7 @@ pub(crate) struct Preview {
     /// Empty unless the action is summarised.
     pub(crate) facts: Vec<Fact>,
     pub(crate) departed: Departed,
-    /// The warnings of the statements. Only [`Action::run`] collects them.
+    /// The warnings and cautions of the statements. Only [`Action::run`] collects them.
     pub(crate) warnings: Vec<TypedNotice>,
     pub(crate) checksum: String,
     /// The confirmation of an outdated preview that this one replaces.
@@ -103,7 +103,7 @@ impl Action {
             preview_or_save(request, transaction, |session| Box::pin(self.observe(session)));
         let SessionResult { value, notices: mut warnings, .. } = result.await?;
 
-        warnings.retain(|it| it.notice.severity == Severity::Warning);
+        warnings.retain(TypedNotice::needs_review);
         Ok(match value {
             (_, Ending::Saved(change)) => Outcome::Saved(change.unwrap_or_default()),
             (preview, _) => {

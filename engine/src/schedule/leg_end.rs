@@ -38,17 +38,10 @@ impl LegEnd {
         (self.airport, self.time)
     }
 
-    /// Returns whether a `new` offset from a known zone is a guess. It is if it differs from 0 while all `former`
-    /// offsets of the leg or flight were 0, because those can be defaults.
-    pub fn is_guessed_offset(new: i32, former: impl IntoIterator<Item = i32>) -> bool {
-        let mut former = former.into_iter().peekable();
-        new != 0 && former.peek().is_some() && former.all(|it| it == 0)
-    }
-
     /// Returns the offset after a move to another airport or time, or `None` if no time zone applies.
     ///
-    /// A stored zone always applies. A known zone applies only if the offset matched a zone before, because any other
-    /// offset is a default or a planner's choice.
+    /// A stored zone always applies, and so does the known zone of another airport. At the same airport, the known zone
+    /// applies only if the offset matched it before, because any other offset can be a planner's choice.
     pub fn moved_offset<E>(
         self,
         (airport, time): (AirportCode, UtcTime),
@@ -59,11 +52,11 @@ impl LegEnd {
         }
 
         let after = zones(airport, time)?;
-        if after.stored.is_some() {
-            return Ok(after.stored);
+        if after.stored.is_some() || airport != self.airport {
+            return Ok(after.stored.or(after.known));
         }
 
         let before = zones(self.airport, self.time)?;
-        Ok(after.known.filter(|_| [before.stored, before.known].contains(&Some(self.offset))))
+        Ok(after.known.filter(|_| before.known == Some(self.offset)))
     }
 }

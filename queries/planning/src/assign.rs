@@ -2,7 +2,8 @@
 //!
 //! An airplane qualifies if it has the aircraft type of the rotation's legs, its minimum ground time allows every turn
 //! of the rotation, it is free for the whole rotation and the minimum ground times around it, and it connects at the
-//! right airports with its previous and next rotation. It must also meet its maintenance periods.
+//! right airports with its previous and next rotation. It must also meet its maintenance periods, and must not be
+//! banned from an airport of the rotation.
 //!
 //! Rotations are processed in departure order. An airplane without an earlier rotation is the last choice. Otherwise
 //! the airplane with the largest minimum is chosen, which saves the faster ones for rotations with short turns, and
@@ -24,8 +25,10 @@ use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::closures::{Closure, Closures};
 use super::ground::{GroundMinimums, all_rows};
 use super::maintenance::Maintenance;
+use super::new_turns::NewTurns;
 use super::open_rotations::{Equipment, OpenRotation, Span, open_rotations};
 
 /// The reason why a rotation remains unassigned.
@@ -42,6 +45,8 @@ pub enum LeftBecause {
     NoneThere(AircraftType, AirportCode),
     /// Every airplane of this type that otherwise qualifies would miss a maintenance period.
     Maintenance(AircraftType),
+    /// Every airplane of this type that otherwise qualifies is banned from an airport of the rotation, such as this one.
+    Banned(AircraftType, AirportCode),
     /// A ground time within the rotation is below the minimum of the airplanes.
     ShortTurn {
         /// The aircraft type.
@@ -66,6 +71,8 @@ pub struct Assigned {
     pub surface: usize,
     /// The aggregates that must not change until the assignments are stored, or these could add violations.
     pub depends_on: BTreeSet<AggregateId>,
+    /// The airports at which the assignments create turns without a minimum ground time.
+    lacking_minimums: BTreeSet<AirportCode>,
 }
 
 impl Assigned {
@@ -81,8 +88,10 @@ impl Assigned {
     }
 }
 
-/// Tries to choose an airplane for each rotation that has legs but no airplane.
-pub fn assign(snapshot: &Snapshot, cancel: &Cancel) -> Result<Assigned> {
+/// Tries to choose an airplane for each rotation that has legs but no airplane. Fails with 55000 if that creates a turn
+/// without a minimum ground time.
+pub fn assign(snapshot: &Snapshot, closures: &[Closure], cancel: &Cancel) -> Result<Assigned> {
+    let closures = Closures::bans_of(snapshot, closures, cancel)?;
     let minimums = GroundMinimums::read(snapshot)?;
     let mut assigned: FxHashMap<Registration, Vec<Span>> = FxHashMap::default();
     let mut taken: FxHashSet<RotationId> = FxHashSet::default();
@@ -93,17 +102,26 @@ pub fn assign(snapshot: &Snapshot, cancel: &Cancel) -> Result<Assigned> {
     }
     let mut rotations = all_rows(snapshot, table::ROTATIONS, RotationRow::decode)?;
     rotations.retain(|row| row.legs > 0 && !taken.contains(&row.id));
-    let open = open_rotations(snapshot, rotations, &minimums, cancel)?;
+    let open = open_rotations(snapshot, rotations, &minimums, &closures, cancel)?;
+    closures.check_uses(&open.iter().flat_map(|it| &it.uses).copied().collect())?;
+
     let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
     let mut fleet = Fleet::default();
     for row in &airplanes {
         let Some(ty) = row.aircraft_type else { continue };
         let flies = assigned.remove(&row.registration).unwrap_or_default();
         let minimum = row.minimum_ground_time.microseconds();
-        fleet.entry(ty).or_default().push(Airplane::new(row.registration, minimum, flies));
+        let banned = closures.banned_airports(row);
+        let airplane = Airplane { banned, ..Airplane::new(row.registration, minimum, flies) };
+        fleet.entry(ty).or_default().push(airplane);
     }
     let maintenance = Maintenance::read(snapshot, &open, cancel)?;
     let mut assigned = match_up(open, &mut fleet, &maintenance, cancel)?;
+
+    let mut turns = NewTurns::new(snapshot, &minimums);
+    turns.add_airports(assigned.lacking_minimums.iter().copied());
+    turns.check()?;
+
     if !assigned.airplanes.is_empty() {
         // A rotation is assigned by a command to the airplane, so any airplane could take one of these rotations.
         assigned
@@ -125,6 +143,8 @@ struct Airplane {
     /// The airplane's rotations that overlap the next one in departure order. Such a rotation can still be in progress
     /// after the next one has ended.
     overlapping: Vec<Span>,
+    /// The airports from which it is banned.
+    banned: BTreeSet<AirportCode>,
 }
 
 /// How well an airplane's other rotations suit a rotation, ordered from best to worst.
@@ -146,7 +166,12 @@ impl Airplane {
         flies.sort_unstable_by_key(|span| (span.departure, span.rotation));
         let pairs = flies.windows(2).filter(|it| it[0].arrival > it[1].departure);
         let overlapping = pairs.map(|it| it[0]).collect();
-        Self { registration, minimum, flies, overlapping }
+        Self { registration, minimum, flies, overlapping, banned: BTreeSet::new() }
+    }
+
+    /// Returns an airport of the rotation from which the airplane is banned.
+    fn ban(&self, rotation: &OpenRotation) -> Option<AirportCode> {
+        rotation.uses.iter().map(|(airport, _)| *airport).find(|it| self.banned.contains(it))
     }
 
     /// Returns whether the airplane can fly the rotation's turns without a new violation.
@@ -225,7 +250,8 @@ fn place(
     assigned: &mut Assigned,
 ) -> bool {
     let (Equipment::Type(ty), span) = (rotation.equipment, rotation.span) else { return false };
-    let airplanes = fleet.get_mut(&ty).into_iter().flatten().filter(|it| it.can_turn(rotation));
+    let airplanes = fleet.get_mut(&ty).into_iter().flatten();
+    let airplanes = airplanes.filter(|it| it.can_turn(rotation) && it.ban(rotation).is_none());
     let fits = airplanes.map(|it| (it.fit(&span), it)).filter(|(fit, _)| *fit < Fit::Elsewhere);
     let fits = fits.filter(|(_, it)| {
         let neighbours = <[_; 2]>::from(it.neighbours(&span)).map(|it| it.map(|it| it.rotation));
@@ -237,6 +263,12 @@ fn place(
     let rotations = before.into_iter().chain([&span]).chain(after);
     assigned.depends_on.extend(rotations.map(|it| AggregateId::Rotation(it.rotation)));
     assigned.depends_on.extend([span.origin, span.destination].map(AggregateId::Airport));
+    if airplane.minimum == 0 {
+        let arrivals = before.into_iter().chain(after.map(|_| &span));
+        let lacking = arrivals.filter(|it| !it.has_airport_minimum);
+        assigned.lacking_minimums.extend(lacking.map(|it| it.destination));
+    }
+
     assigned.airplanes.push((airplane.registration, span.rotation));
     airplane.flies.insert(airplane.position(&span), span);
     true
@@ -249,9 +281,14 @@ fn explain(rotation: &OpenRotation, fleet: &Fleet) -> LeftBecause {
     let Some(best) = airplanes.iter().map(|it| it.fit(&rotation.span)).min() else {
         return LeftBecause::NoAirplane(ty);
     };
-    if airplanes.iter().any(|it| it.can_turn(rotation) && it.fit(&rotation.span) < Fit::Elsewhere) {
-        return LeftBecause::Maintenance(ty);
+
+    let is_available =
+        |it: &&Airplane| it.can_turn(rotation) && it.fit(&rotation.span) < Fit::Elsewhere;
+    // An airplane without a ban sorts first. Only its maintenance can have excluded it.
+    if let Some(ban) = airplanes.iter().filter(is_available).map(|it| it.ban(rotation)).min() {
+        return ban.map_or(LeftBecause::Maintenance(ty), |it| LeftBecause::Banned(ty, it));
     }
+
     let of_all = !airplanes.iter().any(|it| it.can_turn(rotation));
     match rotation.shortest_turn {
         Some((ground, airport)) if of_all || best < Fit::Elsewhere => {
@@ -277,9 +314,16 @@ mod tests {
             origin: from.parse().unwrap(),
             destination: to.parse().unwrap(),
             airport_minimum: if to == "FRA" { 10 } else { 0 },
+            has_airport_minimum: to == "FRA",
         };
         let equipment = Equipment::Type("320".parse().unwrap());
-        OpenRotation { name: format!("R{at}"), span, equipment, shortest_turn: None }
+        OpenRotation {
+            name: format!("R{at}"),
+            span,
+            equipment,
+            shortest_turn: None,
+            uses: BTreeSet::new(),
+        }
     }
 
     fn airplane(registration: &str, flies: &[OpenRotation]) -> Airplane {

@@ -1,4 +1,4 @@
-//! The curfews and bans of the view `planning_closures`, which seasons, repairs and fittings obey.
+//! The curfews and bans of the view `planning_closures`, which everything that chooses an airplane obeys.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -6,15 +6,16 @@ use std::ops::ControlFlow;
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId};
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::rows::{Direction, Range, ReadRows as _};
-use rotabase_projection::{AirplaneRow, RotationLeg, Snapshot};
+use rotabase_projection::{AirplaneRow, LegRow, RotationLeg, Snapshot};
 use rotabase_solver::{Airport, Curfew, Curfews};
 use rotabase_values::Datum;
+use rotabase_values::context::Cancel;
 use rotabase_values::datetime::{DAY, MINUTE};
 use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::wording::grouped;
 
 use crate::clocks::Clocks;
-use crate::ground::all_rows;
+use crate::ground::{all_rows, scan};
 
 /// The maximum number of rows of the view.
 const CLOSURES_MAX: usize = 10_000;
@@ -32,41 +33,59 @@ pub struct Restrictions {
 }
 
 impl Restrictions {
-    /// Describes each airport of a closure that is neither stored, known nor served.
-    pub fn unknown_airports(&self, snapshot: &Snapshot) -> Result<Vec<String>> {
-        let mut unknown = Vec::new();
-        for airport in self.closures.iter().map(|it| it.airport).collect::<BTreeSet<_>>() {
-            if rotabase_airports::find(airport).is_none()
-                && snapshot.airport(airport)?.is_none()
-                && !has_departures(snapshot, airport)?
-            {
-                unknown.push(format!(
-                    "view planning_closures has a row for the unknown airport {airport}"
-                ));
-            }
-        }
-        Ok(unknown)
-    }
-
     /// Describes each closure that names an aircraft type or a registration, and matches no airplane.
     pub fn unmatched_closures(&self, snapshot: &Snapshot) -> Result<Vec<String>> {
-        let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
-        let unmatched =
-            self.closures.iter().filter(|it| !airplanes.iter().any(|row| it.matches(row)));
         let describe = |closure: &Closure| {
-            let airplane = match (&closure.registration, &closure.aircraft_type) {
-                (Some(name), Some(ty)) => format!("registration \"{name}\" and type \"{ty}\""),
-                (Some(name), None) => format!("registration \"{name}\""),
-                (None, Some(ty)) => format!("type \"{ty}\""),
-                (None, None) => return None,
-            };
-            Some(format!(
-                "view planning_closures has a row for {}, but no airplane has {airplane}",
-                closure.airport
-            ))
+            format!(
+                "view planning_closures has a row for {}, but no airplane has {}",
+                closure.airport,
+                closure.subject()
+            )
         };
-        Ok(unmatched.filter_map(describe).collect())
+        Ok(unmatched(snapshot, &self.closures)?.iter().map(describe).collect())
     }
+}
+
+/// Returns the closures that name an aircraft type or a registration, and match no airplane.
+fn unmatched(snapshot: &Snapshot, closures: &[Closure]) -> Result<Vec<Closure>> {
+    let mut named = closures.to_vec();
+    named.retain(|it| it.aircraft_type.is_some() || it.registration.is_some());
+    if !named.is_empty() {
+        let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
+        named.retain(|it| !airplanes.iter().any(|row| it.matches(row)));
+    }
+    Ok(named)
+}
+
+/// Fails with 22023 if the airport of a closure is neither known, registered nor used by a leg.
+fn check_airports(snapshot: &Snapshot, closures: &[Closure], cancel: &Cancel) -> Result<()> {
+    let mut unknown = BTreeSet::new();
+    for airport in closures.iter().map(|it| it.airport).collect::<BTreeSet<_>>() {
+        if rotabase_airports::find(airport).is_none()
+            && snapshot.airport(airport)?.is_none()
+            && !has_departures(snapshot, airport)?
+        {
+            unknown.insert(airport);
+        }
+    }
+
+    // Arrivals have no index.
+    if !unknown.is_empty() {
+        scan(snapshot, table::LEGS, cancel, &mut |key, value| {
+            unknown.remove(&LegRow::decode(key, value)?.leg.arrival_airport);
+            Ok(())
+        })?;
+    }
+    if unknown.is_empty() {
+        return Ok(());
+    }
+
+    let codes: Vec<&str> = unknown.iter().map(AirportCode::as_str).collect();
+    let detail = format!(
+        "These airports are neither known, registered nor used by a leg: {}.",
+        codes.join(", ")
+    );
+    Err(invalid(&detail).with_hint("Use the airport's IATA code, or remove the row."))
 }
 
 fn has_departures(snapshot: &Snapshot, airport: AirportCode) -> Result<bool> {
@@ -90,19 +109,24 @@ pub struct Closure {
 }
 
 impl Closure {
-    /// Checks the rows of the view, whose columns are `airport`, `closes`, `opens`, `aircraft_type` and `registration`.
-    /// Fails with 22023 for an invalid one, and with 54000 for too many.
-    pub fn parse_all(rows: &[Vec<Datum>]) -> Result<Vec<Self>> {
+    /// Checks the rows of the view, which are records of `airport`, `closes`, `opens`, `aircraft_type` and
+    /// `registration`. Fails with 22023 for an invalid one, and with 54000 for too many.
+    pub fn parse_all(rows: &[Datum]) -> Result<Vec<Self>> {
         if rows.len() > CLOSURES_MAX {
             return Err(error!(PROGRAM_LIMIT_EXCEEDED, "view planning_closures has too many rows")
                 .with_detail(format!("It can have at most {}.", grouped(CLOSURES_MAX)))
                 .with_hint("Ban an aircraft type instead of each of its airplanes."));
         }
-        rows.iter().map(|row| Self::parse(row)).collect()
+        rows.iter().map(Self::parse).collect()
     }
 
-    fn parse(row: &[Datum]) -> Result<Self> {
-        let [airport, closes, opens, aircraft_type, registration] = row else {
+    fn parse(row: &Datum) -> Result<Self> {
+        let Datum::Record(fields) = row else {
+            return Err(SqlError::internal("a closure is no record"));
+        };
+        let [(_, airport), (_, closes), (_, opens), (_, aircraft_type), (_, registration)] =
+            &fields[..]
+        else {
             return Err(SqlError::internal("a closure has other columns"));
         };
         let text = |datum: &Datum| match datum {
@@ -144,6 +168,13 @@ impl Closure {
         Ok(Self { airport, hours, aircraft_type: text(aircraft_type), registration })
     }
 
+    /// Describes the airplanes that the row names.
+    fn subject(&self) -> String {
+        let registration = self.registration.iter().map(|it| format!("registration \"{it}\""));
+        let aircraft_type = self.aircraft_type.iter().map(|it| format!("type \"{it}\""));
+        registration.chain(aircraft_type).collect::<Vec<_>>().join(" and ")
+    }
+
     fn matches(&self, airplane: &AirplaneRow) -> bool {
         let registration = airplane.registration;
         self.matches_type(airplane.aircraft_type)
@@ -164,23 +195,29 @@ fn invalid(detail: &str) -> SqlError {
     error!(INVALID_PARAMETER_VALUE, "view planning_closures has an invalid row").with_detail(detail)
 }
 
+/// The airports with closures that some legs use, each with the aircraft types of these legs.
+pub(crate) type AirportUses = BTreeSet<(AirportCode, Option<AircraftType>)>;
+
 /// The closures of each airport.
 #[derive(Debug, Default)]
 pub(crate) struct Closures {
     bans: BTreeMap<AirportCode, Vec<Closure>>,
     curfews: BTreeMap<AirportCode, Vec<(Closure, Curfew)>>,
+    /// The rows that name a registration or an aircraft type, and match no airplane.
+    unmatched: BTreeMap<AirportCode, Vec<Closure>>,
 }
 
 impl Closures {
-    /// Fails with 22023 if the airport of a curfew has no time zone.
-    pub(crate) fn of(restrictions: &Restrictions, clocks: &Clocks) -> Result<Self> {
-        let mut closures = Self::default();
-        for closure @ Closure { airport, hours, .. } in &restrictions.closures {
-            let Some(hours) = hours else {
-                closures.bans.entry(*airport).or_default().push(closure.clone());
-                continue;
-            };
-
+    /// Fails with 22023 for an unknown airport, or if the airport of a curfew has no time zone.
+    pub(crate) fn of(
+        snapshot: &Snapshot,
+        rows: &[Closure],
+        clocks: &Clocks,
+        cancel: &Cancel,
+    ) -> Result<Self> {
+        let mut closures = Self::bans_of(snapshot, rows, cancel)?;
+        for closure @ Closure { airport, hours, .. } in rows {
+            let Some(hours) = hours else { continue };
             let curfew = clocks.curfew(*airport, *hours).ok_or_else(|| {
                 invalid(&format!("Airport {airport} has a curfew, but no time zone."))
                     .with_hint("Set its time_zone in the table airports, or correct the code.")
@@ -188,6 +225,58 @@ impl Closures {
             closures.curfews.entry(*airport).or_default().push((closure.clone(), curfew));
         }
         Ok(closures)
+    }
+
+    /// Like [`Self::of`], for a call that chooses no times, and so ignores the curfews.
+    pub(crate) fn bans_of(snapshot: &Snapshot, rows: &[Closure], cancel: &Cancel) -> Result<Self> {
+        check_airports(snapshot, rows, cancel)?;
+
+        let mut closures = Self::default();
+        for row in unmatched(snapshot, rows)? {
+            closures.unmatched.entry(row.airport).or_default().push(row);
+        }
+        for ban in rows.iter().filter(|it| it.hours.is_none()) {
+            closures.bans.entry(ban.airport).or_default().push(ban.clone());
+        }
+        Ok(closures)
+    }
+
+    /// Fails with 22023 if one of a call's `legs` uses the airport of a row that matches no airplane. The row is
+    /// probably mistyped, and the call would ignore it.
+    pub(crate) fn check_legs<'l>(&self, legs: impl Iterator<Item = &'l Leg>) -> Result<()> {
+        let mut uses = AirportUses::new();
+        if !self.unmatched.is_empty() {
+            legs.for_each(|leg| self.add_uses(leg, &mut uses));
+        }
+        self.check_uses(&uses)
+    }
+
+    /// Adds those airports of a leg that have a ban or a row that matches no airplane.
+    pub(crate) fn add_uses(&self, leg: &Leg, uses: &mut AirportUses) {
+        for airport in [leg.designator.departure_airport, leg.arrival_airport] {
+            if self.bans.contains_key(&airport) || self.unmatched.contains_key(&airport) {
+                uses.insert((airport, leg.aircraft_type));
+            }
+        }
+    }
+
+    /// Like [`Self::check_legs`], for the result of [`Self::add_uses`].
+    pub(crate) fn check_uses(&self, uses: &AirportUses) -> Result<()> {
+        let mut rows = uses.iter().filter_map(|(airport, _)| self.unmatched.get(airport)).flatten();
+        // A type that the legs have is not mistyped, even before the fleet has it.
+        let is_of_legs = |row: &Closure| {
+            row.registration.is_none() && uses.iter().any(|(_, ty)| row.matches_type(*ty))
+        };
+        let Some(row) = rows.find(|row| !is_of_legs(row)) else { return Ok(()) };
+
+        let (airport, subject) = (row.airport, row.subject());
+        Err(invalid(&format!("A row for {airport} has {subject}, but no airplane has that."))
+            .with_hint("Use the codes of the table airplanes, or remove the row."))
+    }
+
+    /// Returns the airports from which an airplane is banned.
+    pub(crate) fn banned_airports(&self, airplane: &AirplaneRow) -> BTreeSet<AirportCode> {
+        self.bans.keys().copied().filter(|it| self.is_banned(airplane, *it)).collect()
     }
 
     /// Returns the numbers of the `airports` from which an airplane is banned. An airport's index is its number.

@@ -37,12 +37,24 @@ impl GroundMinimums {
 
     /// Returns the shortest ground time after a leg that its arrival airport and any airplane of its type allow.
     pub fn after(&self, leg: &Leg) -> i64 {
-        let fleet = leg.aircraft_type.and_then(|ty| self.types.get(&ty).copied());
+        let fleet = self.of_fleet(leg.aircraft_type);
         self.at(leg.arrival_airport, leg.aircraft_type).max(fleet.unwrap_or_default())
     }
 
-    pub(super) fn is_registered(&self, airport: AirportCode) -> bool {
-        self.airports.contains_key(&airport)
+    /// Returns the smallest minimum among the airplanes of a type, if there are any.
+    pub(super) fn of_fleet(&self, aircraft_type: Option<AircraftType>) -> Option<i64> {
+        self.types.get(&aircraft_type?).copied()
+    }
+
+    /// Returns whether an airport has a minimum after a leg of this type. Zero is the default of an airport, but a
+    /// deliberate value in a rule.
+    pub(super) fn is_set_at(
+        &self,
+        airport: AirportCode,
+        aircraft_type: Option<AircraftType>,
+    ) -> bool {
+        let minimum = self.of_airport(airport, aircraft_type);
+        matches!(minimum, AirportMinimum::Rule(_)) || minimum.microseconds() > 0
     }
 
     /// Returns an airport's minimum after a leg of this type, which is zero if the airport is not registered.

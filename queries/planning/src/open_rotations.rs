@@ -10,6 +10,7 @@ use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rustc_hash::FxHashMap;
 
+use super::closures::{AirportUses, Closures};
 use super::ground::{GroundMinimums, scan};
 use super::open_legs::is_surface;
 
@@ -32,6 +33,8 @@ pub(super) struct Span {
     pub(super) destination: AirportCode,
     /// The minimum ground time of `destination`, in microseconds.
     pub(super) airport_minimum: i64,
+    /// Whether that minimum is set, and not the default of zero.
+    pub(super) has_airport_minimum: bool,
 }
 
 impl Span {
@@ -43,6 +46,7 @@ impl Span {
             origin: first.departure_airport,
             destination: last.arrival_airport,
             airport_minimum: minimums.at(last.arrival_airport, last.aircraft_type),
+            has_airport_minimum: minimums.is_set_at(last.arrival_airport, last.aircraft_type),
         }
     }
 }
@@ -78,6 +82,8 @@ pub(super) struct OpenRotation {
     /// The shortest ground time in microseconds, and its airport. Turns below the airport's minimum are ignored,
     /// because they are violations with or without an airplane.
     pub(super) shortest_turn: Option<(i64, AirportCode)>,
+    /// The airports with closures that its legs use.
+    pub(super) uses: AirportUses,
 }
 
 /// The ends and the shortest turn of the legs of a rotation that have been read so far.
@@ -104,6 +110,7 @@ pub(super) fn open_rotations(
     snapshot: &Snapshot,
     rows: Vec<RotationRow>,
     minimums: &GroundMinimums,
+    closures: &Closures,
     cancel: &Cancel,
 ) -> Result<Vec<OpenRotation>> {
     let legs: u64 = rows.iter().map(|row| row.legs).sum();
@@ -134,18 +141,21 @@ pub(super) fn open_rotations(
             snapshot.walk_prefixes(&prefixes, &mut |_, key, value| add(key, value))?;
         }
     }
-    let mut equipment: FxHashMap<RotationId, Equipment> =
-        rows.iter().map(|row| (row.id, Equipment::Surface)).collect();
+    let mut needs: FxHashMap<RotationId, (Equipment, AirportUses)> =
+        rows.iter().map(|row| (row.id, (Equipment::Surface, AirportUses::new()))).collect();
     visit_legs(snapshot, (!scans).then_some(ids), cancel, |row| {
-        if let Some(known) = row.rotation().and_then(|id| equipment.get_mut(&id)) {
-            known.add(&row.leg);
+        if let Some((equipment, uses)) = row.rotation().and_then(|id| needs.get_mut(&id)) {
+            equipment.add(&row.leg);
+            closures.add_uses(&row.leg, uses);
         }
     })?;
     let open = rows.into_iter().zip(turns).filter_map(|(row, turns)| {
         let Turns { ends, shortest } = turns?;
+        let (equipment, uses) = needs.remove(&row.id)?;
         Some(OpenRotation {
             span: Span::new(&ends, minimums),
-            equipment: *equipment.get(&row.id)?,
+            equipment,
+            uses,
             shortest_turn: shortest,
             name: row.name.unwrap_or_else(|| row.id.to_string()),
         })

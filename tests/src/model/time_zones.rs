@@ -60,22 +60,17 @@ impl Schedule {
             }
             if key.0 == Table::Legs {
                 // A stored zone takes precedence, so it is applied last.
-                if let Some(old) = old {
-                    before.follow_known_zones(row, old);
-                }
+                Self::follow_known_zones(row, old);
                 before.derive_offsets(row, old.as_slice());
             }
         }
     }
 
-    /// Gives each moved end of a leg its known offset, if its `old` offset matched a known or stored zone.
-    fn follow_known_zones(&self, leg: &mut Row, old: &Row) {
-        for [airport, time, offset] in ENDS {
-            let has_moved = project(leg, &[airport, time]) != project(old, &[airport, time]);
-            let right = [known_offset(&old[&airport]), self.offset(&old[&airport], &old[&time])];
-
-            if has_moved
-                && right.contains(&Some(old[&offset].clone()))
+    /// Gives each end of a leg its known offset if its airport is new. The known offsets are constant, so a new time
+    /// changes none.
+    fn follow_known_zones(leg: &mut Row, old: Option<&Row>) {
+        for [airport, _, offset] in ENDS {
+            if old.is_none_or(|old| old[&airport] != leg[&airport])
                 && let Some(minutes) = known_offset(&leg[&airport])
             {
                 leg.insert(offset, minutes);

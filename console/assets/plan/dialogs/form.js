@@ -215,7 +215,7 @@ export class Form {
             const reversed = this.#kept.reversedBy(answer);
             const details = this.options.details?.(effects, answer, reversed.legs) ?? changesOf(this.board, effects);
             const warnings = reversed.notices
-                .filter(it => it.severity === 'WARNING')
+                .filter(it => it.needs_review)
                 .map(it => make('p', { class: 'notice' }, `${worded(it.message)}. ${it.detail?.split('\n')[0] ?? ''}`));
             if (change.warning) warnings.unshift(make('p', { class: 'notice' }, change.warning));
             const { drawn, counts } = effects;

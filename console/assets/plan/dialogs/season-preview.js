@@ -206,13 +206,6 @@ function checksOf({ missed_checks, parking_checks, stranded_airplanes, unreachab
     ];
 }
 
-/** @param {Season} season */
-function unregisteredOf({ unregistered_airports: stations }) {
-    const codes = linesOf(stations, it => it).join(', ');
-    const text = `Turns at ${codes} have no minimum ground time. Register these stations under Data before you save.`;
-    return stations.count ? [make('p', { class: 'notice' }, text)] : [];
-}
-
 /** @param {import('../effects.js').ChangedRotation} rotation */
 function rotationCells({ name, aircraft, legs }) {
     /** @type {[count: number, change: string][]} */
@@ -297,7 +290,6 @@ export function seasonPreview(board, effects, answer, reversed, offer) {
         ...lostLegsOf(season, reversed),
         ...rotationsOf(effects, season, offer),
         ...reasonsOf('Rotations that cannot be assigned whole', ['#Count', 'Rotations'], unplaced),
-        ...unregisteredOf(season),
         ...season.unknown_types.map(it => make('p', { class: 'notice' }, `The fleet has no aircraft of type ${it}.`)),
         ...leftLegsOf(season),
         ...movedLegsOf(board, effects, season, reversed),

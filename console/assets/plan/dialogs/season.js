@@ -28,6 +28,9 @@ WHERE aircraft_type IS NOT NULL`;
 const STATIONS = `SELECT DISTINCT coalesce(aircraft_type, ''), arrival_airport FROM legs
     WHERE operating_carrier IS NULL AND service_type NOT IN ('U', 'V') ORDER BY 1`;
 
+/** The most stations without a minimum ground time that the form names. */
+const STATIONS_NAMED = 10;
+
 /** The minimum ground times that the form offers, in minutes. */
 const MINIMUMS = [15, 20, 25, 30, 35, 40, 45, 60, 90, 120];
 
@@ -72,16 +75,16 @@ function placeholderOffer(board) {
 }
 
 /**
- * Creates the offer of a minimum ground time for the fleets that have none, whether from an aircraft, a station or a
- * rule. `read` takes the planned types, or none for all, and returns the statements that set the chosen minimum.
+ * Creates the offer of a minimum ground time for the aircraft that have none, and that fly to a station without one.
+ * `read` takes the planned types, or none for all, and returns the statements that set the chosen minimum.
  * @param {Board} board @param {(string|null)[][]} stations the rows of `STATIONS`
  */
 function minimumOffer({ schedule, airplanes }, stations) {
     const fleet = [...airplanes.values()];
-    const lacking = new Set(stations.map(([type]) => type ?? ''));
-    for (const [type, to] of stations)
-        if (airportMinimum(schedule, { type: type ?? '', to: to ?? '' })) lacking.delete(type ?? '');
-    for (const { type, minutes } of fleet) if (minutes) lacking.delete(type ?? '');
+    const lacking = stations
+        .map(([type, to]) => ({ type: type ?? '', to: to ?? '' }))
+        .filter(it => !schedule.rules.has(`${it.to} ${it.type}`) && !airportMinimum(schedule, it))
+        .filter(({ type }) => !fleet.length || fleet.some(it => (it.type ?? '') === type && !it.minutes));
 
     const choices = MINIMUMS.map(it => /** @type {const} */ ([String(it), duration(it)]));
     const select = selectInput('minimum', [['', 'None'], ...choices], '');
@@ -95,10 +98,12 @@ function minimumOffer({ schedule, airplanes }, stations) {
 
     /** @param {string[]} planned */
     const read = planned => {
-        const hasAircraft = (/** @type {string} */ type) => !fleet.length || fleet.some(it => (it.type ?? '') === type);
-        const types = [...lacking].filter(it => hasAircraft(it) && (!planned.length || planned.includes(it)));
+        const turns = lacking.filter(it => !planned.length || planned.includes(it.type));
+        const types = [...new Set(turns.map(it => it.type))];
         const names = types.map(it => (it ? `type ${it}` : 'aircraft without a type')).join(', ');
-        text.textContent = `There is no minimum ground time for ${names}, so a turn can be as short as 0:00.`;
+        const codes = [...new Set(turns.map(it => it.to))].sort();
+        const places = codes.length > STATIONS_NAMED ? `${codes.length} stations` : codes.join(', ');
+        text.textContent = `There is no minimum ground time for ${names} at ${places}. New turns there need one.`;
         element.hidden = !types.length;
 
         const sql = `UPDATE airplanes SET minimum_ground_time = '${select.value} minutes'

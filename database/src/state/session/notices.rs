@@ -1,7 +1,6 @@
 //! The queue of notices and warnings that a session has yet to send to its client.
 
-use rotabase_queries::error::{SqlError, SqlState, error};
-use rotabase_queries::tables::MissingZone;
+use rotabase_queries::error::{SqlError, SqlState};
 
 use super::api::{Notice, Severity};
 use super::notice_cause::NoticeCause;
@@ -9,12 +8,6 @@ use super::outcome::Outcome;
 
 /// The maximum number of queued notices.
 const NOTICES_MAX: usize = 100;
-
-/// Gives the airports of all legs, and the registered ones, their known time zones unless they have one.
-const STORE_KNOWN_ZONES: &str = "INSERT INTO airports (code, time_zone) \
-    SELECT code, time_zone FROM known_airports WHERE code IN \
-    (SELECT code FROM unregistered_airports UNION SELECT code FROM airports WHERE time_zone IS NULL) \
-    ON CONFLICT (code) DO UPDATE SET time_zone = excluded.time_zone;";
 
 /// A notice, and the outcome that it reports.
 #[derive(Clone, Debug)]
@@ -33,6 +26,18 @@ impl TypedNotice {
         let is_warning = error.state == SqlState::WARNING;
         let severity = if is_warning { Severity::Warning } else { Severity::Notice };
         Self { notice: Notice { severity, error }, outcome: None, cause: cause.map(Box::new) }
+    }
+
+    /// Creates a notice about a side effect of a procedure that a planner should review. It has the severity NOTICE,
+    /// because the result is right. Its SQLSTATE, that of a warning, sets it apart from other notices.
+    pub(crate) fn caution(error: SqlError) -> Self {
+        let error = SqlError { state: SqlState::WARNING, ..error };
+        Notice { severity: Severity::Notice, error }.into()
+    }
+
+    /// Returns whether this is a warning, or a notice about a side effect that a planner should review.
+    pub fn needs_review(&self) -> bool {
+        self.notice.severity == Severity::Warning || self.notice.error.state == SqlState::WARNING
     }
 }
 
@@ -91,17 +96,6 @@ pub(crate) struct Notices {
     queue: Vec<(TypedNotice, MessageLevel)>,
     /// The level for new notices.
     pub(crate) level: MessageLevel,
-    zone_notice: ZoneNotice,
-}
-
-/// The state of the notice about a missing time zone, which a session sends only once.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum ZoneNotice {
-    #[default]
-    Unsent,
-    /// It is at this position in the queue, from which a retry can discard it.
-    Queued(usize),
-    Sent,
 }
 
 impl Notices {
@@ -151,43 +145,6 @@ impl Notices {
         }
     }
 
-    /// Returns whether the client would receive a notice about a missing time zone.
-    pub(crate) fn wants_missing_zone(&self) -> bool {
-        self.zone_notice == ZoneNotice::Unsent
-            && self.level.admits(Severity::Notice)
-            && self.queue.len() < NOTICES_MAX
-    }
-
-    /// Queues the notice about a missing time zone, unless the session has already had one.
-    pub(crate) fn note_missing_zone(&mut self, missing: Option<MissingZone>) {
-        if !self.wants_missing_zone() {
-            return;
-        }
-        let Some(MissingZone { airport, known_zone, is_defaulted }) = missing else {
-            return;
-        };
-
-        let (source, effect) = if is_defaulted {
-            ("defaults to 0", "so local times and exports will be wrong")
-        } else {
-            ("comes from known_airports", "but other legs may still have the default offset 0")
-        };
-        let mut notice = error!(
-            SUCCESSFUL_COMPLETION,
-            "airport {airport} has no stored time zone, so its UTC offset {source}"
-        )
-        .with_detail(format!(
-            "Its known zone is {known_zone}, {effect}. \
-             After storing the zones, set departure_utc_offset and arrival_utc_offset \
-             of such legs to DEFAULT. This notice appears once per session."
-        ))
-        .with_hint(format!("Store the known zones: {STORE_KNOWN_ZONES}"));
-        notice.table = Some("known_airports".into());
-
-        self.zone_notice = ZoneNotice::Queued(self.queue.len());
-        self.add(Severity::Notice, notice);
-    }
-
     /// Returns the number of queued notices.
     pub(crate) fn count(&self) -> usize {
         self.queue.len()
@@ -203,27 +160,17 @@ impl Notices {
 
     /// Drops the notices after the first `count`.
     pub(crate) fn discard_since(&mut self, count: usize) {
-        if matches!(self.zone_notice, ZoneNotice::Queued(position) if position >= count) {
-            self.zone_notice = ZoneNotice::Unsent;
-        }
         self.queue.truncate(count);
-    }
-
-    fn drain(&mut self) -> impl Iterator<Item = (TypedNotice, MessageLevel)> {
-        if self.zone_notice != ZoneNotice::Unsent {
-            self.zone_notice = ZoneNotice::Sent;
-        }
-        self.queue.drain(..)
     }
 
     /// Removes and returns all queued notices.
     pub(crate) fn take(&mut self) -> Vec<TypedNotice> {
-        self.drain().map(|(notice, _)| notice).collect()
+        self.queue.drain(..).map(|(notice, _)| notice).collect()
     }
 
     /// Removes all queued notices, and returns those that `client_min_messages` admits.
     pub(crate) fn take_admitted(&mut self) -> Vec<Notice> {
-        let admitted = self.drain().filter(|(it, level)| level.admits(it.notice.severity));
+        let admitted = self.queue.drain(..).filter(|(it, level)| level.admits(it.notice.severity));
         admitted.map(|(it, _)| it.notice).collect()
     }
 }

@@ -163,7 +163,7 @@ async fn store_parts(
     copy: &CompleteCopy,
     statement: &running::StatementGuard,
 ) -> Result<String> {
-    let (mut rows, mut stored_notices, mut first_missing_zone) = (0, Vec::new(), None);
+    let (mut rows, mut stored_notices) = (0, Vec::new());
     // Only `COPY schedule` has a report at this point.
     let is_recognised = context.import_report.is_some();
     for part in &copy.parts {
@@ -174,13 +174,12 @@ async fn store_parts(
             Err(error) if !is_recognised => Err(schedule_file::with_file_type(error, part)),
             stored => stored,
         };
-        let ReadRows { counts, notices, input_notices, trace, missing_zone, .. } =
+        let ReadRows { counts, notices, input_notices, trace, .. } =
             stored.map_err(|error| match part.copy.options.on_conflict {
                 CopyConflict::Refuse => located(copy.with_filing_hint(error)),
                 CopyConflict::Update | CopyConflict::Ignore => located(raced(error)),
             })?;
         rows += counts.rows;
-        first_missing_zone = first_missing_zone.or(missing_zone);
         if let Some((trace, traces)) = trace.zip(context.import_traces.as_mut()) {
             traces.push(ImportTrace { sheet: sheet.and_then(|it| it.name.clone()), ..trace });
         }
@@ -205,10 +204,6 @@ async fn store_parts(
     let at = if is_spooled { 0 } else { notices.len() };
     notices.splice(at..at, stored_notices);
     context.notices.add_warnings_first(notices);
-    // A check has no SQL client, and applies the known zones itself.
-    context
-        .notices
-        .note_missing_zone(first_missing_zone.filter(|_| context.import_traces.is_none()));
     Ok(format!("COPY {rows}"))
 }
 

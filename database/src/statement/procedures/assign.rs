@@ -1,16 +1,16 @@
 //! `CALL assign_open_rotations()`.
 
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::planning::{LeftBecause, assign};
+use rotabase_queries::planning::{Closure, LeftBecause, assign};
 
 use super::{EXPLANATIONS_MAX, hours_and_minutes};
 use crate::state::session::outcome::{AssignOutcome, Listed, Outcome, UnassignedRotation, count};
 use crate::transaction::computed::{Computation, ComputedChange, Origin};
 
 /// Assigns each rotation without an airplane to a suitable airplane that is free at that time.
-pub(super) fn assign_open_rotations(cancel: Cancel) -> ComputedChange {
+pub(super) fn assign_open_rotations(closures: Vec<Closure>, cancel: Cancel) -> ComputedChange {
     ComputedChange::new(Origin::Planned { table: "airplane_rotations" }, move |snapshot, _| {
-        let assigned = assign(snapshot, &cancel)?;
+        let assigned = assign(snapshot, &closures, &cancel)?;
         let unassigned = assigned.left.iter().map(|(name, why)| UnassignedRotation {
             // A line break in a name must not split its line in the notice.
             name: name.replace(char::is_control, " "),
@@ -33,6 +33,9 @@ fn reason(why: LeftBecause) -> String {
         LeftBecause::NoneFree(ty) => format!("no airplane of type {ty} is available at that time"),
         LeftBecause::Maintenance(ty) => {
             format!("every available airplane of type {ty} would miss a maintenance period")
+        }
+        LeftBecause::Banned(ty, airport) => {
+            format!("the available airplanes of type {ty} are banned from {airport}")
         }
         LeftBecause::ShortTurn { ty, airport, ground, of_all } => {
             let airplanes = if of_all { "every airplane" } else { "every available airplane" };

@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{AggregateId, Carrier, Command, Leg, RotationId};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::{
-    BrokenLink, ChainInput, ChainedLegs, Filings, GroundMinimums, LinkObstacle, OpenLegs,
+    BrokenLink, ChainInput, ChainedLegs, Filings, GroundMinimums, LinkObstacle, NewTurns, OpenLegs,
     chain_legs, rotation_name,
 };
 use rotabase_queries::projection::Snapshot;
@@ -38,6 +38,13 @@ pub(super) fn chain_open_legs(
         let (legs, selected) = (selection.all(), selection.selected().len());
         let (minimum, filed) = (|leg: &Leg| minimums.after(leg), |leg: &Leg| filings.of(leg));
         let chained = chain_legs(&ChainInput { legs, selected, minimum: &minimum, filed: &filed });
+
+        let mut turns = NewTurns::new(snapshot, &minimums);
+        for [leg, next] in chained.rotations.iter().flat_map(|it| it.array_windows()) {
+            turns.add_chained(&legs[*leg], &legs[*next]);
+        }
+        turns.check()?;
+
         let outcome = Outcome::Chain(ChainOutcome {
             legs: count(selected),
             rotations: count(chained.rotations.len()),

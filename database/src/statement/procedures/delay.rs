@@ -12,7 +12,7 @@ use rotabase_queries::types::Datum;
 use rotabase_queries::types::compare::span;
 
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS};
-use crate::state::session::api::{Notice, Severity};
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{DelayOutcome, Listed, Outcome, ShiftedLeg};
 use crate::statement::copy::SuspiciousLegs;
 use crate::transaction::StatementContext;
@@ -60,28 +60,27 @@ pub(super) fn delay_leg(
         let commands: Vec<_> = delayed.commands().collect();
 
         let stops = delayed.impossible_stops(snapshot, &cancel)?;
-        let warnings = stop_warning(&stops).into_iter().chain(origin_warnings(&delayed));
-        let warnings = warnings.map(|error| Notice { severity: Severity::Warning, error }.into());
-        let notices = std::iter::once(outcome.into()).chain(warnings);
+        let cautions = stop_caution(&stops).into_iter().chain(origin_cautions(&delayed));
+        let notices = std::iter::once(outcome.into()).chain(cautions.map(TypedNotice::caution));
         Ok(Computation { notices: notices.collect(), ..commands.into() })
     }))
 }
 
-/// Returns the warning about impossible through stops, if there are any.
-fn stop_warning(stops: &[ShortenedStop]) -> Option<SqlError> {
+/// Returns the caution about impossible through stops, if there are any.
+fn stop_caution(stops: &[ShortenedStop]) -> Option<SqlError> {
     if stops.is_empty() {
         return None;
     }
 
     let lines = Listed::first(LEGS_SHOWN, stops.iter()).lines(ToString::to_string);
-    let warning = error!(WARNING, "a flight now continues before it has arrived")
+    let caution = error!(WARNING, "a flight now continues before it has arrived")
         .with_detail(lines.join("\n"))
         .with_hint("Call delay_leg for the flight's other leg at this stop too.");
-    Some(warning)
+    Some(caution)
 }
 
-/// Returns the warnings about legs that the delay moves far from their days of origin.
-fn origin_warnings(delayed: &Delayed) -> impl Iterator<Item = SqlError> {
+/// Returns the cautions about legs that the delay moves far from their days of origin.
+fn origin_cautions(delayed: &Delayed) -> impl Iterator<Item = SqlError> {
     let mut suspicious = SuspiciousLegs::default();
     suspicious.ignores_seconds = true;
     for (before, after) in delayed.legs() {

@@ -61,8 +61,14 @@ pub(crate) async fn call(
         ProcedureId::ChainOpenLegs => {
             chain::chain_open_legs(context, &arguments, statement.cancel())?
         }
-        ProcedureId::AssignOpenRotations => assign::assign_open_rotations(statement.cancel()),
-        ProcedureId::ApplyFix => routing::apply_fix(context, &arguments, statement.cancel())?,
+        ProcedureId::AssignOpenRotations => {
+            let closures = restrictions::closures(context, statement).await?;
+            assign::assign_open_rotations(closures, statement.cancel())
+        }
+        ProcedureId::ApplyFix => {
+            let closures = restrictions::closures(context, statement).await?;
+            routing::apply_fix(context, &arguments, closures, statement.cancel())?
+        }
         ProcedureId::RepairRouting => {
             let restrictions = restrictions::read(context, statement, &arguments).await?;
             routing::repair_routing(context, name, &arguments, restrictions, statement.cancel())?

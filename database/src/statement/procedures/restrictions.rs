@@ -1,4 +1,4 @@
-//! Reads the planners' restrictions for a call, and warns of those that it does not meet.
+//! Reads the planners' restrictions for a call, and reports those that it does not meet.
 
 use std::sync::Arc;
 
@@ -10,7 +10,6 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql;
 use rotabase_queries::types::Datum;
 
-use crate::state::session::api::{Notice, Severity};
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
@@ -18,17 +17,18 @@ use crate::statement::bind::planning_thread::in_background;
 use crate::statement::read::{collect, reading};
 use crate::transaction::StatementContext;
 
-/// The number of warnings of one kind that a call sends separately. The queue of notices must still have space for the
-/// call's result, so one more warning lists all others.
-const WARNINGS_MAX: usize = 20;
+/// The number of cautions of one kind that a call sends separately. The queue of notices must still have space for the
+/// call's result, so one more caution lists all others.
+const CAUTIONS_MAX: usize = 20;
 
-/// Reads the view `planning_closures` as the caller, if it exists, and `keep`, which is the last of the `arguments`.
+/// Reads the [`closures`], and `keep`, which is the last of the `arguments`.
 pub(super) async fn read(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
     arguments: &[Datum],
 ) -> Result<Restrictions> {
-    let mut restrictions = Restrictions::default();
+    let closures = closures(context, statement).await?;
+    let mut restrictions = Restrictions { closures, ..Restrictions::default() };
     if let Some(Datum::Array(keep)) = arguments.last() {
         for element in &keep.elements {
             if let Datum::Uuid(id) = element {
@@ -37,12 +37,19 @@ pub(super) async fn read(
         }
     }
 
-    let (catalog, generation) = context.names.catalog();
-    if let Some(view) = catalog.closures().cloned() {
-        let rows = Box::pin(read_view(context, statement, catalog, generation, view)).await;
-        restrictions.closures = Closure::parse_all(&rows.map_err(name_view)?)?;
-    }
     Ok(restrictions)
+}
+
+/// Reads the view `planning_closures` as the caller, if it exists.
+pub(super) async fn closures(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<Vec<Closure>> {
+    let (catalog, generation) = context.names.catalog();
+    let Some(view) = catalog.closures().cloned() else { return Ok(Vec::new()) };
+
+    let rows = Box::pin(read_view(context, statement, catalog, generation, view)).await;
+    Closure::parse_all(&rows.map_err(name_view)?.concat())
 }
 
 async fn read_view(
@@ -81,60 +88,50 @@ fn name_view(mut error: SqlError) -> SqlError {
     error
 }
 
-/// Returns the warnings for the closures that match no airport or airplane, and for the kept legs that are `taken` from their airplane.
-pub(super) fn warnings(
+/// Returns the cautions for the closures that match no airplane, and for the kept legs that are `taken` from their
+/// airplane.
+pub(super) fn cautions(
     snapshot: &Snapshot,
     restrictions: &Restrictions,
     taken: &[(Leg, Registration)],
 ) -> Result<Vec<TypedNotice>> {
-    let mut warnings = warn(
-        restrictions.unknown_airports(snapshot)?,
-        "further rows of view planning_closures have unknown airports",
-        "The row has no effect. Use the airport's IATA code.",
-    );
-    warnings.extend(warn(
+    let mut cautions = first_cautions(
+        CAUTIONS_MAX,
         restrictions.unmatched_closures(snapshot)?,
         "further rows of view planning_closures match no airplane",
-        "The row has no effect. Use the codes of the table airplanes.",
-    ));
+        "The row has no effect. Use the codes of the table airplanes, or remove the row.",
+    );
 
     let describe = |(leg, airplane): &(Leg, Registration)| {
         format!("kept leg {} was taken from airplane {airplane}", leg.label())
     };
-    let mut reversals = warn(
+    let mut reversals = first_cautions(
+        CAUTIONS_MAX,
         taken.iter().map(describe).collect(),
         "further kept legs were taken from their airplanes",
         "The leg conflicts with the airplane's other legs, its maintenance or a closure.",
     );
-    // The console lists these legs itself, and recognises their warnings by the constraint.
+    // The console lists these legs itself, and recognises their notices by the constraint.
     for it in &mut reversals {
         it.notice.error.constraint = Some("keep".to_owned());
     }
-    warnings.extend(reversals);
-    Ok(warnings)
+    cautions.extend(reversals);
+    Ok(cautions)
 }
 
-/// Returns a warning for each of the first `messages`, and one with the message `rest` for the others.
-fn warn(messages: Vec<String>, rest: &str, hint: &str) -> Vec<TypedNotice> {
-    warn_first(WARNINGS_MAX, messages, rest, hint)
-}
-
-/// Like [`warn`], with `count` separate warnings.
-pub(super) fn warn_first(
+/// Returns a caution for each of the first `count` messages, and one with the message `rest` for the others.
+pub(super) fn first_cautions(
     count: usize,
     mut messages: Vec<String>,
     rest: &str,
     hint: &str,
 ) -> Vec<TypedNotice> {
     let others = messages.split_off(count.min(messages.len()));
-    let mut warnings: Vec<_> =
+    let mut cautions: Vec<_> =
         messages.into_iter().map(|it| SqlError::new(SqlState::WARNING, it)).collect();
     if !others.is_empty() {
-        warnings
+        cautions
             .push(SqlError::new(SqlState::WARNING, rest.to_owned()).with_detail(others.join("\n")));
     }
-
-    let notice =
-        |it: SqlError| Notice { severity: Severity::Warning, error: it.with_hint(hint) }.into();
-    warnings.into_iter().map(notice).collect()
+    cautions.into_iter().map(|it| TypedNotice::caution(it.with_hint(hint))).collect()
 }

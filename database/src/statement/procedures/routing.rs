@@ -6,13 +6,13 @@ use rotabase_engine::schedule::{AirportCode, Registration, UtcTime};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::{
-    FERRY_COST_DEFAULT, FerryFlight, Fix, REPAIR_DELAY_MAX, Repair, Repaired, Rerouting,
+    Closure, FERRY_COST_DEFAULT, FerryFlight, Fix, REPAIR_DELAY_MAX, Repair, Repaired, Rerouting,
     Restrictions, RoutingChanges, RoutingWindow, Unreachable, fit, repair, unknown_airplane,
 };
 use rotabase_queries::types::compare::span;
 use rotabase_queries::types::{Datum, PgType};
 
-use super::restrictions::warnings;
+use super::restrictions::cautions;
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, parse_code, rotation_ids};
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{
@@ -27,6 +27,7 @@ use crate::transaction::computed::{Computation, ComputedChange};
 pub(super) fn apply_fix(
     context: &StatementContext,
     arguments: &[Datum],
+    closures: Vec<Closure>,
     cancel: Cancel,
 ) -> Result<ComputedChange> {
     let fix = match arguments {
@@ -35,7 +36,7 @@ pub(super) fn apply_fix(
     };
     let new_id = rotation_ids(context);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
-        let rerouting = fix.apply(snapshot, &cancel, &mut &new_id)?;
+        let rerouting = fix.apply(snapshot, &closures, &cancel, &mut &new_id)?;
         let [moved, delayed, opened] = fix.counts().map(count);
         Ok(computation(rerouting, Vec::new(), Outcome::Fix(FixOutcome { moved, delayed, opened })))
     }))
@@ -59,8 +60,8 @@ pub(super) fn repair_routing(
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let (rerouting, repaired) =
             repair(snapshot, &wanted, &restrictions, &cancel, &mut &new_id)?;
-        let warnings = warnings(snapshot, &restrictions, &repaired.changes.taken_kept_legs)?;
-        Ok(computation(rerouting, warnings, Outcome::Repair(repair_outcome(&wanted, repaired))))
+        let cautions = cautions(snapshot, &restrictions, &repaired.changes.taken_kept_legs)?;
+        Ok(computation(rerouting, cautions, Outcome::Repair(repair_outcome(&wanted, repaired))))
     }))
 }
 
@@ -84,17 +85,17 @@ pub(super) fn fit_open_legs(
             assumed_positions: assumed_positions(&changes),
             ban_breaches: count(changes.ban_breaches),
         };
-        let warnings = warnings(snapshot, &restrictions, &changes.taken_kept_legs)?;
-        Ok(computation(rerouting, warnings, Outcome::Fit(outcome)))
+        let cautions = cautions(snapshot, &restrictions, &changes.taken_kept_legs)?;
+        Ok(computation(rerouting, cautions, Outcome::Fit(outcome)))
     }))
 }
 
 pub(super) fn computation(
     Rerouting { commands, depends_on }: Rerouting,
-    warnings: Vec<TypedNotice>,
+    cautions: Vec<TypedNotice>,
     outcome: Outcome,
 ) -> Computation {
-    let notices = warnings.into_iter().chain([outcome.into()]).collect();
+    let notices = cautions.into_iter().chain([outcome.into()]).collect();
     Computation { commands, depends_on, notices }
 }
 

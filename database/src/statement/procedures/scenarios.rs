@@ -17,7 +17,7 @@ use rotabase_queries::undo::Limits;
 
 use super::second_airplanes;
 use crate::state::roles::Privilege::Select;
-use crate::state::session::api::{Notice, Severity};
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{Listed, MergeOutcome, Outcome, count};
 use crate::state::session::running;
 use crate::transaction::StatementContext;
@@ -120,7 +120,7 @@ pub(super) fn merge(context: &StatementContext, arguments: &[Datum]) -> Result<C
         let [rows, appeared, ended] = [applied.entries.len(), appeared, ended].map(count);
         let outcome = Outcome::Merge(MergeOutcome { rows, appeared, ended });
         let warning = duplicates_warning(applied.duplicates(snapshot, limits)?, &readable);
-        let warning = warning.map(|error| Notice { severity: Severity::Warning, error }.into());
+        let warning = warning.map(TypedNotice::caution);
         let mut notices = second_airplanes::warnings("merge", &doubled, &readable);
         notices.extend(warning.into_iter().chain([outcome.into()]));
         Ok(Computation { notices, ..commands.into() })

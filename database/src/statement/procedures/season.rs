@@ -14,7 +14,7 @@ use rotabase_queries::types::wording::counted;
 use rotabase_sheets::tables::POSITION_DESCRIPTION;
 
 use super::chain::links;
-use super::restrictions::{warn_first, warnings};
+use super::restrictions::{cautions, first_cautions};
 use super::routing::{assumed_position, computation, window};
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, rotation_ids};
 use crate::state::session::notices::TypedNotice;
@@ -27,7 +27,7 @@ use crate::transaction::computed::ComputedChange;
 
 const ENTRIES_MAX: usize = SeasonOutcome::ENTRIES_MAX;
 
-/// The number of separate warnings for banned fleets, and that for overlapping checks. With all other warnings, the
+/// The number of separate cautions for banned fleets, and that for overlapping checks. With all other cautions, the
 /// queue of notices must still have space for the call's result.
 const CAUSES_MAX: usize = 5;
 
@@ -43,13 +43,22 @@ pub(super) fn plan_season(
 ) -> Result<ComputedChange> {
     let mut arguments = arguments.to_vec();
     arguments.resize(5, Datum::Null);
+    let replan = matches!(arguments[3], Datum::Bool(true));
+    if replan && arguments[0].is_null() {
+        return Err(error!(INVALID_PARAMETER_VALUE, "replan requires from_time")
+            .with_detail("Without a start, the call would also move legs that have been flown.")
+            .with_hint(
+                "Pass the first departure that may change, such as from_time => now(). \
+                 To replan the past too, pass '-infinity'.",
+            ));
+    }
+
     for (time, unbounded) in arguments.iter_mut().zip([i64::MIN, i64::MAX]) {
         if matches!(time, Datum::Null) {
             *time = Datum::TimestampTz(unbounded);
         }
     }
     let (window, new_id) = (window(procedure, "plan", &arguments)?, rotation_ids(context));
-    let replan = matches!(arguments[3], Datum::Bool(true));
     let options = SeasonOptions { replan, ferry_cost: ferry_cost(&arguments[4])? };
 
     let config = &context.database.shared().config;
@@ -64,27 +73,27 @@ pub(super) fn plan_season(
         let former =
             report.former_airplanes.iter().map(|(at, it)| (legs.all()[*at], it.registration));
         let taken: Vec<_> = former.filter(|(leg, _)| restrictions.keep.contains(&leg.id)).collect();
-        let mut warnings = warnings(snapshot, &restrictions, &taken)?;
-        warnings.extend(ferry_warnings(&report));
-        warnings.extend(ban_warnings(&report));
-        warnings.extend(fleet_ban_warnings(&report));
-        warnings.extend(overlap_warnings(&report));
+        let mut cautions = cautions(snapshot, &restrictions, &taken)?;
+        cautions.extend(ferry_cautions(&report));
+        cautions.extend(ban_cautions(&report));
+        cautions.extend(fleet_ban_cautions(&report));
+        cautions.extend(overlap_cautions(&report));
 
         let mut outcome = outcome(legs.all(), options, &report);
         for (check, period) in outcome.parking_checks.items.iter_mut().zip(&report.parked.checks) {
             check.is_position = is_position(snapshot, period)?;
         }
-        Ok(computation(rerouting, warnings, Outcome::Season(Box::new(outcome))))
+        Ok(computation(rerouting, cautions, Outcome::Season(Box::new(outcome))))
     }))
 }
 
-fn ferry_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
+fn ferry_cautions(report: &SeasonReport) -> Vec<TypedNotice> {
     let describe = |(own, replacement): &(Leg, Option<Leg>)| {
         let beside = replacement.map(|it| format!(" beside its replacement {}", it.label()));
         let (own, beside) = (own.label(), beside.unwrap_or_default());
         format!("ferry flight {own} has no airplane, but stays in exports{beside}")
     };
-    warn_first(
+    first_cautions(
         ENTRIES_MAX,
         report.unflown_ferries.iter().map(describe).collect(),
         "further ferry flights have no airplane, but stay in exports",
@@ -93,11 +102,11 @@ fn ferry_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
     )
 }
 
-fn ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
+fn ban_cautions(report: &SeasonReport) -> Vec<TypedNotice> {
     let messages = report.parked.banned.iter().map(|(airplane, airport)| {
         format!("airplane {airplane} cannot leave {airport}, because it is banned from there")
     });
-    warn_first(
+    first_cautions(
         ENTRIES_MAX,
         messages.collect(),
         "further airplanes cannot leave airports from which they are banned",
@@ -106,7 +115,7 @@ fn ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
     )
 }
 
-fn fleet_ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
+fn fleet_ban_cautions(report: &SeasonReport) -> Vec<TypedNotice> {
     let messages = report.banned_fleets.iter().map(|((aircraft_type, airport), legs)| {
         let legs = counted(*legs, "leg", "legs");
         format!(
@@ -114,7 +123,7 @@ fn fleet_ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
              which leaves {legs} unassigned"
         )
     });
-    warn_first(
+    first_cautions(
         CAUSES_MAX,
         messages.collect(),
         "further airports ban all airplanes of a type",
@@ -123,7 +132,7 @@ fn fleet_ban_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
     )
 }
 
-fn overlap_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
+fn overlap_cautions(report: &SeasonReport) -> Vec<TypedNotice> {
     let place = |check: &Period| {
         let airport = check.airport.map_or_default(|code| code.to_string());
         format!("in {airport} at {}", check.starts())
@@ -134,7 +143,7 @@ fn overlap_warnings(report: &SeasonReport) -> Vec<TypedNotice> {
             "airplane {airplane} misses its check {missed}, which overlaps a longer one {longer}"
         )
     });
-    warn_first(
+    first_cautions(
         CAUSES_MAX,
         messages.collect(),
         "further missed checks overlap longer ones",
@@ -206,10 +215,6 @@ fn outcome(legs: &[Leg], options: SeasonOptions, report: &SeasonReport) -> Seaso
         unreachable_periods: listed(&report.unreachable_periods, due),
         idle_airplanes: listed(&idle, |it| it.airplane.registration.to_string()),
         skipped_airplanes: listed(&report.skipped, ToString::to_string),
-        unregistered_airports: Listed::first(
-            ENTRIES_MAX,
-            report.unregistered_airports.iter().map(ToString::to_string),
-        ),
         unknown_types: report.unknown_types.iter().map(ToString::to_string).collect(),
         airplanes: report.airplanes.iter().map(planned_airplane).collect(),
         replan: options.replan,

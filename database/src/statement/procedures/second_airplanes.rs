@@ -5,7 +5,6 @@ use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::planning::scenario::SecondAirplane;
 use rotabase_queries::types::wording::counted;
 
-use crate::state::session::api::{Notice, Severity};
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::Listed;
 
@@ -58,7 +57,7 @@ pub(super) fn warnings(
             let lines = rows.lines(|it| format!("Airplanes {} have {}.", airplanes(it), it.name));
             error = error.with_detail(lines.join("\n"));
         }
-        warnings.push(Notice { severity: Severity::Warning, error }.into());
+        warnings.push(TypedNotice::caution(error));
     }
     warnings
 }

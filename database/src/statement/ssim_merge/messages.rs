@@ -4,7 +4,7 @@ use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::merge::{LegCounts, MessageRejection, merge_messages};
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::tables::{MissingZone, Target};
+use rotabase_queries::tables::Target;
 use rotabase_ssim::{MessageError, Messages};
 
 use super::message_input::{missing_zones, refusal};
@@ -45,7 +45,6 @@ pub(crate) fn apply_messages(
     if !may_read {
         hide_causes(&mut merged.skipped);
     }
-    output.missing_zone = merged.guessed_zone.filter(|_| may_read).and_then(MissingZone::guessed);
 
     let LegCounts { scheduled, retimed, changed, cancelled, .. } = merged.merge.counts;
     let affected = scheduled + retimed + changed + cancelled;

@@ -11,7 +11,7 @@ use rotabase_queries::plan::{Expr, is_quick_expression};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{ConflictAction, Insert, OnConflict, dump};
 use rotabase_queries::tables::command::{self, Target};
-use rotabase_queries::tables::{MissingZone, follow_clocks, legs};
+use rotabase_queries::tables::{follow_clocks, legs};
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, WriteError};
 use rustc_hash::FxHashSet;
@@ -384,7 +384,6 @@ fn upserted_rows(
             Some(KeyHolder::EarlierPart) => return Err(changed_twice(target)),
             None => {
                 check_new_rows(context, std::slice::from_ref(&inserted))?;
-                changes.missing_zone = changes.missing_zone.or(insertion.missing_zone);
                 changes.rows.push(inserted);
                 continue;
             }
@@ -406,8 +405,7 @@ fn upserted_rows(
         for (column, value) in assignments {
             new[*column] = evaluate(value, &both, exec)?;
         }
-        let missing_zone = follow_clocks(target, &old, &mut new, defaulted, &time_zones)?;
-        changes.missing_zone = changes.missing_zone.or(missing_zone);
+        follow_clocks(target, &old, &mut new, defaulted, &time_zones)?;
 
         // Require no aggregate version for a leg. Its command carries the leg as it was read, whereas a version check
         // would also fail if another leg of the aggregate changed.
@@ -438,10 +436,6 @@ pub(super) fn insert_changes(
     for row in rows {
         let change = command::insert(target, row, is_looked_at, &mut new_id)?;
         changes.rows.push(ChangedRow { change, beside: Vec::new() });
-    }
-
-    if context.notices.wants_missing_zone() {
-        changes.missing_zone = rows.iter().find_map(|row| MissingZone::of_inserted(target, row));
     }
     Ok(changes)
 }

@@ -16,7 +16,7 @@ use rotabase_queries::relation;
 use rotabase_queries::sql::{ConflictAction, Insert, Returning, dump};
 use rotabase_queries::tables::command::{CommandRequest, RowChange, Target};
 use rotabase_queries::tables::order::{Place, arrange};
-use rotabase_queries::tables::{MissingZone, fill_in_offsets, leaves_out_offsets};
+use rotabase_queries::tables::{fill_in_offsets, leaves_out_offsets};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::size::bytes_of;
 use rotabase_raft::{Decided, Request, Row, Subject};
@@ -38,8 +38,6 @@ pub(super) struct StatementCommands {
     pub(super) leg_ids: LegIdSource,
     /// The snapshot from which the commands were computed, if any.
     pub(super) source: Option<Snapshot>,
-    /// The first airport at which a leg gets a wrong default offset.
-    pub(super) missing_zone: Option<MissingZone>,
     /// The order of the commands, if it differs from the order of the rows.
     order: Option<Vec<Place>>,
 }
@@ -75,14 +73,7 @@ pub(super) struct ChangedRow {
 impl StatementCommands {
     /// Wraps `rows`, with their commands in row order.
     pub(super) fn of(rows: Vec<ChangedRow>, computed: bool) -> Self {
-        Self {
-            rows,
-            computed,
-            leg_ids: LegIdSource::Generated,
-            source: None,
-            missing_zone: None,
-            order: None,
-        }
+        Self { rows, computed, leg_ids: LegIdSource::Generated, source: None, order: None }
     }
 
     /// Reorders the commands so that legs can swap time slots. Only overlaps that remain at the end of the statement

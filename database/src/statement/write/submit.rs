@@ -170,6 +170,5 @@ pub(super) fn warn_of_suspicious_values(
         for warning in suspicious.warnings() {
             context.notices.add(Severity::Warning, warning);
         }
-        context.notices.note_missing_zone(changes.missing_zone);
     }
 }

@@ -11,7 +11,7 @@ use rotabase_queries::projection::TimeZones;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{Bound, Delete, Returning, Update};
 use rotabase_queries::tables::command::Target;
-use rotabase_queries::tables::{MissingZone, follow_clocks};
+use rotabase_queries::tables::follow_clocks;
 use rotabase_queries::types::Datum;
 use rotabase_raft::offload;
 
@@ -105,7 +105,6 @@ impl UpdateOrDelete<'_> {
         row: &[Datum],
         expected: Option<Version>,
         (current, time_zones): (&CurrentRows<'_>, &TimeZones),
-        missing_zone: &mut Option<MissingZone>,
     ) -> Result<ChangedRow> {
         let (old, rest) = row.split_at(target.columns().len());
         match self {
@@ -116,8 +115,7 @@ impl UpdateOrDelete<'_> {
                     new[*column] = value.clone();
                 }
 
-                let missing = follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
-                *missing_zone = missing_zone.or(missing);
+                follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
 
                 let change = current.update(context, old, new, &update.columns, expected)?;
                 Ok(ChangedRow { change, beside: beside.to_vec() })
@@ -266,8 +264,7 @@ fn changed_rows(
         context.parts.note_changed(|| row_key(target, &row));
 
         is_behind |= expected.is_some_and(|expected| expected > read);
-        let mut changed =
-            work.row(context, target, &row, expected, state, &mut changes.missing_zone)?;
+        let mut changed = work.row(context, target, &row, expected, state)?;
 
         if work.returning().is_none() {
             // Only RETURNING reads the resulting row, which is larger than its commands.

@@ -116,7 +116,6 @@ pub(super) struct Router<'a> {
     pub(super) offsets: UtcOffsets<'a>,
     pub(super) stored_zones: Option<&'a BTreeSet<AirportCode>>,
     pub(super) report: &'a mut MessageReport,
-    pub(super) guessed_zone: &'a mut Option<AirportCode>,
     /// The remarks that hold for all dates, and have been made.
     pub(super) remarked: BTreeSet<String>,
 }
@@ -184,11 +183,8 @@ impl Router<'_> {
         let minutes = minutes.unwrap_or(written);
 
         let offset = self.offset(call.airport, clock::timestamp(minutes), known);
-        let is_guessed = |new| LegEnd::is_guessed_offset(new, ends(known).map(|it| it.offset));
         if offset.is_none() {
             self.report.missing_zones.insert(call.airport);
-        } else if offset.is_some_and(is_guessed) && !self.has_stored_zone(call.airport) {
-            self.guessed_zone.get_or_insert(call.airport);
         }
 
         let is_skipped = !is_utc && offset.is_some_and(|it| minutes + i64::from(it) != written);

@@ -88,7 +88,6 @@ pub struct MessageSchedule {
     batch: Option<Batch>,
     report: MessageReport,
     moves: DistantMoves,
-    guessed_zone: Option<AirportCode>,
     /// The number of dated legs that the instructions so far describe.
     described: u64,
     /// The airports with a stored time zone, or `None` if all zones are stored.
@@ -193,8 +192,7 @@ impl MessageSchedule {
             instructions.iter().flat_map(Instruction::flights).collect();
         let days = |flight| (flight, self.flights.get(&flight).cloned().unwrap_or_default());
         let before: BTreeMap<FlightId, FlightDays> = flights.into_iter().map(days).collect();
-        let (report, moves, guessed_zone) =
-            (self.report.clone(), self.moves.clone(), self.guessed_zone);
+        let (report, moves) = (self.report.clone(), self.moves.clone());
         let mut error = self.apply_together(instructions, offsets).into_iter().next();
         if let Some(airport) = self.report.missing_zones.difference(&report.missing_zones).next() {
             error = Some(
@@ -204,7 +202,7 @@ impl MessageSchedule {
         }
         let Some(error) = error else { return Vec::new() };
         self.flights.extend(before);
-        (self.report, self.moves, self.guessed_zone) = (report, moves, guessed_zone);
+        (self.report, self.moves) = (report, moves);
         let messages = instructions.chunk_by(|one, next| one.message == next.message);
         messages.map(|it| error.of_part(it[0].message)).collect()
     }
@@ -252,7 +250,6 @@ impl MessageSchedule {
             offsets,
             stored_zones: self.stored_zones.as_ref(),
             report: &mut self.report,
-            guessed_zone: &mut self.guessed_zone,
             remarked: BTreeSet::new(),
         };
         let mut editor = Editor {
@@ -271,11 +268,6 @@ impl MessageSchedule {
     /// Returns the legs that the instructions so far have moved by more than 12 hours, to a time without a day.
     pub fn distant_moves(&self) -> &DistantMoves {
         &self.moves
-    }
-
-    /// Returns an airport whose known zone gave an offset to a flight that had only offsets of 0.
-    pub fn guessed_zone(&self) -> Option<AirportCode> {
-        self.guessed_zone
     }
 
     /// Returns the new filings.

@@ -58,8 +58,7 @@ pub use given::InsertRow;
 pub use history::row_jsonb;
 use history::{HistoryRelation, Kind};
 pub use local_time::{
-    MissingZone, fill_in_offsets, follow_clocks, follow_clocks_of_leg, leaves_out_offsets,
-    zone_offsets,
+    fill_in_offsets, follow_clocks, follow_clocks_of_leg, leaves_out_offsets, zone_offsets,
 };
 use rotabase_projection::Projections;
 pub use schedule_violations::violations_of;

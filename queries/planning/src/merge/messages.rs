@@ -51,8 +51,6 @@ pub struct MergedMessages {
     pub restored: Vec<Leg>,
     /// The legs that are probably on the wrong day.
     pub moves: DistantMoves,
-    /// An airport whose known zone gave an offset to a flight that had only offsets of 0.
-    pub guessed_zone: Option<AirportCode>,
     /// The errors of the messages that the merge has skipped, without those that the parser has.
     pub skipped: Vec<MessageError>,
 }
@@ -90,7 +88,6 @@ pub fn merge_messages(
 
     let (refused, skipped) = run(messages, skips_errors, &mut schedule, snapshot, cancel)?;
     let moves = schedule.distant_moves().clone();
-    let guessed_zone = schedule.guessed_zone();
     let (MessageOutcome { mut filings, mut sources, report }, mut findings) =
         schedule.finish_with_findings();
     // Other errors may only result from the missing zones.
@@ -134,15 +131,7 @@ pub fn merge_messages(
     let ambiguous_dates = std::mem::take(&mut findings.ambiguous_dates);
     warn_about(findings, &mut state.tally.warnings);
     let merge = state.tally.into_report(Input::Messages);
-    Ok(Ok(MergedMessages {
-        merge,
-        report,
-        ambiguous_dates,
-        restored,
-        moves,
-        guessed_zone,
-        skipped,
-    }))
+    Ok(Ok(MergedMessages { merge, report, ambiguous_dates, restored, moves, skipped }))
 }
 
 fn warn_about(findings: MessageFindings, warnings: &mut LegWarnings) {

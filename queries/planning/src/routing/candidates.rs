@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use rotabase_engine::schedule::UtcTime;
+use rotabase_engine::schedule::{AirportCode, UtcTime};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::memory::Reservation;
 use rotabase_projection::verdict::Limits;
@@ -14,6 +14,7 @@ use rotabase_projection::{AirplaneLegs, RotationLeg};
 use rotabase_values::error::{Result, SqlError, SqlState};
 
 use super::line::Line;
+use crate::closures::Closures;
 use crate::ground::GroundMinimums;
 
 /// The maximum work for one pair of lines, and for the openings of one line. A step is a candidate, or a leg or period
@@ -33,6 +34,8 @@ pub(super) type Exchange = [Range<usize>; 2];
 pub(super) struct CheckedLine<'a> {
     pub(super) line: &'a Line,
     minimums: &'a GroundMinimums,
+    /// The airports from which the line's airplane is banned.
+    banned: BTreeSet<AirportCode>,
     violations: BTreeSet<Identity>,
     cuts: Vec<usize>,
     /// Whether each position is in `cuts`.
@@ -43,13 +46,26 @@ pub(super) struct CheckedLine<'a> {
 
 impl<'a> CheckedLine<'a> {
     /// Prepares a line whose legs may move from the time `not_before`.
-    pub(super) fn new(line: &'a Line, minimums: &'a GroundMinimums, not_before: UtcTime) -> Self {
+    pub(super) fn new(
+        line: &'a Line,
+        minimums: &'a GroundMinimums,
+        closures: &Closures,
+        not_before: UtcTime,
+    ) -> Self {
         let first_movable = line.legs.partition_point(|leg| leg.departure < not_before);
         let is_cut = |at| line.inside.start <= at && !line.is_joined(at);
         let are_cuts: Vec<bool> = (0..=line.inside.end).map(is_cut).collect();
         let cuts = (0..are_cuts.len()).filter(|at| are_cuts[*at]).collect();
-        let mut checked =
-            Self { line, minimums, violations: BTreeSet::new(), cuts, are_cuts, first_movable };
+        let banned = line.airplane.map_or_default(|it| closures.banned_airports(&it));
+        let mut checked = Self {
+            line,
+            minimums,
+            banned,
+            violations: BTreeSet::new(),
+            cuts,
+            are_cuts,
+            first_movable,
+        };
         checked.violations = checked.violations_of(line.legs.clone()).into_iter().collect();
         checked
     }
@@ -58,6 +74,12 @@ impl<'a> CheckedLine<'a> {
     fn connects(&self, leg: Option<&RotationLeg>, next: Option<&RotationLeg>) -> bool {
         let airplane = self.line.airplane.as_ref();
         leg.zip(next).is_none_or(|(leg, next)| self.minimums.connects(leg, next, airplane))
+    }
+
+    /// Returns whether one of `legs` uses an airport from which the line's airplane is banned.
+    fn is_banned_from(&self, legs: &[RotationLeg]) -> bool {
+        let mut airports = legs.iter().flat_map(|it| [it.departure_airport, it.arrival_airport]);
+        !self.banned.is_empty() && airports.any(|it| self.banned.contains(&it))
     }
 
     /// Returns the leg that ends at a cut.
@@ -218,8 +240,8 @@ impl<'a> Goal<'a> {
             .with_hint("Pass a later not_before, or call repair_routing for a short window."))
     }
 
-    /// Returns whether an exchange ends the targets, adds no violation and makes no airplane jump. Without `other`, the
-    /// own run is opened.
+    /// Returns whether an exchange ends the targets, adds no violation, obeys the bans and makes no airplane jump. Without
+    /// `other`, the own run is opened.
     fn is_met(
         &mut self,
         own: &CheckedLine<'_>,
@@ -244,6 +266,12 @@ impl<'a> Goal<'a> {
         }
         let lines = || std::iter::once(own).chain(other);
         self.spend(lines().map(|it| it.line.legs.len() + it.line.periods.len()).sum())?;
+        if own.is_banned_from(gained)
+            || other.is_some_and(|it| it.is_banned_from(&legs[given.clone()]))
+        {
+            return Ok(false);
+        }
+
         let is_old = |it: &Identity| {
             lines().any(|line| line.violations.contains(it)) && !self.targets.contains(it)
         };

@@ -10,7 +10,11 @@ use rotabase_values::wording::and_more;
 use serde_json::{Value, json};
 
 use super::line::Line;
-use super::rerouting::{LegChange, Placement, Rerouting, shortened_stops};
+use super::rerouting::{
+    Destination, LegChange, Placement, Rerouting, check_new_turns, shortened_stops,
+};
+use crate::closures::{Closure, Closures};
+use crate::ground::GroundMinimums;
 
 /// The maximum number of violations that an error describes.
 const VIOLATIONS_SHOWN: usize = 10;
@@ -100,11 +104,12 @@ impl Fix {
         counts
     }
 
-    /// Builds the fix's commands. Fails with 55000 if one of its legs has changed, or if it would add a violation or
-    /// an impossible through stop.
+    /// Builds the fix's commands. Fails with 55000 if one of its legs has changed, or if it would add a violation, an
+    /// impossible through stop, the breach of a ban or a turn without a minimum ground time.
     pub fn apply(
         &self,
         snapshot: &Snapshot,
+        closures: &[Closure],
         cancel: &Cancel,
         new_id: &mut dyn FnMut() -> RotationId,
     ) -> Result<Rerouting> {
@@ -144,6 +149,9 @@ impl Fix {
             lines.push(Line::of_airplane(snapshot, row, window)?);
         }
 
+        check_bans(&Closures::bans_of(snapshot, closures, cancel)?, &lines, &changes)?;
+        check_new_turns(snapshot, &GroundMinimums::read(snapshot)?, lines.iter(), &changes)?;
+
         let stops = shortened_stops(snapshot, &changes, cancel)?;
         let mut rerouting = Rerouting::of(snapshot, changes, cancel, new_id)?;
         refuse_new_violations(snapshot, &rerouting)?;
@@ -160,6 +168,28 @@ impl Fix {
             .extend(self.0.iter().filter_map(|it| it.rotation).map(AggregateId::Rotation));
         Ok(rerouting)
     }
+}
+
+/// Fails if one of the `lines` would get a leg at an airport from which its airplane is banned.
+fn check_bans(closures: &Closures, lines: &[Line], changes: &[Placement]) -> Result<()> {
+    for airplane in lines.iter().filter_map(|line| line.airplane) {
+        let destination = Destination::Airplane(airplane.registration);
+        let gained = changes.iter().filter(|it| it.destination == destination);
+        let gained = gained.map(|it| &it.row.leg);
+        closures.check_legs(gained.clone())?;
+
+        for leg in gained {
+            let airports = [leg.designator.departure_airport, leg.arrival_airport];
+            if let Some(airport) = airports.iter().find(|it| closures.is_banned(&airplane, **it)) {
+                return Err(outdated(format!(
+                    "Airplane {} is banned from {airport}, which leg {} uses.",
+                    airplane.registration,
+                    leg.label()
+                )));
+            }
+        }
+    }
+    Ok(())
 }
 
 fn refuse_new_violations(snapshot: &Snapshot, rerouting: &Rerouting) -> Result<()> {

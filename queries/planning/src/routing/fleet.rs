@@ -56,6 +56,12 @@ pub(super) struct Fleets {
     pub(super) unknown_types: BTreeSet<AircraftType>,
 }
 
+impl Fleets {
+    pub(super) fn lines(&self) -> impl Iterator<Item = &Line> {
+        self.fleets.iter().flat_map(|fleet| &fleet.lines)
+    }
+}
+
 impl RoutingWindow {
     /// Returns whether airplanes can substitute for those of another type.
     pub(super) fn is_pooled(&self) -> bool {

@@ -7,7 +7,9 @@ use rotabase_executor::exec::ExecContext;
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::{FunctionRelation, only_in_from};
 use rotabase_projection::verdict::Limits;
-use rotabase_values::PgType::{self, Int4, Int8, Interval, Jsonb, Text, TimestampTz, Uuid};
+use rotabase_values::PgType::{
+    self, Int4, Int8, Interval, Jsonb, RecordArray, Text, TimestampTz, Uuid,
+};
 use rotabase_values::compare::span;
 use rotabase_values::datetime::HOUR;
 use rotabase_values::error::{Result, SqlError, bail};
@@ -17,13 +19,15 @@ use rotabase_values::{Datum, json};
 
 use super::fix::Fix;
 use super::suggest::{Suggestion, Wanted, suggest};
+use crate::closures::Closure;
 
 /// The default of the argument `max_delay`, in microseconds.
 pub const MAX_DELAY_DEFAULT: i64 = HOUR;
 
 const NAME: &str = "suggest_fixes";
 
-const ARGUMENTS: &[PgType] = &[Text, Uuid, Interval, TimestampTz];
+/// The arguments of the relation. The binder supplies the last one, which holds the rows of `planning_closures`.
+const ARGUMENTS: &[PgType] = &[Text, Uuid, Interval, TimestampTz, RecordArray];
 
 const COLUMNS: &[(&str, PgType)] = &[
     ("rank", Int4),
@@ -43,7 +47,7 @@ pub static FUNCTIONS: FunctionTable =
 static SETS: &[SetFunction] = &[
     rows(16910, NAME, ARGUMENTS.split_at(2).0, COLUMNS, |_, _| only_in_from()),
     rows(16911, NAME, ARGUMENTS.split_at(3).0, COLUMNS, |_, _| only_in_from()),
-    rows(16912, NAME, ARGUMENTS, COLUMNS, |_, _| only_in_from()).lax(),
+    rows(16912, NAME, ARGUMENTS.split_at(4).0, COLUMNS, |_, _| only_in_from()).lax(),
 ];
 
 /// Returns the relation that implements `function`, if that is `suggest_fixes`.
@@ -54,21 +58,27 @@ pub fn fixes_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
 }
 
 fn read(context: &ExecContext, arguments: &[Datum], limits: Limits) -> Result<RowIterator> {
-    let [Datum::Text(kind), Datum::Uuid(leg), optional @ ..] = arguments else {
+    let [
+        Datum::Text(kind),
+        Datum::Uuid(leg),
+        Datum::Interval(max_delay),
+        Datum::TimestampTz(not_before),
+        Datum::Array(closures),
+    ] = arguments
+    else {
         return Err(SqlError::internal("suggest_fixes has arguments of other types"));
     };
-    let max_delay = match optional.first() {
-        Some(Datum::Interval(it)) if span(*it) < 0 => {
-            bail!(INVALID_PARAMETER_VALUE, "max_delay must not be negative");
-        }
-        Some(Datum::Interval(it)) => i64::try_from(span(*it)).unwrap_or(i64::MAX),
-        _ => MAX_DELAY_DEFAULT,
+    if span(*max_delay) < 0 {
+        bail!(INVALID_PARAMETER_VALUE, "max_delay must not be negative");
+    }
+
+    let wanted = Wanted {
+        kind,
+        leg: LegId(*leg),
+        max_delay: i64::try_from(span(*max_delay)).unwrap_or(i64::MAX),
+        not_before: UtcTime(*not_before),
+        closures: Closure::parse_all(&closures.elements)?,
     };
-    let not_before = UtcTime(match optional.get(1) {
-        Some(Datum::TimestampTz(time)) => *time,
-        _ => i64::MIN,
-    });
-    let wanted = Wanted { kind, leg: LegId(*leg), max_delay, not_before };
     let fixes = suggest(&context.snapshot, &wanted, &limits)?;
     Ok(Box::new((1..).zip(fixes).map(|(rank, fix)| row(rank, fix))))
 }

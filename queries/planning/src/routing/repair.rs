@@ -15,7 +15,7 @@ use super::ferries::{FerryFlight, IdleAirplane, Unreachable};
 use super::fleet::{Fleets, Purpose, REPAIR_SIZE_MAX, RoutingWindow};
 use super::line::{Line, Window};
 use super::model::Model;
-use super::rerouting::{Destination, Placement, Rerouting, shortened_stops};
+use super::rerouting::{Destination, Placement, Rerouting, check_new_turns, shortened_stops};
 use crate::clocks::Clocks;
 use crate::closures::{Closures, Restrictions};
 use crate::ground::GroundMinimums;
@@ -215,7 +215,12 @@ fn reroute(
     mut solve: impl FnMut(&mut Model<'_>) -> Result<Option<solver::Plan>>,
 ) -> Result<(Rerouting, RoutingChanges)> {
     let minimums = GroundMinimums::read(snapshot)?;
-    let closures = Closures::of(restrictions, &Clocks::read(snapshot, window.from)?)?;
+    let clocks = Clocks::read(snapshot, window.from)?;
+    let closures = Closures::of(snapshot, &restrictions.closures, &clocks, cancel)?;
+    let assigned = fleets.lines().flat_map(|line| &line.rows[line.inside.clone()]);
+    let open = fleets.fleets.iter().flat_map(|fleet| &fleet.open);
+    closures.check_legs(assigned.chain(open).map(|row| &row.leg))?;
+
     let unknown_types = fleets.unknown_types.clone();
     let mut changes = RoutingChanges { unknown_types, ..RoutingChanges::default() };
     let (mut placements, mut depends_on) = (Vec::new(), BTreeSet::new());
@@ -229,6 +234,8 @@ fn reroute(
         changes.assumed_positions.extend(plan.iter().flat_map(|it| model.assumed_positions(it)));
         placements.extend(plan.iter().flat_map(|plan| model.placements(plan, &mut depends_on)));
     }
+    check_new_turns(snapshot, &minimums, fleets.lines(), &placements)?;
+
     placements.sort_shared_by_key(|it| (it.row.leg.block.departure(), it.row.leg.designator));
     for Placement { row, destination, delay } in &placements {
         match destination {
@@ -258,13 +265,10 @@ impl RoutingChanges {
         closures: &Closures,
         keep: &BTreeSet<LegId>,
     ) {
-        let is_taken = |it: &&Placement| {
-            matches!(it.destination, Destination::Open | Destination::Airplane(_))
-        };
         let taken: BTreeSet<LegId> =
-            placements.iter().filter(is_taken).map(|it| it.row.leg.id).collect();
+            placements.iter().filter(|it| it.leaves_airplane()).map(|it| it.row.leg.id).collect();
 
-        for line in fleets.fleets.iter().flat_map(|fleet| &fleet.lines) {
+        for line in fleets.lines() {
             let Some(airplane) = line.airplane else { continue };
             for at in line.inside.clone() {
                 let leg = &line.legs[at];
@@ -288,16 +292,15 @@ impl Repaired {
         cancel: &Cancel,
     ) -> Result<()> {
         let window = (repair.window.from, repair.window.to);
-        let lines = || fleets.fleets.iter().flat_map(|fleet| &fleet.lines);
         let is_tolerant = |line: &&Line| {
             let scope = repair.registrations.as_ref().zip(line.registration());
             scope.is_some_and(|(scope, registration)| !scope.contains(&registration))
         };
         let mut tolerated = BTreeSet::new();
-        for line in lines().filter(is_tolerant) {
+        for line in fleets.lines().filter(is_tolerant) {
             tolerated.extend(violations(before, line, window, cancel)?.iter().map(Identity::of));
         }
-        for airplane in lines().filter_map(|line| line.airplane) {
+        for airplane in fleets.lines().filter_map(|line| line.airplane) {
             cancel.check()?;
             let line = Line::of_airplane(after, airplane, window)?;
             for violation in violations(after, &line, window, cancel)? {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{
-    AggregateId, Command, Event, Leg, Registration, RotationId, UtcTime,
+    AggregateId, Command, Event, Leg, LegId, Registration, RotationId, UtcTime,
 };
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_executor::tables::CommandRequest;
@@ -15,8 +15,11 @@ use rotabase_projection::{LegRow, Snapshot};
 use rotabase_values::context::Cancel;
 use rotabase_values::error::{Result, SqlError};
 
+use super::line::Line;
 use crate::check::ShortenedStop;
 use crate::delay::departing;
+use crate::ground::GroundMinimums;
+use crate::new_turns::NewTurns;
 
 /// The change of one leg in a fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +60,11 @@ impl Placement {
         Self { row, destination, delay }
     }
 
+    /// Returns whether the leg becomes open or gets another airplane.
+    pub(super) fn leaves_airplane(&self) -> bool {
+        matches!(self.destination, Destination::Open | Destination::Airplane(_))
+    }
+
     fn departure(&self) -> i64 {
         self.row.leg.block.departure().0.saturating_add(self.delay)
     }
@@ -71,6 +79,46 @@ pub(super) fn shortened_stops(
     let delayed = placements.iter().filter(|it| it.delay > 0);
     let shifts: Vec<_> = delayed.map(|it| (it.row.leg, it.delay)).collect();
     ShortenedStop::find(snapshot, &shifts, cancel)
+}
+
+/// Fails with 55000 if `placements` give one of the `lines` a new turn without a minimum ground time.
+pub(super) fn check_new_turns<'l>(
+    snapshot: &Snapshot,
+    minimums: &GroundMinimums,
+    lines: impl Iterator<Item = &'l Line>,
+    placements: &[Placement],
+) -> Result<()> {
+    let placed: BTreeMap<LegId, &Placement> =
+        placements.iter().map(|it| (it.row.leg.id, it)).collect();
+    let mut gains: BTreeMap<Registration, Vec<&Placement>> = BTreeMap::new();
+    for placement in placements {
+        if let Destination::Airplane(airplane) = placement.destination {
+            gains.entry(airplane).or_default().push(placement);
+        }
+    }
+
+    let mut turns = NewTurns::new(snapshot, minimums);
+    for line in lines {
+        let Some(airplane) = line.airplane else { continue };
+        let Some(gained) = gains.get(&airplane.registration) else { continue };
+
+        // Each leg with its new departure, and whether it is new to the airplane.
+        let mut legs: Vec<_> =
+            gained.iter().map(|it| (it.departure(), &it.row.leg, true)).collect();
+        legs.extend(line.rows.iter().filter_map(|LegRow { leg, .. }| match placed.get(&leg.id) {
+            None => Some((leg.block.departure().0, leg, false)),
+            Some(it) if it.leaves_airplane() => None,
+            Some(it) => Some((it.departure(), leg, false)),
+        }));
+        legs.sort_shared_by_key(|(departure, ..)| *departure);
+
+        for [(_, leg, is_new), (_, next, is_next_new)] in legs.array_windows() {
+            if *is_new || *is_next_new {
+                turns.add_flown(&airplane, leg, next)?;
+            }
+        }
+    }
+    turns.check()
 }
 
 /// The commands that move, open and delay legs.

@@ -20,6 +20,7 @@ use super::line::{Line, Window};
 use super::repair::DELAY_UNIT;
 use super::rerouting::{LegChange, Placement, Rerouting, shortened_stops};
 use crate::check::ShortenedStop;
+use crate::closures::{Closure, Closures};
 use crate::delay::{Delay, delay};
 use crate::ground::{GroundMinimums, all_rows};
 
@@ -40,6 +41,8 @@ pub(super) struct Wanted<'a> {
     /// In microseconds.
     pub(super) max_delay: i64,
     pub(super) not_before: UtcTime,
+    /// The rows of `planning_closures`.
+    pub(super) closures: Vec<Closure>,
 }
 
 /// A verified fix.
@@ -89,10 +92,14 @@ pub(super) fn suggest(
         None => Line::of_rotation(snapshot, rotation, window)?,
     };
     let minimums = GroundMinimums::read(snapshot)?;
-    let own = CheckedLine::new(&line, &minimums, wanted.not_before);
+    let closures = Closures::bans_of(snapshot, &wanted.closures, limits.cancel())?;
+    let own = CheckedLine::new(&line, &minimums, &closures, wanted.not_before);
     let targets = violations.iter().map(Identity::of).collect();
-    let search = Search { snapshot, wanted, limits, minimums: &minimums, targets, own };
+    let search = Search { snapshot, wanted, limits, minimums: &minimums, closures, targets, own };
     let mut fixes = search.exchanges(window)?;
+    let moved = fixes.iter().flat_map(|it| &it.changes);
+    search.closures.check_legs(moved.map(|(row, _)| &row.leg))?;
+
     fixes.extend(search.delay(&row, &violations)?);
     fixes.extend(search.opening()?);
     fixes.sort_shared_by_key(Suggestion::cost);
@@ -109,6 +116,7 @@ struct Search<'a> {
     wanted: &'a Wanted<'a>,
     limits: &'a Limits,
     minimums: &'a GroundMinimums,
+    closures: Closures,
     /// The violations that a fix must end.
     targets: BTreeSet<Identity>,
     own: CheckedLine<'a>,
@@ -160,7 +168,8 @@ impl Search<'_> {
             if line.has_conflict {
                 continue;
             }
-            let other = CheckedLine::new(&line, self.minimums, self.wanted.not_before);
+            let other =
+                CheckedLine::new(&line, self.minimums, &self.closures, self.wanted.not_before);
             let lines = [(airplane.registration, own), (row.registration, &line)];
             let found = self.own.smallest_exchanges(&other, &self.targets, self.limits)?;
             let [swap, reassignment] = found.map(|runs| runs.map(|runs| exchange(lines, runs)));

@@ -1,8 +1,9 @@
 //! Recognises an imported row that was exported from a scenario, and that the plan has changed since.
 //!
 //! A scenario adds its own edits to the plan's revision, so one revision can denote several rows: the plan's, and those
-//! that scenarios have shown. An imported row counts as an export of the one that it differs from in the fewest columns.
-//! That can be wrong for an edited row, so an overwrite that any other source would forbid is reported too.
+//! that scenarios have shown. An edited row can come from any of them, so it is stale if one of these sources would lose
+//! an edit. Two kinds of rows reveal their source: one that equals it, and one that has only the plan's values where
+//! the sources differ.
 //!
 //! An export outlasts its scenario, so the projections keep former entries, which grow with the log. Carrying the
 //! scenario's revisions into the plan at a merge would not help, because a dropped scenario leaves the same doubt.
@@ -23,17 +24,6 @@ use crate::undo::cancelled;
 use crate::undo::fields::Tolerance;
 use crate::undo::state::State;
 
-/// Whether an imported row overwrites a change that the plan has made after the row's export.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Staleness {
-    /// It overwrites none.
-    Current,
-    /// It does if it comes from a scenario, but another source is at least as likely.
-    Possible,
-    /// It does if it comes from its most likely source.
-    Stale,
-}
-
 /// The values of one column of an imported row.
 struct Column<'r> {
     given: &'r Datum,
@@ -52,24 +42,20 @@ impl Column<'_> {
     fn loses_edit(&self) -> bool {
         [self.given, &self.shown, &self.expected].iter().all(|it| differ(it, self.stored))
     }
-
-    fn has_edit_of_scenario(&self) -> bool {
-        differ(&self.shown, &self.expected) && differ(self.given, &self.expected)
-    }
 }
 
-/// Returns whether `given` was exported from a scenario, and would overwrite a later change of the row `stored`. Its
+/// Returns whether `given` can be an export of a scenario that would overwrite a later change of the row `stored`. Its
 /// revision `read` is at least the stored `revision`.
-pub fn export_staleness(
+pub fn may_be_stale_export(
     snapshot: &Snapshot,
     target: Target,
     (stored, revision): (&[Datum], i64),
     (given, read): (&InsertRow, i64),
     cancel: &Cancel,
-) -> Result<Staleness> {
+) -> Result<bool> {
     let overwrites = |at: usize| given[at].as_ref().is_some_and(|it| differ(it, &stored[at]));
     if !(0..stored.len()).any(overwrites) {
-        return Ok(Staleness::Current);
+        return Ok(false);
     }
     let key = stored[..target.key_columns()].iter().map(|part| match part {
         Datum::Uuid(id) => id.to_string(),
@@ -77,9 +63,9 @@ pub fn export_staleness(
         _ => String::new(),
     });
     let key = RowKey::parse(target.table(), &key.collect::<Vec<_>>().join(","));
-    let (Some(key), plan) = (key, snapshot.plan()) else { return Ok(Staleness::Current) };
-    // For each likely source of the row: the number of columns that differ from it, and whether it is stale.
-    let (mut sources, mut may_lose_edit) = (Vec::new(), false);
+    let (Some(key), plan) = (key, snapshot.plan()) else { return Ok(false) };
+
+    let mut may_lose_edit = false;
     for version in plan.entry_versions(key)? {
         let rows = match (&version.entry.before, &version.entry.after) {
             (None, Some(added)) if added.revision() == read && revision > 1 => {
@@ -88,32 +74,30 @@ pub fn export_staleness(
             _ => shown_and_expected(plan, &version, read, cancel)?,
         };
         let Some([shown, expected]) = rows else { continue };
-        let is_in_plan = shown == expected;
         let pairs = values(&shown).into_iter().zip(values(&expected));
         let columns = pairs.filter_map(|((name, shown), (_, expected))| {
             let at = target.columns().iter().position(|it| *it == name)?;
             Some(Column { given: given[at].as_ref()?, stored: &stored[at], shown, expected })
         });
         let columns: Vec<Column<'_>> = columns.collect();
-        let loses_edit = columns.iter().any(Column::loses_edit);
-        if loses_edit && predates_row(plan, &version, cancel)? {
+        if read == revision && is_export_of_plan(&columns) {
             continue;
         }
-        may_lose_edit |= loses_edit;
-        let edits = columns.iter().filter(|it| differ(it.given, &it.shown)).count();
-        let edits_of_stored = columns.iter().filter(|it| differ(it.given, it.stored)).count();
-        let is_of_scenario = is_in_plan || columns.iter().any(Column::has_edit_of_scenario);
-        // Only a merged entry wins a tie, so that drafts do not block edited exports of the plan.
-        let is_nearer = edits < edits_of_stored || (edits == edits_of_stored && version.is_merged);
-        if read > revision || (is_of_scenario && is_nearer) {
-            sources.push((edits, loses_edit));
+
+        if columns.iter().any(Column::loses_edit) {
+            may_lose_edit = may_lose_edit || !predates_row(plan, &version, cancel)?;
+        } else if columns.iter().all(|it| !differ(it.given, &it.shown)) {
+            return Ok(false);
         }
     }
-    Ok(match sources.into_iter().min() {
-        Some((_, true)) => Staleness::Stale,
-        None | Some((1.., false)) if may_lose_edit => Staleness::Possible,
-        _ => Staleness::Current,
-    })
+    Ok(may_lose_edit)
+}
+
+/// Returns whether an imported row has a value that only the plan has, and none that only the scenario has shown.
+fn is_export_of_plan(columns: &[Column<'_>]) -> bool {
+    let distinct = || columns.iter().filter(|it| differ(&it.shown, it.stored));
+    distinct().any(|it| !differ(it.given, it.stored))
+        && distinct().all(|it| differ(it.given, &it.shown))
 }
 
 /// Returns whether the plan has created the entry's row after the entry ended, which restarts the row's revisions.

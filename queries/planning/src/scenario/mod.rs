@@ -35,7 +35,7 @@ pub use conflict::EntryConflict;
 use conflict::Reason;
 pub use deleted_imports::{deleted_imports, replaced_deletions};
 pub use edits::{Edits, check_size, drop_entry, record_edits};
-pub use exports::{Staleness, export_staleness};
+pub use exports::may_be_stale_export;
 use moves::{FleetConflicts, own_row};
 pub use moves::{SecondAirplane, second_airplanes};
 use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};

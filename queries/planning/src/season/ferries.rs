@@ -165,8 +165,7 @@ impl<'f> FerryLegs<'f> {
             .with_hint("Omit ferry_cost, or plan a window without that day."))
     }
 
-    /// Returns the offset of an airport's stored time zone. Without one, the nearest scheduled leg gives it, unless that
-    /// leg follows the airport's known zone, which also has the clock changes.
+    /// Returns the offset of an airport's stored or known time zone. Without either, the nearest scheduled leg gives it.
     fn offset(&self, airport: AirportCode, time: UtcTime) -> Result<i32> {
         let earlier =
             self.offsets.range((airport, UtcTime(i64::MIN))..=(airport, time)).next_back();
@@ -174,9 +173,8 @@ impl<'f> FerryLegs<'f> {
         let nearest =
             earlier.into_iter().chain(later).min_by_key(|((_, at), _)| at.0.abs_diff(time.0));
 
-        let known = |at| rotabase_airports::offset(airport, at);
-        let scheduled = nearest.filter(|((_, at), offset)| known(*at) != Some(**offset));
-        let stored = self.time_zones.offset(airport, time)?;
-        Ok(stored.or(scheduled.map(|(_, offset)| *offset)).or(known(time)).unwrap_or(0))
+        let of_zone = self.time_zones.offset(airport, time)?;
+        let of_zone = of_zone.or_else(|| rotabase_airports::offset(airport, time));
+        Ok(of_zone.or(nearest.map(|(_, offset)| *offset)).unwrap_or(0))
     }
 }

@@ -33,9 +33,11 @@ use self::remaining::Planned;
 pub use self::remaining::Remaining;
 pub use self::report::{AddedFerry, AirplaneHours, SeasonReport};
 use self::rotations::Commands;
+use self::route::Plan;
 pub use self::selection::SeasonLegs;
 use self::selection::Selection;
 use crate::ground::{GroundMinimums, all_rows};
+use crate::new_turns::NewTurns;
 pub use crate::open_legs::needs_planning;
 use crate::routing::Rerouting;
 use crate::undo::Limits;
@@ -73,6 +75,8 @@ pub fn plan_season(
         fleet::solve_all(snapshot, &selection, &airplanes, &minimums, limits)?
     };
 
+    check_facts(snapshot, legs, &minimums, &plan)?;
+
     let mut commands = Commands::new(snapshot, legs, new_id);
     for route in &plan.routes {
         limits.check()?;
@@ -81,7 +85,7 @@ pub fn plan_season(
     commands.open(plan.left.values().flatten().copied());
     commands.delete(&plan.deleted);
 
-    let mut report = SeasonReport::of(&selection, &airplanes, &minimums, &plan);
+    let mut report = SeasonReport::of(&selection, &airplanes, &plan);
     let planned = Planned {
         snapshot,
         moves: &commands.moves,
@@ -102,4 +106,28 @@ pub fn plan_season(
         rerouting.depends_on.extend(airplanes);
     }
     Ok((rerouting, report))
+}
+
+/// Fails if a plan relies on a closure that matches no airplane, or on a missing minimum ground time.
+fn check_facts(
+    snapshot: &Snapshot,
+    legs: &SeasonLegs,
+    minimums: &GroundMinimums,
+    plan: &Plan,
+) -> Result<()> {
+    let selected = legs.all().iter().enumerate().filter(|(at, leg)| {
+        legs.window.contains(leg) && (legs.options.replan || !legs.has_airplane(*at))
+    });
+    let gained = plan.routes.iter().flat_map(|route| route.gained().map(|it| &it.leg));
+    legs.closures.check_legs(selected.map(|(_, leg)| leg).chain(gained))?;
+
+    let mut turns = NewTurns::new(snapshot, minimums);
+    for route in &plan.routes {
+        for [one, next] in route.legs.array_windows() {
+            if one.kept_in.is_none() || next.kept_in.is_none() {
+                turns.add_flown(&route.airplane, &one.leg, &next.leg)?;
+            }
+        }
+    }
+    turns.check()
 }

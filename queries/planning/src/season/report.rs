@@ -14,7 +14,6 @@ use super::remaining::Remaining;
 use super::route::{Plan, Route};
 use super::selection::Selection;
 use crate::chain::{BrokenLink, LinkObstacle};
-use crate::ground::GroundMinimums;
 use crate::open_legs::needs_planning;
 
 /// The longest time between the departures of a planner's ferry flight and the automatic one that counts as replacing it.
@@ -42,8 +41,6 @@ pub struct SeasonReport {
     pub unreachable_periods: Vec<Period>,
     /// The airplanes that stay unchanged because their rotations conflict.
     pub skipped: Vec<Registration>,
-    /// The unregistered airports at which an airplane without a minimum ground time turns after a new leg.
-    pub unregistered_airports: BTreeSet<AirportCode>,
     /// The aircraft types of the request and of the selected legs that no airplane has.
     pub unknown_types: BTreeSet<AircraftType>,
     /// The airplanes of the selected types, unless no leg is selected.
@@ -96,12 +93,7 @@ pub struct AirplaneHours {
 }
 
 impl SeasonReport {
-    pub(super) fn of(
-        selection: &Selection<'_>,
-        airplanes: &[AirplaneRow],
-        minimums: &GroundMinimums,
-        plan: &Plan,
-    ) -> Self {
+    pub(super) fn of(selection: &Selection<'_>, airplanes: &[AirplaneRow], plan: &Plan) -> Self {
         let legs = selection.legs.all();
         let mut left = plan.left.clone();
         left.retain(|_, left| {
@@ -135,12 +127,6 @@ impl SeasonReport {
             {
                 let airport = first.designator.departure_airport;
                 report.assumed_positions.push((route.registration(), airport));
-            }
-            if route.line.minimum() == 0 {
-                let turns = route.gained().rev().skip(1).map(|it| it.leg.arrival_airport);
-                report
-                    .unregistered_airports
-                    .extend(turns.filter(|it| !minimums.is_registered(*it)));
             }
             report.add_missed_periods(route, selection.time.end);
         }

@@ -130,7 +130,7 @@ impl SeasonLegs {
             legs,
             rotations,
             assigned,
-            closures: Closures::of(restrictions, &clocks)?,
+            closures: Closures::of(snapshot, &restrictions.closures, &clocks, limits.cancel())?,
             clocks,
             schedule,
             leased,

@@ -28,8 +28,8 @@ pub(super) enum Verb {
     Use,
 }
 
-/// Two time zones and their UTC offsets in minutes.
-const ZONES: [(&str, i64); 2] = [("Asia/Kolkata", 330), ("Asia/Tokyo", 540)];
+/// Two time zones and their UTC offsets in minutes. No known zone of the model's airports has these offsets.
+const ZONES: [(&str, i64); 2] = [("Australia/Eucla", 525), ("Pacific/Marquesas", -570)];
 
 /// The carrier of the legs that show an offset. No statement of the row model selects them.
 pub(super) const ZONE_CARRIER: &str = "ZZ";
@@ -78,8 +78,11 @@ impl Object {
             (Self::Zone, Verb::Use) => format!(
                 "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
                  departure_time, arrival_time) VALUES ('{ZONE_CARRIER}', {}, '2027-01-10', '{name}', 'AMS', \
-                 '2027-01-10 06:00Z', '2027-01-10 12:00Z') RETURNING departure_utc_offset",
-                1 + label % 9999
+                 '2027-01-10 06:00Z', '2027-01-10 12:00Z') \
+                 RETURNING CASE WHEN departure_utc_offset IN ({}, {}) THEN departure_utc_offset ELSE 0 END",
+                1 + label % 9999,
+                ZONES[0].1,
+                ZONES[1].1
             ),
             (Self::Role, Verb::Create(_)) => format!("CREATE ROLE {name} {login}"),
             (Self::Role, Verb::Set(_)) => format!("ALTER ROLE {name} {login}"),

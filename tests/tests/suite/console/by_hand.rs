@@ -97,7 +97,7 @@ fn an_automatic_ferry_flight_counts_only_after_an_edit() {
         &server,
         "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at)
         VALUES ('D-C', 'FRA', '2026-11-02 00:00Z', '2026-11-02 01:00Z'), ('D-C', 'CGN', '2026-11-02 06:00Z', '2026-11-04 00:00Z');
-        CALL plan_season(replan => true, ferry_cost => 40)",
+        CALL plan_season('-infinity', replan => true, ferry_cost => 40)",
     );
     by_hand(&client, "", &moving("1, 9001", "D-B"));
     assert_eq!(listed(&client, ""), "RB1 D-B");

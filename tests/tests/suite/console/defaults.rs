@@ -73,20 +73,18 @@ fn a_swap_ends_on_the_first_day_on_which_both_aircraft_end_at_one_station() {
 
 #[test]
 #[ignore = "slow"]
-fn plan_season_offers_a_minimum_ground_time_to_a_fleet_without_any() {
-    const NOTICE: &str = "There is no minimum ground time for type 320,";
-    let (server, browser) = board_after(
-        "UPDATE legs SET rotation_id = NULL;
-        UPDATE airports SET minimum_ground_time = '0' WHERE code = 'FRA'",
-    );
+fn plan_season_offers_a_minimum_ground_time_if_a_station_lacks_one() {
+    const NOTICE: &str = "There is no minimum ground time for type 320 at FRA.";
+    let (server, browser) = board_after("UPDATE legs SET rotation_id = NULL");
     open_with(&browser, "b");
     preview(&browser, "28 legs assigned");
     assert!(!browser.text().contains(NOTICE));
 
-    asked(&server, "UPDATE airports SET minimum_ground_time = '0'");
+    asked(&server, "UPDATE airports SET minimum_ground_time = '0' WHERE code = 'FRA'");
     look(&server, &browser, VIEW);
     open_with(&browser, "b");
     browser.wait_for_text(NOTICE);
+    browser.wait_for_text("urns at FRA have no minimum ground time");
 
     // The turn at MUC takes an hour, so the plan must obey the new minimum.
     enter_values(&browser, &[("minimum", "90")]);

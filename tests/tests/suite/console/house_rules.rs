@@ -146,4 +146,5 @@ fn demo_has_a_curfew_with_a_few_breaches() {
     let server = Server::demo(DAY, &[]);
     let guest = Client::with_key(&server, "guest");
     open(&guest, "/violations").shows(&["curfew: 9 breaches", "lands during the curfew of FRA"]);
+    open(&guest, "/data/closures").shows(&["FRA 23:00 05:00"]).lacks("written in SQL");
 }

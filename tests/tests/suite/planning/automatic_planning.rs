@@ -19,6 +19,10 @@ const CLEAR: &str =
 const CHAINED: &str = "SELECT string_agg(flight_number::text, ' ' ORDER BY departure_time)
     FROM legs WHERE rotation_id IS NOT NULL GROUP BY rotation_id ORDER BY 1";
 
+/// Gives the airports of all legs a minimum ground time that every turn of these tests meets.
+const SHORT_MINIMUMS: &str = "INSERT INTO airports (code, minimum_ground_time)
+    SELECT code, '1 minute' FROM unregistered_airports";
+
 /// A leg of carrier X1 with the day of origin 2026-11-02. Times are minutes from midnight UTC of that day.
 struct TestLeg<'a> {
     rotation: Option<&'a str>,
@@ -156,7 +160,8 @@ async fn assigning_adds_no_violation_and_leaves_only_rotations_that_would() {
 async fn a_planned_season_counts_the_violations_that_the_view_lists() {
     let server = Server::start();
     let client = TestClient::to(&server).await;
-    let calls = ["", "replan => true", "ferry_cost => 40", "replan => true, ferry_cost => 40"];
+    let calls =
+        ["", ", replan => true", ", ferry_cost => 40", ", replan => true, ferry_cost => 40"];
     let conflicts =
         "SELECT count(*) FILTER (WHERE other_leg_id IS NULL) > 0 AND count(other_leg_id) > 0
         FROM schedule_violations WHERE kind = 'airplane'";
@@ -169,7 +174,7 @@ async fn a_planned_season_counts_the_violations_that_the_view_lists() {
         client.run(&random_complications(&random)).await;
 
         let arguments = calls[usize::try_from(seed).unwrap() % calls.len()];
-        let notice = call(&server, &format!("plan_season({arguments})"));
+        let notice = call(&server, &format!("plan_season('-infinity'{arguments})"));
 
         let line = notice.iter().find(|line| line.ends_with(" in the window"));
         let counted = line.map_or("0", |line| line.split_once(' ').unwrap().0);
@@ -277,7 +282,7 @@ async fn assigning_conflicts_with_concurrent_changes_that_would_add_violations()
         insert(&client, &[assigned, open]).await;
         client
             .run_all(&[
-                "INSERT INTO airports (code) VALUES ('FRA')",
+                "INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '1 minute')",
                 "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320'), \
                  ('D-B', '320')",
                 "INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-A', 'flown')",
@@ -353,6 +358,7 @@ async fn a_through_flight_keeps_its_airplane_unless_a_leg_is_in_a_rotation() {
         TestLeg::new(30, ["CDG", "MAD"], [120, 180]),
     ];
     insert(&client, &legs).await;
+    client.run(SHORT_MINIMUMS).await;
     let expected = [
         "4 legs chained into 3 rotations; 1 stop of through flights linked; 1 link not kept",
         "X130 to X130 at CDG, 1 day from 2026-11-02 to 2026-11-02: \
@@ -405,6 +411,7 @@ async fn onward_flights_are_linked_across_midnight_and_broken_links_are_reported
         (8, 1, 2, ["BCN", "AGP"], [550, 650], ""),
     ]);
     client.copy("COPY ssim FROM STDIN", &file).await.unwrap();
+    client.run(SHORT_MINIMUMS).await;
     let expected = [
         "9 legs chained into 6 rotations; 1 stop of through flights linked; 2 onward flights linked as filed; \
          4 links not kept",
@@ -430,6 +437,7 @@ async fn a_filed_plane_change_releases_the_airplane_of_a_through_flight() {
     let segment = format!("{:194}000006\n", format!("{:28}BC210BCNPMI", "4 X1    70102J"));
     let file = file.replace("\n5 X1", &format!("\n{segment}5 X1"));
     client.copy("COPY ssim FROM STDIN", &file).await.unwrap();
+    client.run(SHORT_MINIMUMS).await;
     let expected = ["3 legs chained into 2 rotations; 1 onward flight linked as filed"];
     assert_eq!(call(&server, "chain_open_legs()"), expected);
     assert_eq!(client.rows(CHAINED).await, ["7", "7 8"]);
@@ -450,6 +458,7 @@ async fn surface_transport_needs_no_airplane() {
         surface("U", "BUS", TestLeg::new(6, ["HAM", "BRE"], [800, 860]).in_rotation("mixed")),
     ];
     insert(&client, &legs).await;
+    client.run(SHORT_MINIMUMS).await;
     assert_eq!(client.rows("SELECT flight_number FROM open_legs").await, ["1"]);
     let expected = ["1 leg chained into 1 rotation; 2 surface legs skipped"];
     assert_eq!(call(&server, "chain_open_legs()"), expected);
@@ -472,18 +481,17 @@ async fn a_season_keeps_onward_flights_unless_that_costs_a_leg() {
         (7, 1, 2, ["OSL", "FRA"], [800, 860], ""),
     ]);
     client.copy("COPY ssim FROM STDIN", &file).await.unwrap();
-    let fleet = "INSERT INTO airplanes (registration, aircraft_type)
-        SELECT 'D-' || flight_number, aircraft_type FROM legs WHERE flight_number <= 2";
+    let fleet = "INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time)
+        SELECT 'D-' || flight_number, aircraft_type, '1 minute' FROM legs WHERE flight_number <= 2";
     client.run(fleet).await;
 
     let expected = [
         "7 legs assigned, 0 left",
-        "no minimum ground time: BGO, FRA, OSL",
         "broken links: 1 in 1 series",
         "  X14 to X17 at OSL, 1 day from 2026-11-02 to 2026-11-02: \
          the airplane is needed for other legs or for maintenance",
     ];
-    assert_eq!(call(&server, "plan_season()")[..4], expected);
+    assert_eq!(call(&server, "plan_season()")[..3], expected);
     assert_eq!(client.rows(CHAINED).await, ["1 4 5 6 7", "2 3"]);
 }
 

@@ -37,6 +37,7 @@ async fn onward_flights_of_a_file_are_linked_first() {
     let file: Vec<String> = file.lines().map(onward).collect();
     let path = server.data().join("onward.ssim");
     std::fs::write(&path, file.join("\n") + "\n").unwrap();
+    server.run("INSERT INTO airports (code, minimum_ground_time) VALUES ('MUC', '30 minutes')");
     let told =
         server.psql(&format!("\\copy ssim from '{}'\nCALL chain_open_legs();", path.display()));
     assert!(

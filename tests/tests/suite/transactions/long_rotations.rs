@@ -153,7 +153,7 @@ async fn consecutive_inserts_in_a_transaction_see_its_ids_and_time_zones() {
     };
     client.run_all(&[&insert(0), "BEGIN"]).await;
     for number in 1..100 {
-        assert_eq!(client.one(&insert(number)).await, "0");
+        assert_eq!(client.one(&insert(number)).await, "60");
     }
     client.run_all(&["SAVEPOINT s", &insert(100)]).await;
     for taken in [100, 99, 0] {
@@ -162,8 +162,8 @@ async fn consecutive_inserts_in_a_transaction_see_its_ids_and_time_zones() {
     }
     client.run("DELETE FROM legs WHERE id = '00000000-0000-4000-8000-000000000000'").await;
     client.run_all(&[&insert(0), &insert(100)]).await;
-    client.run("INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin')").await;
-    assert_eq!(client.one(&insert(101)).await, "60");
+    client.run("INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Asia/Tokyo')").await;
+    assert_eq!(client.one(&insert(101)).await, "540");
     client.run("COMMIT").await;
     assert_eq!(client.one("SELECT count(*) FROM legs").await, "102");
 }

@@ -31,8 +31,6 @@ pub struct SeasonOutcome {
     pub idle_airplanes: Listed<String>,
     /// The airplanes that stay unchanged because their rotations overlap or are shared.
     pub skipped_airplanes: Listed<String>,
-    /// The unregistered airports at which turns were planned without any minimum ground time.
-    pub unregistered_airports: Listed<String>,
     /// The aircraft types of the request and of the selected legs that no airplane has.
     pub unknown_types: Vec<String>,
     /// The airplanes of the selected types, unless no leg was selected.
@@ -197,7 +195,6 @@ impl SeasonOutcome {
         }
         lines.extend(breaches_line(self.ban_breaches));
         lines.extend(self.skipped_airplanes.lines(|it| skipped_line(it)));
-        lines.extend(in_one_line("no minimum ground time", &self.unregistered_airports));
 
         for LeftLegs { reason, legs, flights } in &self.left_by_reason {
             lines.push(format!("{reason}: {}", counted_plain(legs.count, "leg", "legs")));
@@ -254,10 +251,6 @@ impl SeasonOutcome {
                 "No ferry flight in the window can bring the airplane to its missed check. Change \
                  the time or the airport of the check, or remove a closure that keeps the \
                  airplane away.",
-            ),
-            (self.unregistered_airports.count > 0).then_some(
-                "Register the airports of unregistered_airports with their minimum ground times \
-                 before you plan.",
             ),
             (self.assumed_positions.count > 0).then_some(POSITION_HINT),
         ];

@@ -11,7 +11,6 @@ use rotabase_queries::planning::merge::{ConflictKind, Conflicts};
 use rotabase_queries::planning::needs_airplane;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::CopyOptions;
-use rotabase_queries::tables::MissingZone;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::wording::{counted_plain, first_lines};
 use rotabase_raft::{Request, WriteError};
@@ -61,8 +60,6 @@ pub(crate) struct CommandSink {
     airports: Airports,
     /// Whether the input writes a leg that needs an airplane and has no rotation. A check needs no hint, and leaves it unset.
     has_open_legs: bool,
-    /// The first airport at which a leg gets a wrong default offset.
-    pub(crate) missing_zone: Option<MissingZone>,
     /// The current source of leg ids, which is copied into each chunk when the chunk is sent.
     pub(crate) leg_ids: LegIdSource,
     /// The effects of the commands, whose privileges are checked at the end.
@@ -113,7 +110,6 @@ impl CommandSink {
             input_notices: Vec::new(),
             airports: Airports::default(),
             has_open_legs: false,
-            missing_zone: None,
             leg_ids: LegIdSource::Generated,
             effects: context.names.effects(),
             cause: context.cause.clone(),

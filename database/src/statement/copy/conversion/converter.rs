@@ -10,7 +10,6 @@ use rotabase_queries::exec::{Cancel, Evaluator, ExecContext, Part};
 use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
-use rotabase_queries::tables::MissingZone;
 use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::Request;
 use rotabase_sheets::Counts;
@@ -39,7 +38,6 @@ pub(crate) struct ReadRows {
     pub(crate) trace: Option<ImportTrace>,
     /// The rows of [`CommandSink::keep`].
     pub(crate) kept: Vec<(AggregateId, Part)>,
-    pub(crate) missing_zone: Option<MissingZone>,
 }
 
 /// The settings, the snapshot and the sink with which one input is converted.
@@ -114,10 +112,9 @@ impl CopyConverter {
             trace.lines.clear();
         }
         let kept = self.output.kept.take().unwrap_or_default();
-        let missing_zone = self.output.missing_zone;
         let input_notices = std::mem::take(&mut self.output.input_notices);
         let notices = self.output.finish(&self.snapshot)?;
-        Ok(ReadRows { counts, notices, input_notices, trace, kept, missing_zone })
+        Ok(ReadRows { counts, notices, input_notices, trace, kept })
     }
 
     /// Queues the commands of the record on `line`.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rotabase_queries::error::{Remedy, Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ExecContext;
-use rotabase_queries::planning::scenario::{Staleness, export_staleness};
+use rotabase_queries::planning::scenario::may_be_stale_export;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::CopyConflict;
 use rotabase_queries::tables::{InsertRow, RowChange, Target, command, follow_clocks, legs};
@@ -15,9 +15,6 @@ use rustc_hash::FxHashMap;
 
 use crate::state::session::api::{Notice, Severity};
 use crate::statement::write::{keep_existing_assignment, read_version, row_key};
-
-/// The number of rows that the warning about stale exports names.
-const STALE_ROWS_LISTED: u64 = 10;
 
 /// Compares input rows with the existing rows of the target table.
 pub(super) struct ExistingRows {
@@ -31,9 +28,6 @@ pub(super) struct ExistingRows {
     /// The numbers of existing rows that stay unchanged, and that change.
     pub(super) kept: u64,
     pub(super) changed: u64,
-    /// The number of rows that may be stale exports of a scenario, and the descriptions of the first ones.
-    possibly_stale: u64,
-    stale_lines: Vec<String>,
 }
 
 impl ExistingRows {
@@ -52,8 +46,6 @@ impl ExistingRows {
             lines: FxHashMap::default(),
             kept: 0,
             changed: 0,
-            possibly_stale: 0,
-            stale_lines: Vec::new(),
         }
     }
 
@@ -94,7 +86,7 @@ impl ExistingRows {
             self.kept += 1;
             return Ok(None);
         }
-        self.refuse_overtaken(line, &old, given)?;
+        self.refuse_overtaken(&old, given)?;
         let mut new = old.clone();
         for ((value, new), given) in inserted.row.into_iter().zip(&mut new).zip(given) {
             if given.is_some() {
@@ -130,35 +122,26 @@ impl ExistingRows {
         Ok(Some(change))
     }
 
-    /// Fails with 40001 if the stored row has a newer revision than the input, which would overwrite that change.
-    /// Records the row for the [warning](Self::warning) if that is only possible.
-    fn refuse_overtaken(&mut self, line: u64, old: &[Datum], given: &InsertRow) -> Result<()> {
+    /// Fails with 40001 if the stored row has changed since the input's revision, in the plan or compared with a
+    /// scenario that has had this revision.
+    fn refuse_overtaken(&self, old: &[Datum], given: &InsertRow) -> Result<()> {
         let Some(revision) = self.target.revision_column() else { return Ok(()) };
         let (Datum::Int8(stored), Some(Datum::Int8(read))) = (&old[revision], &given[revision])
         else {
             return Ok(());
         };
-        let staleness = if stored > read {
-            Staleness::Stale
-        } else {
-            let (snapshot, old, given) = (&self.exec.snapshot, (old, *stored), (given, *read));
-            export_staleness(snapshot, self.target, old, given, &self.exec.eval.cancel)?
-        };
-        if staleness == Staleness::Current {
+        let (snapshot, cancel) = (&self.exec.snapshot, &self.exec.eval.cancel);
+        if stored <= read
+            && !may_be_stale_export(snapshot, self.target, (old, *stored), (given, *read), cancel)?
+        {
             return Ok(());
         }
+
         let row = if self.target == Target::Legs {
             format!("leg {}", legs::read_leg(old)?.0.label())
         } else {
             format!("a row of \"{}\"", self.target.table())
         };
-        if staleness == Staleness::Possible {
-            self.possibly_stale += 1;
-            if self.possibly_stale <= STALE_ROWS_LISTED {
-                self.stale_lines.push(format!("line {line}: {row}"));
-            }
-            return Ok(());
-        }
         let again = "Export the row again, or omit the column \"revision\" to overwrite it.";
         let (detail, hint) = match stored.cmp(read) {
             Ordering::Greater => (
@@ -176,32 +159,14 @@ impl ExistingRows {
                     "Both the plan and a scenario have had revision {read} of this row. \
                      If the input comes from the scenario, it would overwrite a later edit."
                 ),
-                "Compare the input with the stored row. To overwrite that row, leave its \"revision\" empty in the input.",
+                "Compare the input with the stored row. To overwrite that row, \
+                 omit the column \"revision\", or leave its value empty.",
             ),
         };
         Err(error!(SERIALIZATION_FAILURE, "{row} has changed since it was exported")
             .with_detail(detail)
             .with_hint(hint)
             .with_remedy(Remedy::IgnoreRevisions))
-    }
-
-    /// Returns a warning if rows may be stale exports of a scenario.
-    pub(super) fn warning(&self) -> Option<SqlError> {
-        let rows = match self.possibly_stale {
-            0 => return None,
-            1 => "1 row".to_owned(),
-            count => format!("{count} rows"),
-        };
-        let warning = error!(WARNING, "the input may overwrite later edits of {rows}")
-            .with_detail(format!(
-                "A scenario has had other values under the same revision, starting with:\n{}",
-                self.stale_lines.join("\n")
-            ))
-            .with_hint(
-                "An export of the plan loses nothing. If the input comes from a scenario, \
-                 check the history of these rows, and undo the import if it loses an edit.",
-            );
-        Some(warning)
     }
 
     /// Returns a notice with the numbers of existing rows, if there are any.

@@ -8,7 +8,7 @@ use rotabase_queries::projection::{Count, TimeZones};
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{CopyConflict, dump};
 use rotabase_queries::tables::order::moves_legs;
-use rotabase_queries::tables::{MissingZone, RowChange, Target, command, fill_in_offsets, legs};
+use rotabase_queries::tables::{RowChange, Target, command, fill_in_offsets, legs};
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Request, WriteError};
 use rustc_hash::FxHashSet;
@@ -159,8 +159,6 @@ impl TableRows {
             return Err(error);
         }
 
-        let missing_zone = &mut converter.output.missing_zone;
-        *missing_zone = missing_zone.or_else(|| MissingZone::of_inserted(self.target, &row));
         self.suspicious_legs.note(&change.requests);
         let may_wait =
             self.existing.is_some() && self.has_stored_legs || converter.output.opens_overlaps();
@@ -240,9 +238,6 @@ impl TableRows {
                 (existing.changed - unmoved, existing.kept + unmoved);
             counts = ExistingCounts { changed: existing.changed, kept: existing.kept };
             existing.notice().into_iter().for_each(|notice| converter.notice(notice));
-            if let Some(warning) = existing.warning() {
-                converter.output.notice(Severity::Warning, warning);
-            }
         }
         for warning in self.suspicious_legs.warnings().chain(self.ids.and_then(RowIds::warning)) {
             if self.is_sheet {

@@ -12,11 +12,14 @@ use rotabase_executor::budget::PlanningBudget;
 use rotabase_executor::exec::Settings;
 use rotabase_executor::instant::Instant;
 use rotabase_executor::plan::rule_boundary::{enclose, name_rule};
-use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SetOperationKind, walk};
+use rotabase_executor::plan::{
+    Expr, OutputColumn, Plan, PlanNode, SetOperationKind, Subquery, SubqueryKind, walk,
+};
 use rotabase_executor::relation::Relation;
+use rotabase_planning::MAX_DELAY_DEFAULT;
 use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::{CoercionContext, Volatility};
-use rotabase_values::{Datum, PgType};
+use rotabase_values::{ArrayValue, Datum, Interval, PgType};
 use sqlparser::ast::{self, FunctionArg, TableAlias};
 
 use super::from::{FromItem, scan};
@@ -42,7 +45,7 @@ const CLOSURE_COLUMNS: &[(&str, PgType)] = &[
 const CLOSURE_COLUMNS_HINT: &str = "The view needs the columns airport text, closes time, opens time, \
     aircraft_type text and registration text.";
 
-/// Binds a query of the five columns of `view`, which is [`Catalog::closures`].
+/// Binds a query of the rows of `view`, which is [`Catalog::closures`]. Its only column has each row as a record.
 pub fn bind_closures(
     catalog: &Catalog,
     settings: &Settings,
@@ -50,8 +53,7 @@ pub fn bind_closures(
     budget: &PlanningBudget,
 ) -> Result<(Bound, RequiredPrivileges)> {
     let mut binder = Binder::new(catalog, settings, budget, StatementText::default());
-    let plan = binder.bind_restricted(view, None)?;
-    let plan = binder.select_columns(view, plan, CLOSURE_COLUMNS, CLOSURE_COLUMNS_HINT)?;
+    let plan = binder.bind_closure_records(view)?;
 
     let query =
         Bound::Query(BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None });
@@ -136,6 +138,43 @@ impl Binder<'_> {
 
         let named = NamedRelation::of_plan(BREACHES_OF.to_owned(), &plan);
         self.finish(plan, named, alias)
+    }
+
+    /// Returns the arguments of the relation of `suggest_fixes`: those of the call with their defaults, and an array of
+    /// the closures.
+    pub(super) fn fix_arguments(&mut self, given: &[Expr]) -> Result<Vec<Expr>> {
+        let max_delay =
+            Datum::Interval(Interval { microseconds: MAX_DELAY_DEFAULT, ..Interval::default() });
+        let max_delay = given.get(2).cloned().unwrap_or(Expr::Literal(max_delay, PgType::Interval));
+
+        // A null in an index key selects no rows, but a null `not_before` means no limit.
+        let always = Expr::Literal(Datum::TimestampTz(i64::MIN), PgType::TimestampTz);
+        let not_before = given.get(3).cloned().into_iter().chain([always]).collect();
+        let not_before = Expr::Coalesce(not_before, PgType::TimestampTz);
+
+        let (catalog, ty) = (self.catalog, PgType::RecordArray);
+        let closures = match catalog.closures().filter(|_| !self.view.only_describes) {
+            Some(view) => {
+                let plan = self.bind_closure_records(view)?;
+                let kind = SubqueryKind::Array;
+                Expr::Subquery(Box::new(Subquery { plan, kind, correlated: false, ty }))
+            }
+            None => {
+                Expr::Literal(Datum::Array(ArrayValue::list(PgType::Record, Vec::new()).into()), ty)
+            }
+        };
+        Ok(given.iter().take(2).cloned().chain([max_delay, not_before, closures]).collect())
+    }
+
+    /// Returns the plan for the rows of `planning_closures`, each as one record.
+    fn bind_closure_records(&mut self, view: &Arc<View>) -> Result<Plan> {
+        let plan = self.bind_restricted(view, None)?;
+        let input =
+            Box::new(self.select_columns(view, plan, CLOSURE_COLUMNS, CLOSURE_COLUMNS_HINT)?);
+
+        let fields = CLOSURE_COLUMNS.iter().enumerate().map(|(at, (_, ty))| Expr::Column(at, *ty));
+        let node = PlanNode::Project { input, expressions: vec![Expr::Row(fields.collect())] };
+        Ok(Plan::new(node, output_columns(&[("closure", PgType::Record)])))
     }
 
     /// Fails with 0A000 if a house rule is being expanded.

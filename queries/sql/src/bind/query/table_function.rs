@@ -81,7 +81,11 @@ impl Binder<'_> {
                     .or_else(|| scenario_changes::relation(function))
             {
                 let relation = self.as_of(&relation, None, name)?;
-                return self.finish_relation_call(&relation, arguments, ordinality, alias);
+                let arguments = match fixes_relation(function) {
+                    Some(_) => self.fix_arguments(arguments)?,
+                    None => arguments.clone(),
+                };
+                return self.finish_relation_call(&relation, &arguments, ordinality, alias);
             }
             if !definition.is_empty() {
                 return self.finish_table_function(
@@ -266,13 +270,7 @@ impl Binder<'_> {
             columns.drain(..skipped);
             if !arguments.is_empty() {
                 let (mut prefix, lower, upper) = (arguments.to_vec(), None, None);
-                // A null in an index key selects no rows, but a null `not_before` of `suggest_fixes` means no limit.
-                // Likewise, `ferry_time` accepts an airplane without a type.
-                if let [_, _, _, not_before] = &mut *prefix {
-                    let always = Expr::Literal(Datum::TimestampTz(i64::MIN), PgType::TimestampTz);
-                    *not_before =
-                        Expr::Coalesce(vec![not_before.clone(), always], PgType::TimestampTz);
-                }
+                // A null in an index key selects no rows, but `ferry_time` accepts an airplane without a type.
                 if relation.schema().name == ferry_time::NAME {
                     let no_type = Expr::Literal(Datum::text(""), PgType::Text);
                     prefix[2] = Expr::Coalesce(vec![prefix[2].clone(), no_type], PgType::Text);

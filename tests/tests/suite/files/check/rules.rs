@@ -81,7 +81,9 @@ fn building_rotations_keeps_the_warnings_about_missing_flights() {
 
         let before = warnings(script);
         assert!(!before.is_empty(), "{file}");
-        assert_eq!(warnings(&format!("CALL chain_open_legs(); {script}")), before);
+        let chain = "INSERT INTO airports (code, minimum_ground_time)
+            SELECT code, '1 minute' FROM unregistered_airports; CALL chain_open_legs()";
+        assert_eq!(warnings(&format!("{chain}; {script}")), before);
     }
 }
 

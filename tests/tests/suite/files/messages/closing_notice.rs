@@ -33,7 +33,7 @@ fn the_notice_covers_only_the_exported_legs() {
 
     server.rows("INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-AAAA', '320')");
     assert_eq!(problems(&server, FILE), ["14 legs without an airplane"]);
-    server.rows("CALL chain_open_legs()");
+    server.rows("UPDATE airplanes SET minimum_ground_time = '1 minute'; CALL chain_open_legs()");
     assert_eq!(problems(&server, FILE), ["14 legs without an airplane"]);
     server.rows("CALL assign_open_rotations()");
     assert_eq!(problems(&server, FILE), [""; 0]);

@@ -7,7 +7,8 @@ use rotabase_tests::tool::ProgramOutput;
 
 use super::{LEGS, run};
 
-const ASSIGNED: &str = "CALL plan_season(); SELECT count(rotation_id) FROM legs;";
+const ASSIGNED: &str = "UPDATE airplanes SET minimum_ground_time = '1 minute';
+    CALL plan_season(); SELECT count(rotation_id) FROM legs;";
 const TYPES: &str = "SELECT string_agg(aircraft_type, ' ' ORDER BY registration) FROM airplanes;";
 const ROUTES: &str = "SELECT string_agg(departure_airport || arrival_airport, ' ' \
     ORDER BY departure_time, arrival_time) FROM legs;";

@@ -5,7 +5,7 @@ use super::timetable::{DAY, Timetable, leg_id};
 const TWO_AIRPLANES: [&str; 2] =
     ["A: 9 MUC FRA 0600 0700, 1 FRA VIE 0800 0920", "B: 1 VIE ATH 1000 1200"];
 
-const WARNING: &str = "WARNING:  a flight now continues before it has arrived";
+const CAUTION: &str = "NOTICE:  a flight now continues before it has arrived";
 
 const STOPS: &str = "SELECT kind, severity FROM schedule_findings WHERE kind LIKE '%stop'";
 
@@ -40,7 +40,7 @@ fn circular_flight_does_not_continue_with_its_first_leg() {
     assert_eq!(plan.run(STOPS), "");
 
     let notice = plan.check(&delay("1", "1200", "1 hour"), "1A 1B 1B+60", &[]);
-    assert!(!notice.contains("WARNING"), "{notice}");
+    assert!(!notice.contains(CAUTION), "{notice}");
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn flight_can_continue_as_that_of_the_next_day() {
 #[test]
 fn delay_warns_about_the_stops_of_all_legs_that_it_moves() {
     let plan = Timetable::of(&TWO_AIRPLANES);
-    let notice = [WARNING, "FRA-VIE arrives 20 minutes after leg RB1/02NOV26 VIE-ATH departs."];
+    let notice = [CAUTION, "FRA-VIE arrives 20 minutes after leg RB1/02NOV26 VIE-ATH departs."];
     plan.check(&delay("1", "0800", "1 hour"), "1A+60 1B 9A", &notice);
     plan.check(&delay("9", "0600", "90 minutes"), "1A+60 1B 9A+90", &notice);
     plan.check(&delay("1", "1000", "-1 hour"), "1A 1B+-60 9A", &notice);
@@ -67,7 +67,7 @@ fn delay_warns_about_the_stops_of_all_legs_that_it_moves() {
 
     plan.run("UPDATE legs SET rotation_id = (SELECT id FROM rotations WHERE name = 'A')");
     let notice = plan.check(&delay("1", "0800", "1 hour"), "1A+60 1A+50 9A", &[]);
-    assert!(!notice.contains("WARNING"), "{notice}");
+    assert!(!notice.contains(CAUTION), "{notice}");
 }
 
 #[test]
