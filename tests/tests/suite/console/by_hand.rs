@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::previews::{await_saving, open_with, preview, select};
 use super::{BOARD, Client, asked, bar, keep_picture, leg, line, look, with_board};
-use crate::suite::planning::routing::{TAILS, schedule};
+use crate::suite::planning::routing::{ANY_TURNS, TAILS, schedule};
 
 const VIEW: &str = "from=2026-11-02T00:00";
 
@@ -14,7 +14,7 @@ const VIEW: &str = "from=2026-11-02T00:00";
 fn three_airplanes() -> Server {
     let server = Server::start();
     let spare = "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-C', '320');";
-    server.psql(&(schedule() + spare)).expect_success();
+    server.psql(&(schedule() + spare + ANY_TURNS)).expect_success();
     server
 }
 
@@ -139,7 +139,7 @@ fn planning_keeps_a_swap_unless_the_planner_releases_it() {
         INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at)
         VALUES ('D-B', 'FRA', '2026-11-02 06:00Z', '2026-11-02 12:00Z');";
     let server = Server::start();
-    server.psql(&(schedule() + OPEN_LEGS)).expect_success();
+    server.psql(&(schedule() + OPEN_LEGS + ANY_TURNS)).expect_success();
     let [three, five] = [3, 5].map(|it| leg(&server, &format!("flight_number = {it}")));
     let (server, browser) = with_board(server, &format!("{VIEW}&leg={three}&leg={five}"));
     browser.wait(&format!("{BOARD}.picked.size === 2"));

@@ -248,6 +248,7 @@ fn only_a_ferry_flight_that_a_planner_has_edited_counts_as_omitted() {
         sheet(&[1, 2, 3]).replace("STA (local)", "STA (local),Type").replace("09:00", "09:00,320");
     assert_eq!(upload(&client, COMPLETE, file.as_bytes()).status, 200);
     asked(&server, "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320')");
+    asked(&server, "UPDATE airplanes SET minimum_ground_time = '30 minutes'");
     asked(&server, "CALL plan_season(ferry_cost => 40)");
     assert_eq!(asked(&server, "SELECT count(*) FROM legs WHERE service_type = 'P'"), "2");
     client.open("/changes").shows(&["2 ferry flights added"]);
@@ -399,6 +400,7 @@ fn an_export_without_automatic_ferry_flights_has_complete_days() {
         sheet(&[1, 2, 3]).replace("STA (local)", "STA (local),Type").replace("09:00", "09:00,320");
     assert_eq!(upload(&client, COMPLETE, file.as_bytes()).status, 200);
     asked(&server, "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320')");
+    asked(&server, "UPDATE airplanes SET minimum_ground_time = '30 minutes'");
     asked(&server, "CALL plan_season(ferry_cost => 40)");
     let legs = || asked(&server, "SELECT * FROM legs ORDER BY id");
     let before = legs();

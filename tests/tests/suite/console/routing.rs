@@ -7,7 +7,7 @@ use super::editing::enter_values;
 use super::files::{assert_rejected, export, import, upload};
 use super::previews::{await_saving, open_with, preview, select};
 use super::{BOARD, asked, bar, empty, line, look, minute, with_board};
-use crate::suite::planning::routing::schedule;
+use crate::suite::planning::routing::{ANY_TURNS, schedule};
 
 const VIEW: &str = "from=2026-11-02T00:00";
 
@@ -21,7 +21,7 @@ const BREAKDOWN: &str = "INSERT INTO maintenance_periods (registration, starts_a
 
 fn board_with(more: &str) -> (Server, Browser) {
     let server = Server::start();
-    server.psql(&(schedule() + more)).expect_success();
+    server.psql(&(schedule() + ANY_TURNS + more)).expect_success();
     with_board(server, VIEW)
 }
 

@@ -96,7 +96,8 @@ fn a_typed_ground_time_applies_to_a_file_in_a_new_scenario() {
 #[test]
 fn a_late_check_is_previewed_with_its_lost_legs_and_ferry_flights() {
     let (server, browser) = board_after(
-        "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at)
+        "INSERT INTO airports (code, minimum_ground_time) VALUES ('HAM', '0:45');
+        INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at)
             VALUES ('D-AAAA', 'HAM', '2026-11-04 00:00Z', '2026-11-04 20:00Z')",
     );
     browser.press("Plan season");

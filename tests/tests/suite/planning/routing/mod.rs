@@ -72,6 +72,12 @@ pub(crate) fn schedule() -> String {
         + &LEGS.map(leg).concat()
 }
 
+/// Allows turns of any length at the airports of [`schedule`] that have no minimum ground time.
+pub(crate) const ANY_TURNS: &str = "
+    INSERT INTO airports (code) VALUES ('HAM'), ('VIE') ON CONFLICT DO NOTHING;
+    INSERT INTO ground_time_rules (airport, aircraft_type, minimum_ground_time)
+    VALUES ('HAM', '320', '0'), ('VIE', '320', '0');";
+
 pub(super) async fn two_airplanes(server: &Server) -> TestClient {
     server.psql(&schedule()).expect_success();
     TestClient::to(server).await
