@@ -81,7 +81,11 @@ function placeholderOffer(board) {
  */
 function minimumOffer({ schedule, airplanes }, stations) {
     const fleet = [...airplanes.values()];
-    const lacking = stations
+    // A ferry flight to a check creates a turn at a station that the schedule may lack.
+    const checks = [...airplanes].flatMap(([registration, { type }]) =>
+        (schedule.periods.get(registration) ?? []).flatMap(({ airport }) => (airport ? [[type, airport]] : [])),
+    );
+    const lacking = [...stations, ...checks]
         .map(([type, to]) => ({ type: type ?? '', to: to ?? '' }))
         .filter(it => !schedule.rules.has(`${it.to} ${it.type}`) && !airportMinimum(schedule, it))
         .filter(({ type }) => !fleet.length || fleet.some(it => (it.type ?? '') === type && !it.minutes));
