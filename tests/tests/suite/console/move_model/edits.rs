@@ -1,7 +1,5 @@
 //! Chooses random edits, and converts between a [`Fleet`] and SQL.
 
-use std::fmt::Write as _;
-
 use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
 
@@ -18,8 +16,6 @@ pub(super) const ROWS: [Row; 7] = [
     Row::Period(2),
     Row::Period(3),
 ];
-
-const START: &str = "timestamptz '2027-01-01 00:00Z'";
 
 /// The new placement of each row that one transaction writes.
 pub(super) type Edit = Vec<(Row, Placement)>;
@@ -70,13 +66,12 @@ pub(super) fn statements(fleet: &Fleet, edit: &Edit) -> Vec<String> {
 
 fn placing(row: Row, old: &Placement, new: &Placement) -> Vec<String> {
     let (id, is_period) = (row.id(), matches!(row, Row::Period(_)));
-    let (table, column) = if is_period {
-        ("maintenance_periods", "id")
-    } else {
-        ("airplane_rotations", "rotation_id")
-    };
+    let (table, column) = (row.table(), if is_period { "id" } else { "rotation_id" });
+    // Each period has its own month, by which the review page shows it.
+    let (Row::Rotation(number) | Row::Period(number)) = row;
+    let start = format!("timestamptz '2027-0{number}-01 00:00Z'");
     let at = |airplane: char| format!("WHERE registration = 'X-{airplane}' AND {column} = '{id}'");
-    let end = |values: Values| format!("{START} + interval '{} min'", values[0]);
+    let end = |values: Values| format!("{start} + interval '{} min'", values[0]);
 
     let mut left = old.keys().copied().filter(|it| !new.contains_key(it));
     let mut statements = Vec::new();
@@ -84,16 +79,18 @@ fn placing(row: Row, old: &Placement, new: &Placement) -> Vec<String> {
         let from = if old.contains_key(&to) { Some(to) } else { left.next() };
         statements.push(match from {
             Some(from) => {
-                let mut set = format!("registration = 'X-{to}'");
-                if is_period {
-                    write!(set, ", ends_at = {}, description = '{}'", end(values), values[1])
-                        .unwrap();
-                }
-                format!("UPDATE {table} SET {set} {}", at(from))
+                let was = old[&from];
+                let set = [
+                    (from != to).then(|| format!("registration = 'X-{to}'")),
+                    (was[0] != values[0]).then(|| format!("ends_at = {}", end(values))),
+                    (was[1] != values[1]).then(|| format!("description = '{}'", values[1])),
+                ];
+                let set: Vec<String> = set.into_iter().flatten().collect();
+                format!("UPDATE {table} SET {} {}", set.join(", "), at(from))
             }
             None if is_period => format!(
                 "INSERT INTO {table} (registration, id, starts_at, ends_at, description) \
-                 VALUES ('X-{to}', '{id}', {START}, {}, '{}')",
+                 VALUES ('X-{to}', '{id}', {start}, {}, '{}')",
                 end(values),
                 values[1]
             ),

@@ -2,7 +2,7 @@
 //! conflict either way, in SQL or on the console's page, and merges. `MOVE_SEEDS=A..B` selects other seeds.
 //!
 //! The [`oracle`] predicts every row and conflict. Each merge and undo is also checked without it: no move doubles a row,
-//! every other doubled row is refused or gets a warning, and no uncontested edit is lost.
+//! every other doubled row is reported, and no uncontested edit is lost.
 
 mod edits;
 mod oracle;
@@ -10,7 +10,7 @@ mod oracle;
 use std::collections::{BTreeMap, BTreeSet};
 
 use edits::{AIRPLANES, Edit, ROWS, random_edit, read, statements};
-use oracle::{Cause, Change, Conflict, Fleet, History, Prediction, Row, Scenario};
+use oracle::{Change, Fleet, Prediction, Row, Scenario};
 use rotabase_test_size::sized;
 use rotabase_tests::client::{LAST_CHANGE, TestClient};
 use rotabase_tests::random::SplitMix;
@@ -44,7 +44,6 @@ struct Run {
     console: Client,
     session: TestClient,
     plan: Fleet,
-    history: History,
     changes: Vec<String>,
     branches: Vec<Branch>,
     clock: u32,
@@ -58,8 +57,10 @@ impl Run {
         for airplane in AIRPLANES {
             session.run(&add_airplane(airplane)).await;
         }
-        for row in ROWS.into_iter().filter(|it| matches!(it, Row::Rotation(_))) {
-            session.run(&format!("INSERT INTO rotations (id) VALUES ('{}')", row.id())).await;
+        for row in ROWS {
+            let Row::Rotation(number) = row else { continue };
+            let values = format!("('{}', 'R{number}')", row.id());
+            session.run(&format!("INSERT INTO rotations (id, name) VALUES {values}")).await;
         }
 
         let mut branches = Vec::new();
@@ -74,7 +75,6 @@ impl Run {
             console: Client::with_key(server, "rotabase"),
             plan: read(&session).await,
             session,
-            history: History::default(),
             changes: Vec::new(),
             branches,
             clock: 0,
@@ -129,13 +129,6 @@ impl Run {
     async fn follow_plan(&mut self) -> Fleet {
         self.clock += 1;
         let before = std::mem::replace(&mut self.plan, read(&self.session).await);
-        let History { gained, lost } = &mut self.history;
-        for (steps, with, without) in [(gained, &self.plan, &before), (lost, &before, &self.plan)] {
-            for (row, placement) in &with.rows {
-                let airplanes = placement.keys().filter(|at| !without.of(*row).contains_key(at));
-                steps.extend(airplanes.map(|at| ((*row, *at), self.clock)));
-            }
-        }
         if before != self.plan {
             self.changes.push(self.session.one(LAST_CHANGE).await);
         }
@@ -145,7 +138,7 @@ impl Run {
         before
     }
 
-    /// Runs a merge or an undo, and checks that it warns of exactly the rows that it puts on a second airplane.
+    /// Runs a merge or an undo, and checks that it reports exactly the rows that it puts on a second airplane.
     async fn call(&mut self, sql: &str) -> String {
         self.session.notices();
         let state = self.session.attempt(sql).await;
@@ -160,7 +153,7 @@ impl Run {
             let is_named = warnings.iter().any(|it| it.detail().unwrap().contains(&row.id()));
             assert_eq!(is_named, is_doubled, "{row:?} went from {old:?} to {new:?}: {warnings:?}");
             if is_doubled {
-                self.count(&format!("warning of {}", &sql[5..9]));
+                self.count(&format!("second airplane by {}", &sql[5..9]));
             }
         }
         state
@@ -179,11 +172,7 @@ impl Run {
     async fn check(&self, side: usize) -> Prediction {
         let Branch { session, model, .. } = &self.branches[side];
         let shown = read(session).await;
-        let is_displaced = |row: Row, at: char, other: Row| {
-            self.history.gained[&(other, at)] > model.changes[&row].step
-                && !shown.of(row).contains_key(&at)
-        };
-        let prediction = model.predict(&self.plan, &self.history, &is_displaced);
+        let prediction = model.predict(&self.plan);
         assert_eq!(shown, prediction.shown, "{model:?} on {:?}", self.plan);
         prediction
     }
@@ -217,23 +206,12 @@ impl Run {
 
     /// Records an edit in the model, and returns the changes in conflict that it replaces.
     fn record(&mut self, side: usize, before: &Prediction, edit: &Edit) -> BTreeMap<Row, Change> {
-        let (model, shown) = (&mut self.branches[side].model, &before.shown);
-        let gains = |at: char| {
-            let mut rotations = edit.iter().filter(|it| matches!(it.0, Row::Rotation(_)));
-            rotations.any(|(row, new)| new.contains_key(&at) && !shown.of(*row).contains_key(&at))
-        };
-        let mut replaced = BTreeMap::new();
-        for Conflict { row, cause, airplane, .. } in &before.conflicts {
-            if edit.iter().any(|it| it.0 == *row)
-                || (*cause == Cause::OnlyRotation && gains(*airplane))
-            {
+        let (model, mut replaced) = (&mut self.branches[side].model, BTreeMap::new());
+        for (row, new) in edit {
+            if before.conflicts.contains_key(row) {
                 replaced.insert(*row, model.changes[row].clone());
             }
-        }
-
-        model.changes.retain(|row, _| !replaced.contains_key(row) || matches!(row, Row::Period(_)));
-        for (row, new) in edit {
-            model.write(*row, [&shown.of(*row), new], &self.plan, self.clock);
+            model.write(*row, new, &self.plan);
         }
         replaced
     }
@@ -242,6 +220,12 @@ impl Run {
     async fn undo_in_scenario(&mut self, side: usize) {
         let Some(step) = self.branches[side].step.take() else { return };
         let before = self.check(side).await;
+        // The effect on a row that has since come into conflict would not be visible.
+        if step.replaced.is_empty() && step.rows.iter().any(|it| before.conflicts.contains_key(it))
+        {
+            return;
+        }
+
         let branch = &self.branches[side];
         let path = format!("/scenario:{}/api/change", branch.name);
         let answer = self.console.post(&path, &json!({ "statements": [], "reverts": step.id }));
@@ -255,10 +239,7 @@ impl Run {
         let rows = step.rows.iter().map(|row| (*row, after.of(*row)));
         let edit = rows.filter(|(row, new)| *new != before.shown.of(*row)).collect();
         self.record(side, &before, &edit);
-        let changes = &mut self.branches[side].model.changes;
-        for (row, change) in step.replaced {
-            changes.entry(row).or_insert(change);
-        }
+        self.branches[side].model.changes.extend(step.replaced);
         self.count("undo in a scenario");
     }
 
@@ -278,13 +259,11 @@ impl Run {
             }
 
             let key = self.random.pick(&keys);
-            // The page groups the periods of an airplane.
-            let is_alone = keys.iter().filter(|it| subject(it) == subject(key)).count() == 1;
-            let in_console = is_alone && self.random.chance(500);
+            let in_console = self.random.chance(500);
             match self.random.below(5) {
                 0 => {
                     for key in &keys {
-                        self.drop(side, &before, key, false).await;
+                        self.drop(side, key, false).await;
                     }
                     assert_eq!(
                         self.session.rows(&sql).await,
@@ -292,7 +271,7 @@ impl Run {
                         "a script has left conflicts"
                     );
                 }
-                1 => self.drop(side, &before, key, in_console).await,
+                1 => self.drop(side, key, in_console).await,
                 _ => self.keep(side, &before, key, in_console).await,
             }
         }
@@ -302,7 +281,8 @@ impl Run {
     fn press(&self, side: usize, key: &str, button: &str) {
         let scenario = format!("/scenario:{}", self.branches[side].name);
         let page = self.console.get(&format!("{scenario}/changes")).body;
-        let (_, row) = page.split_once(&format!("<tr><td><b>{}</b>", subject(key))).expect(&page);
+        let is_meant = |row: &&str| row.contains("name=\"keep\"") && row.contains(&marker(key));
+        let row = page.split("<tr>").find(is_meant).expect(&page);
         let (_, value) = row.split_once(&format!("name=\"{button}\" value=\"")).expect(&page);
         let form = format!("{button}={}", value.split('"').next().unwrap());
         let path = format!("{scenario}/scenario/decide");
@@ -311,49 +291,32 @@ impl Run {
         assert!(answer.header("location").is_some(), "{}", answer.body);
     }
 
-    async fn drop(&mut self, side: usize, before: &Prediction, key: &str, in_console: bool) {
+    async fn drop(&mut self, side: usize, key: &str, in_console: bool) {
         let name = &self.branches[side].name;
         println!("{name}: drop {key}");
         if in_console {
             self.press(side, key, "drop");
         } else {
-            let table = if key.contains(',') { "maintenance_periods" } else { "airplanes" };
+            let table = row_of(key).map_or("airplanes", Row::table);
             self.session
                 .run(&format!("CALL drop_scenario_change('{name}', '{table}', '{key}')"))
                 .await;
         }
 
-        for conflict in before.conflicts.iter().filter(|it| it.key() == key) {
-            self.branches[side].model.drop(conflict);
-            self.count(&format!("{:?}", conflict.cause));
-        }
-        let is_dropped = |at: &char| before.retyped.contains(at) && format!("X-{at}") == key;
-        self.branches[side].model.types.retain(|at, _| !is_dropped(at));
+        let model = &mut self.branches[side].model;
+        model.changes.retain(|row, _| row.id() != key);
+        model.types.retain(|at, _| format!("X-{at}") != key);
         self.count(if in_console { "drop in the console" } else { "drop in SQL" });
     }
 
     async fn keep(&mut self, side: usize, before: &Prediction, key: &str, in_console: bool) {
-        let mut edit = BTreeMap::new();
-        for it in before.conflicts.iter().filter(|it| it.key() == key) {
-            let needed = it.kept.iter().filter(|(_, values)| values.is_some()).map(|it| *it.0);
-            if let Some(missing) = needed.into_iter().find(|at| !self.plan.types.contains_key(at)) {
-                return self.change_plan(&add_airplane(missing)).await;
-            }
-
-            let placement = edit.entry(it.row).or_insert_with(|| before.shown.of(it.row));
-            placement.retain(|at, _| !it.kept.contains_key(at));
-            placement.extend(it.kept.iter().filter_map(|(at, values)| Some((*at, (*values)?))));
-            if it.cause == Cause::OnlyRotation && in_console {
-                for other in self.plan.rotations_on(it.airplane) {
-                    edit.entry(other)
-                        .or_insert_with(|| before.shown.of(other))
-                        .remove(&it.airplane);
-                }
-            }
-            self.count(&format!("{:?}", it.cause));
+        let edit: Edit = Vec::from_iter(row_of(key).map(|it| (it, before.conflicts[&it].clone())));
+        let mut needed = edit.iter().flat_map(|(_, kept)| kept.keys().copied());
+        if let Some(missing) = needed.find(|at| !self.plan.types.contains_key(at)) {
+            self.count("missing airplane");
+            return self.change_plan(&add_airplane(missing)).await;
         }
 
-        let edit: Edit = edit.into_iter().collect();
         let retyped = before.retyped.iter().copied().find(|at| format!("X-{at}") == key);
         let retyped = retyped.map(|at| (at, self.branches[side].model.types[&at][1]));
         if in_console {
@@ -371,43 +334,21 @@ impl Run {
     }
 
     async fn merge(&mut self, side: usize) {
-        let mut prediction = self.resolve(side).await;
+        let shown = self.resolve(side).await.shown;
         let before = self.plan.clone();
         let merge = format!("CALL merge_scenario('{}')", self.branches[side].name);
-
-        // A scenario may add a second airplane only if it has shown as many others.
-        let is_doubled = |row: &Row| {
-            let (old, new) = (before.of(*row), prediction.shown.of(*row));
-            let Some(change) = self.branches[side].model.changes.get(row) else { return false };
-            let staying = old.keys().filter(|at| new.contains_key(at)).count();
-            let is_removed = |at: &char| old.contains_key(at) && !new.contains_key(at);
-            let shown = change.base.keys().filter(|at| !is_removed(at)).count();
-            new.len() > old.len() && staying > shown
-        };
-        let withdrawal: Edit =
-            ROWS.into_iter().filter(is_doubled).map(|row| (row, before.of(row))).collect();
-        if !withdrawal.is_empty() {
-            assert_eq!(self.call(&merge).await, "55000");
-            self.clock += 1;
-            self.edit(side, &prediction, &withdrawal, false).await;
-            prediction = self.resolve(side).await;
-            self.count("refused merge");
-        }
-
-        let shown = prediction.shown;
         assert_eq!(self.call(&merge).await, "00000");
         assert_eq!(self.plan, shown);
 
         let model = std::mem::take(&mut self.branches[side].model);
         for row in ROWS {
             let (old, new) = (before.of(row), self.plan.of(row));
-            let Some(Change { base, own, .. }) = model.changes.get(&row) else {
+            let Some(Change { base, own }) = model.changes.get(&row) else {
                 assert_eq!(new, old, "the plan's {row:?} is lost");
                 continue;
             };
             assert!(old != *base || new == *own, "the scenario's {row:?} is lost: {new:?}");
-            let is_move = base.len() == 1 && own.len() == 1;
-            assert!(!is_move || new.len() <= old.len().max(1), "a move doubles {row:?}: {new:?}");
+            assert!([old.len(), own.len()].contains(&new.len()), "neither side has {new:?}");
         }
         self.count("merge");
     }
@@ -421,9 +362,59 @@ fn retype(airplane: char, number: u32) -> String {
     format!("UPDATE airplanes SET aircraft_type = '{number}' WHERE registration = 'X-{airplane}'")
 }
 
-/// Returns the name under which the console lists an entry.
-fn subject(key: &str) -> String {
-    key.split_once(',').map_or(key.to_owned(), |(airplane, _)| format!("maintenance of {airplane}"))
+fn row_of(key: &str) -> Option<Row> {
+    ROWS.into_iter().find(|row| row.id() == key)
+}
+
+/// Returns a text that only the row of an entry has on the review page.
+fn marker(key: &str) -> String {
+    match row_of(key) {
+        Some(Row::Rotation(number)) => format!("<b>R{number}:"),
+        Some(Row::Period(1)) => "Jan 2027".to_owned(),
+        Some(Row::Period(2)) => "Feb 2027".to_owned(),
+        Some(Row::Period(_)) => "Mar 2027".to_owned(),
+        None => format!("<b>{key}</b>"),
+    }
+}
+
+#[tokio::test]
+async fn every_sequence_of_decisions_leaves_each_rotation_one_airplane() {
+    let server = Server::start();
+    let mut run = Run::start(&server, 0).await;
+    let placed = |airplanes: &str| -> Edit {
+        ROWS.into_iter()
+            .zip(airplanes.chars())
+            .map(|(row, at)| (row, [(at, [0; 2])].into()))
+            .collect()
+    };
+
+    // The scenario swaps R1 with R2. The plan swaps R1 with R3, and perhaps R2 with R4.
+    for (planned, order) in ["CBAD", "CDAB"].into_iter().flat_map(|it| [(it, [0, 1]), (it, [1, 0])])
+    {
+        for keeps in [[false, false], [false, true], [true, false], [true, true]] {
+            run.change_plan(&statements(&run.plan, &placed("ABCD")).join("; ")).await;
+            let before = run.check(0).await;
+            run.edit(0, &before, &placed("BA"), false).await;
+            run.change_plan(&statements(&run.plan, &placed(planned)).join("; ")).await;
+
+            let mut expected = run.plan.clone();
+            for index in order {
+                let (before, (row, own)) = (run.check(0).await, placed("BA").remove(index));
+                let is_in_conflict = before.conflicts.contains_key(&row);
+                if !keeps[index] {
+                    run.drop(0, &row.id(), is_in_conflict).await;
+                    continue;
+                }
+                if is_in_conflict {
+                    run.keep(0, &before, &row.id(), true).await;
+                }
+                expected.set(row, own);
+            }
+            assert_eq!(run.check(0).await.keys(), BTreeSet::new());
+            run.merge(0).await;
+            assert_eq!(run.plan, expected, "{planned} {order:?} {keeps:?}");
+        }
+    }
 }
 
 #[tokio::test]
@@ -448,7 +439,7 @@ async fn merges_neither_double_nor_lose_a_row() {
         }
     }
 
-    // There are 8 causes, 4 decisions, 2 warnings, undos in scenarios, merges and refused merges.
+    // There are 4 decisions, 2 sources of second airplanes, missing airplanes, undos in scenarios and merges.
     println!("{counts:#?}");
-    assert!(chosen.is_some() || counts.len() >= sized(10, 17), "cases are missing: {counts:?}");
+    assert!(chosen.is_some() || counts.len() >= sized(6, 9), "cases are missing: {counts:?}");
 }
