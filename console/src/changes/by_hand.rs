@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::Side;
-use rotabase_engine::schedule::{RowState, ScenarioEntry};
+use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -96,19 +96,17 @@ impl Moves {
     /// Returns the moves among the rows that a transaction changes.
     pub(super) fn of_rows(rows: &[ScenarioEntry]) -> Self {
         let mut moves = Self::default();
-        for ScenarioEntry { before, after, .. } in rows {
+        for ScenarioEntry { key, before, after } in rows {
             match (before, after) {
                 (Some(RowState::Leg(old, _)), Some(RowState::Leg(Some(new), leg)))
                     if *old != Some(*new) =>
                 {
                     moves.legs.push((leg.id.0.to_string(), new.0.to_string()));
                 }
-                (
-                    Some(RowState::Airplane { rotations: old, .. }),
-                    Some(RowState::Airplane { rotations: new, .. }),
-                ) => {
-                    let gained = new.iter().filter(|it| !old.contains(it));
-                    moves.rotations.extend(gained.map(|it| it.0.to_string()));
+                (old, Some(RowState::Assignment(new))) if let RowKey::Assignment(id) = key => {
+                    let had =
+                        |it| matches!(old, Some(RowState::Assignment(old)) if old.contains(it));
+                    moves.rotations.extend((!new.iter().all(had)).then(|| id.to_string()));
                 }
                 _ => {}
             }

@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{FieldGroup, LegField, ScenarioEntry, row_json};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::tables::{ChangedRow, Target};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::error::SqlResult;
 use crate::format::{counted, description, grouped, plan_tables, time};
@@ -60,6 +60,55 @@ impl Difference {
     pub(crate) fn differs(&self, field: &str) -> bool {
         self.before[field] != self.after[field]
     }
+}
+
+/// Gives entries the form of the histories, in which each airplane has its own periods and lists its rotations. It lists only
+/// those that it gains or loses.
+pub(crate) fn by_airplane(entries: Vec<Difference>) -> Vec<Difference> {
+    let (mut rows, mut rotations) = (Vec::new(), BTreeMap::<String, [Vec<String>; 2]>::new());
+    for entry in entries {
+        let sides = [&entry.before, &entry.after].map(registrations);
+        if sides.iter().all(Vec::is_empty) {
+            rows.push(entry);
+            continue;
+        }
+
+        for airplane in sides.iter().flatten().copied().collect::<BTreeSet<_>>() {
+            let has = sides.each_ref().map(|side| side.contains(&airplane));
+            if entry.table == "maintenance_periods" {
+                let [before, after] = [(has[0], &entry.before), (has[1], &entry.after)]
+                    .map(|(has, row)| if has { row.clone() } else { Value::Null });
+                rows.push(Difference {
+                    table: entry.table,
+                    key: airplane.to_owned(),
+                    before,
+                    after,
+                });
+            } else if has[0] != has[1] {
+                let own = rotations.entry(airplane.to_owned()).or_default();
+                own[usize::from(has[1])].push(entry.key.clone());
+            }
+        }
+    }
+
+    for (key, [lost, gained]) in rotations {
+        let own = rows.iter().position(|it| it.table == "airplanes" && it.key == key);
+        let unedited =
+            || Difference { table: "airplanes", key, before: json!({}), after: json!({}) };
+        let mut row = own.map_or_else(unedited, |at| rows.swap_remove(at));
+        for (side, ids) in [(&mut row.before, lost), (&mut row.after, gained)] {
+            if let Some(fields) = side.as_object_mut() {
+                fields.insert("rotations".to_owned(), ids.into());
+            }
+        }
+        rows.push(row);
+    }
+    rows
+}
+
+/// Returns the airplanes in the entry of an assignment or a maintenance period.
+pub(crate) fn registrations(row: &Value) -> Vec<&str> {
+    row["registrations"].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
 }
 
 /// Returns a leg's flight, as in `RB154`.
@@ -254,15 +303,13 @@ pub(crate) fn other_name(row: &Difference) -> Option<String> {
     let owner = row.key.split(',').next().unwrap_or_default();
     Some(match row.table {
         "rotations" => format!("rotation {}", given_name(text(named, "name"))?),
-        "maintenance_periods" => format!("maintenance of {owner}"),
+        "maintenance_periods" => match &registrations(named)[..] {
+            [] => format!("maintenance of {owner}"),
+            airplanes => format!("maintenance of {}", airplanes.join(" and ")),
+        },
         "ground_time_rules" => format!("rule for {} at {owner}", text(named, "aircraft_type")),
         _ => row.key.clone(),
     })
-}
-
-/// Describes the change to a row that is not a leg.
-pub(crate) fn other_verbs(row: &Difference) -> Vec<String> {
-    shared_verbs(&[row])
 }
 
 /// Describes rows that have the same [`field_verbs`].
@@ -313,7 +360,7 @@ fn assignments(rows: &[&Difference]) -> Vec<(&'static str, usize)> {
 }
 
 /// Returns the ids of an airplane's rotations.
-pub(crate) fn assigned_rotations(airplane: &Value) -> BTreeSet<&str> {
+pub(super) fn assigned_rotations(airplane: &Value) -> BTreeSet<&str> {
     let several = airplane["rotations"].as_array().into_iter().flatten();
     several.chain([&airplane["rotation_id"]]).filter_map(Value::as_str).collect()
 }

@@ -20,8 +20,8 @@ pub(crate) use action::{Action, Confirmation, Outcome, Precondition, Preview, st
 pub(crate) use breaches::{BreachChanges, BreachList, BreachSeries};
 pub(crate) use by_hand::AssignedByHand;
 pub(crate) use difference::{
-    Difference, assigned_rotations, field_verbs, flight, given_name, leg_verbs, other_name,
-    other_verbs, phrases, text,
+    Difference, by_airplane, field_verbs, flight, given_name, leg_verbs, other_name, phrases,
+    registrations, text,
 };
 pub(crate) use disconnect::{describe_save, finish_saves, record_failure};
 pub(crate) use effects::counts::Counts;

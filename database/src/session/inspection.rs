@@ -50,11 +50,9 @@ impl Session {
         }
     }
 
-    /// Returns the entries in conflict that the open transaction replaces in its scenario. If they cannot be read, it
-    /// returns none, and COMMIT fails for the same reason.
+    /// Returns the entries in conflict whose rows the open transaction has edited in its scenario.
     pub fn replaced_entries(&self) -> Vec<ScenarioEntry> {
-        let transaction = self.context.transaction.open().into_iter();
-        transaction.flat_map(|open| open.replaced().unwrap_or_default().entries).collect()
+        self.context.transaction.open().map_or_default(OpenTransaction::edited_conflicts)
     }
 
     /// Returns the deletions of imported rows that the open transaction replaces in its scenario, given its `changed` rows.
@@ -65,11 +63,18 @@ impl Session {
         }
     }
 
-    /// Adds the warning that committing the open transaction would give, for a preview that rolls it back. An error in
-    /// computing that warning takes its place.
+    /// Adds the warnings that committing the open transaction would give, for a preview that rolls it back. An error in
+    /// computing them takes their place.
     pub fn warn_as_commit_would(&mut self) {
-        let warning = self.context.transaction.open().map(OpenTransaction::replaced_conflicts);
-        if let Some(warning) = warning.and_then(|it| it.unwrap_or_else(Some)) {
+        if self.replaced_entries().is_empty() {
+            return;
+        }
+        let statement = self.running.begin(self.context.settings.statement_timeout());
+        let (now, limits) = (self.context.now(), self.context.limits(&statement));
+        let Some(open) = self.context.transaction.open_mut() else { return };
+
+        let warnings = offload::run_if_large(open.size(), || open.previewed_warnings(now, &limits));
+        for warning in warnings.unwrap_or_else(|error| vec![error]) {
             self.context.notices.add(Severity::Warning, warning);
         }
     }

@@ -176,7 +176,7 @@ async fn list_own_entries(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    if !context.transaction.open().is_some_and(OpenTransaction::has_written) {
+    if !context.transaction.open().is_some_and(OpenTransaction::edits_scenario) {
         return Ok(());
     }
     let (now, Some(mut txn)) = (context.now(), context.transaction.lend_open()) else {

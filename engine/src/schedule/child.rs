@@ -27,6 +27,16 @@ pub struct MaintenancePeriod {
     pub revision: i64,
 }
 
+impl MaintenancePeriod {
+    /// Returns whether two periods differ only in their revisions.
+    #[doc(hidden)]
+    pub fn has_values_of(&self, other: &Self) -> bool {
+        let Self { id, airport, time, description, revision: _ } = self;
+        (id, airport, time, description)
+            == (&other.id, &other.airport, &other.time, &other.description)
+    }
+}
+
 /// A minimum ground time that replaces an airport's own after legs of one aircraft type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GroundTimeRule {

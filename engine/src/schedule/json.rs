@@ -147,7 +147,20 @@ impl Fields for &RowState {
                 }
                 map.serialize_entry("minimum_ground_time", &Text(minimum_ground_time))
             }
-            RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision: _ } => {
+            RowState::Airplane { aircraft_type, minimum_ground_time, revision: _ } => {
+                map.serialize_entry("aircraft_type", &aircraft_type.map(Text))?;
+                map.serialize_entry("minimum_ground_time", &Text(minimum_ground_time))
+            }
+            RowState::Assignment(airplanes) => {
+                map.serialize_entry("registrations", &Texts(airplanes))
+            }
+            RowState::Period(rows) => write_placed_period(rows, map),
+            RowState::AirplaneWithRotations {
+                aircraft_type,
+                minimum_ground_time,
+                rotations,
+                revision: _,
+            } => {
                 if rotations.len() > 1 {
                     map.serialize_entry("rotations", &Texts(rotations))?;
                 }
@@ -185,6 +198,29 @@ fn write_period<M: SerializeMap>(
     }
     map.serialize_entry("starts_at", &Text(period.time.departure()))?;
     map.serialize_entry("description", &period.description)
+}
+
+/// Writes a period's values on its first airplane, and its airplanes. If another one has other values, `by_registration`
+/// lists those of each.
+fn write_placed_period<M: SerializeMap>(
+    rows: &[(Registration, MaintenancePeriod)],
+    map: &mut M,
+) -> Result<(), M::Error> {
+    let Some((_, first)) = rows.first() else { return Ok(()) };
+    write_period(first, None, map)?;
+    map.serialize_entry("registrations", &rows.iter().map(|it| Text(it.0)).collect::<Vec<_>>())?;
+
+    if rows.iter().all(|(_, period)| period.has_values_of(first)) {
+        return Ok(());
+    }
+    let periods: Vec<_> = rows.iter().map(|(_, period)| AsObject(period)).collect();
+    map.serialize_entry("by_registration", &periods)
+}
+
+impl Fields for &MaintenancePeriod {
+    fn write<M: SerializeMap>(&self, map: &mut M) -> Result<(), M::Error> {
+        write_period(self, None, map)
+    }
 }
 
 fn write_rule<M: SerializeMap>(rule: &GroundTimeRule, map: &mut M) -> Result<(), M::Error> {

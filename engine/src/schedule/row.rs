@@ -3,21 +3,29 @@
 use std::fmt;
 
 use super::{
-    AggregateId, AircraftType, AirportCode, ChildKey, ChildRow, Filing, FlightId, Leg, LegId,
-    MinimumGroundTime, PeriodId, Registration, RotationId, TimeZoneName, table_name,
+    AggregateId, AircraftType, AirportCode, ChildKey, ChildRow, Event, Filing, FlightId, Leg,
+    LegId, MaintenancePeriod, MinimumGroundTime, PeriodId, Registration, RotationId, TimeZoneName,
+    table_name,
 };
 
-/// The table and primary key of a row. An owner sorts before its child rows.
+/// The table and key of a row. An owner sorts before its child rows.
+///
+/// A rotation's assignments and a maintenance period are one row each, whichever airplanes have them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RowKey {
     /// A row of `airports`.
     Airport(AirportCode),
     /// A row of `ground_time_rules`.
     Rule(AirportCode, AircraftType),
-    /// A row of `airplanes`, together with its rows of `airplane_rotations`.
+    /// A row of `airplanes`.
     Airplane(Registration),
-    /// A row of `maintenance_periods`.
-    Period(Registration, PeriodId),
+    /// An airplane together with its assignments, or a period on that airplane alone. Only scenarios of 0.1 have stored
+    /// entries with such a key.
+    OnAirplane(Registration, Option<PeriodId>),
+    /// The rows of `airplane_rotations` for one rotation.
+    Assignment(RotationId),
+    /// The rows of `maintenance_periods` with one id.
+    Period(PeriodId),
     /// A row of `rotations`.
     Rotation(RotationId),
     /// A row of `legs`.
@@ -32,8 +40,9 @@ impl RowKey {
         match self {
             Self::Airport(_) => table_name::AIRPORTS,
             Self::Rule(..) => table_name::GROUND_TIME_RULES,
-            Self::Airplane(_) => table_name::AIRPLANES,
-            Self::Period(..) => table_name::MAINTENANCE_PERIODS,
+            Self::Airplane(_) | Self::OnAirplane(_, None) => table_name::AIRPLANES,
+            Self::Assignment(_) => table_name::AIRPLANE_ROTATIONS,
+            Self::Period(_) | Self::OnAirplane(_, Some(_)) => table_name::MAINTENANCE_PERIODS,
             Self::Rotation(_) => table_name::ROTATIONS,
             Self::Leg(_) => table_name::LEGS,
             Self::Filing(_) => "filed_legs",
@@ -47,23 +56,34 @@ impl RowKey {
             table_name::AIRPORTS => Self::Airport(key.parse().ok()?),
             table_name::GROUND_TIME_RULES => Self::Rule(first.parse().ok()?, second.parse().ok()?),
             table_name::AIRPLANES => Self::Airplane(key.parse().ok()?),
-            table_name::MAINTENANCE_PERIODS => {
-                Self::Period(first.parse().ok()?, PeriodId(second.parse().ok()?))
-            }
+            table_name::AIRPLANE_ROTATIONS => Self::Assignment(RotationId(key.parse().ok()?)),
+            table_name::MAINTENANCE_PERIODS => Self::Period(PeriodId(key.parse().ok()?)),
             table_name::ROTATIONS => Self::Rotation(RotationId(key.parse().ok()?)),
             table_name::LEGS => Self::Leg(LegId(key.parse().ok()?)),
             _ => return None,
         })
     }
 
-    /// Returns the key of the row that an event of the aggregate `id` changes, if any.
-    pub fn of(id: AggregateId, event: &super::Event) -> Option<Self> {
+    /// Returns the keys of the rows that an event of the aggregate `id` changes. An assignment also changes its airplane's
+    /// revision.
+    pub fn of(id: AggregateId, event: &Event) -> impl Iterator<Item = Self> + use<> {
+        let assignment = match event {
+            Event::RotationAssigned { rotation, .. } | Event::RotationUnassigned { rotation } => {
+                Some(Self::Assignment(*rotation))
+            }
+            _ => None,
+        };
+        Self::holding(id, event).into_iter().chain(assignment)
+    }
+
+    /// Returns the key of the row whose revision an event of the aggregate `id` changes, if any.
+    fn holding(id: AggregateId, event: &Event) -> Option<Self> {
         if let Some(leg) = event.leg_id() {
             return Some(Self::Leg(leg));
         }
         Some(match (id, event.child_key()) {
             (AggregateId::Airport(code), Some(ChildKey::Rule(ty))) => Self::Rule(code, ty),
-            (AggregateId::Airplane(it), Some(ChildKey::Period(id))) => Self::Period(it, id),
+            (AggregateId::Airplane(_), Some(ChildKey::Period(id))) => Self::Period(id),
             (AggregateId::Airport(code), _) => Self::Airport(code),
             (AggregateId::Airplane(it), _) => Self::Airplane(it),
             (AggregateId::Rotation(id), _) => Self::Rotation(id),
@@ -72,25 +92,26 @@ impl RowKey {
         })
     }
 
-    /// Returns the row's key within its owner, if it is a child row.
+    /// Returns the row's key within its owner, if it is a child row of a single owner.
     pub fn child(self) -> Option<ChildKey> {
         match self {
             Self::Rule(_, aircraft_type) => Some(ChildKey::Rule(aircraft_type)),
-            Self::Period(_, id) => Some(ChildKey::Period(id)),
+            Self::OnAirplane(_, Some(id)) => Some(ChildKey::Period(id)),
             _ => None,
         }
     }
 }
 
-/// Formats the primary key with commas between its columns.
+/// Formats the key with commas between its columns.
 impl fmt::Display for RowKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Airport(code) => code.fmt(f),
             Self::Rule(code, aircraft_type) => write!(f, "{code},{aircraft_type}"),
-            Self::Airplane(registration) => registration.fmt(f),
-            Self::Period(registration, id) => write!(f, "{registration},{id}"),
-            Self::Rotation(id) => id.fmt(f),
+            Self::Airplane(it) | Self::OnAirplane(it, None) => it.fmt(f),
+            Self::OnAirplane(registration, Some(id)) => write!(f, "{registration},{id}"),
+            Self::Period(id) => id.fmt(f),
+            Self::Assignment(id) | Self::Rotation(id) => id.fmt(f),
             Self::Leg(id) => id.fmt(f),
             Self::Filing(flight) => AggregateId::Flight(*flight).fmt(f),
         }
@@ -109,8 +130,21 @@ pub enum RowState {
         /// The change counter.
         revision: i64,
     },
-    /// An airplane with its assignments, and without its maintenance periods.
+    /// An airplane, without its assignments and maintenance periods.
     Airplane {
+        /// The aircraft type, if known.
+        aircraft_type: Option<AircraftType>,
+        /// The minimum time on the ground between two legs.
+        minimum_ground_time: MinimumGroundTime,
+        /// The change counter, which also counts the changes of its assignments.
+        revision: i64,
+    },
+    /// The airplanes that have a rotation, in ascending order. There is at least one.
+    Assignment(Vec<Registration>),
+    /// The airplanes that have a maintenance period, in ascending order, each with its values. There is at least one.
+    Period(Vec<(Registration, MaintenancePeriod)>),
+    /// An airplane as its history shows it.
+    AirplaneWithRotations {
         /// The aircraft type, if known.
         aircraft_type: Option<AircraftType>,
         /// The minimum time on the ground between two legs.
@@ -129,22 +163,24 @@ pub enum RowState {
     },
     /// A leg, and its rotation unless it is open.
     Leg(Option<RotationId>, Box<Leg>),
-    /// A maintenance period or a ground time rule.
+    /// A ground time rule, or a maintenance period without its airplane.
     Child(ChildRow),
     /// A filing that is not empty.
     Filing(Filing),
 }
 
 impl RowState {
-    /// Returns the change counter. A filing has none, and returns zero.
+    /// Returns the change counter. A filing and an assignment have none, and return zero.
     pub fn revision(&self) -> i64 {
         match self {
             Self::Airport { revision, .. }
             | Self::Airplane { revision, .. }
+            | Self::AirplaneWithRotations { revision, .. }
             | Self::Rotation { revision, .. } => *revision,
             Self::Leg(_, leg) => leg.revision,
             Self::Child(row) => row.revision(),
-            Self::Filing(_) => 0,
+            Self::Period(rows) => rows.first().map_or(0, |(_, period)| period.revision),
+            Self::Assignment(_) | Self::Filing(_) => 0,
         }
     }
 
@@ -154,10 +190,16 @@ impl RowState {
         match &mut self {
             Self::Airport { revision, .. }
             | Self::Airplane { revision, .. }
+            | Self::AirplaneWithRotations { revision, .. }
             | Self::Rotation { revision, .. } => *revision = new,
             Self::Leg(_, leg) => leg.revision = new,
             Self::Child(row) => *row = row.clone().with_revision(new),
-            Self::Filing(_) => {}
+            Self::Period(rows) => {
+                for (_, period) in rows {
+                    period.revision = new;
+                }
+            }
+            Self::Assignment(_) | Self::Filing(_) => {}
         }
         self
     }

@@ -36,7 +36,7 @@ pub struct NewScenario {
 /// One changed row of a scenario. `None` means that the row is absent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioEntry {
-    /// The row's table and primary key.
+    /// The row's table and key.
     pub key: RowKey,
     /// The plan's row at the last edit.
     pub before: Option<RowState>,
@@ -49,10 +49,15 @@ impl ScenarioEntry {
     pub fn is_change(&self) -> bool {
         match (&self.before, &self.after) {
             (Some(before), Some(after)) => {
-                after.clone().with_revision(before.revision()) != *before
+                before.clone().with_revision(0) != after.clone().with_revision(0)
             }
             (before, after) => before.is_some() != after.is_some(),
         }
+    }
+
+    /// Returns whether users see the entry. That of an airplane may only count the edits of its assignments.
+    pub fn is_listed(&self) -> bool {
+        !matches!(self.key, RowKey::Airplane(_)) || self.is_change()
     }
 }
 

@@ -146,7 +146,8 @@ pub(crate) fn event() -> impl Strategy<Value = Event> {
 
 /// Generates an entry of a scenario, for a row of any table.
 fn entry() -> impl Strategy<Value = ScenarioEntry> {
-    let values = (leg(), ground_time(), time_zone(), option::of(".{0,9}"), child(), filing(), 0..6);
+    let values =
+        (leg(), ground_time(), time_zone(), option::of(".{0,9}"), child(), filing(), 0..10);
     let row =
         values.prop_map(|(leg, minimum_ground_time, time_zone, name, child, filing, table)| {
             let (code, tail, revision) =
@@ -158,8 +159,8 @@ fn entry() -> impl Strategy<Value = ScenarioEntry> {
                     RowState::Airport { minimum_ground_time, time_zone, revision },
                 ),
                 (1, _) => (
-                    RowKey::Airplane(tail),
-                    RowState::Airplane {
+                    RowKey::OnAirplane(tail, None),
+                    RowState::AirplaneWithRotations {
                         aircraft_type,
                         minimum_ground_time,
                         rotations: vec![rotation],
@@ -169,7 +170,17 @@ fn entry() -> impl Strategy<Value = ScenarioEntry> {
                 (2, _) => (RowKey::Rotation(rotation), RowState::Rotation { name, revision }),
                 (3, _) => (RowKey::Leg(leg.id), RowState::Leg(name.map(|_| rotation), leg.into())),
                 (4, _) => (RowKey::Filing(leg.designator.flight), RowState::Filing(filing)),
-                (_, ChildRow::Period(it)) => (RowKey::Period(tail, it.id), RowState::Child(child)),
+                (5, _) => (
+                    RowKey::Airplane(tail),
+                    RowState::Airplane { aircraft_type, minimum_ground_time, revision },
+                ),
+                (6, _) => (RowKey::Assignment(rotation), RowState::Assignment(vec![tail])),
+                (7, ChildRow::Period(it)) => {
+                    (RowKey::OnAirplane(tail, Some(it.id)), RowState::Child(child))
+                }
+                (_, ChildRow::Period(it)) => {
+                    (RowKey::Period(it.id), RowState::Period(vec![(tail, it.clone())]))
+                }
                 (_, ChildRow::Rule(it)) => {
                     (RowKey::Rule(code, it.aircraft_type), RowState::Child(child))
                 }

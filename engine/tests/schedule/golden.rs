@@ -15,6 +15,9 @@ use rotabase_engine::schedule::{
 };
 use uuid::Uuid;
 
+/// The second numbers of two events. `fleet_entries.golden` has the three lines of a golden file for each kind of key.
+const FLEET_NUMBERS: [u16; 2] = [117, 118];
+
 fn leg() -> Leg {
     let flight = FlightId {
         carrier: "LH".parse().unwrap(),
@@ -122,7 +125,7 @@ fn of_scenario(name: &str, rotation: RotationId, period: PeriodId) -> Event {
             after: Some(RowState::Leg(Some(rotation), Box::new(leg()))),
         })),
         "ScenarioEntryRemoved" => {
-            Event::ScenarioEntryRemoved(RowKey::Period("D-AIZA".parse().unwrap(), period))
+            Event::ScenarioEntryRemoved(RowKey::OnAirplane("D-AIZA".parse().unwrap(), Some(period)))
         }
         "ScenarioMerged" => Event::ScenarioMerged,
         "ScenarioDropped" => Event::ScenarioDropped,
@@ -165,7 +168,7 @@ fn from_hexadecimal(text: &str) -> Vec<u8> {
 
 #[test]
 fn every_version_of_every_event_decodes() {
-    for event_type in EVENT_TYPES {
+    for event_type in EVENT_TYPES.iter().filter(|it| !FLEET_NUMBERS.contains(&it.number)) {
         for version in 1..=event_type.schema_version {
             let path = path(event_type.name, version);
             let newest = newest(event_type);
@@ -216,6 +219,55 @@ fn every_version_of_every_event_decodes() {
             }
         }
     }
+}
+
+#[test]
+fn entries_of_airplanes_assignments_and_periods_are_frozen() {
+    let [one, other] = ["D-AIZA", "D-AIZB"].map(|it| it.parse().unwrap());
+    let id = Uuid::from_u128(0xfedc_ba98_7654_3210_fedc_ba98_7654_3210);
+    let airplane = |aircraft_type: &str, revision| RowState::Airplane {
+        aircraft_type: aircraft_type.parse().ok(),
+        minimum_ground_time: MinimumGroundTime::default(),
+        revision,
+    };
+    let period = |revision, description: &str| MaintenancePeriod {
+        id: PeriodId(id),
+        airport: "FRA".parse().ok(),
+        time: leg().block,
+        description: Some(description.to_owned()),
+        revision,
+    };
+    let rows = [
+        (RowKey::Airplane(one), airplane("320", 1), airplane("321", 2)),
+        (
+            RowKey::Assignment(RotationId(id)),
+            RowState::Assignment(vec![one]),
+            RowState::Assignment(vec![one, other]),
+        ),
+        (
+            RowKey::Period(PeriodId(id)),
+            RowState::Period(vec![(one, period(1, "A"))]),
+            RowState::Period(vec![(one, period(1, "A")), (other, period(2, "C"))]),
+        ),
+    ];
+
+    let mut text = String::new();
+    for (key, before, after) in rows {
+        let entry = ScenarioEntry { key, before: Some(before), after: Some(after) };
+        for event in [Event::ScenarioEntryStored(entry.into()), Event::ScenarioEntryRemoved(key)] {
+            let mut payload = Vec::new();
+            let kind = Schedule::encode_event(&event, &mut payload);
+            let (stored, meaning) = (hexadecimal(&payload), payload_json(&event));
+            writeln!(text, "{}\n{stored}\n{meaning}", kind.event_type).unwrap();
+            assert_eq!(Schedule::decode_event(kind, &payload), Ok(event));
+        }
+    }
+
+    let path = path("x", 1).with_file_name("../schedule/fleet_entries.golden");
+    if !path.exists() && std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        std::fs::write(&path, &text).unwrap();
+    }
+    assert_eq!(text, std::fs::read_to_string(path).unwrap());
 }
 
 #[test]

@@ -1,10 +1,11 @@
 //! The model of a database with one session: transactions, savepoints and the list of changes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::schedule::Schedule;
-use super::schema::project;
-use super::statement::{Errors, Label, Prediction, Reply, Statement};
+use super::schema::{Column, Key, project};
+use super::statement::{Errors, Label, Prediction, Reply, Statement, Write};
 use super::undo::{Change, Step};
 use super::violations::count;
 
@@ -13,6 +14,8 @@ pub(super) struct Database {
     pub(super) committed: Schedule,
     /// The committed changes, oldest first.
     pub(super) changes: Vec<Arc<Change>>,
+    /// The columns that the latest committed transaction has set, even if it has changed nothing.
+    pub(super) assigned: BTreeSet<(Key, Column)>,
     transaction: Option<Transaction>,
 }
 
@@ -89,6 +92,7 @@ impl Database {
     }
 
     fn commit(&mut self, change: Change) {
+        self.assigned.clone_from(&change.assigned);
         if !change.touched.is_empty() {
             self.committed = change.after.clone();
             self.changes.push(Arc::new(change));
@@ -123,6 +127,11 @@ impl Database {
                 return Err(error("25P01"));
             }
         };
+        if let Statement::Write(Write::Update { table, filter, set }) = statement {
+            for row in change.after.select(*table, filter) {
+                change.assigned.extend(set.iter().map(|it| (table.key(&row), it.0)));
+            }
+        }
         change.touched.extend(change.after.differences(&after));
         change.steps.push(Arc::new(Step { statement: statement.clone(), after: after.clone() }));
         change.after = after;

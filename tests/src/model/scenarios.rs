@@ -4,8 +4,8 @@
 //! entries. It does not repeat the server's search for conflicts, but checks that the result is valid and that each
 //! reported conflict has a reason.
 //!
-//! Airplanes, assignments and maintenance periods merge across entries, which the console's `move_model` predicts. Here,
-//! they must only be valid, and unchanged while neither the plan nor a conflict can affect them.
+//! The console's `move_model` predicts the entries of airplanes, assignments and maintenance periods. Here, those rows
+//! must only be valid, and unchanged while neither the plan nor a conflict can affect them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -117,11 +117,21 @@ impl Run {
         if !agree(&prediction, &outcome) {
             return Err(format!("the model expected {prediction:?} from the last statement"));
         }
-        let touched = self.scenario.changes.pop().into_iter().flat_map(|it| it.touched.clone());
-        for key in touched.filter(|key| !FLEET.contains(&key.0)) {
+        let assigned = std::mem::take(&mut self.scenario.assigned);
+        let mut keys = self.scenario.changes.pop().map_or_default(|it| it.touched.clone());
+        keys.extend(
+            assigned.iter().map(|it| it.0.clone()).filter(|it| self.conflicts.contains(it)),
+        );
+        for key in keys.into_iter().filter(|key| !FLEET.contains(&key.0)) {
             let rows =
                 [&self.plan.model.committed, &self.scenario.committed].map(|it| row_of(it, &key));
-            let rows = keeping_shared(rows, self.entries.get(&key));
+            let rows = if self.conflicts.contains(&key) {
+                let columns: Vec<_> =
+                    assigned.iter().filter(|it| it.0 == key).map(|it| it.1).collect();
+                keeping_undecided(rows, &self.entries[&key], &columns)
+            } else {
+                keeping_shared(rows, self.entries.get(&key))
+            };
             if rows[0] == rows[1] {
                 self.entries.remove(&key);
             } else {
@@ -138,18 +148,13 @@ impl Run {
         self.plan.session.query("RESET rotabase.note").await?;
         let merged = self.plan.session.query("CALL merge_scenario('model')").await;
         self.plan.note(&format!("CALL merge_scenario('model'); -- {merged:?}"));
-        // `move_model` predicts whether the scenario has added a second airplane on purpose.
-        let (plan, empty) = (&self.plan.model.committed, Schedule::default());
-        let may_fail = self.scenario.committed.doubles_a_later_row(plan, &empty);
-        if self.conflicts.is_empty() && (merged.is_ok() || !may_fail) {
+        if self.conflicts.is_empty() {
             coverage.merges += u32::from(!std::mem::take(&mut self.entries).is_empty());
             self.plan.model = Database::new(self.scenario.committed.clone());
             return merged.and(self.plan.compare().await);
         }
         if !merged.is_err_and(|failure| failure.contains("55000")) {
-            return Err(
-                "a merge with conflicts or a second airplane did not fail with 55000".to_owned()
-            );
+            return Err("a merge with conflicts did not fail with 55000".to_owned());
         }
         for row in self.plan.session.query(DROP).await?.iter().filter(|_| random.chance(800)) {
             let call = row[0].as_deref().unwrap_or_default();
@@ -165,7 +170,11 @@ impl Run {
         let table = Table::ALL.into_iter().find(|it| Some(it.name()) == columns[0].as_deref());
         let table = table.ok_or_else(|| format!("unexpected entry {columns:?}"))?;
         let ids = self.client.with_generated_rotations(&self.plan.ids).await?;
-        let parts = table.key_columns().iter().zip(columns[1].iter().flat_map(|it| it.split(',')));
+        // The entry of an assignment or a period has only the last column of its key.
+        let skipped = usize::from(FLEET[1..].contains(&table));
+        let parts = table.key_columns()[skipped..]
+            .iter()
+            .zip(columns[1].iter().flat_map(|it| it.split(',')));
         Ok((table, parts.map(|(column, text)| ids.parse(column.kind(), Some(text))).collect()))
     }
 
@@ -184,11 +193,9 @@ impl Run {
         new.sort_by_key(|(key, _)| !listed.contains(key));
         for (key, planned) in new {
             let twins = self.entries.iter().filter(|(own, [before, after])| {
-                let is_twin =
-                    |leg: &Row| DESIGNATOR.iter().all(|it| leg.get(it) == planned.get(it));
                 before.is_none()
                     && !plan.rows.contains_key(own)
-                    && after.as_ref().is_some_and(is_twin)
+                    && after.as_ref().is_some_and(|leg| are_twins(leg, planned))
             });
             let twin = twins.map(|(own, _)| own.clone()).min_by_key(|own| listed.contains(own));
             if let Some([_, Some(mut leg)]) = twin.and_then(|own| self.entries.remove(&own)) {
@@ -246,7 +253,10 @@ impl Run {
             set_row(&mut alone, key, row.clone());
             let meets_other =
                 rejected.iter().any(|other| other.0 != *key && overlap(row, &other.1));
-            if alone.broken_constraints().is_empty() && !meets_other {
+            let mut others = self.plan.model.committed.rows.iter().filter(|it| it.0 != *key);
+            let is_duplicate =
+                others.any(|(_, other)| row.as_ref().is_some_and(|it| are_twins(it, other)));
+            if alone.broken_constraints().is_empty() && !meets_other && !is_duplicate {
                 return Err(format!("entry {key:?} is in conflict without a reason: {listed:?}"));
             }
             coverage.constraint_conflicts += 1;
@@ -266,6 +276,11 @@ fn set_row(schedule: &mut Schedule, key: &Key, row: EntryRow) {
     if let Some(row) = row {
         schedule.put(key.0, row);
     }
+}
+
+/// Returns whether two rows are legs with the same designator.
+fn are_twins(one: &Row, other: &Row) -> bool {
+    one.contains_key(&Column::LegKey) && DESIGNATOR.iter().all(|it| one.get(it) == other.get(it))
 }
 
 /// The columns of a leg that merge as one unit.
@@ -296,6 +311,34 @@ fn keeping_shared(entry: [EntryRow; 2], earlier: Option<&[EntryRow; 2]>) -> [Ent
         before.iter().filter(|(column, _)| is_shared(**column)).map(|(it, old)| (*it, old.clone())),
     );
     [Some(kept), Some(edited.clone())]
+}
+
+/// Adds the changes of a row's `earlier` entry in conflict to its new entry, unless the edit has changed or `assigned` their
+/// columns.
+fn keeping_undecided(
+    entry: [EntryRow; 2],
+    earlier: &[EntryRow; 2],
+    assigned: &[Column],
+) -> [EntryRow; 2] {
+    let ([before, Some(after)], [Some(plan), Some(edited)]) = (earlier, &entry) else {
+        return if entry[0] == entry[1] && assigned.is_empty() { earlier.clone() } else { entry };
+    };
+    let is_undecided = |column: Column| {
+        let is_set = |it: &Column| *it == column || (ROUTE.contains(it) && ROUTE.contains(&column));
+        unit(plan, column) == unit(edited, column) && !assigned.iter().any(is_set)
+    };
+    let mixed = |decided: &Row, kept: &Row| -> Row {
+        let is_changed =
+            |it| before.as_ref().is_none_or(|before| unit(before, it) != unit(after, it));
+        let source = |it| if is_undecided(it) && is_changed(it) { kept } else { decided };
+        plan.keys().map(|it| (*it, source(*it)[it].clone())).collect()
+    };
+
+    let own = [before.as_ref().map(|before| mixed(plan, before)), Some(mixed(edited, after))];
+    match applied(&own, Some(edited.clone())) {
+        Some(row) if before.is_none() => [Some(plan.clone()), row],
+        _ => own,
+    }
 }
 
 /// Returns the plan's row `now` with the fields that an entry changes, or `None` if the plan has changed them too.

@@ -16,6 +16,8 @@ pub(super) struct Change {
     pub(super) after: Schedule,
     /// The rows that any of its statements changed, even if a later statement restored them.
     pub(super) touched: BTreeSet<Key>,
+    /// The columns that its UPDATEs have set, even to their current values.
+    pub(super) assigned: BTreeSet<(Key, Column)>,
     pub(super) undoes: Vec<Label>,
     pub(super) steps: Vec<Arc<Step>>,
 }

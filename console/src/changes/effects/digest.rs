@@ -6,9 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_database::internal::session::Session;
-use rotabase_engine::schedule::{
-    BlockTime, ChildRow, RotationId, RowKey, RowState, ScenarioEntry, UtcTime,
-};
+use rotabase_engine::schedule::{BlockTime, RotationId, RowKey, RowState, ScenarioEntry, UtcTime};
 use rotabase_sheets::tables::POSITION_DESCRIPTION;
 use uuid::Uuid;
 
@@ -35,20 +33,21 @@ impl RowDigests {
     fn add(&mut self, ScenarioEntry { key, before, after }: ScenarioEntry) {
         let is_new = before.is_none();
         let [mut before, mut after] = [before, after].map(|row| row.map(without_id_and_revision));
-        let [old, new] = [&mut before, &mut after].map(take_rotations);
+        let [old, new] = [&mut before, &mut after].map(take_rotation);
         reset_time_of_position(&mut after);
         let row = checksum(&(stable_key(key, is_new), before, after));
 
         if let RowKey::Rotation(id) = key {
             self.rotations.entry(id).or_default().add(&row);
             self.new_rotations.extend(is_new.then_some(id));
+        } else if let RowKey::Assignment(id) = key {
+            self.rotations.entry(id).or_default().add(&row);
         } else {
             self.others.add(&row);
         }
 
-        // An airplane's unchanged assignments are no part of the preview.
-        for id in old.symmetric_difference(&new) {
-            self.rotations.entry(*id).or_default().add(&(&row, new.contains(id)));
+        for id in [old, new].into_iter().flatten().filter(|_| old != new) {
+            self.rotations.entry(id).or_default().add(&(&row, new == Some(id)));
         }
     }
 
@@ -66,8 +65,8 @@ impl RowDigests {
 fn stable_key(mut key: RowKey, is_new: bool) -> RowKey {
     match &mut key {
         RowKey::Leg(id) if is_new => id.0 = Uuid::nil(),
-        RowKey::Rotation(id) if is_new => id.0 = Uuid::nil(),
-        RowKey::Period(_, id) if is_new => id.0 = Uuid::nil(),
+        RowKey::Rotation(id) | RowKey::Assignment(id) if is_new => id.0 = Uuid::nil(),
+        RowKey::Period(id) if is_new => id.0 = Uuid::nil(),
         _ => {}
     }
     key
@@ -76,7 +75,11 @@ fn stable_key(mut key: RowKey, is_new: bool) -> RowKey {
 fn without_id_and_revision(mut row: RowState) -> RowState {
     match &mut row {
         RowState::Leg(_, leg) => leg.id.0 = Uuid::nil(),
-        RowState::Child(ChildRow::Period(period)) => period.id.0 = Uuid::nil(),
+        RowState::Period(periods) => {
+            for (_, period) in periods {
+                period.id.0 = Uuid::nil();
+            }
+        }
         // A filing contains the ids of its legs, and no preview shows it.
         RowState::Filing(filing) => drop(std::mem::take(filing)),
         _ => {}
@@ -86,19 +89,17 @@ fn without_id_and_revision(mut row: RowState) -> RowState {
 
 /// Gives a position a fixed time. Its own is that of the import, which is later than that of the preview.
 fn reset_time_of_position(row: &mut Option<RowState>) {
-    if let Some(RowState::Child(ChildRow::Period(period))) = row
-        && period.description.as_deref() == Some(POSITION_DESCRIPTION)
-        && let Some(time) = BlockTime::new(UtcTime(0), UtcTime(1))
-    {
-        period.time = time;
+    let Some(RowState::Period(periods)) = row else { return };
+    for (_, period) in periods {
+        if period.description.as_deref() == Some(POSITION_DESCRIPTION)
+            && let Some(time) = BlockTime::new(UtcTime(0), UtcTime(1))
+        {
+            period.time = time;
+        }
     }
 }
 
-/// Removes and returns the rotations to which a row refers.
-fn take_rotations(row: &mut Option<RowState>) -> BTreeSet<RotationId> {
-    match row {
-        Some(RowState::Leg(rotation, _)) => rotation.take().into_iter().collect(),
-        Some(RowState::Airplane { rotations, .. }) => rotations.drain(..).collect(),
-        _ => BTreeSet::new(),
-    }
+/// Removes and returns the rotation of a leg.
+fn take_rotation(row: &mut Option<RowState>) -> Option<RotationId> {
+    if let Some(RowState::Leg(rotation, _)) = row { rotation.take() } else { None }
 }

@@ -4,7 +4,7 @@ use maud::{Html, html};
 
 use super::form::key_field;
 use super::layout;
-use crate::changes::{ChangeRow, Difference, phrases};
+use crate::changes::{ChangeRow, Difference, by_airplane, phrases};
 use crate::format::Address;
 use crate::sessions::AuthenticatedRequest;
 
@@ -28,7 +28,7 @@ pub(crate) async fn message(request: &AuthenticatedRequest, id: &str) -> Html {
 fn saved_step(request: &AuthenticatedRequest, id: &str) -> Html {
     let Some(step) = request.step(id) else { return html! {} };
     let rows: Vec<Difference> = match step.rows.iter().map(Difference::of_entry).collect() {
-        Ok(rows) => rows,
+        Ok(rows) => by_airplane(rows),
         Err(error) => return layout::sql_error(&error),
     };
     let phrases = Some(phrases(&rows, true).join("; ")).filter(|it| !it.is_empty());

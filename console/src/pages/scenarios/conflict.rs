@@ -7,7 +7,8 @@ use rotabase_engine::schedule::LegField;
 use rotabase_queries::tables::Target;
 use serde_json::Value;
 
-use crate::changes::{Difference, assigned_rotations, text};
+use super::moves::aircraft;
+use crate::changes::{Difference, text};
 use crate::error::SqlResult;
 use crate::pages::common::fields::{FIELDS, RotationLabels, RowFormat};
 use crate::sessions::fetch;
@@ -18,6 +19,11 @@ fn linked() -> impl Iterator<Item = &'static str> {
     route.map(|it| it.name()).chain(["starts_at", "ends_at"])
 }
 
+/// Returns the fields of entries, with their display names.
+fn fields() -> impl Iterator<Item = (&'static str, &'static str)> {
+    [("registrations", "aircraft")].into_iter().chain(FIELDS)
+}
+
 /// The plan's rows by table and key.
 pub(super) type PlanRows = BTreeMap<(&'static str, String), Value>;
 
@@ -26,8 +32,6 @@ pub(super) async fn plan_rows(
     session: &mut Session,
     entries: Vec<&Difference>,
 ) -> SqlResult<PlanRows> {
-    const AIRPLANE: &str = "to_jsonb(t) || jsonb_build_object('rotations',
-        ARRAY(SELECT a.rotation_id FROM airplane_rotations a WHERE a.registration = t.registration))";
     let mut rows = PlanRows::new();
     for target in Target::ALL {
         let table = target.table();
@@ -36,16 +40,27 @@ pub(super) async fn plan_rows(
         if keys.is_empty() {
             continue;
         }
-        let (key, key_type) = match target.columns()[..target.key_columns()] {
-            [column] => (column.to_owned(), if column == "id" { "uuid" } else { "text" }),
-            ref columns => (format!("concat({})", columns.join(", ',', ")), "text"),
+        let (key, key_type) = match (target, &target.columns()[..target.key_columns()]) {
+            (Target::AirplaneRotations | Target::MaintenancePeriods, [_, id]) => {
+                ((*id).to_owned(), "uuid")
+            }
+            (_, [column]) => ((*column).to_owned(), if *column == "id" { "uuid" } else { "text" }),
+            (_, columns) => (format!("concat({})", columns.join(", ',', ")), "text"),
         };
-        let row = if target == Target::Airplanes { AIRPLANE } else { "to_jsonb(t)" };
-        let sql =
-            format!("SELECT {key}, {row} FROM {table} t WHERE {key} = ANY ($1::{key_type}[])");
+        let first = target.columns()[0];
+        let sql = format!(
+            "SELECT {key}, to_jsonb(t) FROM {table} t WHERE {key} = ANY ($1::{key_type}[]) ORDER BY {first}"
+        );
         let keys = Some(format!("{{\"{}\"}}", keys.join("\",\"")));
         for (key, row) in fetch::<(String, Value)>(session, &sql, &[keys]).await? {
-            rows.insert((table, key), row);
+            let airplane = row.get("registration").cloned().filter(|_| target != Target::Airplanes);
+            let row = rows.entry((table, key)).or_insert(row);
+            // As in an entry, the rows of a rotation or period are one.
+            if let Some(airplane) = airplane {
+                let mut airplanes = row["registrations"].as_array().cloned().unwrap_or_default();
+                airplanes.push(airplane);
+                row["registrations"] = airplanes.into();
+            }
         }
     }
     Ok(rows)
@@ -73,9 +88,18 @@ impl Versions {
                 ["plan", "scenario"].map(|it| format!("as imported into the {it}"));
             return Self { plan, scenario, contested: Vec::new() };
         }
+        if entry.table == "airplane_rotations" {
+            let [plan, scenario] = [plan, &entry.after].map(|row| {
+                if row.is_null() {
+                    "unassigned".to_owned()
+                } else {
+                    format!("on {}", aircraft(row))
+                }
+            });
+            return Self { plan, scenario, contested: Vec::new() };
+        }
+
         let is_period = entry.table == "maintenance_periods";
-        let reassigns = entry.table == "airplanes"
-            && assigned_rotations(&entry.before) != assigned_rotations(&entry.after);
         let [before, plan, after] =
             [&entry.before, plan, &entry.after].map(|row| comparable(entry.table, row));
         let is_edited = |field: &str| before[field] != after[field];
@@ -88,7 +112,7 @@ impl Versions {
                 plan[field] != after[field] && (before.is_null() || is_edited(field) || is_linked)
             }
         };
-        let fields: Vec<_> = FIELDS.into_iter().filter(|(field, _)| is_at_stake(field)).collect();
+        let fields: Vec<_> = fields().filter(|(field, _)| is_at_stake(field)).collect();
         let describe = |row: &Value, labels| match (row.is_null(), before.is_null()) {
             (true, true) => "not added".to_owned(),
             (true, false) => if entry.table == "legs" { "cancelled" } else { "deleted" }.to_owned(),
@@ -102,19 +126,9 @@ impl Versions {
                 values.collect::<Vec<_>>().join(", ")
             }
         };
-        let [planned, own] = match (plan.is_null(), after.is_null()) {
-            // The period may be on another airplane, which the conflict's reason names.
-            (true, _) if is_period => {
-                ["not on this aircraft".to_owned(), describe(&after, &labels[1])]
-            }
-            (false, false) if reassigns && fields.iter().all(|it| it.0 == "rotations") => {
-                ["plan", "scenario"].map(|it| format!("as assigned in the {it}"))
-            }
-            _ => [describe(&plan, &labels[0]), describe(&after, &labels[1])],
-        };
+        let [planned, own] = [describe(&plan, &labels[0]), describe(&after, &labels[1])];
 
-        // Only the conflict's reason explains a move.
-        let is_updated = !before.is_null() && !plan.is_null() && !reassigns;
+        let is_updated = !before.is_null() && !plan.is_null();
         let contested =
             fields.iter().filter(|(field, _)| is_updated && before[field] != plan[field]);
         Self { plan: planned, scenario: own, contested: contested.map(|(_, name)| *name).collect() }
@@ -124,7 +138,7 @@ impl Versions {
 /// Gives the rows of tables and of entries the same form.
 fn comparable(table: &str, row: &Value) -> Value {
     let value = |field: &str| match (table, field) {
-        ("airplanes", "rotations") => assigned_rotations(row).len().into(),
+        (_, "registrations") => aircraft(row).into(),
         ("airplanes", "rotation_id") | ("ground_time_rules", "airport") => Value::Null,
         (_, "departure_time" | "arrival_time" | "starts_at" | "ends_at")
             if !row[field].is_null() =>
@@ -136,6 +150,6 @@ fn comparable(table: &str, row: &Value) -> Value {
     if row.is_null() {
         Value::Null
     } else {
-        FIELDS.into_iter().map(|(field, _)| (field, value(field))).collect()
+        fields().map(|(field, _)| (field, value(field))).collect()
     }
 }

@@ -7,9 +7,9 @@ use rotabase_queries::tables::Target;
 use serde_json::Value;
 
 use super::conflict::{PlanRows, Versions, plan_rows};
+use super::moves::{self, Rotation, Rotations};
 use crate::changes::{
-    Authors, Difference, assigned_rotations, field_verbs, flight, given_name, leg_verbs,
-    other_name, other_verbs, overruled, text,
+    Authors, Difference, field_verbs, flight, given_name, leg_verbs, other_name, overruled, text,
 };
 use crate::error::{Result, SqlResult};
 use crate::format::{Digest, checksum};
@@ -22,11 +22,11 @@ use crate::sessions::{AuthenticatedRequest, FromRow, Row, Sql, fetch, settings};
 #[expect(clippy::struct_excessive_bools, reason = "each flag is an independent sort key")]
 pub(super) struct Heading {
     pub(super) is_applied: bool,
-    /// Whether the entries only add or delete generated rotations. Their legs have entries of their own.
+    /// Whether the entries only add or delete generated rotations, with their assignments. Their legs have entries of their own.
     pub(super) is_folded: bool,
     pub(super) overrules_nothing: bool,
     pub(super) is_leg: bool,
-    /// The flight, or the name of another row.
+    /// The flight, the move, or the name of another row.
     pub(super) subject: String,
     pub(super) route: String,
     /// The time of departure, in the plan if the leg exists there.
@@ -36,6 +36,8 @@ pub(super) struct Heading {
     pub(super) authors: String,
     /// Empty unless the entries are in conflict.
     pub(super) versions: Versions,
+    /// The key of an entry that is decided by itself, even if another looks the same.
+    own_key: Option<String>,
 }
 
 /// Entries with the same description.
@@ -67,20 +69,48 @@ pub(super) struct Changes {
     pub(super) groups: BTreeMap<Heading, Group>,
 }
 
-/// The id of a rotation, the registration of one of its airplanes, and its name.
-type Owner = (String, Option<String>, Option<String>);
+/// A rotation with one of its airplanes.
+struct Owner {
+    id: String,
+    registration: Option<String>,
+    rotation: Rotation,
+}
 
-/// Labels a rotation with its registration or, without an airplane, its name.
-fn label((id, registration, name): Owner) -> (String, String) {
-    let name = name.as_deref().and_then(given_name).unwrap_or("a rotation without an aircraft");
-    (id, registration.unwrap_or_else(|| name.to_owned()))
+impl FromRow for Owner {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        let departure: Option<String> = row.get("first_departure")?;
+        let times = departure.zip(row.get::<Option<String>>("last_arrival")?).map(Into::into);
+        let rotation = Rotation { name: row.get("name")?, times };
+        Ok(Self { id: row.get("id")?, registration: row.get("registration")?, rotation })
+    }
+}
+
+/// The ways in which the page refers to rotations.
+struct Names {
+    /// The labels of the plan and of the scenario.
+    owners: [RotationLabels; 2],
+    rotations: Rotations,
+}
+
+impl Names {
+    /// Labels each rotation with its registration or, without an airplane, its name.
+    fn of(owners: [Vec<Owner>; 2]) -> Self {
+        let label = |Owner { id, registration, rotation }: &Owner| {
+            let label = registration.as_deref().or(rotation.name.as_deref().and_then(given_name));
+            (id.clone(), label.unwrap_or("a rotation without an aircraft").to_owned())
+        };
+        Self {
+            owners: owners.each_ref().map(|rows| rows.iter().map(label).collect()),
+            rotations: owners.into_iter().flatten().map(|it| (it.id, it.rotation)).collect(),
+        }
+    }
 }
 
 /// Reads the changes of the request's scenario.
 pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result<Changes> {
     const VERSION: &str = "SELECT version FROM scenarios WHERE name = $1";
     const ENTRIES: &str = "SELECT relation, key, before, after, conflict FROM scenario_changes($1)";
-    const OWNERS: &str = "SELECT r.id, registration, name
+    const OWNERS: &str = "SELECT r.id, registration, name, r.first_departure, r.last_arrival
         FROM rotations r LEFT JOIN airplane_rotations a ON a.rotation_id = r.id";
     let name = [Some(request.scenario_name()?.to_owned())];
     let owners = request.rows(OWNERS, &[]).await?;
@@ -92,18 +122,14 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
             let version = fetch(session, VERSION, &name).await?.pop();
             let version =
                 version.ok_or_else(|| SqlError::internal("the scenario has no version"))?;
-            let owners: [Vec<Owner>; 2] = [fetch(session, OWNERS, &[]).await?, owners];
-            let names = owners.iter().flatten();
-            let names = names.filter_map(|(id, _, name)| Some((id.as_str(), name.as_deref()?)));
-            let names: BTreeMap<&str, &str> = names.collect();
-            let conflicts: Vec<_> = entries.iter().map(|it| it.reason(&names)).collect();
-            let rows: Vec<_> = entries.into_iter().map(|it| it.row).collect();
-            let owners = owners.map(|rows| rows.into_iter().map(label).collect());
+            let names = Names::of([fetch(session, OWNERS, &[]).await?, owners]);
+            let (rows, conflicts): (Vec<_>, Vec<_>) =
+                entries.into_iter().map(|it| (it.row, it.conflict)).unzip();
             let authors = overruled::authors(session, &rows, overruled::EditBase::Filing).await?;
             let in_conflict: Vec<_> =
                 rows.iter().zip(&conflicts).filter(|it| it.1.is_some()).map(|it| it.0).collect();
             let planned = plan_rows(session, in_conflict).await?;
-            let groups = grouped(&rows, conflicts, &owners, &authors, &planned, times);
+            let groups = grouped(&rows, conflicts, &names, &authors, &planned, times);
             Ok(Changes { version, groups })
         })
     });
@@ -114,19 +140,6 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
 struct Entry {
     row: Difference,
     conflict: Option<String>,
-}
-
-impl Entry {
-    /// Returns the reason for the conflict, with the `names` of an airplane's rotations in place of their ids.
-    fn reason(&self, names: &BTreeMap<&str, &str>) -> Option<String> {
-        let mut reason = self.conflict.clone()?;
-        for id in [&self.row.before, &self.row.after].into_iter().flat_map(assigned_rotations) {
-            if let Some(name) = names.get(id) {
-                reason = reason.replace(id, &format!("“{name}”"));
-            }
-        }
-        Some(reason)
-    }
 }
 
 impl FromRow for Entry {
@@ -152,22 +165,10 @@ fn generated_rotations(rows: &[Difference]) -> BTreeSet<&str> {
         .collect()
 }
 
-/// Returns whether a row is one of the `generated` rotations, or an airplane that only gains or loses them.
-fn is_folded(row: &Difference, generated: &BTreeSet<&str>) -> bool {
-    match row.table {
-        "rotations" => generated.contains(row.key.as_str()),
-        "airplanes" if field_verbs(row).is_empty() => {
-            let [before, after] = [&row.before, &row.after].map(assigned_rotations);
-            before.symmetric_difference(&after).all(|id| generated.contains(id))
-        }
-        _ => false,
-    }
-}
-
 fn grouped(
     rows: &[Difference],
     conflicts: Vec<Option<String>>,
-    owners: &[RotationLabels; 2],
+    names: &Names,
     authors: &Authors,
     planned: &PlanRows,
     times: Times,
@@ -177,14 +178,19 @@ fn grouped(
     for (row, conflict) in rows.iter().zip(conflicts) {
         let author = authors.get(&row.key).filter(|_| row.table == "legs");
         let format = RowFormat::new(times, row.earliest());
-        let (subject, route, departure, change) = describe(row, &format, owners);
+        let is_folded = conflict.is_none()
+            && matches!(row.table, "rotations" | "airplane_rotations")
+            && generated.contains(row.key.as_str());
+        let is_single =
+            moves::is_move(row) || (row.table == "maintenance_periods" && conflict.is_some());
+        let (subject, route, departure, change) = describe(row, &format, names, is_folded);
         let versions = conflict.is_some().then(|| {
             let plan = planned.get(&(row.table, row.key.clone())).unwrap_or(&Value::Null);
-            Versions::of(row, plan, &format, owners)
+            Versions::of(row, plan, &format, &names.owners)
         });
         let heading = Heading {
             is_applied: conflict.is_none(),
-            is_folded: conflict.is_none() && is_folded(row, &generated),
+            is_folded,
             overrules_nothing: author.is_none(),
             is_leg: row.table == "legs",
             subject,
@@ -193,6 +199,7 @@ fn grouped(
             change,
             authors: author.map_or_default(|it| it.by.clone()),
             versions: versions.unwrap_or_default(),
+            own_key: (is_single && !is_folded).then(|| row.key.clone()),
         };
         let group = groups.entry(heading).or_default();
         group.digest.add(row);
@@ -208,6 +215,10 @@ fn grouped(
         } else if row.table == "maintenance_periods" {
             let days = ["starts_at", "ends_at"].map(|field| text(row.latest(), field).get(..10));
             group.days.extend(days.into_iter().flatten().map(str::to_owned));
+        } else if row.table == "airplane_rotations" {
+            let times = names.rotations.get(&row.key).and_then(|it| it.times.as_ref());
+            let days = times.into_iter().flatten().filter_map(|at| at.get(..10));
+            group.days.extend(days.map(str::to_owned));
         }
         group.conflict = group.conflict.take().or(conflict);
     }
@@ -218,7 +229,8 @@ fn grouped(
 fn describe(
     row: &Difference,
     format: &RowFormat<'_>,
-    owners: &[RotationLabels; 2],
+    Names { owners, rotations }: &Names,
+    is_folded: bool,
 ) -> (String, String, String, String) {
     let other = |subject: String, change: String| (subject, String::new(), String::new(), change);
     let owner = |side: usize, leg| format.value(leg, "rotation_id", &owners[side]);
@@ -230,9 +242,19 @@ fn describe(
                 "the values that the next import is compared with".to_owned(),
             );
         }
+        "airplane_rotations" if is_folded => {
+            let verb = if row.after.is_null() { "unassigned from" } else { "assigned to" };
+            return other(moves::aircraft(row.latest()), format!("{verb} rotations"));
+        }
+        _ if moves::is_move(row) => {
+            let (subject, verb) = moves::describe(row, rotations);
+            let edits =
+                if row.table == "maintenance_periods" { field_verbs(row) } else { Vec::new() };
+            return other(subject, [vec![verb.to_owned()], edits].concat().join(", "));
+        }
         _ => {
             let name = other_name(row).unwrap_or_else(|| "Rotations".to_owned());
-            return other(name, other_verbs(row).join(", "));
+            return other(name, field_verbs(row).join(", "));
         }
     }
     let (before, after) = (&row.before, &row.after);

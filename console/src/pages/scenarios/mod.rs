@@ -6,6 +6,7 @@ mod entries;
 mod groups;
 mod list;
 mod merge;
+mod moves;
 pub(super) mod review;
 
 use std::sync::Arc;

@@ -7,13 +7,13 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::planning::scenario::replay::Replay;
 use rotabase_queries::planning::scenario::{
-    self, AppliedEntry, AppliedScenario, SCENARIOS_MAX, drop_entry, find,
+    AppliedEntry, AppliedScenario, SCENARIOS_MAX, drop_entry, find,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::{CommandRequest, Target};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::wording::counted;
-use rotabase_queries::undo::Limits;
+use rotabase_queries::undo::{self, Limits};
 
 use super::second_airplanes;
 use crate::state::roles::Privilege::Select;
@@ -108,16 +108,14 @@ pub(super) fn merge(context: &StatementContext, arguments: &[Datum]) -> Result<C
         }
         let applied = AppliedScenario::of(snapshot, &scenario, limits)?;
         check_conflicts(&name, &applied.entries, &readable)?;
-        if applied.entries.is_empty() {
+        if applied.listed() == 0 {
             return Ok(Computation::default());
         }
         let mut commands = vec![record(snapshot, id, Event::ScenarioMerged)?];
         commands.extend(applied.commands(snapshot, limits)?);
-        let since = (scenario.created_at, Some(id));
-        let doubled = scenario::second_airplanes(snapshot, &commands, since, limits)?;
-        second_airplanes::explained(not_merged(&name), &doubled, &readable).map_or(Ok(()), Err)?;
+        let doubled = undo::second_airplanes(snapshot, &commands, limits)?;
         let (appeared, ended) = merge_effects(&applied, snapshot, limits)?;
-        let [rows, appeared, ended] = [applied.entries.len(), appeared, ended].map(count);
+        let [rows, appeared, ended] = [applied.listed(), appeared, ended].map(count);
         let outcome = Outcome::Merge(MergeOutcome { rows, appeared, ended });
         let warning = duplicates_warning(applied.duplicates(snapshot, limits)?, &readable);
         let warning = warning.map(TypedNotice::caution);

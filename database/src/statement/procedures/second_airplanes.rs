@@ -1,37 +1,15 @@
 //! Reports the rotations and maintenance periods that a merge or an undo puts on a second airplane.
 
 use rotabase_engine::schedule::table_name;
-use rotabase_queries::error::{SqlError, error};
-use rotabase_queries::planning::scenario::SecondAirplane;
+use rotabase_queries::error::error;
 use rotabase_queries::types::wording::counted;
+use rotabase_queries::undo::SecondAirplane;
 
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::Listed;
 
 /// The number of rotations, and of periods, that a message names.
 const ROWS_LISTED: usize = 100;
-
-/// Returns the `refusal` of a merge with its details, if one of the rows may be doubled by accident. It names only the rows
-/// of the `readable` tables.
-pub(super) fn explained(
-    refusal: SqlError,
-    found: &[SecondAirplane],
-    readable: &[&str],
-) -> Option<SqlError> {
-    let rows: Vec<_> = found.iter().filter(|it| it.later.is_some()).collect();
-    let table = rows.first()?.table;
-    let lines = Listed::first(ROWS_LISTED, rows.into_iter()).lines(|it| {
-        if readable.contains(&it.table) {
-            format!("It would put {} on airplanes {}.", it.name, airplanes(it))
-        } else {
-            format!("It would put a row of {} on a second airplane.", it.table)
-        }
-    });
-    Some(refusal.with_detail(lines.join("\n")).with_hint(format!(
-        "The plan has chosen another airplane since. In the scenario, delete the extra rows from \
-         {table}. If a second airplane is intended, add it after the merge."
-    )))
-}
 
 /// Returns the warnings of a `procedure`. They name only the rows of the `readable` tables.
 pub(super) fn warnings(
@@ -44,7 +22,7 @@ pub(super) fn warnings(
         (table_name::AIRPLANE_ROTATIONS, "rotation", "rotations"),
         (table_name::MAINTENANCE_PERIODS, "maintenance period", "maintenance periods"),
     ] {
-        let rows: Vec<_> = found.iter().filter(|it| it.table == table).collect();
+        let rows: Vec<_> = found.iter().filter(|it| it.key.table() == table).collect();
         let rows = Listed::first(ROWS_LISTED, rows.into_iter());
         if rows.count == 0 {
             continue;

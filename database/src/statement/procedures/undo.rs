@@ -6,11 +6,10 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Remedy, Result, SqlError, error};
-use rotabase_queries::planning::scenario::{self, SecondAirplane};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
-use rotabase_queries::undo::{self, Limits, Obstacle, UndoPlan, WriteKind};
+use rotabase_queries::undo::{self, Limits, Obstacle, SecondAirplane, UndoPlan, WriteKind};
 use uuid::Uuid;
 
 use super::second_airplanes;
@@ -64,11 +63,13 @@ fn plan(
     for id in ids {
         oldest = snapshot.change(*id)?.map_or(oldest, |it| oldest.min(it.timestamp));
     }
-    let doubled = scenario::second_airplanes(snapshot, &plan.commands, (oldest, None), limits)?;
-    Ok(match doubled.iter().find_map(|it| it.later.clone()) {
-        Some(later) => Err(Obstacle::Changed(later)),
-        None => Ok((plan, doubled)),
-    })
+    let doubled = undo::second_airplanes(snapshot, &plan.commands, limits)?;
+    for row in &doubled {
+        if let Some(later) = row.later_change(snapshot, oldest, limits)? {
+            return Ok(Err(Obstacle::Changed(later)));
+        }
+    }
+    Ok(Ok((plan, doubled)))
 }
 
 /// The privileges of the session's role that decide how an obstacle to an undo is reported.

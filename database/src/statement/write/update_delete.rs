@@ -263,6 +263,11 @@ fn changed_rows(
         }
         context.parts.note_changed(|| row_key(target, &row));
 
+        if let (UpdateOrDelete::Update(update), Some(txn)) = (work, context.transaction.open_mut())
+        {
+            txn.note_assigned(target, || row_key(target, &row).1, &update.columns);
+        }
+
         is_behind |= expected.is_some_and(|expected| expected > read);
         let mut changed = work.row(context, target, &row, expected, state)?;
 

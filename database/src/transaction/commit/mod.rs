@@ -140,7 +140,7 @@ async fn finish(
     if !txn.in_scenario() {
         return Ok(txn.finish());
     }
-    if !txn.has_written() {
+    if !txn.edits_scenario() {
         return txn.finish_unchanged_scenario();
     }
 

@@ -38,7 +38,7 @@ pub struct WrittenRows {
 
 impl OpenTransaction {
     pub(super) fn written_keys(&self) -> BTreeSet<RowKey> {
-        self.draft.events().iter().filter_map(|(id, _, event)| RowKey::of(*id, event)).collect()
+        self.draft.events().iter().flat_map(|(id, _, event)| RowKey::of(*id, event)).collect()
     }
 
     /// Visits both states of each row that the transaction has changed, in the order of their keys.

@@ -17,6 +17,7 @@ pub(crate) struct WriteMark {
     pub(super) events: usize,
     deferred: usize,
     pub(super) unchanged: usize,
+    assigned: usize,
     requirements: RequirementCounts,
 }
 
@@ -93,6 +94,7 @@ impl OpenTransaction {
             events: self.events(),
             deferred: self.deferred.len(),
             unchanged: self.unchanged.len(),
+            assigned: self.view.assigned.len(),
             requirements: self.draft.requirements(),
         }
     }
@@ -101,6 +103,7 @@ impl OpenTransaction {
     pub(crate) fn rewind(&mut self, mark: WriteMark) {
         self.unchanged.truncate(mark.unchanged);
         self.exempt.truncate(mark);
+        self.view.assigned.truncate(mark.assigned);
         self.draft.truncate_requirements(mark.requirements);
 
         let kept = mark.events + mark.deferred + self.unchanged.len();

@@ -10,10 +10,11 @@ use rotabase_engine::schedule::{AggregateId, Event, RowKey, ScenarioEntry, Scena
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::{Part, ReadSet};
 use rotabase_queries::planning::scenario::{
-    AppliedScenario, Replaced, ScenarioView, check_size, deleted_imports, record_edits,
+    AppliedScenario, ScenarioView, Writes, check_size, deleted_imports, record_edits,
     replaced_deletions,
 };
 use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::Target;
 use rotabase_queries::undo::Limits;
 use rotabase_raft::Request;
 
@@ -130,38 +131,106 @@ impl OpenTransaction {
             Some(restored) => restored.clone(),
             None => deleted_imports([&base.snapshot, &view], self.draft.events(), limits)?,
         };
-        let events = record_edits(&base, &view, &self.written_keys(), &kept, limits)?;
+        let writes =
+            Writes { keys: self.written_keys(), assigned: &self.view.assigned, restored: &kept };
+        let events = record_edits(&base, &view, writes, limits)?;
         let versions = (plan.version(&id)?.0 + 1..).map(Version);
         let events = events.into_iter().zip(versions).map(|(event, version)| (id, version, event));
         Ok((plan, events.collect()))
     }
 
-    /// Returns a warning if `events` leave a written row in conflict, or put another one in conflict. The transaction's
-    /// view is valid, so only an entry that it lacks because of a conflict can cause that.
-    fn new_conflicts(&self, events: &[PendingEvent], limits: &Limits) -> Result<Option<SqlError>> {
+    /// Returns the warnings about the conflicts that `events` decide, leave or cause. The transaction's view is valid, so only
+    /// an entry that it lacks because of a conflict can cause one.
+    fn conflict_warnings(&self, events: &[PendingEvent], limits: &Limits) -> Result<Vec<SqlError>> {
         let base = self.scenario()?;
         if base.conflicts.is_empty() {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         let plan = base.snapshot.plan().with(base.snapshot.newest(), events)?;
         let conflicts =
             base.conflicts_after(&plan, events.iter().map(|it| (it.0, &it.2)), limits)?;
-        let written = self.written_keys();
-        // An airplane's entry keeps the conflicts of the assignments that the transaction has not written.
-        let is_kept = |key| matches!(key, RowKey::Airplane(_)) || !written.contains(&key);
-        let kept = base.conflicts.iter().filter(|it| is_kept(it.key));
-        let known: BTreeSet<RowKey> =
-            kept.chain(self.view.restored.iter().flatten()).map(|it| it.key).collect();
-        let count = conflicts.iter().filter(|it| !known.contains(&it.key)).count();
-        let message =
-            format!("the edit puts {} in conflict with other changes of the scenario", rows(count));
-        Ok((count > 0).then(|| conflict_warning(message)))
+        let restored: BTreeSet<_> = self.view.restored.iter().flatten().map(|it| it.key).collect();
+        let is_new = |key: &RowKey| base.conflict(*key).is_none() && !restored.contains(key);
+        let new = conflicts.iter().filter(|it| is_new(&it.key)).count();
+        let edited = base.edited_conflicts(&plan, &conflicts)?;
+
+        let mut warnings = Vec::new();
+        if edited.replaced > 0 {
+            let rows = rows(edited.replaced);
+            warnings.push(
+                error!(WARNING, "the edit replaces the scenario's earlier changes to {rows}")
+                    .with_detail(
+                        "Those changes were in conflict with the plan, and had no effect.",
+                    ),
+            );
+        }
+        if edited.remaining > 0 {
+            let rows = rows(edited.remaining);
+            warnings.push(conflict_warning(format!(
+                "the edit is stored, but leaves {rows} in conflict"
+            )));
+        }
+        if new > 0 {
+            let rows = rows(new);
+            let message =
+                format!("the edit puts {rows} in conflict with other changes of the scenario");
+            warnings.push(conflict_warning(message));
+        }
+        Ok(warnings)
     }
 
-    /// Returns the changes in conflict that the transaction replaces, because it has written their rows.
-    pub(crate) fn replaced(&self) -> Result<Replaced> {
-        let Some(Scope::Scenario(base)) = &self.scope else { return Ok(Replaced::default()) };
-        base.replaced(self.draft.events())
+    /// Returns the warnings about conflicts that COMMIT would give.
+    pub(crate) fn previewed_warnings(
+        &mut self,
+        now: i64,
+        limits: &Limits,
+    ) -> Result<Vec<SqlError>> {
+        let (_, events) = self.scenario_events(now, limits)?;
+        self.conflict_warnings(&events, limits)
+    }
+
+    /// Records that an UPDATE sets `columns` in a row, if that is in conflict. `key` returns the row's primary key, with spaces
+    /// between its columns.
+    pub(crate) fn note_assigned(
+        &mut self,
+        target: Target,
+        key: impl FnOnce() -> String,
+        columns: &[usize],
+    ) {
+        let Some(Scope::Scenario(base)) = &self.scope else { return };
+        if base.conflicts.is_empty() {
+            return;
+        }
+
+        let key = key();
+        let key = match (target, key.split_once(' ')) {
+            (Target::AirplaneRotations | Target::MaintenancePeriods, Some((_, id))) => {
+                id.to_owned()
+            }
+            _ => key.replace(' ', ","),
+        };
+        let key = RowKey::parse(target.table(), &key);
+        if let Some(key) = key.filter(|it| base.conflict(*it).is_some()) {
+            self.view.assigned.extend(columns.iter().map(|it| (key, target.columns()[*it])));
+        }
+    }
+
+    /// Returns whether the transaction can change an entry. An edit of a row in conflict needs no event for that.
+    pub(crate) fn edits_scenario(&self) -> bool {
+        let restores = self.view.restored.as_ref().is_some_and(|it| !it.is_empty());
+        self.has_written() || restores || !self.view.assigned.is_empty()
+    }
+
+    /// Returns the entries in conflict whose rows the transaction has edited.
+    pub(crate) fn edited_conflicts(&self) -> Vec<ScenarioEntry> {
+        let Some(Scope::Scenario(base)) = &self.scope else { return Vec::new() };
+        if base.conflicts.is_empty() {
+            return Vec::new();
+        }
+
+        let mut keys = self.written_keys();
+        keys.extend(self.view.assigned.iter().map(|(key, _)| *key));
+        base.conflicts.iter().filter(|it| keys.contains(&it.key)).cloned().collect()
     }
 
     /// Returns the deletions of imported rows that the transaction replaces, given its `changed` rows.
@@ -176,15 +245,6 @@ impl OpenTransaction {
     /// Makes the commit store each of `entries` whose row the transaction has reverted to the plan's.
     pub(crate) fn restore_entries(&mut self, entries: Vec<ScenarioEntry>) {
         self.view.restored = Some(entries);
-    }
-
-    /// Returns a warning if the transaction [replaces entries](Self::replaced).
-    pub(crate) fn replaced_conflicts(&self) -> Result<Option<SqlError>> {
-        let count = self.replaced()?.rows;
-        Ok((count > 0).then(|| {
-            error!(WARNING, "the edit replaces the scenario's earlier changes to {}", rows(count))
-                .with_detail("Those changes were in conflict with the plan, and had no effect.")
-        }))
     }
 
     /// Makes `scenarios` and `scenario_changes` show the transaction's writes so far.
@@ -202,12 +262,11 @@ impl OpenTransaction {
         limits: &Limits,
     ) -> Result<(Option<CommitRequest>, Vec<SqlError>)> {
         let (base, events) = self.scenario_events(now, limits)?;
-        let warnings = [self.replaced_conflicts()?, self.new_conflicts(&events, limits)?];
-        let warnings = warnings.into_iter().flatten().collect();
+        let warnings = self.conflict_warnings(&events, limits)?;
         Ok((self.scenario_request(base, events)?, warnings))
     }
 
-    /// Like [`Self::finish_scenario`], for a transaction without events.
+    /// Like [`Self::finish_scenario`], for a transaction that changes no entry.
     pub(crate) fn finish_unchanged_scenario(self) -> Result<Option<CommitRequest>> {
         if self.unchanged.is_empty() {
             return Ok(None);

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Positions;
-use rotabase_engine::schedule::ScenarioEntry;
+use rotabase_engine::schedule::{RowKey, ScenarioEntry};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::{FoldCaches, LegCommits, Reversal, Snapshot, charging_growth};
 
@@ -41,6 +41,8 @@ pub(super) struct View {
     /// The entries that return to the scenario if the transaction reverts their rows to the plan's. `None` unless the
     /// transaction reverts a step.
     pub(super) restored: Option<Vec<ScenarioEntry>>,
+    /// The columns that UPDATEs have set in rows that are in conflict in the scenario.
+    pub(super) assigned: Vec<(RowKey, &'static str)>,
 }
 
 /// The base with a prefix of the transaction's events applied.

@@ -11,6 +11,7 @@
 //! | `GroundTimeRuleAdded`, `GroundTimeRuleChanged` | Aircraft type and minimum as in the airplane's events, then the revision as a signed varint |
 //! | `ScenarioCreated` | The name, a flag and the comment, and the role, each text with its length |
 //! | `ScenarioEntryStored`, `ScenarioEntryRemoved` | The key: 1 and an aggregate's id, 2 with an id and a child's key, or 3 and a leg's id. A stored entry continues with two rows, each after a flag (`codec/scenario.rs`). |
+//! | The same events under the numbers 117 and 118 | The key is 4 and a registration, 5 and a rotation's id, or 6 and a period's id. The earlier numbers stored assignments and periods by airplane. |
 //! | `Revised` | Sets the revision of an airport, airplane or rotation, which is otherwise counted from its events. |
 
 use uuid::Uuid;
@@ -36,13 +37,20 @@ pub struct EventType {
     pub schema_version: u16,
 }
 
+/// The second type numbers of the events of a scenario's entries, for airplanes, assignments and maintenance periods.
+const FLEET_ENTRY_STORED: u16 = 117;
+const FLEET_ENTRY_REMOVED: u16 = 118;
+
 /// Defines the table of event types with their numbers and latest schema versions. The macro also generates an
 /// exhaustive `match`, so an event that is missing from the table is a compile error.
 macro_rules! event_types {
-    ($($name:ident = $number:literal version $version:literal;)*) => {
+    ($($name:ident = $number:literal $(or $second:ident)? version $version:literal;)*) => {
         /// All event types.
         pub const EVENT_TYPES: &[EventType] =
-            &[$(EventType { number: $number, name: stringify!($name), schema_version: $version }),*];
+            &[$(
+                EventType { number: $number, name: stringify!($name), schema_version: $version },
+                $(EventType { number: $second, name: stringify!($name), schema_version: $version },)?
+            )*];
 
         fn kind_of(event: &Event) -> EventKind {
             match event {
@@ -83,8 +91,8 @@ event_types! {
     GroundTimeRuleChanged = 100 version 1;
     GroundTimeRuleRemoved = 101 version 1;
     ScenarioCreated = 112 version 1;
-    ScenarioEntryStored = 113 version 1;
-    ScenarioEntryRemoved = 114 version 1;
+    ScenarioEntryStored = 113 or FLEET_ENTRY_STORED version 1;
+    ScenarioEntryRemoved = 114 or FLEET_ENTRY_REMOVED version 1;
     ScenarioMerged = 115 version 1;
     ScenarioDropped = 116 version 1;
 }
@@ -113,8 +121,18 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
         | Event::ScenarioMerged
         | Event::ScenarioDropped => {}
         Event::ScenarioCreated(scenario) => scenario.encode(out),
-        Event::ScenarioEntryStored(entry) => entry.encode(out),
-        Event::ScenarioEntryRemoved(key) => key.encode(out),
+        Event::ScenarioEntryStored(entry) => {
+            entry.encode(out);
+            if entry.key.is_of_fleet() {
+                return EventKind { event_type: FLEET_ENTRY_STORED, ..kind_of(event) };
+            }
+        }
+        Event::ScenarioEntryRemoved(key) => {
+            key.encode(out);
+            if key.is_of_fleet() {
+                return EventKind { event_type: FLEET_ENTRY_REMOVED, ..kind_of(event) };
+            }
+        }
         Event::RotationAssigned { rotation, beside } => {
             out.extend_from_slice(rotation.0.as_bytes());
             // Schema versions 1 and 2 have the same payload. The version number itself encodes `beside`, so that older
@@ -208,8 +226,12 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
         }
 
         (112, 1) => return Ok(Event::ScenarioCreated(Box::new(NewScenario::decode(payload)?))),
-        (113, 1) => return Ok(Event::ScenarioEntryStored(ScenarioEntry::decode(payload)?.into())),
-        (114, 1) => Event::ScenarioEntryRemoved(scenario::read_key(&mut reader)?),
+        (113 | FLEET_ENTRY_STORED, 1) => {
+            return Ok(Event::ScenarioEntryStored(ScenarioEntry::decode(payload)?.into()));
+        }
+        (114 | FLEET_ENTRY_REMOVED, 1) => {
+            Event::ScenarioEntryRemoved(scenario::read_key(&mut reader)?)
+        }
         (115, 1) => Event::ScenarioMerged,
         (116, 1) => Event::ScenarioDropped,
 

@@ -8,8 +8,8 @@ use super::{
 };
 use crate::domain::DecodeError;
 use crate::schedule::{
-    AggregateId, ChildKey, ChildRow, Filing, LegId, NewScenario, RotationId, RowKey, RowState,
-    ScenarioEntry,
+    AggregateId, ChildKey, ChildRow, Filing, LegId, NewScenario, PeriodId, Registration,
+    RotationId, RowKey, RowState, ScenarioEntry,
 };
 use crate::varint::{Reader, write_bytes, write_signed, write_unsigned};
 
@@ -19,17 +19,35 @@ const AGGREGATE: u8 = 1;
 const CHILD: u8 = 2;
 /// The key is the id of a leg.
 const LEG: u8 = 3;
+/// The key is the registration of an airplane, whose rows lack its assignments.
+const AIRPLANE: u8 = 4;
+/// The key is the id of a rotation, whose rows are its airplanes.
+const ASSIGNMENT: u8 = 5;
+/// The key is the id of a maintenance period.
+const PERIOD: u8 = 6;
 
 impl RowKey {
+    /// Returns whether 0.1 had no such key, so that the events of its entries have their own type numbers.
+    pub(super) fn is_of_fleet(self) -> bool {
+        matches!(self, Self::Airplane(_) | Self::Assignment(_) | Self::Period(_))
+    }
+
     /// Appends the key's binary form.
     pub fn encode(self, out: &mut Vec<u8>) {
+        let mut write_id = |kind: u8, id: Uuid| {
+            out.push(kind);
+            out.extend_from_slice(id.as_bytes());
+        };
         let owner = match self {
-            Self::Leg(id) => {
-                out.push(LEG);
-                return out.extend_from_slice(id.0.as_bytes());
+            Self::Leg(id) => return write_id(LEG, id.0),
+            Self::Assignment(id) => return write_id(ASSIGNMENT, id.0),
+            Self::Period(id) => return write_id(PERIOD, id.0),
+            Self::Airplane(registration) => {
+                out.push(AIRPLANE);
+                return write_registration(registration, out);
             }
             Self::Airport(code) | Self::Rule(code, _) => AggregateId::Airport(code),
-            Self::Airplane(it) | Self::Period(it, _) => AggregateId::Airplane(it),
+            Self::OnAirplane(it, _) => AggregateId::Airplane(it),
             Self::Rotation(id) => AggregateId::Rotation(id),
             Self::Filing(flight) => AggregateId::Flight(flight),
         };
@@ -46,6 +64,9 @@ impl RowKey {
 pub(super) fn read_key(reader: &mut Reader<'_>) -> Result<RowKey, DecodeError> {
     let (owner, child) = match reader.byte()? {
         LEG => return Ok(RowKey::Leg(LegId(Uuid::from_bytes(reader.array()?)))),
+        ASSIGNMENT => return Ok(RowKey::Assignment(RotationId(Uuid::from_bytes(reader.array()?)))),
+        PERIOD => return Ok(RowKey::Period(PeriodId(Uuid::from_bytes(reader.array()?)))),
+        AIRPLANE => return Ok(RowKey::Airplane(read_registration(reader)?)),
         AGGREGATE => (id::decode(reader.bytes()?)?, None),
         CHILD => (id::decode(reader.bytes()?)?, Some(child::read_key(reader)?)),
         kind => return Err(reader.error(format!("unknown kind of key {kind}"))),
@@ -53,8 +74,8 @@ pub(super) fn read_key(reader: &mut Reader<'_>) -> Result<RowKey, DecodeError> {
     Ok(match (owner, child) {
         (AggregateId::Airport(code), None) => RowKey::Airport(code),
         (AggregateId::Airport(code), Some(ChildKey::Rule(ty))) => RowKey::Rule(code, ty),
-        (AggregateId::Airplane(it), None) => RowKey::Airplane(it),
-        (AggregateId::Airplane(it), Some(ChildKey::Period(id))) => RowKey::Period(it, id),
+        (AggregateId::Airplane(it), None) => RowKey::OnAirplane(it, None),
+        (AggregateId::Airplane(it), Some(ChildKey::Period(id))) => RowKey::OnAirplane(it, Some(id)),
         (AggregateId::Rotation(id), None) => RowKey::Rotation(id),
         (AggregateId::Flight(flight), None) => RowKey::Filing(flight),
         _ => return Err(reader.error("the key belongs to no table")),
@@ -110,10 +131,33 @@ fn write_row(row: &RowState, out: &mut Vec<u8>) {
             write_time_zone(*time_zone, out);
             write_signed(*revision, out);
         }
-        RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision } => {
+        RowState::Airplane { aircraft_type, minimum_ground_time, revision } => {
             write_aircraft_type(*aircraft_type, out);
             write_ground_time(*minimum_ground_time, out);
-            write_unsigned(u64::try_from(rotations.len()).expect("usize fits in u64"), out);
+            write_signed(*revision, out);
+        }
+        RowState::Assignment(airplanes) => {
+            write_count(airplanes.len(), out);
+            for registration in airplanes {
+                write_registration(*registration, out);
+            }
+        }
+        RowState::Period(rows) => {
+            write_count(rows.len(), out);
+            for (registration, period) in rows {
+                write_registration(*registration, out);
+                child::write_period(period, out);
+            }
+        }
+        RowState::AirplaneWithRotations {
+            aircraft_type,
+            minimum_ground_time,
+            rotations,
+            revision,
+        } => {
+            write_aircraft_type(*aircraft_type, out);
+            write_ground_time(*minimum_ground_time, out);
+            write_count(rotations.len(), out);
             out.extend(rotations.iter().flat_map(|id| id.0.into_bytes()));
             write_signed(*revision, out);
         }
@@ -143,9 +187,16 @@ fn read_row(key: RowKey, reader: &mut Reader<'_>) -> Result<RowState, DecodeErro
         RowKey::Airplane(_) => RowState::Airplane {
             aircraft_type: read_aircraft_type(reader)?,
             minimum_ground_time: read_ground_time(reader)?,
-            rotations: (0..reader.unsigned()?)
-                .map(|_| rotation(reader))
-                .collect::<Result<_, _>>()?,
+            revision: reader.signed()?,
+        },
+        RowKey::Assignment(_) => RowState::Assignment(read_list(reader, read_registration)?),
+        RowKey::Period(_) => RowState::Period(read_list(reader, |reader| {
+            Ok((read_registration(reader)?, child::read_period(reader)?))
+        })?),
+        RowKey::OnAirplane(_, None) => RowState::AirplaneWithRotations {
+            aircraft_type: read_aircraft_type(reader)?,
+            minimum_ground_time: read_ground_time(reader)?,
+            rotations: read_list(reader, rotation)?,
             revision: reader.signed()?,
         },
         RowKey::Rotation(_) => {
@@ -154,10 +205,35 @@ fn read_row(key: RowKey, reader: &mut Reader<'_>) -> Result<RowState, DecodeErro
         RowKey::Leg(_) => {
             RowState::Leg(read_option(reader, rotation)?, Box::new(leg::decode(reader)?))
         }
-        RowKey::Period(..) => RowState::Child(ChildRow::Period(child::read_period(reader)?)),
+        RowKey::OnAirplane(_, Some(_)) => {
+            RowState::Child(ChildRow::Period(child::read_period(reader)?))
+        }
         RowKey::Rule(..) => RowState::Child(ChildRow::Rule(child::read_rule(reader)?)),
         RowKey::Filing(_) => RowState::Filing(Filing::from_stored(reader.bytes()?)?),
     })
+}
+
+fn write_count(count: usize, out: &mut Vec<u8>) {
+    write_unsigned(u64::try_from(count).expect("usize fits in u64"), out);
+}
+
+/// Reads a count and as many items.
+fn read_list<T>(
+    reader: &mut Reader<'_>,
+    read: impl Fn(&mut Reader<'_>) -> Result<T, DecodeError>,
+) -> Result<Vec<T>, DecodeError> {
+    (0..reader.unsigned()?).map(|_| read(reader)).collect()
+}
+
+fn write_registration(registration: Registration, out: &mut Vec<u8>) {
+    write_bytes(registration.as_str().as_bytes(), out);
+}
+
+fn read_registration(reader: &mut Reader<'_>) -> Result<Registration, DecodeError> {
+    let stored = reader.bytes()?;
+    let registration = Registration::from_stored(stored);
+    let unpadded = registration.filter(|it| it.as_str().len() == stored.len());
+    unpadded.ok_or_else(|| reader.error("invalid registration"))
 }
 
 fn write_text(text: Option<&str>, out: &mut Vec<u8>) {

@@ -469,7 +469,12 @@ pub(super) fn shown(then: &HistoricalState) -> Option<RowState> {
         HistoricalState::Airplane(_, it) => it.as_ref().map(|it| {
             let AirplaneRow { aircraft_type, minimum_ground_time, revision, .. } = it.row;
             let rotations = it.rotations.clone();
-            RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision }
+            RowState::AirplaneWithRotations {
+                aircraft_type,
+                minimum_ground_time,
+                rotations,
+                revision,
+            }
         }),
         HistoricalState::Airport(it) => it.as_ref().map(|it| {
             let AirportRow { minimum_ground_time, time_zone, revision, .. } = it.row;

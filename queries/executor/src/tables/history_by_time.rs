@@ -299,7 +299,7 @@ impl Batch {
 
 fn rotations_in(fact: &Fact) -> usize {
     let count = |state: &RowState| match state {
-        RowState::Airplane { rotations, .. } => rotations.len(),
+        RowState::AirplaneWithRotations { rotations, .. } => rotations.len(),
         _ => 0,
     };
     fact.before.iter().chain(&fact.after).map(count).sum()

@@ -7,8 +7,8 @@
 //! A leg that a scenario has imported and then deleted has no entry, and remains only in the scenario's filing. It is
 //! adopted too if the plan imports it, and then gets the entry of a deletion.
 //!
-//! The plan's id wins, because later files know only that one. Entries have no timestamps, so a concurrently added leg
-//! looks like a deliberate duplicate, and a merge only warns of it.
+//! The plan's id wins, because later files know only that one. A leg that the plan adds while a write to the scenario is
+//! in flight looks like a deliberate duplicate, and a merge only reports it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ use rotabase_values::error::Result;
 
 use super::rows::{filing_of, planned_legs};
 use super::shared_imports::SharedImports;
-use super::{Edits, moved_legs};
+use super::{Edits, moved_legs, old_entries};
 use crate::undo::filing::{added_legs, is_equivalent, renumbered, with_ids};
 use crate::undo::state::State;
 use crate::undo::{Limits, cancelled};
@@ -39,13 +39,21 @@ pub(super) struct Adoption {
     pub(super) ids: BTreeMap<LegId, Leg>,
 }
 
-/// Reads the entries of `scenario`.
+/// Reads the entries of `scenario`, and converts [those of 0.1](old_entries).
 pub(super) fn entries(
     plan: &Snapshot,
     scenario: &ScenarioRow,
     limits: &Limits,
 ) -> Result<Adoption> {
-    adopt(plan, scenario, plan.scenario_entries(scenario.id())?, limits)
+    let mut entries = plan.scenario_entries(scenario.id())?;
+    let mut converted = old_entries::converted(plan, scenario, &entries, limits)?;
+    if !converted.is_empty() {
+        apply_edits(&mut entries, &converted);
+    }
+
+    let mut adoption = adopt(plan, scenario, entries, limits)?;
+    adoption.edits.append(&mut converted);
+    Ok(adoption)
 }
 
 /// Like [`entries`], for some stored `entries`, which are sorted by key.

@@ -2,7 +2,6 @@
 //!
 //! A rejected entry leaves the plan's row in place, which can break further constraints. One pass suffices,
 //! because no check can invalidate an earlier one: new references come first, then moved legs, and deletions last.
-//! In a merge, [`moves`] checks each assignment and each moved period by itself.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +11,10 @@ use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
 use super::conflict::Reason;
-use super::rows::subject_of;
-use super::{AppliedEntry, AppliedScenario, moves};
-use crate::undo::fields::Tolerance;
-use crate::undo::{Limits, obstacle};
+use super::placements::{airplanes, is_placed};
+use super::rows::{child_keys, read_row};
+use super::{AppliedEntry, AppliedScenario};
+use crate::undo::Limits;
 
 /// Finds the reason why an entry breaks one constraint.
 type Check = fn(&AppliedScenario, &AppliedEntry, &Snapshot) -> Result<Option<Reason>>;
@@ -24,21 +23,28 @@ type Check = fn(&AppliedScenario, &AppliedEntry, &Snapshot) -> Result<Option<Rea
 pub(super) fn enforce(
     scenario: &mut AppliedScenario,
     plan: &Snapshot,
-    tolerance: Tolerance,
     limits: &Limits,
 ) -> Result<()> {
-    let merges = tolerance == Tolerance::Merge;
     reject_all(scenario, plan, missing_rotation, limits)?;
-    if merges {
-        moves::hold_back(scenario, plan, limits)?;
-    }
     reject_all(scenario, plan, missing_owner, limits)?;
     reject_overlaps(scenario, plan, limits)?;
     reject_all(scenario, plan, remaining_child, limits)?;
-    if merges {
-        moves::apply_assignments(scenario, limits)?;
+    reject_all(scenario, plan, remaining_reference, limits)?;
+    name_assignments(scenario, plan)
+}
+
+/// Makes the conflicts of assignments name their rotations, which their rows lack.
+fn name_assignments(scenario: &mut AppliedScenario, plan: &Snapshot) -> Result<()> {
+    for place in 0..scenario.entries.len() {
+        let it = &scenario.entries[place];
+        if let (key @ RowKey::Assignment(_), Some(_)) = (it.entry.key, &it.conflict) {
+            let name = scenario.row_name(plan, key)?;
+            if let Some(conflict) = &mut scenario.entries[place].conflict {
+                conflict.row = name;
+            }
+        }
     }
-    reject_all(scenario, plan, remaining_reference, limits)
+    Ok(())
 }
 
 fn reject_all(
@@ -56,24 +62,21 @@ fn reject_all(
     Ok(())
 }
 
-/// Returns the rotations that a leg or an airplane refers to.
-pub(super) fn references(row: Option<&RowState>) -> &[RotationId] {
-    match row {
-        Some(RowState::Leg(rotation, _)) => rotation.as_slice(),
-        Some(RowState::Airplane { rotations, .. }) => rotations,
-        _ => &[],
+/// Returns the rotation that the row `key` refers to.
+pub(super) fn reference(key: RowKey, row: Option<&RowState>) -> Option<RotationId> {
+    match (key, row?) {
+        (RowKey::Assignment(id), _) => Some(id),
+        (_, RowState::Leg(rotation, _)) => *rotation,
+        _ => None,
     }
 }
 
-/// Returns whether a rotation exists in the scenario.
-pub(super) fn has_rotation(
-    scenario: &AppliedScenario,
-    id: RotationId,
-    plan: &Snapshot,
-) -> Result<bool> {
-    Ok(match scenario.entry(RowKey::Rotation(id)) {
-        Some(rotation) => rotation.target.is_some(),
-        None => plan.rotation(id)?.is_some(),
+/// Returns whether a row exists in the scenario.
+fn exists(scenario: &AppliedScenario, key: RowKey, plan: &Snapshot) -> Result<bool> {
+    Ok(match (scenario.entry(key), key) {
+        (Some(it), _) => it.target.is_some(),
+        (None, RowKey::Rotation(id)) => plan.rotation(id)?.is_some(),
+        (None, _) => read_row(plan, key)?.is_some(),
     })
 }
 
@@ -83,51 +86,58 @@ fn missing_rotation(
     entry: &AppliedEntry,
     plan: &Snapshot,
 ) -> Result<Option<Reason>> {
-    let kept = references(entry.now.as_ref());
-    for id in references(entry.target.as_ref()).iter().filter(|id| kept.binary_search(id).is_err())
-    {
-        if !has_rotation(scenario, *id, plan)? {
-            return Ok(Some(Reason::MissingRotation(*id)));
+    let key = entry.entry.key;
+    let (old, new) = (reference(key, entry.now.as_ref()), reference(key, entry.target.as_ref()));
+    let is_new = new != old || (is_placed(key) && entry.target != entry.now);
+    Ok(match new {
+        Some(id) if is_new && !exists(scenario, RowKey::Rotation(id), plan)? => {
+            Some(if is_placed(key) { Reason::Missing } else { Reason::MissingRotation(id) })
+        }
+        _ => None,
+    })
+}
+
+/// Checks that a rule's airport, and the new airplanes of a rotation or period, exist in the scenario.
+fn missing_owner(
+    scenario: &AppliedScenario,
+    entry: &AppliedEntry,
+    plan: &Snapshot,
+) -> Result<Option<Reason>> {
+    if let (RowKey::Rule(code, _), None, Some(_)) = (entry.entry.key, &entry.now, &entry.target) {
+        return Ok(
+            (!exists(scenario, RowKey::Airport(code), plan)?).then_some(Reason::MissingOwner)
+        );
+    }
+
+    let kept = airplanes(entry.now.as_ref());
+    for airplane in airplanes(entry.target.as_ref()).into_iter().filter(|it| !kept.contains(it)) {
+        if !exists(scenario, RowKey::Airplane(airplane), plan)? {
+            return Ok(Some(Reason::MissingAirplane(airplane)));
         }
     }
     Ok(None)
 }
 
-/// Checks that a new maintenance period or rule belongs to an airplane or airport that exists in the scenario.
-fn missing_owner(
-    scenario: &AppliedScenario,
-    entry: &AppliedEntry,
-    _: &Snapshot,
-) -> Result<Option<Reason>> {
-    let owner = match (entry.entry.key, &entry.now, &entry.target) {
-        (RowKey::Rule(code, _), None, Some(_)) => RowKey::Airport(code),
-        (RowKey::Period(registration, _), None, Some(_)) => RowKey::Airplane(registration),
-        _ => return Ok(None),
-    };
-    let exists = match scenario.entry(owner) {
-        Some(owner) => owner.target.is_some(),
-        None => scenario.states[&subject_of(owner)].owner().is_some(),
-    };
-    Ok((!exists).then_some(Reason::MissingOwner))
-}
-
-/// Checks that a deleted airport or airplane has no child row left.
+/// Checks that a deleted airport has no rule left, and a deleted airplane no rotation or period.
 fn remaining_child(
     scenario: &AppliedScenario,
     entry: &AppliedEntry,
-    _: &Snapshot,
+    plan: &Snapshot,
 ) -> Result<Option<Reason>> {
-    let owner = entry.entry.key;
-    if entry.target.is_some() || owner.child().is_some() {
+    let (owner, Some(_), None) = (entry.entry.key, &entry.now, &entry.target) else {
         return Ok(None);
-    }
-    let stays = |key: &RowKey| scenario.entry(*key).is_none_or(|it| it.target.is_some());
-    let remaining =
-        scenario.states[&subject_of(owner)].child_keys(owner).filter(stays).find_map(RowKey::child);
-    Ok(remaining.map(Reason::RemainingChild))
+    };
+    let stays = |child: &AppliedEntry| match owner {
+        RowKey::Airplane(it) => airplanes(child.target.as_ref()).contains(&it),
+        _ => child.target.is_some(),
+    };
+
+    let mut children = child_keys(plan, owner)?.into_iter();
+    let remaining = children.find(|key| scenario.entry(*key).is_none_or(stays));
+    remaining.map(|key| scenario.row_name(plan, key).map(Reason::RemainingChild)).transpose()
 }
 
-/// Checks that no leg or airplane of the plan still refers to a deleted rotation.
+/// Checks that no leg or airplane still refers to a deleted rotation.
 fn remaining_reference(
     scenario: &AppliedScenario,
     entry: &AppliedEntry,
@@ -136,17 +146,18 @@ fn remaining_reference(
     let (RowKey::Rotation(id), Some(_), None) = (entry.entry.key, &entry.now, &entry.target) else {
         return Ok(None);
     };
-    let refers = |it: &AppliedEntry| references(it.target.as_ref()).binary_search(&id).is_ok();
-    let stays = |key: &RowKey| scenario.entry(*key).is_none_or(refers);
-    let legs = plan.rotation_legs(id)?.into_iter().map(|leg| RowKey::Leg(leg.id));
-    let airplanes =
-        plan.airplanes_of_rotation(id)?.into_iter().map(|it| RowKey::Airplane(it.registration));
-    let user = match legs.chain(airplanes).find(stays) {
-        Some(RowKey::Leg(leg)) => scenario.leg_name(plan, leg)?,
-        Some(airplane) => format!("airplane {airplane}"),
-        None => return Ok(None),
+    let refers = |it: &AppliedEntry| reference(it.entry.key, it.target.as_ref()) == Some(id);
+    let mut legs = plan.rotation_legs(id)?.into_iter().map(|leg| RowKey::Leg(leg.id));
+    if let Some(leg) = legs.find(|key| scenario.entry(*key).is_none_or(refers)) {
+        return Ok(Some(Reason::StillNeeded(scenario.row_name(plan, leg)?)));
+    }
+
+    let assignment = match scenario.entry(RowKey::Assignment(id)) {
+        Some(it) => it.target.clone(),
+        None => read_row(plan, RowKey::Assignment(id))?,
     };
-    Ok(Some(Reason::StillNeeded(user)))
+    let airplane = airplanes(assignment.as_ref()).first().copied();
+    Ok(airplane.map(|it| Reason::StillNeeded(format!("airplane {it}"))))
 }
 
 /// The rotation and the times of a leg.
@@ -208,20 +219,11 @@ fn reject_blocked(
 ) -> Result<()> {
     while let Some((place, other)) = blocked.pop() {
         limits.check()?;
-        let reason = Reason::Overlap(scenario.leg_name(plan, other)?);
+        let reason = Reason::Overlap(scenario.row_name(plan, RowKey::Leg(other))?);
         if let RowKey::Leg(id) = scenario.entries[place].entry.key {
             blocked.extend(waiting.remove(&id).into_iter().flatten().map(|place| (place, id)));
         }
         scenario.entries[place].reject(reason);
     }
     Ok(())
-}
-
-impl AppliedScenario {
-    fn leg_name(&self, plan: &Snapshot, id: LegId) -> Result<String> {
-        if let Some(entry) = self.entry(RowKey::Leg(id)) {
-            return Ok(entry.name());
-        }
-        Ok(plan.leg(id)?.map_or_else(|| format!("leg {id}"), |row| obstacle::leg(&row.leg)))
-    }
 }

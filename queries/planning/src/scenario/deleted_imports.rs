@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Event, RowKey, RowState, ScenarioEntry, ScenarioId};
+use rotabase_engine::schedule::{
+    AggregateId, ChildRow, Event, RowKey, RowState, ScenarioEntry, ScenarioId,
+};
 use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
@@ -15,18 +17,22 @@ use crate::undo::Limits;
 
 /// Returns whether COPY has derived a row's id. A leg from SSIM has its flight number in place of the three zero bytes,
 /// and its filing records its deletion.
-pub(super) fn has_derived_id(key: RowKey) -> bool {
+fn has_derived_id(key: RowKey) -> bool {
     match key {
         RowKey::Leg(id) => id.0.get_version_num() == 8 && id.0.as_bytes()[3..6] == [0; 3],
-        RowKey::Period(_, id) => id.0.get_version_num() == 8,
+        RowKey::Period(id) => id.0.get_version_num() == 8,
         _ => false,
     }
 }
 
-/// Returns the leg or the child row that an event stores.
-fn stored_row(event: &Event) -> Option<RowState> {
-    let leg = event.leg().map(|leg| RowState::Leg(None, Box::new(*leg)));
-    leg.or_else(|| event.child().map(RowState::Child))
+/// Returns the leg or the period that an event of the aggregate `owner` stores.
+fn stored_row(owner: AggregateId, event: &Event) -> Option<RowState> {
+    match (owner, event.child()) {
+        (AggregateId::Airplane(it), Some(ChildRow::Period(period))) => {
+            Some(RowState::Period(vec![(it, period)]))
+        }
+        _ => event.leg().map(|leg| RowState::Leg(None, Box::new(*leg))),
+    }
 }
 
 /// Returns the entries for the imported rows that a transaction deletes and the plan lacks. Its `events` lead from the
@@ -38,11 +44,11 @@ pub fn deleted_imports(
 ) -> Result<Vec<ScenarioEntry>> {
     let (mut removed, mut first_events) = (BTreeSet::new(), BTreeMap::new());
     for (owner, _, event) in events {
-        let Some(key) = RowKey::of(*owner, event).filter(|it| has_derived_id(*it)) else {
+        let Some(key) = RowKey::of(*owner, event).find(|it| has_derived_id(*it)) else {
             continue;
         };
         limits.check()?;
-        first_events.entry(key).or_insert(event);
+        first_events.entry(key).or_insert((*owner, event));
         if event.leg().is_none() && event.child().is_none() {
             removed.insert(key);
         }
@@ -51,18 +57,10 @@ pub fn deleted_imports(
     let absent = absent.filter(|it| it.before.is_none() && it.after.is_none()).map(|it| it.key);
     let mut entries = compare(base, view, &absent.collect())?;
     for entry in entries.iter_mut().filter(|it| it.before.is_none()) {
-        entry.before = stored_row(first_events[&entry.key]);
+        let (owner, event) = first_events[&entry.key];
+        entry.before = stored_row(owner, event);
     }
     entries.retain(ScenarioEntry::is_change);
-
-    // If the plan has a period on another airplane, the deletion would contest that row.
-    let period = |it: &ScenarioEntry| match it.key {
-        RowKey::Period(_, id) => Some(id),
-        _ => None,
-    };
-    let planned = base.plan().airplanes_of_periods(&entries.iter().filter_map(period).collect())?;
-    let planned: BTreeSet<_> = planned.into_iter().map(|(_, id)| id).collect();
-    entries.retain(|it| period(it).is_none_or(|id| !planned.contains(&id)));
     Ok(entries)
 }
 

@@ -1,11 +1,8 @@
 //! Finds the entries whose effect can depend on a changed row, and the entries that those depend on in turn.
 //!
 //! This module mirrors [`super::constraints`], [`super::adoption`], [`super::renumbered_legs`] and
-//! [`super::moves`]: it must reach every entry that they look up. The earlier view serves as the index of the
+//! [`super::designators`]: it must reach every entry that they look up. The earlier view serves as the index of the
 //! entries' targets. It lacks the entries in conflict, so the caller lists those as changed.
-//!
-//! Following every move of an airplane would reach the whole fleet. A move that applies needs only one of its entries,
-//! so the other entries of a rotation are read only if it has changed or is held back.
 
 use std::collections::BTreeSet;
 
@@ -14,49 +11,34 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
-use super::constraints::references;
-use super::moves::{Movable, MoveIndex};
-use super::rows::{leg_in, states, subject_of};
+use super::constraints::reference;
+use super::placements::{airplanes, is_placed};
+use super::rows::{child_keys, leg_in, read_row};
 use super::{AppliedScenario, adoption, target};
 use crate::undo::Limits;
 use crate::undo::fields::Tolerance;
 use crate::undo::filing::effective_legs;
-
-/// The number of times that entries are applied to find the moves that are held back. Each time adds their other entries.
-const ROUNDS_MAX: usize = 3;
 
 /// Applies the entries that depend on the `changed` rows, with the same effects as among all entries. Returns `None` if all
 /// entries must be applied, as when a leg adopts an id.
 pub(super) fn apply_dependent(
     snapshots @ [plan, _]: [&Snapshot; 2],
     scenario: &ScenarioRow,
-    index: &MoveIndex,
-    mut changed: BTreeSet<RowKey>,
+    changed: &BTreeSet<RowKey>,
     limits: &Limits,
 ) -> Result<Option<AppliedScenario>> {
-    for _ in 0..ROUNDS_MAX {
-        let entries = dependent_entries(snapshots, scenario.id(), index, &changed, limits)?;
-        let adoption = adoption::adopt(plan, scenario, entries, limits)?;
-        if !adoption.edits.is_empty() {
-            return Ok(None);
-        }
-
-        let applied = AppliedScenario::new(plan, adoption.entries, Tolerance::Merge, limits)?;
-        let held = applied.fleet.held.keys().flat_map(|row| index.keys(*row));
-        let missing: Vec<_> = held.filter(|key| applied.entry(*key).is_none()).collect();
-        if missing.is_empty() {
-            return Ok(Some(applied));
-        }
-        changed.extend(missing);
+    let entries = dependent_entries(snapshots, scenario.id(), changed, limits)?;
+    let adoption = adoption::adopt(plan, scenario, entries, limits)?;
+    if !adoption.edits.is_empty() {
+        return Ok(None);
     }
-    Ok(None)
+    AppliedScenario::merged(plan, scenario, adoption.entries, limits).map(Some)
 }
 
 /// Returns the entries of the `changed` rows and of their transitive neighbours, sorted by key.
 fn dependent_entries(
     snapshots @ [plan, _]: [&Snapshot; 2],
     scenario: ScenarioId,
-    index: &MoveIndex,
     changed: &BTreeSet<RowKey>,
     limits: &Limits,
 ) -> Result<Vec<ScenarioEntry>> {
@@ -69,14 +51,6 @@ fn dependent_entries(
             let found = neighbours(snapshots, key, entry.as_ref())?;
             waiting.extend(found.into_iter().filter(|it| seen.insert(*it)));
         }
-
-        let moved = match key {
-            RowKey::Period(_, id) => Some(Movable::Period(id)),
-            RowKey::Rotation(id) if changed.contains(&key) => Some(Movable::Rotation(id)),
-            _ => None,
-        };
-        let related = moved.into_iter().flat_map(|row| index.keys(row));
-        waiting.extend(related.filter(|it| seen.insert(*it)));
 
         // A file that agrees with a retiming changes only the filing, and can put a renumbering in conflict.
         if let RowKey::Filing(flight) = key
@@ -99,13 +73,10 @@ fn neighbours(
 ) -> Result<Vec<RowKey>> {
     match key {
         RowKey::Rule(code, _) => return Ok(vec![RowKey::Airport(code)]),
-        RowKey::Period(registration, _) => return Ok(vec![RowKey::Airplane(registration)]),
         RowKey::Filing(_) => return Ok(Vec::new()),
-        RowKey::Airport(_) | RowKey::Airplane(_) | RowKey::Rotation(_) | RowKey::Leg(_) => {}
+        _ => {}
     }
-    let (planned, shown) = (states(plan, [key].into_iter())?, states(view, [key].into_iter())?);
-    let (planned, shown) = (&planned[&subject_of(key)], &shown[&subject_of(key)]);
-    let now = planned.row(key);
+    let now = read_row(plan, key)?;
     let wanted = entry.and_then(|it| target(it, now.as_ref(), Tolerance::Merge).ok());
     let wanted = wanted.unwrap_or_else(|| now.clone());
     let mut keys = Vec::new();
@@ -113,14 +84,19 @@ fn neighbours(
     keys.extend(base.map(|leg| RowKey::Filing(leg.designator.flight)));
     // A new owner is absent too if its entry is rejected.
     if wanted.is_none() || now.is_none() {
-        keys.extend(planned.child_keys(key).chain(shown.child_keys(key)));
+        keys.extend(child_keys(plan, key)?.into_iter().chain(child_keys(view, key)?));
     }
-    let mut rows = vec![now, wanted.clone(), shown.row(key)];
+
+    let mut rows = vec![now, wanted.clone(), read_row(view, key)?];
     rows.dedup();
-    let own = entry.filter(|_| matches!(key, RowKey::Airplane(_))).map(|it| &it.after);
-    for row in rows.iter().chain(own) {
-        keys.extend(references(row.as_ref()).iter().copied().map(RowKey::Rotation));
+    for row in rows.iter().map(Option::as_ref) {
+        keys.extend(reference(key, row).map(RowKey::Rotation));
+        keys.extend(airplanes(row).into_iter().map(RowKey::Airplane));
     }
+    if is_placed(key) {
+        return Ok(keys);
+    }
+
     for snapshot in [plan, view] {
         for row in rows.iter().flatten() {
             let RowState::Leg(rotation, leg) = row else { continue };
@@ -134,8 +110,7 @@ fn neighbours(
         }
         if let (RowKey::Rotation(id), None) = (key, &wanted) {
             keys.extend(snapshot.rotation_legs(id)?.iter().map(|it| RowKey::Leg(it.id)));
-            let airplanes = snapshot.airplanes_of_rotation(id)?;
-            keys.extend(airplanes.iter().map(|it| RowKey::Airplane(it.registration)));
+            keys.push(RowKey::Assignment(id));
         }
     }
     Ok(keys)

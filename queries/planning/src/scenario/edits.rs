@@ -3,20 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{
-    AggregateId, ChildRow, Event, Leg, LegId, RowKey, RowState, ScenarioEntry,
-};
+use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, RowKey, ScenarioEntry};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, error};
 
+use super::earlier_changes::{keeping_shared, keeping_undecided};
 use super::filed_change::FiledChange;
-use super::moves::{self, airplane_of};
-use super::rows::{filing_of, filing_row};
-use super::{AppliedScenario, ENTRIES_MAX, ScenarioView, adoption, compare, merge_filing, target};
-use crate::undo::fields::{Tolerance, without_shared};
+use super::rows::{filing_of, filing_row, leg_in};
+use super::{AppliedScenario, ENTRIES_MAX, ScenarioView, adoption, compare, merge_filing};
 use crate::undo::filing::Days;
-use crate::undo::state::State;
 use crate::undo::{Limits, filing};
 
 /// The number of legs that are read between checks for cancellation.
@@ -29,38 +25,71 @@ fn event((key, entry): (RowKey, Option<ScenarioEntry>)) -> Event {
     entry.map_or(Event::ScenarioEntryRemoved(key), |it| Event::ScenarioEntryStored(Box::new(it)))
 }
 
-/// Returns the events that record the rows `written` of `view`, and the adopted ids, in the scenario `base`. A row that
-/// equals the plan's gets its entry in `restored`, if any. Fails with 54000 if the scenario would have too many entries.
+/// The writes of a transaction in a scenario.
+#[derive(Debug)]
+pub struct Writes<'a> {
+    /// The rows that its events change.
+    pub keys: BTreeSet<RowKey>,
+    /// The columns that it has set in rows in conflict, even if it has not changed their values.
+    pub assigned: &'a [(RowKey, &'static str)],
+    /// The entries that return as far as their rows equal the plan's.
+    pub restored: &'a [ScenarioEntry],
+}
+
+/// Returns the events that record the `writes` of `view`, and the adopted ids, in the scenario `base`. Fails with 54000 if
+/// the scenario would have too many entries.
 pub fn record_edits(
     base: &ScenarioView,
     view: &Snapshot,
-    written: &BTreeSet<RowKey>,
-    restored: &[ScenarioEntry],
+    writes: Writes<'_>,
     limits: &Limits,
 ) -> Result<Vec<Event>> {
     let (plan, scenario, adopted) = (base.snapshot.plan(), &base.scenario, &base.adopted);
-    let (fleet, written) = written.iter().partition(|key| airplane_of(**key).is_some());
+    let listed = |entry: &Option<ScenarioEntry>| {
+        u64::from(entry.as_ref().is_some_and(ScenarioEntry::is_listed))
+    };
     let (mut count, mut edits) = (scenario.entries, adopted.clone());
-    edits.extend(moves::record(base, view, &fleet, restored, limits)?);
-    for (key, entry) in &edits {
+    for (key, entry) in adopted {
         limits.check()?;
-        let is_stored = plan.scenario_entry(scenario.id(), *key)?.is_some();
-        count = count + u64::from(entry.is_some()) - u64::from(is_stored);
+        count = count + listed(entry) - listed(&plan.scenario_entry(scenario.id(), *key)?);
     }
 
-    let restored: BTreeMap<_, _> = restored.iter().map(|it| (it.key, it)).collect();
-    for entry in compare(plan, view, &written)? {
+    let restored: BTreeMap<_, _> = writes.restored.iter().map(|it| (it.key, it)).collect();
+    let mut assigned: BTreeMap<RowKey, Vec<&str>> = BTreeMap::new();
+    for (key, column) in writes.assigned {
+        assigned.entry(*key).or_default().push(column);
+    }
+    let mut keys = writes.keys;
+    keys.extend(assigned.keys().chain(restored.keys()));
+
+    let mut events = Vec::new();
+    for current in compare(plan, view, &keys)? {
         limits.check()?;
-        let key = entry.key;
+        let (key, conflict) = (current.key, base.conflict(current.key));
         let earlier = match adopted.get(&key) {
             Some(earlier) => earlier.clone(),
             None if scenario.entries == 0 => None,
             None => plan.scenario_entry(scenario.id(), key)?,
         };
-        let entry = Some(keeping_shared(entry, earlier.as_ref())).filter(ScenarioEntry::is_change);
-        let entry = entry.or_else(|| restored.get(&key).copied().cloned());
-        if entry != earlier {
-            count = count + u64::from(entry.is_some()) - u64::from(earlier.is_some());
+        // Removing the entry first renews its time, which makes a duplicate of the designator a deliberate one.
+        let is_renewed = conflict.is_some_and(|it| repeats_designator(&current, it));
+        events.extend(is_renewed.then_some(Event::ScenarioEntryRemoved(key)));
+
+        let revisions = airplane_revisions(&current, plan, view)?;
+        let entry = match (restored.get(&key), conflict) {
+            (Some(&old), _) if !current.is_change() => old.clone(),
+            (Some(old), _) => keeping_undecided(current, old, &[]),
+            (None, Some(old)) => {
+                keeping_undecided(current, old, assigned.get(&key).map_or(&[], Vec::as_slice))
+            }
+            (None, None) => keeping_shared(current, earlier.as_ref()),
+        };
+        let entry = match revisions {
+            Some(revisions) => Some(with_revisions(entry, revisions)),
+            None => Some(entry).filter(ScenarioEntry::is_change),
+        };
+        if entry != earlier || is_renewed {
+            count = count + listed(&entry) - listed(&earlier);
             edits.insert(key, entry);
         }
     }
@@ -69,46 +98,44 @@ pub fn record_edits(
         let idle = idle_deletions(plan, scenario, &edits)?;
         return Err(too_large(scenario, &count.to_string(), idle));
     }
-    Ok(edits.into_iter().map(event).collect())
+    events.extend(edits.into_iter().map(event));
+    Ok(events)
 }
 
-/// Adds the changes of the row's `earlier` entry that the plan shares for the moment, so that they outlast the plan's.
-pub(super) fn keeping_shared(
-    mut entry: ScenarioEntry,
-    earlier: Option<&ScenarioEntry>,
-) -> ScenarioEntry {
-    let Some(earlier) = earlier.filter(|it| it.before != entry.before) else { return entry };
-    let (key, plan) = (entry.key, entry.before.as_ref());
-    if !entry.is_change() && target(earlier, plan, Tolerance::Merge).as_ref() == Ok(&entry.before) {
-        return earlier.clone();
-    }
-    let rows = [earlier.before.as_ref(), earlier.after.as_ref(), plan, entry.after.as_ref()];
-    let period =
-        |row| if let Some(RowState::Child(ChildRow::Period(it))) = row { Some(it) } else { None };
-    if let [Some(a), Some(b), Some(c), Some(d)] = rows.map(|it| period(it.cloned())) {
-        entry.before = Some(RowState::Child(ChildRow::Period(without_shared([&a, &b, &c, &d]))));
-        return entry;
-    }
-    let states = rows.map(|row| State::of_row(key, row));
-    let base = match &states {
-        [State::Leg(Some(a)), State::Leg(Some(b)), State::Leg(Some(c)), State::Leg(Some(d))] => {
-            State::Leg(Some(Box::new(without_shared([a, b, c, d].map(AsRef::as_ref)))))
-        }
-        [
-            State::Owner(Some(a)),
-            State::Owner(Some(b)),
-            State::Owner(Some(c)),
-            State::Owner(Some(d)),
-        ] if !matches!(key, RowKey::Rotation(_)) => {
-            State::Owner(Some(without_shared([a, b, c, d])))
-        }
-        [State::Filing(a), State::Filing(b), State::Filing(c), State::Filing(d)] => {
-            State::Filing(filing::without_shared([a, b, c, d]))
-        }
-        _ => return entry,
+/// Returns whether an edit gives a leg the new designator that its entry in `conflict` has.
+fn repeats_designator(edit: &ScenarioEntry, conflict: &ScenarioEntry) -> bool {
+    let [planned, edited, own] = [&edit.before, &edit.after, &conflict.after]
+        .map(|row| leg_in(row.as_ref()).map(|leg| leg.designator));
+    own.is_some() && edited == own && planned != own
+}
+
+/// Returns an airplane's revisions in `plan` and `view` if its assignments differ. Its entry must then count their edits, even
+/// if it changes no column.
+fn airplane_revisions(
+    edit: &ScenarioEntry,
+    plan: &Snapshot,
+    view: &Snapshot,
+) -> Result<Option<[i64; 2]>> {
+    let (RowKey::Airplane(airplane), Some(before), Some(after)) =
+        (edit.key, &edit.before, &edit.after)
+    else {
+        return Ok(None);
     };
-    entry.before = base.row(key);
-    entry
+    let (planned, own) =
+        (plan.rotations_of_airplane(airplane)?, view.rotations_of_airplane(airplane)?);
+    let differ = planned.iter().map(|it| it.rotation).ne(own.iter().map(|it| it.rotation));
+    Ok(differ.then(|| [before.revision(), after.revision()]))
+}
+
+fn with_revisions(entry: ScenarioEntry, [planned, own]: [i64; 2]) -> ScenarioEntry {
+    match entry {
+        ScenarioEntry { key, before: Some(before), after: Some(after) } => ScenarioEntry {
+            key,
+            before: Some(before.with_revision(planned)),
+            after: Some(after.with_revision(own)),
+        },
+        entry => entry,
+    }
 }
 
 /// Fails with 54000 if a transaction's `events` leave too many legs different from `plan`. This is much cheaper than
@@ -176,8 +203,7 @@ fn too_large(scenario: &ScenarioRow, rows: &str, idle_deletions: usize) -> SqlEr
 }
 
 /// Returns the events that drop an entry, or `None` if there is no such entry. Of a filing that is in conflict, only the
-/// days in conflict are dropped, together with the import's changes to their legs. Of an airplane or a period that is in
-/// conflict, only the rows in conflict are dropped. A move is always dropped on both of its airplanes.
+/// days in conflict are dropped, together with the import's changes to their legs.
 pub fn drop_entry(
     plan: &Snapshot,
     scenario: &ScenarioRow,
@@ -185,15 +211,11 @@ pub fn drop_entry(
     limits: &Limits,
 ) -> Result<Option<Vec<Event>>> {
     let mut parsed = RowKey::parse(relation, key);
-    let dropped = |entry: &ScenarioEntry| match airplane_of(entry.key) {
-        Some(_) => moves::dropped(plan, scenario, entry, limits),
-        None => Ok(Edits::from([(entry.key, None)])),
-    };
     // While the plan has not changed, there is no id to adopt, so a series of drops reads the legs' entries only once.
     if let Some(key) = parsed.filter(|_| plan.newest() <= scenario.changed_at)
-        && let Some(entry) = plan.scenario_entry(scenario.id(), key)?
+        && plan.scenario_entry(scenario.id(), key)?.is_some_and(|it| it.is_listed())
     {
-        return Ok(Some(dropped(&entry)?.into_iter().map(event).collect()));
+        return Ok(Some(vec![Event::ScenarioEntryRemoved(key)]));
     }
     let adoption::Adoption { entries, mut edits, ids } = adoption::entries(plan, scenario, limits)?;
     if let Some(RowKey::Leg(id)) = &mut parsed {
@@ -202,14 +224,16 @@ pub fn drop_entry(
     let is_named = |it: RowKey| it.table() == relation && it.to_string() == key;
     let is_meant =
         |it: &ScenarioEntry| parsed.map_or_else(|| is_named(it.key), |key| key == it.key);
-    let Some(entry) = entries.iter().find(|it| is_meant(it)).cloned() else { return Ok(None) };
+    let Some(entry) = entries.iter().find(|it| is_meant(it) && it.is_listed()).cloned() else {
+        return Ok(None);
+    };
     let key = entry.key;
-    edits.extend(dropped(&entry)?);
+    edits.insert(key, None);
     if let RowKey::Filing(flight) = key {
         let now = plan.filing(flight)?;
         let (_, days) = merge_filing(&entry, filing_row(now.clone()).as_ref());
         edits.extend(
-            imported_rows(plan, &entries, &entry, &days, limits)?
+            imported_rows(plan, scenario, &entries, &entry, &days, limits)?
                 .into_iter()
                 .map(|key| (key, None)),
         );
@@ -226,6 +250,7 @@ pub fn drop_entry(
 /// left to the planner.
 fn imported_rows(
     plan: &Snapshot,
+    scenario: &ScenarioRow,
     entries: &[ScenarioEntry],
     filing: &ScenarioEntry,
     days: &Days,
@@ -244,6 +269,6 @@ fn imported_rows(
     }
 
     imported.sort_shared_by_key(|entry| entry.key);
-    let applied = AppliedScenario::new(plan, imported, Tolerance::Merge, limits)?;
+    let applied = AppliedScenario::merged(plan, scenario, imported, limits)?;
     Ok(applied.entries.iter().filter(|it| it.conflict.is_none()).map(|it| it.entry.key).collect())
 }

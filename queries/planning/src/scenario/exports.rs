@@ -18,8 +18,8 @@ use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rotabase_values::{Datum, compare};
 
-use super::AppliedEntry;
-use super::rows::{states, subject_of};
+use super::rows::{read_row, subject_of};
+use super::{AppliedEntry, exported_rows};
 use crate::undo::cancelled;
 use crate::undo::fields::Tolerance;
 use crate::undo::state::State;
@@ -57,16 +57,9 @@ pub fn may_be_stale_export(
     if !(0..stored.len()).any(overwrites) {
         return Ok(false);
     }
-    let key = stored[..target.key_columns()].iter().map(|part| match part {
-        Datum::Uuid(id) => id.to_string(),
-        Datum::Text(text) => text.to_string(),
-        _ => String::new(),
-    });
-    let key = RowKey::parse(target.table(), &key.collect::<Vec<_>>().join(","));
-    let (Some(key), plan) = (key, snapshot.plan()) else { return Ok(false) };
 
-    let mut may_lose_edit = false;
-    for version in plan.entry_versions(key)? {
+    let (plan, mut may_lose_edit) = (snapshot.plan(), false);
+    for version in exported_rows::versions(plan, target, stored, (given, read), cancel)? {
         let rows = match (&version.entry.before, &version.entry.after) {
             (None, Some(added)) if added.revision() == read && revision > 1 => {
                 Some([added.clone(), added.clone()])
@@ -122,7 +115,7 @@ fn predates_row(plan: &Snapshot, version: &EntryVersion, cancel: &Cancel) -> Res
 }
 
 /// Returns the plan's row at a past time, if it existed and the snapshot can read the log.
-fn row_at(
+pub(super) fn row_at(
     plan: &Snapshot,
     key: RowKey,
     at: Timestamp,
@@ -171,7 +164,7 @@ fn followed_row(
         return Ok(None);
     }
     if version.ended_at.is_none() {
-        let now = states(plan, [key].into_iter())?[&subject].row(key);
+        let now = read_row(plan, key)?;
         if now.as_ref().is_some_and(|it| it.revision() == revision) {
             return Ok(now);
         }
@@ -199,7 +192,9 @@ fn values(row: &RowState) -> Vec<(&'static str, Datum)> {
         RowState::Airport { minimum_ground_time, time_zone, .. } => {
             vec![minimum(*minimum_ground_time), ("time_zone", text(*time_zone))]
         }
-        RowState::Airplane { aircraft_type, minimum_ground_time, rotations, .. } => vec![
+        RowState::AirplaneWithRotations {
+            aircraft_type, minimum_ground_time, rotations, ..
+        } => vec![
             minimum(*minimum_ground_time),
             ("aircraft_type", text(*aircraft_type)),
             ("rotation_id", rotations.first().map_or(Datum::Null, |it| Datum::Uuid(it.0))),
@@ -212,6 +207,9 @@ fn values(row: &RowState) -> Vec<(&'static str, Datum)> {
             ("ends_at", Datum::TimestampTz(period.time.arrival().0)),
             ("description", text(period.description.as_ref())),
         ],
-        RowState::Filing(_) => Vec::new(),
+        RowState::Airplane { .. }
+        | RowState::Assignment(_)
+        | RowState::Period(_)
+        | RowState::Filing(_) => Vec::new(),
     }
 }

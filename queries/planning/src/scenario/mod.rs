@@ -16,11 +16,15 @@ mod conflict;
 mod constraints;
 mod deleted_imports;
 mod dependencies;
+mod designators;
+mod earlier_changes;
 mod edits;
+mod exported_rows;
 mod exports;
 mod filed_change;
 mod moved_legs;
-mod moves;
+mod old_entries;
+mod placements;
 mod renumbered_legs;
 pub mod replay;
 mod rows;
@@ -34,24 +38,24 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use conflict::EntryConflict;
 use conflict::Reason;
 pub use deleted_imports::{deleted_imports, replaced_deletions};
-pub use edits::{Edits, check_size, drop_entry, record_edits};
+pub use edits::{Edits, Writes, check_size, drop_entry, record_edits};
 pub use exports::may_be_stale_export;
-use moves::{FleetConflicts, own_row};
-pub use moves::{SecondAirplane, second_airplanes};
+use placements::is_placed;
 use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};
 use rotabase_executor::tables::CommandRequest;
-use rotabase_projection::history::Subject;
 use rotabase_projection::memory::Reservation;
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, SqlState};
-use rows::{child_of, filing_of, filing_row, leg_in, name, states, subject_of};
-pub use view::{Replaced, ScenarioView};
+use rows::{
+    States, child_of, filing_of, filing_row, leg_in, name, read_state, row_in, states, with_rows,
+};
+pub use view::{EditedConflicts, ScenarioView};
 
 use crate::undo::commands::valid_commands;
 use crate::undo::fields::{Conflict, Tolerance, revert_child};
 use crate::undo::filing::{Days, is_equivalent, revert_days};
 use crate::undo::state::State;
-use crate::undo::{self, Limits, SubjectUndo, SubjectUndos};
+use crate::undo::{self, Limits, SubjectUndo, SubjectUndos, obstacle};
 
 /// The maximum number of scenarios in a database.
 pub const SCENARIOS_MAX: usize = 1000;
@@ -78,8 +82,7 @@ pub fn find(snapshot: &Snapshot, name: &str) -> Result<ScenarioRow> {
 pub struct AppliedEntry {
     /// The entry. A leg that the plan has also added has the plan's id.
     pub entry: ScenarioEntry,
-    /// The reason why the entry has no effect. A filing still has an effect on its other days, and an airplane on
-    /// its other assignments.
+    /// The reason why the entry has no effect. A filing still has an effect on its other days.
     pub conflict: Option<EntryConflict>,
     /// The plan's row.
     now: Option<RowState>,
@@ -119,9 +122,13 @@ impl AppliedEntry {
     /// Returns the row that the scenario shows. Its revision counts the edits of the plan and those of the scenario.
     fn shown(&self) -> Option<RowState> {
         let both = self.entry.before.as_ref().zip(self.entry.after.as_ref());
-        let both = both.filter(|_| self.target != self.now);
-        let edits =
-            both.map_or(0, |(before, after)| after.revision().wrapping_sub(before.revision()));
+        // The target of a period already has a revision for each airplane.
+        let Some((before, after)) =
+            both.filter(|_| self.target != self.now && !is_placed(self.entry.key))
+        else {
+            return self.target.clone();
+        };
+        let edits = after.revision().wrapping_sub(before.revision());
         self.target.as_ref().map(|it| it.clone().with_revision(it.revision().wrapping_add(edits)))
     }
 }
@@ -142,8 +149,7 @@ fn added_twice(rows: [Option<&RowState>; 3]) -> Option<RowState> {
     (fits && is_equivalent(added, leg)).then(|| RowState::Leg(own.or(*planned), leg.clone()))
 }
 
-/// Returns the result of applying an entry to the plan's row `now`, or the reason for a conflict. In a merge, an airplane's
-/// result has no assignments, because [`moves`] applies those.
+/// Returns the result of applying an entry to the plan's row `now`, or the reason for a conflict.
 fn target(
     entry: &ScenarioEntry,
     now: Option<&RowState>,
@@ -151,6 +157,7 @@ fn target(
 ) -> Result<Option<RowState>, Reason> {
     let (key, rows) = (entry.key, [entry.after.as_ref(), entry.before.as_ref(), now]);
     let explain = |conflict| match conflict {
+        _ if matches!(key, RowKey::Assignment(_)) => Reason::Field("airplane"),
         Conflict::Field(_) if matches!(key, RowKey::Filing(_)) => Reason::Filing(Days::new()),
         // The plan has never edited this row, so it was added with the other value.
         Conflict::Field(_) if entry.after.is_none() && now.is_some_and(|it| it.revision() == 1) => {
@@ -161,19 +168,17 @@ fn target(
         Conflict::Deleted => Reason::Deleted,
         Conflict::Recreated => Reason::Added,
     };
+    if is_placed(key) {
+        return placements::target(rows, tolerance).map_err(explain);
+    }
+    if !entry.is_listed() {
+        return Ok(now.cloned());
+    }
     if let Some(child) = key.child() {
         let row = revert_child(child, rows.map(child_of), tolerance);
         return Ok(row.map_err(explain)?.map(RowState::Child));
     }
     let mut states = rows.map(|row| State::of_row(key, row));
-    if let (RowKey::Airplane(_), Tolerance::Merge) = (key, tolerance) {
-        let [after, before, now] = rows.map(own_row);
-        let own = ScenarioEntry { key, before, after };
-        if !own.is_change() {
-            return Ok(now);
-        }
-        states = [own.after, own.before, now].map(|row| State::of_row(key, row.as_ref()));
-    }
     if tolerance == Tolerance::Merge {
         if let Some(leg) = added_twice(rows) {
             return Ok(Some(leg));
@@ -193,13 +198,12 @@ fn target(
 /// The entries of a scenario, compared with one snapshot of the plan.
 #[derive(Debug)]
 pub struct AppliedScenario {
-    /// The entries, sorted by key.
+    /// The entries, sorted by key. They include those that are not [listed](ScenarioEntry::is_listed).
     pub entries: Vec<AppliedEntry>,
-    /// The plan's state of each subject that has an entry.
-    states: BTreeMap<Subject, State>,
+    /// The plan's states that were read for the entries.
+    states: States,
     /// The differences between `entries` and the stored entries, which the next write to the scenario must store.
     pub adopted: Edits,
-    fleet: FleetConflicts,
     _memory: Reservation,
 }
 
@@ -207,12 +211,25 @@ impl AppliedScenario {
     /// Compares the entries of `scenario` with `plan`, and finds all conflicts.
     pub fn of(plan: &Snapshot, scenario: &ScenarioRow, limits: &Limits) -> Result<Self> {
         let adoption = adoption::entries(plan, scenario, limits)?;
-        let applied = Self::new(plan, adoption.entries, Tolerance::Merge, limits)?;
+        let applied = Self::merged(plan, scenario, adoption.entries, limits)?;
         Ok(Self { adopted: adoption.edits, ..applied })
     }
 
-    /// Like [`Self::of`], for the entries `stored`, which are sorted by key.
-    fn new(
+    /// Like [`Self::of`], for some `entries`, which are sorted by key.
+    fn merged(
+        plan: &Snapshot,
+        scenario: &ScenarioRow,
+        entries: Vec<ScenarioEntry>,
+        limits: &Limits,
+    ) -> Result<Self> {
+        let mut applied = Self::compared(plan, entries, Tolerance::Merge, limits)?;
+        designators::reject_duplicates(&mut applied, plan, scenario, limits)?;
+        constraints::enforce(&mut applied, plan, limits)?;
+        Ok(applied)
+    }
+
+    /// Compares each of the sorted entries `stored` with its own row in `plan`. The result can still break constraints.
+    fn compared(
         plan: &Snapshot,
         stored: Vec<ScenarioEntry>,
         tolerance: Tolerance,
@@ -221,13 +238,13 @@ impl AppliedScenario {
         let mut memory = limits.reservation();
         memory.take(stored.len() * ENTRY_BYTES)?;
         let states = states(plan, stored.iter().map(|entry| entry.key))?;
-        let planned = |key: RowKey| states[&subject_of(key)].row(key);
+        let planned = |key: RowKey| row_in(&states, plan, key);
 
         let mut rejected = BTreeMap::new();
         if tolerance == Tolerance::Merge {
             for entry in stored.iter().filter(|it| matches!(it.key, RowKey::Leg(_))) {
                 limits.check()?;
-                let now = planned(entry.key);
+                let now = planned(entry.key)?;
                 if renumbered_legs::is_in_conflict(plan, &stored, entry, now.as_ref())? {
                     rejected.insert(entry.key, Reason::Renumbered);
                 }
@@ -237,25 +254,36 @@ impl AppliedScenario {
         let apply = |entry: ScenarioEntry| -> Result<AppliedEntry> {
             limits.check()?;
             let key = entry.key;
-            let mut applied = AppliedEntry::new(entry, planned(key), tolerance);
+            let mut applied = AppliedEntry::new(entry, planned(key)?, tolerance);
             if let Some(reason) = rejected.remove(&key) {
                 applied.reject(reason);
             }
             Ok(applied)
         };
         let entries = stored.into_iter().map(apply).collect::<Result<_>>()?;
-        let (adopted, fleet) = (Edits::new(), FleetConflicts::default());
-        let mut applied = Self { entries, states, adopted, fleet, _memory: memory };
-        if tolerance == Tolerance::ExpectedOrTarget {
-            let mut contested = moves::contested(&applied, plan, limits)?;
-            for it in &mut applied.entries {
-                if let Some(reason) = contested.remove(&it.entry.key) {
-                    it.reject(reason);
+        Ok(Self { entries, states, adopted: Edits::new(), _memory: memory })
+    }
+
+    /// Returns the number of entries that users see.
+    pub fn listed(&self) -> usize {
+        self.entries.iter().filter(|it| it.entry.is_listed()).count()
+    }
+
+    /// Names a row in a message. A rotation has its name in the scenario, or else in `plan`.
+    fn row_name(&self, plan: &Snapshot, key: RowKey) -> Result<String> {
+        if let RowKey::Assignment(id) = key {
+            let key = RowKey::Rotation(id);
+            return match self.entry(key) {
+                Some(rotation) => Ok(rotation.name()),
+                None => {
+                    Ok(obstacle::rotation(id, plan.rotation(id)?.and_then(|it| it.name).as_deref()))
                 }
-            }
+            };
         }
-        constraints::enforce(&mut applied, plan, tolerance, limits)?;
-        Ok(applied)
+        match self.entry(key) {
+            Some(entry) => Ok(entry.name()),
+            None => Ok(name(key, [rows::read_row(plan, key)?.as_ref(), None])),
+        }
     }
 
     /// Returns the entry for a row, if there is one.
@@ -268,19 +296,14 @@ impl AppliedScenario {
         self.entries.iter().filter(|it| it.target != it.now)
     }
 
-    fn shown_rows(&self) -> impl Iterator<Item = (RowKey, Option<RowState>)> {
-        self.entries.iter().map(|it| (it.entry.key, it.shown()))
-    }
-
     /// Returns the commands that give `plan` the scenario's rows. Each changed row's revision grows by one.
     pub fn commands(&self, plan: &Snapshot, limits: &Limits) -> Result<Vec<CommandRequest>> {
+        let rows = self.effective().map(|it| (it.entry.key, it.target.clone()));
         let mut works = SubjectUndos::new();
-        for AppliedEntry { entry, target, .. } in self.effective() {
-            let work = works.entry(subject_of(entry.key)).or_insert_with_key(|subject| {
-                let now = &self.states[subject];
-                SubjectUndo { now: now.clone(), back: now.clone() }
-            });
-            work.back.set_row(entry.key, target.clone());
+        for (subject, back) in with_rows(plan, &self.states, rows, limits)? {
+            let known = self.states.get(&subject).cloned();
+            let now = known.map_or_else(|| read_state(plan, subject), Ok)?;
+            works.insert(subject, SubjectUndo { now, back });
         }
         valid_commands(plan, &works, limits)
     }
@@ -316,10 +339,13 @@ pub fn compare(
     after: &Snapshot,
     keys: &BTreeSet<RowKey>,
 ) -> Result<Vec<ScenarioEntry>> {
-    let both = [states(before, keys.iter().copied())?, states(after, keys.iter().copied())?];
+    let (old, new) = (states(before, keys.iter().copied())?, states(after, keys.iter().copied())?);
     let entry = |&key: &RowKey| {
-        let [before, after] = both.each_ref().map(|states| states[&subject_of(key)].row(key));
-        ScenarioEntry { key, before, after }
+        Ok(ScenarioEntry {
+            key,
+            before: row_in(&old, before, key)?,
+            after: row_in(&new, after, key)?,
+        })
     };
-    Ok(keys.iter().map(entry).collect())
+    keys.iter().map(entry).collect()
 }

@@ -7,10 +7,10 @@ use rotabase_executor::tables::CommandRequest;
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, SqlState};
 
-use super::constraints::references;
+use super::constraints::{enforce, reference};
 use super::filed_change::FiledChange;
-use super::moves::{airplane_of, prevailing};
-use super::rows::{filing_of, filing_row, states, subject_of};
+use super::placements::without_airplane;
+use super::rows::{child_keys, filing_of, filing_row, read_row, row_in, states};
 use super::{AppliedScenario, adoption, merge_filing, renumbered_legs};
 use crate::undo::Limits;
 use crate::undo::fields::{PlacedLeg, Tolerance};
@@ -51,13 +51,7 @@ impl Replay {
                 let edited: BTreeSet<RowKey> = entries.iter().map(|it| it.key).collect();
                 let is_chosen =
                     |key: RowKey| keys.contains(&(key.table().to_owned(), key.to_string()));
-                let is_fleet = |key: RowKey| airplane_of(key).is_some();
-                let mut fleet = entries.clone();
-                fleet.retain(|it| is_fleet(it.key) || matches!(it.key, RowKey::Rotation(_)));
-                let fleet = AppliedScenario::new(view.plan(), fleet, Tolerance::Merge, limits)?;
-
-                entries.retain(|it| is_chosen(it.key) && !is_fleet(it.key));
-                entries.extend(prevailing(view, &fleet, &is_chosen)?);
+                entries.retain(|it| is_chosen(it.key));
                 entries.extend(reverted_imports(view, &entries, &edited)?);
                 (
                     with_consequences(view, entries, limits)?,
@@ -66,7 +60,8 @@ impl Replay {
                 )
             }
         };
-        let mut applied = AppliedScenario::new(view, entries, tolerance, limits)?;
+        let mut applied = AppliedScenario::compared(view, entries, tolerance, limits)?;
+        enforce(&mut applied, view, limits)?;
         if let Some(conflict) = applied.entries.iter().find_map(|it| it.conflict.as_ref()) {
             let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
             return Err(match self {
@@ -122,7 +117,7 @@ fn reverted_imports(
         for change in FiledChange::between(&planned, &own, &days) {
             let key = change.key();
             if !edited.contains(&key) && !imported.contains(&key) {
-                let before = states(view, [key].into_iter())?[&subject_of(key)].row(key);
+                let before = read_row(view, key)?;
                 entries.push(ScenarioEntry {
                     key,
                     after: change.applied_to(before.as_ref()),
@@ -143,11 +138,7 @@ fn with_consequences(
     limits: &Limits,
 ) -> Result<Vec<ScenarioEntry>> {
     let shown = states(view, entries.iter().map(|it| it.key))?;
-    // A child row shares the state of its owner, which is read only once.
-    let row_of = |key: RowKey| match shown.get(&subject_of(key)) {
-        Some(state) => Ok(state.row(key)),
-        None => states(view, [key].into_iter()).map(|it| it[&subject_of(key)].row(key)),
-    };
+    let row_of = |key: RowKey| row_in(&shown, view, key);
 
     let (mut yielding, mut chosen) = (Vec::new(), Vec::new());
     for mut entry in entries {
@@ -179,10 +170,10 @@ fn with_consequences(
 /// Returns the rows that must change if the row `key` becomes `target`.
 fn affected(view: &Snapshot, key: RowKey, target: Option<&RowState>) -> Result<Vec<RowKey>> {
     let mut keys = Vec::new();
-    for id in references(target) {
-        if view.rotation(*id)?.is_none() {
-            keys.push(RowKey::Rotation(*id));
-        }
+    if let Some(id) = reference(key, target)
+        && view.rotation(id)?.is_none()
+    {
+        keys.push(RowKey::Rotation(id));
     }
     match (key, target) {
         (_, Some(RowState::Leg(Some(rotation), leg))) => {
@@ -192,13 +183,9 @@ fn affected(view: &Snapshot, key: RowKey, target: Option<&RowState>) -> Result<V
         }
         (RowKey::Rotation(id), None) => {
             keys.extend(view.rotation_legs(id)?.iter().map(|it| RowKey::Leg(it.id)));
-            keys.extend(
-                view.airplanes_of_rotation(id)?.iter().map(|it| RowKey::Airplane(it.registration)),
-            );
+            keys.push(RowKey::Assignment(id));
         }
-        (RowKey::Airport(_) | RowKey::Airplane(_), None) => {
-            keys.extend(states(view, [key].into_iter())?[&subject_of(key)].child_keys(key));
-        }
+        (_, None) => keys.extend(child_keys(view, key)?),
         _ => {}
     }
     Ok(keys)
@@ -208,8 +195,8 @@ fn affected(view: &Snapshot, key: RowKey, target: Option<&RowState>) -> Result<V
 fn yielded(mut entry: ScenarioEntry, cause: RowKey) -> ScenarioEntry {
     match (entry.key, &mut entry.after) {
         (_, Some(RowState::Leg(rotation, _))) => *rotation = None,
-        (_, Some(RowState::Airplane { rotations, .. })) => {
-            rotations.retain(|id| RowKey::Rotation(*id) != cause);
+        (_, after) if let RowKey::Airplane(airplane) = cause => {
+            *after = after.take().and_then(|row| without_airplane(row, airplane));
         }
         (RowKey::Rotation(_), after) => {
             *after = Some(RowState::Rotation { name: None, revision: 1 });

@@ -2,18 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Event, RowKey, RowState, ScenarioEntry};
+use rotabase_engine::schedule::{AggregateId, Event, RowKey, ScenarioEntry};
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::state::HistoricalState;
 use rotabase_projection::{Commits, Count, ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::dependencies::apply_dependent;
-use super::moves::{self, FleetConflicts, Movable, MoveIndex, airplane_of};
-use super::rows::{states, subject_of};
-use super::{AppliedScenario, ENTRY_BYTES, Edits};
+use super::rows::{States, child_keys, read_row, read_state, row_in, states, with_rows};
+use super::{AppliedScenario, ENTRY_BYTES, Edits, target};
 use crate::undo::Limits;
+use crate::undo::fields::Tolerance;
 use crate::undo::state::State;
 
 /// The number of events that even an empty scenario follows one by one.
@@ -35,42 +34,36 @@ pub struct ScenarioView {
     pub adopted: Edits,
     /// A number of events in the log, after which no event has changed an entry, its row or its conflict.
     pub unchanged_since: u64,
-    pub(super) fleet: FleetConflicts,
-    pub(super) index: MoveIndex,
 }
 
-/// The changes in conflict that a transaction replaces, because it has written their rows.
+/// The numbers of rows in conflict that a transaction has edited.
 #[derive(Debug, Default)]
-pub struct Replaced {
-    /// The number of those rows.
-    pub rows: usize,
-    /// Their entries. An airplane's entry has only the replaced parts.
-    pub entries: Vec<ScenarioEntry>,
+pub struct EditedConflicts {
+    /// The rows in which it has replaced an earlier change.
+    pub replaced: usize,
+    /// The rows that are still in conflict, so that their edits have no effect yet.
+    pub remaining: usize,
 }
 
 impl ScenarioView {
     /// Applies all entries of `scenario` to `plan`.
     pub fn new(plan: &Snapshot, scenario: ScenarioRow, limits: &Limits) -> Result<Self> {
-        let mut applied = AppliedScenario::of(plan, &scenario, limits)?;
-        let mut shown = std::mem::take(&mut applied.states);
-        let edited: BTreeSet<_> = applied.effective().map(|it| subject_of(it.entry.key)).collect();
-        shown.retain(|subject, _| edited.contains(subject));
-        let targets = target_states(shown, applied.shown_rows(), plan, limits)?;
+        let applied = AppliedScenario::of(plan, &scenario, limits)?;
+        let rows = applied.effective().map(|it| (it.entry.key, it.shown()));
+        let shown = with_rows(plan, &applied.states, rows, limits)?;
+        let targets = stored_states(shown, &applied, plan, limits)?;
         Ok(Self {
             scenario,
             snapshot: plan.with_states(plan, &Commits::default(), targets, limits)?,
             conflicts: applied.conflicts(),
-            index: MoveIndex::of(applied.entries.iter().map(|it| &it.entry)),
             adopted: applied.adopted,
-            fleet: applied.fleet,
             unchanged_since: plan.count(Count::Events)?,
         })
     }
 
     /// Returns the approximate memory use in bytes.
     pub fn bytes(&self) -> usize {
-        let entries = self.conflicts.len() + self.adopted.len() + self.fleet.held.len();
-        self.snapshot.own_bytes() + self.index.bytes() + entries * ENTRY_BYTES
+        self.snapshot.own_bytes() + (self.conflicts.len() + self.adopted.len()) * ENTRY_BYTES
     }
 
     /// Returns the number of events beyond which [`Self::new`] is faster than [`Self::advanced`].
@@ -90,21 +83,27 @@ impl ScenarioView {
             return Ok(None);
         };
         let Some(mut changed) = self.changed_rows(commits.events()) else { return Ok(None) };
-        // An owner's deletion has taken its child rows along, so they return with it.
-        let planned = states(plan, changed.iter().copied())?;
-        let mut shown = states(&self.snapshot, changed.iter().copied())?;
-        for key in changed.clone() {
-            changed.extend(
-                [&planned, &shown].iter().flat_map(|it| it[&subject_of(key)].child_keys(key)),
-            );
+        // An airport's deletion has taken its rules along, so they return with it.
+        for key in changed.clone().into_iter().filter(|it| matches!(it, RowKey::Airport(_))) {
+            changed
+                .extend(child_keys(plan, key)?.into_iter().chain(child_keys(&self.snapshot, key)?));
         }
-        let Some((applied, index)) = self.reapplied(plan, &scenario, &changed, limits)? else {
+        let Some(applied) = self.reapplied(plan, &scenario, &changed, limits)? else {
             return Ok(None);
         };
-        shown.extend(states(&self.snapshot, applied.entries.iter().map(|it| it.entry.key))?);
-        let rows = changed.iter().map(|key| (*key, planned[&subject_of(*key)].row(*key)));
-        let rows: BTreeMap<_, _> = rows.chain(applied.shown_rows()).collect();
-        let (targets, conflicts) = (target_states(shown, rows, plan, limits)?, applied.conflicts());
+
+        let mut rows: BTreeMap<_, _> =
+            applied.entries.iter().map(|it| (it.entry.key, it.shown())).collect();
+        let others = || changed.iter().copied().filter(|key| applied.entry(*key).is_none());
+        let planned = states(plan, others())?;
+        for key in others() {
+            rows.insert(key, row_in(&planned, plan, key)?);
+        }
+        let known = states(&self.snapshot, rows.keys().copied())?;
+        let shown = with_rows(&self.snapshot, &known, rows, limits)?;
+
+        let (targets, conflicts) =
+            (stored_states(shown, &applied, plan, limits)?, applied.conflicts());
         let is_unchanged = (&scenario, &conflicts) == (&self.scenario, &self.conflicts)
             && changed.iter().all(|key| applied.entry(*key).is_none());
         Ok(Some(Self {
@@ -117,8 +116,6 @@ impl ScenarioView {
             } else {
                 plan.count(Count::Events)?
             },
-            fleet: applied.fleet,
-            index,
         }))
     }
 
@@ -132,31 +129,42 @@ impl ScenarioView {
         let scenario = ScenarioRow { changed_at: plan.newest(), ..self.scenario.clone() };
         let changed = self.changed_rows(events).filter(|it| it.len() <= self.followed_events_max());
         if let Some(changed) = changed
-            && let Some((applied, _)) = self.reapplied(plan, &scenario, &changed, limits)?
+            && let Some(applied) = self.reapplied(plan, &scenario, &changed, limits)?
         {
             return Ok(applied.conflicts());
         }
         Ok(AppliedScenario::of(plan, &scenario, limits)?.conflicts())
     }
 
-    /// Returns the changes in conflict that a transaction with `events` replaces.
-    pub fn replaced(&self, events: &[(AggregateId, Version, Event)]) -> Result<Replaced> {
-        if self.conflicts.is_empty() {
-            return Ok(Replaced::default());
-        }
-        let written = events.iter().filter_map(|(id, _, event)| RowKey::of(*id, event));
-        let (fleet, others): (BTreeSet<_>, _) = written.partition(|it| airplane_of(*it).is_some());
-        let entries = self.conflicts.iter().filter(|it| others.contains(&it.key));
-        let mut entries: Vec<_> = entries.cloned().collect();
+    /// Returns the entry for a row, if it is in conflict.
+    pub fn conflict(&self, key: RowKey) -> Option<&ScenarioEntry> {
+        self.conflicts.binary_search_by_key(&key, |it| it.key).ok().map(|at| &self.conflicts[at])
+    }
 
-        let mut rows = entries.len();
-        if !fleet.is_empty() && self.conflicts.iter().any(|it| airplane_of(it.key).is_some()) {
-            let view = self.snapshot.with(self.snapshot.newest(), events)?;
-            let (count, parts) = moves::replaced(self, &view, &fleet)?;
-            rows += count;
-            entries.extend(parts);
+    /// Compares the entries in conflict with those in `plan`, which has a transaction's events and the sorted `conflicts`.
+    pub fn edited_conflicts(
+        &self,
+        plan: &Snapshot,
+        conflicts: &[ScenarioEntry],
+    ) -> Result<EditedConflicts> {
+        let mut edited = EditedConflicts::default();
+        for old in &self.conflicts {
+            let key = old.key;
+            let row = match plan.scenario_entry(self.scenario.id(), key)? {
+                Some(new) => new.after,
+                None => read_row(plan, key)?,
+            };
+            let differs = |before| ScenarioEntry { key, before, after: row.clone() }.is_change();
+            if !differs(old.after.clone()) {
+                continue;
+            }
+
+            let is_kept = target(old, row.as_ref(), Tolerance::Any).is_ok_and(|it| !differs(it));
+            edited.replaced += usize::from(!is_kept);
+            edited.remaining +=
+                usize::from(conflicts.binary_search_by_key(&key, |it| it.key).is_ok());
         }
-        Ok(Replaced { rows, entries })
+        Ok(edited)
     }
 
     /// Returns the rows whose entries or whose values in the plan `events` change, or `None` if they empty the scenario.
@@ -166,56 +174,66 @@ impl ScenarioView {
     ) -> Option<BTreeSet<RowKey>> {
         let (own, mut keys) = (AggregateId::Scenario(self.scenario.id()), BTreeSet::new());
         for (id, event) in events {
-            // Losing and regaining a rotation leaves an airplane's row as it was, but can make it the target of a move.
-            if let Event::RotationAssigned { rotation, .. } = event {
-                keys.extend(self.index.keys(Movable::Rotation(*rotation)));
-            }
-            keys.extend(match event {
-                _ if id != own => RowKey::of(id, event),
-                Event::ScenarioEntryStored(entry) => Some(entry.key),
-                Event::ScenarioEntryRemoved(key) => Some(*key),
+            match event {
+                _ if id != own => keys.extend(RowKey::of(id, event)),
+                Event::ScenarioEntryStored(entry) => keys.extend([entry.key]),
+                Event::ScenarioEntryRemoved(key) => keys.extend([*key]),
                 _ => return None,
-            });
+            }
         }
         Some(keys)
     }
 
-    /// Applies the entries that are in conflict or depend on the `changed` rows, and returns them with the index for
-    /// `plan`. Returns `None` if all entries must be applied.
+    /// Applies the entries that are in conflict or depend on the `changed` rows. Returns `None` if all entries must be applied.
     fn reapplied(
         &self,
         plan: &Snapshot,
         scenario: &ScenarioRow,
         changed: &BTreeSet<RowKey>,
         limits: &Limits,
-    ) -> Result<Option<(AppliedScenario, MoveIndex)>> {
+    ) -> Result<Option<AppliedScenario>> {
         if !self.adopted.is_empty() {
             return Ok(None);
         }
-        let plans = [self.snapshot.plan(), plan];
-        let (index, moved) = self.index.advanced(plans, scenario.id(), changed)?;
-        let mut keys = changed.clone();
-        keys.extend(self.conflicts.iter().map(|it| it.key));
-        keys.extend(moved.iter().chain(self.fleet.held.keys()).flat_map(|row| index.keys(*row)));
-
-        let applied = apply_dependent([plan, &self.snapshot], scenario, &index, keys, limits)?;
-        Ok(applied.map(|applied| (applied, index)))
+        let keys = changed.iter().copied().chain(self.conflicts.iter().map(|it| it.key)).collect();
+        apply_dependent([plan, &self.snapshot], scenario, &keys, limits)
     }
 }
 
-/// Returns the `shown` states with `rows`, which are sorted, so that an owner precedes its child rows.
-fn target_states(
-    mut shown: BTreeMap<Subject, State>,
-    rows: impl IntoIterator<Item = (RowKey, Option<RowState>)>,
+/// Converts the states that a scenario shows for the projections.
+fn stored_states(
+    shown: States,
+    applied: &AppliedScenario,
     plan: &Snapshot,
     limits: &Limits,
 ) -> Result<BTreeMap<Subject, HistoricalState>> {
-    for (key, row) in rows {
-        shown.entry(subject_of(key)).and_modify(|state| state.set_row(key, row));
-    }
-    let stored = |(subject, state): (Subject, State)| {
+    let stored = |(subject, mut state): (Subject, State)| {
         limits.check()?;
+        count_airplane_edits((subject, &mut state), applied, plan)?;
         Ok((subject, state.stored(subject, plan)?))
     };
     shown.into_iter().map(stored).collect()
+}
+
+/// Sets the revision of an airplane that both sides have. The edits that its entry counts include those of its assignments,
+/// so they apply as long as either differ from the plan's.
+fn count_airplane_edits(
+    (subject, state): (Subject, &mut State),
+    applied: &AppliedScenario,
+    plan: &Snapshot,
+) -> Result<()> {
+    let (Subject::Airplane(airplane), State::Owner(Some(shown))) = (subject, state) else {
+        return Ok(());
+    };
+    let State::Owner(Some(planned)) = read_state(plan, subject)? else { return Ok(()) };
+
+    let mut revision = planned.row.revision();
+    if !planned.has_columns_of(shown) || planned.rotations != shown.rotations {
+        let entry = applied.entry(RowKey::Airplane(airplane)).map(|it| &it.entry);
+        let rows = entry.and_then(|it| it.before.as_ref().zip(it.after.as_ref()));
+        let edits = rows.map(|(before, after)| after.revision().wrapping_sub(before.revision()));
+        revision = revision.wrapping_add(edits.unwrap_or(1));
+    }
+    shown.row = shown.row.clone().with_revision(revision);
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! Compares a view that follows random changes with a fresh application of all entries.
+//! Compares a view that follows random changes with a fresh application of all entries, and loads entries of 0.1.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -6,14 +6,16 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 use rotabase_engine::schedule::{AggregateId, Command, Event, NewScenario, RowKey, ScenarioId};
-use rotabase_model::{Action, MemoryFeed, Model, actions};
+use rotabase_model::{Action, MemoryFeed, Model, actions, registration};
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::memory_pool::MemoryPool;
 use rotabase_projection::rows::{Range, ReadRows as _};
 use rotabase_projection::{ProjectionOptions, Projections, Snapshot};
 use rotabase_values::context::Cancel;
 
-use super::{ScenarioView, compare, find};
+use super::placements::airplanes;
+use super::rows::read_row;
+use super::{ScenarioView, Writes, compare, find, record_edits};
 use crate::undo::limits;
 
 const NAME: &str = "study";
@@ -36,7 +38,7 @@ fn rows(snapshot: &Snapshot) -> BTreeSet<(Key, Key)> {
 
 /// Applies the model's new events to `snapshot`, and returns the rows that they write.
 fn follow(model: &mut Model, snapshot: &mut Snapshot) -> BTreeSet<RowKey> {
-    let keys = model.happened.iter().filter_map(|it| RowKey::of(it.aggregate, &it.event)).collect();
+    let keys = model.happened.iter().flat_map(|it| RowKey::of(it.aggregate, &it.event)).collect();
     for it in model.happened.drain(..) {
         *snapshot = snapshot.with(it.timestamp, &[(it.aggregate, it.version, it.event)]).unwrap();
     }
@@ -136,4 +138,94 @@ fn a_new_airplane_follows_the_deletion_of_its_rotation() {
     let steps = edits.into_iter().map(|it| (it, Side::Scenario));
     let steps = steps.chain([(Action::RemoveRotation(0), Side::Plan)]);
     assert_eq!(run(&[Action::CreateRotation(0, 0)], steps), 2);
+}
+
+/// Loads a scenario that has changed a row as 0.1 stored it. Returns the numbers of the row's airplanes in the scenario, and
+/// whether it is in conflict. The `changes` are those of the plan before the scenario's creation, of the plan afterwards, of
+/// the scenario, and of the plan again.
+fn load_old(key: RowKey, changes: [&[Action]; 4]) -> (Vec<u8>, bool) {
+    let (directory, feed) = (tempfile::tempdir().unwrap(), MemoryFeed::with_transactions(3, 100));
+    let options = ProjectionOptions::default();
+    let mut follower = Projections::stepped(directory.path(), feed.as_feed(), options).unwrap();
+    let mut commit = |model: &mut Model| {
+        feed.append(&std::mem::take(&mut model.happened));
+        while follower.step().unwrap() {}
+        follower.projections.snapshot()
+    };
+
+    let fleet = [0, 1, 2].map(|it| Action::RegisterAirplane(it, 0));
+    let history = [&fleet[..], &[Action::CreateRotation(0, 0)], changes[0]].concat();
+    let mut model = Model::of(&history);
+    let new = NewScenario { name: NAME.to_owned(), comment: None, created_by: String::new() };
+    store(&mut model, Event::ScenarioCreated(Box::new(new)));
+    for action in changes[1] {
+        model.act(*action);
+    }
+
+    let (mut branch, mut edited) =
+        (Model::of(&[&history, changes[1], changes[2]].concat()), Snapshot::empty());
+    follow(&mut branch, &mut edited);
+    let period = if let RowKey::Period(id) = key { Some(id) } else { None };
+    let keys = (0..3).map(|it| RowKey::OnAirplane(registration(it), period)).collect();
+    for entry in compare(&commit(&mut model), &edited, &keys).unwrap() {
+        if entry.is_change() {
+            store(&mut model, Event::ScenarioEntryStored(Box::new(entry)));
+        }
+    }
+    for action in changes[3] {
+        model.act(*action);
+    }
+
+    let limits = limits(&Cancel::default(), &MemoryPool::unlimited());
+    let load =
+        |plan: Snapshot| ScenarioView::new(&plan, find(&plan, NAME).unwrap(), &limits).unwrap();
+    let view = load(commit(&mut model));
+
+    // The next write stores the converted entries, which show the same rows.
+    let writes = Writes { keys: BTreeSet::new(), assigned: &[], restored: &[] };
+    for event in record_edits(&view, &view.snapshot, writes, &limits).unwrap() {
+        store(&mut model, event);
+    }
+    let stored = load(commit(&mut model));
+    let shown = read_row(&view.snapshot, key).unwrap();
+    assert_eq!(
+        (read_row(&stored.snapshot, key).unwrap(), &stored.conflicts),
+        (shown.clone(), &view.conflicts)
+    );
+    assert!(stored.adopted.is_empty() && stored.scenario.entries == 1);
+
+    let shown = airplanes(shown.as_ref());
+    ((0..3).filter(|it| shown.contains(&registration(*it))).collect(), !view.conflicts.is_empty())
+}
+
+#[test]
+fn old_entries_keep_other_airplanes_or_are_in_conflict() {
+    type Step = fn(u8) -> Action;
+    let period: Step =
+        |airplane| Action::SetPeriod { airplane, id: 0, airport: 3, start: 1, minutes: 9 };
+    let kinds: [[Step; 2]; 2] =
+        [[|it| Action::Add(it, 0), Action::Unassign], [period, |it| Action::RemovePeriod(it, 0)]];
+
+    for [add, take] in kinds {
+        let mut sample =
+            Model::of(&[Action::RegisterAirplane(0, 0), Action::CreateRotation(0, 0), add(0)]);
+        let keys = follow(&mut sample, &mut Snapshot::empty());
+        let key =
+            keys.into_iter().find(|it| matches!(it, RowKey::Assignment(_) | RowKey::Period(_)));
+        let load = |changes: [&[Action]; 4]| load_old(key.unwrap(), changes);
+
+        // A move, alone and beside a second airplane
+        let moved = [take(0), add(1)];
+        assert_eq!(load([&[add(0)], &[], &moved, &[]]), (vec![1], false));
+        assert_eq!(load([&[], &[add(0), add(2)], &moved, &[]]), (vec![1, 2], false));
+        // The plan makes the same move, another one, or removes the row.
+        assert_eq!(load([&[], &[add(0), add(2)], &moved, &moved]), (vec![1, 2], false));
+        assert_eq!(load([&[add(0)], &[], &moved, &[take(0), add(2)]]), (vec![2], true));
+        assert_eq!(load([&[add(0)], &[], &moved, &[take(0)]]), (vec![], true));
+        assert_eq!(load([&[add(0)], &[], &[take(0)], &[take(0), add(2)]]), (vec![2], true));
+        // A second airplane is certainly intended only if the first one is older than the scenario.
+        assert_eq!(load([&[add(0)], &[], &[add(1)], &[]]), (vec![0, 1], false));
+        assert_eq!(load([&[], &[], &[add(1)], &[add(0)]]), (vec![0], true));
+        assert_eq!(load([&[], &[add(0)], &[add(1)], &[]]), (vec![0], true));
+    }
 }

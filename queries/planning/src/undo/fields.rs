@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
     BlockTime, ChildKey, ChildRow, Children, GroundTimeRule, Leg, LegEnd, LegField,
-    MaintenancePeriod, RotationId, RowState, UtcTime,
+    MaintenancePeriod, RotationId, RowKey, RowState, UtcTime,
 };
 
 /// A leg and its rotation. Departure and arrival are separate fields here, so that an undo can revert one of them.
@@ -85,17 +85,28 @@ pub(super) fn check_route([found, left, now, back]: [&PlacedLeg; 4]) -> Result<(
     Ok(())
 }
 
-/// An airport, an airplane or a rotation, with its ground time rules or maintenance periods.
+/// An airport, an airplane or a rotation, with its ground time rules, or its assignments and maintenance periods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OwnerRow {
     pub(crate) row: RowState,
+    /// The rotations of an airplane, sorted.
+    pub(crate) rotations: Vec<RotationId>,
     pub(crate) children: Children,
 }
 
 impl OwnerRow {
     /// Returns the rotations of an airplane, sorted.
     pub(crate) fn rotations(&self) -> &[RotationId] {
-        if let RowState::Airplane { rotations, .. } = &self.row { rotations } else { &[] }
+        &self.rotations
+    }
+
+    /// Returns whether an airplane has the assignment or maintenance period `key`.
+    pub(crate) fn has(&self, key: RowKey) -> bool {
+        match key {
+            RowKey::Assignment(id) => self.rotations.binary_search(&id).is_ok(),
+            RowKey::Period(id) => self.children.get(ChildKey::Period(id)).is_some(),
+            _ => false,
+        }
     }
 
     /// Returns the name of a rotation.
@@ -107,6 +118,12 @@ impl OwnerRow {
     pub(crate) fn has_columns_of(&self, other: &Self) -> bool {
         are_same(&Self::FIELDS[..OWNER_COLUMNS], self, other)
     }
+}
+
+/// The airplanes of a rotation or maintenance period, which are one field in a scenario.
+#[derive(Clone, Debug)]
+pub(crate) struct Placement {
+    pub(crate) row: RowState,
 }
 
 /// A field that can be undone, named after its column. `revision` is not one, because it only counts changes.
@@ -254,6 +271,10 @@ impl Fields for MaintenancePeriod {
     ];
 }
 
+impl Fields for Placement {
+    const FIELDS: &'static [Field<Self>] = &[field!("airplane".row)];
+}
+
 impl Fields for GroundTimeRule {
     const FIELDS: &'static [Field<Self>] = &[field!("minimum_ground_time".minimum_ground_time)];
 }
@@ -325,9 +346,9 @@ fn revert_times(change: &RowVersions<'_, MaintenancePeriod>, back: &mut Maintena
 }
 
 /// Reverts an airplane's assignments. With at most one rotation, the assignment is a single field. With several, each
-/// assignment is reverted independently. A merge [applies assignments](crate::scenario) by itself.
+/// assignment is reverted independently.
 fn revert_rotations(change: &RowVersions<'_, OwnerRow>, back: &mut OwnerRow) -> bool {
-    let RowState::Airplane { rotations: back, .. } = &mut back.row else { return true };
+    let back = &mut back.rotations;
     let [found, left, now] = [change.found, change.left, change.now].map(OwnerRow::rotations);
     if [found, left, now].iter().all(|rotations| rotations.len() < 2) {
         *back = found.to_vec();
@@ -465,4 +486,30 @@ pub(crate) fn without_shared<T: Fields>([before, after, plan, edited]: [&T; 4]) 
         }
     }
     base
+}
+
+/// Returns the rows `plan` and `edited` with the values of `before` and `after` in the fields that the edit has not decided.
+/// It decides those that it changes, and those that it `sets` to the plan's value.
+pub(crate) fn with_undecided<T: Fields>(
+    [before, after, plan, edited]: [&T; 4],
+    sets: &dyn Fn(&str) -> bool,
+) -> [T; 2] {
+    let tolerance = Tolerance::Merge;
+    let is_decided = |unit: &[Field<T>]| {
+        !are_same(unit, plan, edited) || unit.iter().any(|field| sets(field.name))
+    };
+    let is_changed = |unit: &[Field<T>]| !are_same(unit, before, after);
+    // A conflict can also concern a field that only the plan has changed. An unrelated edit must not end it.
+    let is_unrelated = !units(tolerance).any(|unit| is_decided(unit) && is_changed(unit));
+
+    let mut rows = [plan.clone(), edited.clone()];
+    for unit in units(tolerance).filter(|it| !is_decided(it) && (is_unrelated || is_changed(it))) {
+        for (row, found) in rows.iter_mut().zip([before, after]) {
+            let change = RowVersions { found, left: plan, now: plan, tolerance };
+            for field in unit {
+                (field.revert)(field, &change, row);
+            }
+        }
+    }
+    rows
 }

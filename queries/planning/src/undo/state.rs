@@ -50,7 +50,8 @@ impl State {
 
 fn airport(row: AirportRow, children: Children) -> OwnerRow {
     let AirportRow { minimum_ground_time, time_zone, revision, .. } = row;
-    OwnerRow { row: RowState::Airport { minimum_ground_time, time_zone, revision }, children }
+    let row = RowState::Airport { minimum_ground_time, time_zone, revision };
+    OwnerRow { row, rotations: Vec::new(), children }
 }
 
 fn airplane(
@@ -58,14 +59,18 @@ fn airplane(
     rotations: impl IntoIterator<Item = RotationId>,
     children: Children,
 ) -> OwnerRow {
-    let (AirplaneRow { aircraft_type, minimum_ground_time, revision, .. }, rotations) =
-        (row, sorted(rotations));
-    let row = RowState::Airplane { aircraft_type, minimum_ground_time, rotations, revision };
-    OwnerRow { row, children }
+    OwnerRow { row: airplane_row(row), rotations: sorted(rotations), children }
+}
+
+/// Converts an airplane's row of the projections.
+pub(crate) fn airplane_row(row: AirplaneRow) -> RowState {
+    let AirplaneRow { aircraft_type, minimum_ground_time, revision, .. } = row;
+    RowState::Airplane { aircraft_type, minimum_ground_time, revision }
 }
 
 fn rotation(name: Option<String>, revision: i64) -> OwnerRow {
-    OwnerRow { row: RowState::Rotation { name, revision }, children: Children::default() }
+    let row = RowState::Rotation { name, revision };
+    OwnerRow { row, rotations: Vec::new(), children: Children::default() }
 }
 
 /// Returns the current state of each subject. Legs are read in one batch.

@@ -26,7 +26,8 @@ pub fn reversing_statements(
         let done = subject_changes(snapshot, &change, limits, &mut limits.reservation())?;
         for (subject, done) in done.iter().filter(|(_, done)| done.left != done.found) {
             let owners = done.left.owner().zip(done.found.owner());
-            if owners.is_none_or(|(from, to)| from.row != to.row) {
+            if owners.is_none_or(|(from, to)| from.row != to.row || from.rotations != to.rotations)
+            {
                 statements.insert(statement_between(*subject, &done.left, &done.found));
             }
             let children =

@@ -65,6 +65,12 @@ impl<R: WriteRows> Fold<R> {
         match (owner, key, before) {
             (_, ChildKey::Rule(_), Some((code, before))) => self.minimums_changed(code, before),
             (AggregateId::Airplane(registration), ChildKey::Period(id), _) => {
+                match (existed, row) {
+                    (false, Some(_)) => self.rows.put(Key::period_airplane(id, registration), &[]),
+                    (true, None) => self.rows.delete(Key::period_airplane(id, registration)),
+                    _ => {}
+                }
+
                 self.maintenance.has_periods = None;
                 if let Some(ChildRow::Period(period)) = row {
                     let times = (period.time.departure(), period.time.arrival());

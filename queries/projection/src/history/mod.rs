@@ -28,7 +28,6 @@ pub mod read;
 mod row;
 pub mod state;
 mod transactions;
-mod transitions;
 mod write;
 
 pub use airplanes::{AirplaneEvent, assignment_events};
@@ -39,7 +38,6 @@ pub use idempotency::{IdempotencyKey, KeyUse};
 pub use read::Record;
 pub use row::{EventPlace, Row, of_legs};
 pub use transactions::Touched;
-pub use transitions::Transition;
 pub use write::Retention;
 pub(crate) use write::{HistoryWriter, changes_after, read_kept_after};
 

@@ -29,6 +29,7 @@
 //! | `16` maintenance periods | registration, id | start, end, airport or zeros, revision, description |
 //! | `17` ground time rules | airport, aircraft type | minimum ground time, revision |
 //! | `18` empty assignments, whose rotations have no legs | registration, rotation | — |
+//! | `19` airplanes of maintenance periods | id, registration | — |
 //! | `20` legs | id | owner, claim, designator, remaining fields |
 //! | `21` rival claims | leg, owner | claim, leg |
 //! | `22` legs of rotations | rotation, departure, leg | arrival, both airports, aircraft type |
@@ -54,8 +55,8 @@
 //! | `53` idempotency keys | role name, key, timestamp and id of the transaction that used it | — |
 //! | `54` notes | note, time in microseconds, timestamp | — |
 //! | `60` scenarios | id | times of the creation and of the last change, number of entries, attributes in the domain's encoding |
-//! | `61` entries of scenarios | scenario, row key in the domain's encoding | the entry in the domain's encoding |
-//! | `62` former entries of scenarios | row key, time of the entry's end, scenario | creation of the scenario, whether the entry was merged, the entry |
+//! | `61` entries of scenarios | scenario, row key in the domain's encoding | time since which it places the row, the entry in the domain's encoding |
+//! | `62` former entries of scenarios | row key, time of the entry's end, scenario | creation of the scenario, whether the entry was merged, its value in `61` |
 //!
 //! Unnamed rotations, unassigned airplanes and open legs have no row in `14`, `12` and `22` respectively. A *claim*
 //! records that an aggregate holds a leg. A *step* is the connection from an airplane's rotation to its next one. Tables
@@ -66,8 +67,8 @@
 
 use rotabase_engine::position::ShardId;
 use rotabase_engine::schedule::{
-    AirportCode, Carrier, FlightDesignator, FlightId, LegId, Registration, RotationId, UtcTime,
-    table_name,
+    AirportCode, Carrier, FlightDesignator, FlightId, LegId, PeriodId, Registration, RotationId,
+    UtcTime, table_name,
 };
 use smallvec::SmallVec;
 use uuid::Uuid;
@@ -80,7 +81,7 @@ pub(crate) fn tables_of(relation: &str) -> Option<(&'static [u8], &'static [u8])
         table_name::AIRPORTS => (&[table::AIRPORTS], &[]),
         table_name::AIRPLANES => (&[table::AIRPLANES], &[]),
         table_name::AIRPLANE_ROTATIONS => (&[table::ASSIGNMENTS], &[table::ROTATION_AIRPLANES]),
-        table_name::MAINTENANCE_PERIODS => (&[table::PERIODS], &[]),
+        table_name::MAINTENANCE_PERIODS => (&[table::PERIODS], &[table::PERIOD_AIRPLANES]),
         table_name::GROUND_TIME_RULES => (&[table::RULES], &[]),
         table_name::ROTATIONS => (&[table::ROTATIONS], &[table::ROTATION_NAMES]),
         table_name::LEGS => (
@@ -113,6 +114,7 @@ pub mod table {
     pub const PERIODS: u8 = 0x16;
     pub const RULES: u8 = 0x17;
     pub(crate) const EMPTY_ASSIGNMENTS: u8 = 0x18;
+    pub(crate) const PERIOD_AIRPLANES: u8 = 0x19;
     pub const LEGS: u8 = 0x20;
     pub(crate) const RIVALS: u8 = 0x21;
     pub const ROTATION_LEGS: u8 = 0x22;
@@ -325,6 +327,14 @@ impl Key {
 
     pub(crate) fn empty_assignments_of(registration: Registration) -> Self {
         Self::table(table::EMPTY_ASSIGNMENTS).code(registration.as_str(), REGISTRATION_BYTES)
+    }
+
+    pub(crate) fn airplanes_of_period(id: PeriodId) -> Self {
+        Self::table(table::PERIOD_AIRPLANES).uuid(id.0)
+    }
+
+    pub(crate) fn period_airplane(id: PeriodId, registration: Registration) -> Self {
+        Self::airplanes_of_period(id).code(registration.as_str(), REGISTRATION_BYTES)
     }
 
     /// Returns the key of the row that lists the violations between an airplane's rotations.

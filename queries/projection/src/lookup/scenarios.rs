@@ -3,7 +3,7 @@
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{
-    AggregateId, Event, LegId, NewScenario, RowKey, ScenarioEntry, ScenarioId,
+    AggregateId, Event, NewScenario, RowKey, RowState, ScenarioEntry, ScenarioId,
 };
 
 use crate::layout::key::{Key, table};
@@ -20,7 +20,7 @@ pub struct ScenarioRow {
     pub created_at: Timestamp,
     /// The time of its latest event.
     pub changed_at: Timestamp,
-    /// The number of its entries.
+    /// The number of its [listed](ScenarioEntry::is_listed) entries.
     pub entries: u64,
 }
 
@@ -53,6 +53,8 @@ impl ScenarioRow {
 pub struct EntryVersion {
     /// The entry.
     pub entry: ScenarioEntry,
+    /// See [`Snapshot::scenario_entry_time`].
+    pub since: Timestamp,
     /// The time of the scenario's creation.
     pub created_at: Timestamp,
     /// The time at which the entry was replaced, dropped or merged, if it was.
@@ -81,29 +83,51 @@ fn former_entries_of(row: RowKey) -> Key {
     Key::table(table::FORMER_ENTRIES).bytes(&encoded)
 }
 
-/// Keeps the entry under `key` as a former one, because the latest event of `scenario` ends it. Returns whether it exists.
+/// Keeps the entry under `key` as a former one, because the latest event of `scenario` ends it. Returns it with its time.
 fn retire(
     rows: &mut impl WriteRows,
-    scenario: &ScenarioRow,
+    scenario: &mut ScenarioRow,
     key: &Key,
     is_merged: bool,
-) -> Result<bool> {
-    let Some(entry) = rows.get(key, decode_entry)? else { return Ok(false) };
-    // No export has a revision for a deleted row or a filing.
-    if entry.after.is_some() && !matches!(entry.key, RowKey::Filing(_)) {
+) -> Result<Option<(Timestamp, ScenarioEntry)>> {
+    let Some((since, entry)) = rows.get(key, decode_timed)? else { return Ok(None) };
+    scenario.entries -= u64::from(entry.is_listed());
+
+    // No export has a revision for a deleted row or a filing. That of an airplane shows a deleted assignment.
+    let is_exported = entry.after.is_some() && !matches!(entry.key, RowKey::Filing(_));
+    if is_exported || matches!(entry.key, RowKey::Assignment(_)) {
         let mut value = scenario.created_at.0.to_be_bytes().to_vec();
         value.push(u8::from(is_merged));
-        entry.encode(&mut value);
+        encode_timed(since, &entry, &mut value);
         rows.put(
             former_entries_of(entry.key).uint8(scenario.changed_at.0).uuid(scenario.id().0),
             &value,
         );
     }
-    Ok(true)
+    Ok(Some((since, entry)))
+}
+
+fn encode_timed(since: Timestamp, entry: &ScenarioEntry, out: &mut Vec<u8>) {
+    out.extend(since.0.to_be_bytes());
+    entry.encode(out);
+}
+
+fn decode_timed(value: &[u8]) -> Result<(Timestamp, ScenarioEntry)> {
+    let mut fields = Fields(value);
+    let since = Timestamp(fields.uint8()?);
+    Ok((since, ScenarioEntry::decode(fields.0).map_err(|error| corrupted(&error.to_string()))?))
 }
 
 fn decode_entry(value: &[u8]) -> Result<ScenarioEntry> {
-    ScenarioEntry::decode(value).map_err(|error| corrupted(&error.to_string()))
+    Ok(decode_timed(value)?.1)
+}
+
+/// Returns whether two entries give a leg the same designator.
+fn share_designator(one: &ScenarioEntry, other: &ScenarioEntry) -> bool {
+    matches!(
+        (&one.after, &other.after),
+        (Some(RowState::Leg(_, one)), Some(RowState::Leg(_, other))) if one.designator == other.designator
+    )
 }
 
 fn all(rows: &impl ReadRows) -> Result<Vec<ScenarioRow>> {
@@ -137,29 +161,24 @@ pub(crate) fn apply(
     match event {
         Event::ScenarioEntryStored(entry) => {
             let key = entry_key(id, entry.key);
-            let existed = retire(rows, &row, &key, false)?;
-            if !existed {
-                row.entries += 1;
-            }
+            let earlier = retire(rows, &mut row, &key, false)?;
+            let earlier = earlier.filter(|(_, it)| share_designator(it, entry));
+            row.entries += u64::from(entry.is_listed());
 
             let mut value = Vec::new();
-            entry.encode(&mut value);
+            encode_timed(earlier.map_or(timestamp, |(since, _)| since), entry, &mut value);
             rows.put(key, &value);
         }
         Event::ScenarioEntryRemoved(key) => {
             let key = entry_key(id, *key);
-            let existed = retire(rows, &row, &key, false)?;
-            if existed {
-                row.entries -= 1;
-            }
+            retire(rows, &mut row, &key, false)?;
             rows.delete(key);
         }
         Event::ScenarioMerged | Event::ScenarioDropped => {
             for key in rows.chunk(&mut entries_of(id), usize::MAX, |key, _| Ok(Key::from(key)))? {
-                retire(rows, &row, &key, matches!(event, Event::ScenarioMerged))?;
+                retire(rows, &mut row, &key, matches!(event, Event::ScenarioMerged))?;
                 rows.delete(key);
             }
-            row.entries = 0;
         }
         _ => {}
     }
@@ -175,8 +194,9 @@ pub(crate) fn apply(
 pub(crate) fn verify(rows: &impl ReadRows, report: &mut dyn FnMut(String)) -> Result<()> {
     for row in all(rows)? {
         let mut range = entries_of(row.id());
-        let found = rows.chunk(&mut range, usize::MAX, |_, value| decode_entry(value).map(drop))?;
-        if u64::try_from(found.len()) != Ok(row.entries) {
+        let listed =
+            rows.chunk(&mut range, usize::MAX, |_, it| Ok(decode_entry(it)?.is_listed()))?;
+        if listed.into_iter().map(u64::from).sum::<u64>() != row.entries {
             report(format!("scenario \"{}\" has a wrong number of entries", row.attributes.name));
         }
     }
@@ -199,7 +219,7 @@ impl Snapshot {
         self.version(&AggregateId::Scenario(id))
     }
 
-    /// Returns the entries of a scenario, sorted by their keys.
+    /// Returns the entries of a scenario, sorted by their keys. The result is empty if none is listed.
     pub fn scenario_entries(&self, id: ScenarioId) -> Result<Vec<ScenarioEntry>> {
         // After a large merge, the scan would pass over all deleted entries.
         if self.scenario(id)?.is_none_or(|it| it.entries == 0) {
@@ -210,40 +230,35 @@ impl Snapshot {
         Ok(entries)
     }
 
-    /// Returns the entries of a scenario for airplanes and maintenance periods, in no particular order.
-    pub fn scenario_fleet_entries(&self, id: ScenarioId) -> Result<Vec<ScenarioEntry>> {
-        if self.scenario(id)?.is_none_or(|it| it.entries == 0) {
-            return Ok(Vec::new());
-        }
-
-        // Most entries are those of legs, which are stored last.
-        let first_leg = entry_key(id, RowKey::Leg(LegId(uuid::Uuid::nil())));
-        let mut range = Range { to: Some(first_leg), ..entries_of(id) };
-        let mut entries = self.chunk(&mut range, usize::MAX, |_, it| decode_entry(it))?;
-        entries.retain(|entry| matches!(entry.key, RowKey::Airplane(_) | RowKey::Period(..)));
-        Ok(entries)
-    }
-
     /// Returns the former and the current entries of all scenarios for a row, including those of dropped scenarios.
     pub fn entry_versions(&self, row: RowKey) -> Result<Vec<EntryVersion>> {
         let mut former = Range::prefix(former_entries_of(row));
         let prefix_bytes = former.from.len();
         let mut versions = self.chunk(&mut former, usize::MAX, |key, value| {
             let mut fields = Fields(value);
-            Ok(EntryVersion {
-                ended_at: Some(Timestamp(Fields::at(key, prefix_bytes).uint8()?)),
-                created_at: Timestamp(fields.uint8()?),
-                is_merged: fields.array::<1>()? == [1],
-                entry: decode_entry(fields.0)?,
-            })
+            let (created_at, is_merged) = (Timestamp(fields.uint8()?), fields.array::<1>()? == [1]);
+            let (since, entry) = decode_timed(fields.0)?;
+            let ended_at = Some(Timestamp(Fields::at(key, prefix_bytes).uint8()?));
+            Ok(EntryVersion { entry, since, created_at, ended_at, is_merged })
         })?;
-        for scenario in all(self)?.iter().filter(|it| it.entries > 0) {
-            let created_at = scenario.created_at;
-            let current =
-                |entry| EntryVersion { entry, created_at, ended_at: None, is_merged: false };
-            versions.extend(self.scenario_entry(scenario.id(), row)?.map(current));
+        for scenario in all(self)? {
+            let (created_at, key) = (scenario.created_at, entry_key(scenario.id(), row));
+            let current = |(since, entry)| EntryVersion {
+                entry,
+                since,
+                created_at,
+                ended_at: None,
+                is_merged: false,
+            };
+            versions.extend(self.get(&key, decode_timed)?.map(current));
         }
         Ok(versions)
+    }
+
+    /// Returns the time at which a scenario's entry for a row was stored, if it has one. That of a leg keeps its time until it
+    /// is removed, or gives the leg another designator.
+    pub fn scenario_entry_time(&self, id: ScenarioId, row: RowKey) -> Result<Option<Timestamp>> {
+        self.get(&entry_key(id, row), |value| Ok(Timestamp(Fields(value).uint8()?)))
     }
 
     /// Returns a scenario's entry for a row, if it has one.

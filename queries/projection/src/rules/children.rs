@@ -1,8 +1,5 @@
 //! The stored maintenance periods and ground time rules: their encodings and lookups.
 
-use std::collections::BTreeSet;
-use std::ops::ControlFlow;
-
 use rotabase_engine::schedule::{
     AggregateId, AircraftType, AirportCode, BlockTime, ChildKey, ChildRow, Children,
     GroundTimeRule, MaintenancePeriod, MinimumGroundTime, PeriodId, Registration, UtcTime,
@@ -13,7 +10,7 @@ use crate::layout::count::Count;
 use crate::layout::encoded::{PeriodKey, RuleKey};
 use crate::layout::key::{Key, REGISTRATION_BYTES, table};
 use crate::layout::row::{AirportRow, Fields, corrupted, rotation_name};
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Range, ReadRows, Result};
 use crate::store::snapshot::Snapshot;
 
 /// Returns the key prefix of an aggregate's child rows and the counter of their table, if it can have any.
@@ -162,28 +159,19 @@ impl Snapshot {
         Ok(self.get(&key_of(prefix, key), |_| Ok(()))?.is_some())
     }
 
-    /// Returns the airplanes that have a maintenance period with one of these ids, ordered by registration. Periods have no
-    /// index by id, so this reads the keys of all periods.
-    pub fn airplanes_of_periods(
-        &self,
-        ids: &BTreeSet<PeriodId>,
-    ) -> Result<Vec<(Registration, PeriodId)>> {
-        let mut found = Vec::new();
-        if ids.is_empty() {
-            return Ok(found);
-        }
-        self.visit(
-            &Range::prefix(Key::table(table::PERIODS)),
-            Direction::Forward,
-            &mut |key, _| {
-                let id = PeriodKey(key).id()?;
-                if ids.contains(&id) {
-                    found.push((Fields(&key[1..]).code(REGISTRATION_BYTES)?, id));
-                }
-                Ok(ControlFlow::Continue(()))
-            },
-        )?;
-        Ok(found)
+    /// Returns the rows of `maintenance_periods` with an id, ordered by registration.
+    pub fn periods_with_id(&self, id: PeriodId) -> Result<Vec<(Registration, MaintenancePeriod)>> {
+        let mut range = Range::prefix(Key::airplanes_of_period(id));
+        let at = range.from.len();
+        let airplane = |key: &[u8], _: &[u8]| Fields::at(key, at).code(REGISTRATION_BYTES);
+        let row = |registration: Registration| {
+            let key = Key::table(table::PERIODS).code(registration.as_str(), REGISTRATION_BYTES);
+            let key = key_of(key, ChildKey::Period(id));
+            let period = self.get(&key, |value| decode_period(&key, value))?;
+            let period = period.ok_or_else(|| corrupted("an index refers to a missing period"))?;
+            Ok((registration, period))
+        };
+        self.chunk(&mut range, usize::MAX, airplane)?.into_iter().map(row).collect()
     }
 
     /// Returns an airport's minimum ground times for all aircraft types.

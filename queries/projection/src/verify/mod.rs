@@ -19,6 +19,7 @@ use crate::lookup::leg_ids::HiddenLeg;
 use crate::lookup::rotation_legs;
 use crate::lookup::scenarios;
 use crate::rules::assignment::{AssignedRotation, Ends, encode_keys};
+use crate::rules::maintenance::Period;
 use crate::store::snapshot::Snapshot;
 use crate::violations::{Kind, Violation};
 use recompute::{designated_legs, maintained, maintenance_agrees, recomputed};
@@ -30,10 +31,11 @@ const FINDINGS_MAX: usize = 100;
 const DIGESTS: Threshold = Threshold::new(1 << 10, 2);
 
 /// The tables whose entries follow from other rows.
-pub(crate) const INDEXES: [u8; 8] = [
+pub(crate) const INDEXES: [u8; 9] = [
     table::ROTATION_AIRPLANES,
     table::ASSIGNMENTS,
     table::EMPTY_ASSIGNMENTS,
+    table::PERIOD_AIRPLANES,
     table::STEPS,
     table::ROTATION_NAMES,
     table::ROTATION_LEGS,
@@ -185,6 +187,10 @@ fn stored_entries(source: &impl ReadRows, stored: &mut EntrySink<'_>) -> Result<
 fn expect_entries(source: &impl ReadRows, expect: &mut EntrySink<'_>) -> Result<()> {
     expect_assignments(source, expect)?;
     expect_steps(source, expect)?;
+
+    each_row(source, table::PERIODS, Period::decode, |period| {
+        expect(&Key::period_airplane(period.id, period.registration), &[]);
+    })?;
 
     each_row(source, table::ROTATIONS, RotationRow::decode, |rotation| {
         if let Some(name) = &rotation.name {

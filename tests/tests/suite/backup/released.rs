@@ -107,6 +107,12 @@ fn without_leg_defaults(csv: &str) -> String {
     })
 }
 
+/// Removes a scenario's entries of airplanes, assignments and periods, which releases before 0.2 stored by airplane.
+fn without_fleet_entries(csv: &str) -> String {
+    let is_kept = |line: &&str| !line.starts_with("airplane") && !line.starts_with("maintenance_");
+    csv.lines().filter(is_kept).collect::<Vec<_>>().join("\n")
+}
+
 /// Compares the relations and the queries of `expected` with the server's rows. Returns the number of rows.
 async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize {
     let client = server.connect().await;
@@ -138,6 +144,7 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
         let shown = without_leg_defaults(&shown);
         let rows = if path.ends_with("roles.csv") { without_removed_settings(&rows) } else { rows };
         let [shown, rows] = [shown, rows].map(|csv| match path.file_stem().unwrap().to_str() {
+            Some("entries") => without_fleet_entries(&csv),
             _ if !BEFORE_0_1_4.contains(&release) => csv,
             Some("flight_series") => without_variations(&csv),
             Some("schedule_findings") => without_corrected_warnings(&csv),

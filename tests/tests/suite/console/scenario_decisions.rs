@@ -165,18 +165,18 @@ fn the_scenario_prevails_over_rows_that_are_in_the_way_or_missing() {
 }
 
 #[test]
-fn an_edit_of_a_row_in_conflict_warns_that_it_replaces_the_entry() {
+fn an_edit_of_a_row_in_conflict_reports_its_effect() {
     let (server, client) = with_import();
     asked_in(&server, "s", "UPDATE legs SET service_type = 'C' WHERE carrier = 'XY'");
     asked(&server, "UPDATE legs SET service_type = 'G' WHERE carrier = 'XY'");
-    let run = || {
-        client.submit_form(
-            "/scenario:s/sql",
-            "write=on&sql=UPDATE legs SET leg_sequence = leg_sequence %2B 1 WHERE carrier = 'XY'",
-        )
+    let set = |list: &str| {
+        let form = format!("write=on&sql=UPDATE legs SET {list} WHERE carrier = 'XY'");
+        client.submit_form("/scenario:s/sql", &form)
     };
-    run().shows(&["Warning: the edit replaces the scenario's earlier changes to 3 rows"]);
-    run().lacks("Warning");
+    set("leg_sequence = 2").shows(&["Warning: the edit is stored, but leaves 3 rows in conflict"]);
+    set("service_type = 'F'")
+        .shows(&["Warning: the edit replaces the scenario's earlier changes to 3 rows"]);
+    set("service_type = 'J'").lacks("Warning");
 }
 
 #[test]
@@ -334,14 +334,14 @@ fn keeping_a_move_takes_the_row_from_the_plans_airplane() {
         asked(&server, &format!("UPDATE {table} SET registration = 'X-C'"));
         assert_eq!(asked(&server, CONFLICTS), "1");
 
-        // Undoing the decision restores both entries of the move.
+        // Undoing the decision restores the conflict.
         let kept = decide(&client, "keep");
         let (_, step) = kept.0.body.split_once("name=\"undo\" value=\"").expect("the button");
         let form = format!("undo={}", step.split('"').next().unwrap());
         client.submit_form("/scenario:s/scenario/decide", &form);
         assert_eq!(
             asked(&server, "SELECT count(*), count(conflict) FROM scenario_changes('s')"),
-            "2|1"
+            "1|1"
         );
 
         decide(&client, "keep").shows(&["Saved in the scenario"]);
@@ -374,7 +374,7 @@ fn reverted_diversion_gets_the_offset_at_the_current_time() {
 }
 
 #[test]
-fn keeping_a_move_leaves_a_second_assignment() {
+fn a_move_is_one_row_of_the_review() {
     const SETUP: &str =
         "INSERT INTO airplanes (registration) VALUES ('X-A'), ('X-B'), ('X-C'), ('X-D');
         INSERT INTO rotations (name) VALUES ('R'); CALL create_scenario('s');
@@ -382,18 +382,27 @@ fn keeping_a_move_leaves_a_second_assignment() {
         INSERT INTO maintenance_periods (registration, id, starts_at, ends_at)
         SELECT unnest(ARRAY['X-A', 'X-D']), '00000000-0000-4000-8000-000000000001'::uuid,
             timestamptz '2027-01-01 01:00Z', timestamptz '2027-01-01 02:00Z'";
-    let rotation = ["airplane_rotations", "as assigned in the plan", "rotation “R”"];
-    let period = ["maintenance_periods", "not on this aircraft", "02:00 UTC"];
-    for [table, planned, named] in [rotation, period] {
+    let period = "Maintenance from Fri 1 Jan 2027 01:00 UTC";
+    for [table, name, on] in
+        [["airplane_rotations", "R", "on"], ["maintenance_periods", period, "aircraft"]]
+    {
         let move_to = |airplane: &str| {
             format!("UPDATE {table} SET registration = '{airplane}' WHERE registration = 'X-A'")
         };
-        for in_plan in [move_to("X-C"), format!("DELETE FROM {table} WHERE registration = 'X-A'")] {
+        let deletion = format!("DELETE FROM {table} WHERE registration = 'X-A'");
+        for (in_plan, planned) in [(move_to("X-C"), "X-C and X-D"), (deletion, "X-D")] {
             let (server, client) = shuttle();
             asked(&server, SETUP);
             asked_in(&server, "s", &move_to("X-B"));
+            let subject = format!("{name}: X-A and X-D to X-B and X-D");
+            client
+                .open("/scenario:s/changes")
+                .shows(&["1 changed row", &format!("{subject} moved")]);
+
             asked(&server, &in_plan);
-            client.open("/scenario:s/changes").shows(&[planned, named]).lacks("STA");
+            let versions =
+                format!("{subject} {on} {planned} Keep the plan's… {on} X-B and X-D Keep");
+            client.open("/scenario:s/changes").shows(&[&versions]).lacks("00000000-");
 
             decide(&client, "keep");
             let airplanes = format!(

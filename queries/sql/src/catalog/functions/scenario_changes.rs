@@ -38,7 +38,8 @@ fn read(context: &ExecContext, arguments: &[Datum], limits: Limits) -> Result<Ro
     let [Datum::Text(name)] = arguments else { return Ok(Box::new(std::iter::empty())) };
     let plan = context.snapshot.plan();
     let scenario = find(plan, name)?;
-    let entries = AppliedScenario::of(plan, &scenario, &limits)?.entries;
+    let mut entries = AppliedScenario::of(plan, &scenario, &limits)?.entries;
+    entries.retain(|it| it.entry.is_listed());
     for of_table in entries.chunk_by(|one, next| one.entry.key.table() == next.entry.key.table()) {
         check_readable(&context.eval, of_table[0].entry.key.table())?;
     }
