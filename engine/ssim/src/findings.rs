@@ -2,6 +2,7 @@
 //! a warning, or an error in strict mode.
 
 use super::error::{ERRORS_MAX, Fault, SsimError, SsimRefused, SsimWarning};
+use super::skipped::SkippedRecords;
 
 /// The first error of each bad record, and one warning per kind of deviation.
 #[derive(Debug)]
@@ -10,7 +11,7 @@ pub(super) struct Findings {
     /// Whether a leg without a date variation may depart before the previous leg arrives.
     pub(super) allows_early_departures: bool,
     /// The bad records that were skipped, if the caller has allowed that.
-    pub(super) skipped: Option<SsimRefused>,
+    pub(super) skipped: Option<SkippedRecords>,
     /// The number of the current record.
     record: u64,
     errors: Vec<SsimError>,
@@ -52,20 +53,15 @@ impl Findings {
         self.refuse_at(self.record, fault);
     }
 
-    /// Records an error in the current record, whose first byte is `record_type`. Only legs and segment data can be
-    /// skipped, and not for an exceeded limit or a missing horizon, which concern the whole file.
-    pub(super) fn skip_or_refuse(&mut self, record_type: Option<u8>, fault: Fault) {
-        let is_local = matches!(record_type, Some(b'3' | b'4'))
-            && !matches!(fault.code, "E010" | "E011" | "E326");
-        let Some(skipped) = self.skipped.as_mut().filter(|_| is_local) else {
+    /// Records an error in the current record, whose text is `line`. Skips that record if possible.
+    pub(super) fn skip_or_refuse(&mut self, line: &[u8], fault: Fault) {
+        let can_skip = SkippedRecords::can_skip(line, fault.code);
+        let Some(skipped) = self.skipped.as_mut().filter(|_| can_skip) else {
             return self.refuse(fault);
         };
 
-        skipped.count += 1;
-        if skipped.errors.len() < ERRORS_MAX {
-            let Fault { byte, code, text, field } = fault;
-            skipped.errors.push(SsimError { record: self.record, byte, code, text, field });
-        }
+        let Fault { byte, code, text, field } = fault;
+        skipped.add(line, SsimError { record: self.record, byte, code, text, field });
     }
 
     /// Records an error in the given record. Further errors in the same record are ignored.

@@ -78,6 +78,11 @@ impl Grammar {
         self.legs
     }
 
+    /// Returns whether a carrier record has been read.
+    pub(super) fn has_carrier(&self) -> bool {
+        self.carrier
+    }
+
     /// Accounts for an unreadable record whose first byte is `first`, so that it causes no follow-on errors.
     pub(super) fn corrupt(&mut self, first: Option<u8>) {
         self.serial = None;
@@ -205,7 +210,7 @@ impl Grammar {
                 self.read_segment(record, findings)
             };
             if let Err(fault) = result {
-                findings.skip_or_refuse(Some(record.byte(1)), fault);
+                findings.skip_or_refuse(record.bytes, fault);
             }
         }
         self.emit_pending(findings, sink);

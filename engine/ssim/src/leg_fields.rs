@@ -1,6 +1,8 @@
 //! Parses the fields of a flight leg record (type 3). Checks that involve other records are in `leg_record`.
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Carrier, ServiceType, Suffix};
+use rotabase_engine::schedule::{
+    AircraftType, AirportCode, Carrier, FlightId, FlightNumber, ServiceType, Suffix,
+};
 
 use super::error::Fault;
 use super::findings::Findings;
@@ -328,4 +330,23 @@ fn read_date_variations(
         }
     };
     Ok((read(193, "departure")?, read(194, "arrival")?))
+}
+
+/// Returns the flight that a bad leg or segment data record names. A missing or extra byte would give another number, so
+/// one of the next fields must be at its position.
+pub(super) fn flight_of_bad_record(line: &[u8]) -> Option<FlightId> {
+    let head = line.get(..28)?.to_ascii_uppercase();
+    let has_form = |first: usize, digits: usize, letters: usize| {
+        let (number, word) = head[first - 1..][..digits + letters].split_at(digits);
+        number.iter().all(u8::is_ascii_digit) && word.iter().all(u8::is_ascii_uppercase)
+    };
+    if !(has_form(10, 4, 1) || has_form(15, 2, 3) || has_form(22, 2, 3)) {
+        return None;
+    }
+
+    Some(FlightId {
+        carrier: carrier([head[2], head[3], head[4]])?,
+        number: FlightNumber::new(i64::from(value::loose_number(&head[5..9])?))?,
+        suffix: if head[1] == b' ' { Suffix::NONE } else { Suffix::from_stored(head[1])? },
+    })
 }

@@ -265,9 +265,21 @@ fn times(
     };
     let departure = fields.departure.time - departure_offset;
     let arrival = fields.arrival.time - arrival_offset;
-    // `next` is the only arrival at this time of day that gives a positive block time of at most one day.
-    let next = departure + (arrival - departure - 1).rem_euclid(DAY) + 1;
-    let Some(arrival_days) = fields.arrival.days else { return Ok((departure, next)) };
+    let Some(arrival_days) = fields.arrival.days else {
+        // Only one arrival at this time of day gives a positive block time of at most one day.
+        let minutes = (arrival - departure - 1).rem_euclid(DAY) + 1;
+        let offsets = [fields.departure.offset, fields.arrival.offset].map(i64::from);
+        if operation::needs_arrival_day(i64::from(minutes), offsets) {
+            let (hours, minutes) = (minutes / 60, minutes % 60);
+            let text = format!(
+                "aircraft arrival time: {hours}:{minutes:02} hours after the departure, \
+                 which needs the day of the arrival in byte 194"
+            );
+            return Err(Fault::field(record, 58, 61, "E321", text));
+        }
+        return Ok((departure, departure + minutes));
+    };
+
     let arrival = arrival + (arrival_days - departure_days) * DAY;
     let minutes = arrival - departure;
     if (1..=DAY).contains(&minutes) {
@@ -275,17 +287,11 @@ fn times(
     }
     let text = format!("date variation of arrival: the leg would take {minutes} minutes");
     let fault = Fault::field(record, 194, 194, "E321", text);
-    if minutes > DAY {
-        if !is_surface(fields) {
-            return Err(fault);
-        }
-        findings
-            .allow(fault, "surface legs take more than 24 hours, so they cannot be exported")?;
-        return Ok((departure, arrival));
+    if minutes < 1 || !is_surface(fields) {
+        return Err(fault);
     }
-    let text = "an arrival that precedes its departure is moved to the next possible date";
-    findings.allow(fault, text)?;
-    Ok((departure, next))
+    findings.allow(fault, "surface legs take more than 24 hours, so they cannot be exported")?;
+    Ok((departure, arrival))
 }
 
 /// Returns whether the service type or the equipment is that of a truck, a bus or a train.

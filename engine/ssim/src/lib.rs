@@ -75,6 +75,7 @@ mod record;
 mod sections;
 mod segment;
 mod series;
+mod skipped;
 mod value;
 mod variations;
 mod waiting;
@@ -95,13 +96,16 @@ pub use grouping::{FlightSeries, flight_series};
 pub use leg_id::has_id_of_its_day;
 pub use leg_id::{flight_of_leg_id, is_from_ssim, leg_id, leg_id_bounds, named_leg_id};
 pub use message::{
-    DistantMove, DistantMoves, FlightVersions, Instruction, LayeredLeg, Leftovers,
-    MESSAGE_LEGS_MAX, MessageError, MessageErrorKind, MessageFindings, MessageOptions,
-    MessageOutcome, MessageReport, MessageSchedule, MessageWriter, Messages, MessagesRefused,
-    PlannerEdit, RETIMING_MICROSECONDS_MAX, Reasons, SKIPPED_MESSAGES_MAX, SourceLeg,
-    SuppressedChange, UnsentField, UnusedInput, UtcOffsets, WrittenMessages, displaced_legs,
-    is_far_apart, is_retimed_across_midnight, is_schedule_message, parse_messages,
-    parse_valid_messages,
+    FlightVersions, Instruction, LayeredLeg, Leftovers, MESSAGE_LEGS_MAX, MessageError,
+    MessageErrorKind, MessageFindings, MessageOptions, MessageOutcome, MessageReport,
+    MessageSchedule, MessageWriter, Messages, MessagesRefused, PlannerEdit,
+    RETIMING_MICROSECONDS_MAX, Reasons, SKIPPED_MESSAGES_MAX, SourceLeg, SuppressedChange,
+    UnsentField, UnusedInput, UtcOffsets, WrittenMessages, displaced_legs, is_far_apart,
+    is_retimed_across_midnight, is_schedule_message, parse_messages, parse_valid_messages,
 };
+#[doc(hidden)]
+pub use operation::needs_arrival_day;
 pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};
+#[doc(hidden)]
+pub use skipped::SkippedRecords;
 pub use writer::{CarrierOptions, SsimExportError, SsimLeftOut, SsimWriter, SsimWritten};

@@ -6,7 +6,9 @@ use super::error::Fault;
 use super::expansion::{PERIOD_DAYS_MAX, Period};
 use super::findings::Findings;
 use super::leg_fields::Fields;
+use super::message::depends_on_week_start;
 use super::record::Record;
+use super::series;
 use super::value::{self, Limit};
 
 /// The limits that close an open-ended period.
@@ -74,22 +76,40 @@ pub(super) fn period(
         let fault = Fault::field(record, 29, 35, "E310", text);
         period.days &= period.occurring_days();
         if period.days == 0 {
-            findings
-                .allow(fault, "records without a day of operation in their period have no legs")?;
-            return Ok(None);
+            return Err(fault);
         }
         findings.allow(fault, "days of operation that do not occur in the period are ignored")?;
     }
-    if fortnightly && !period.operates(from) {
-        let text = "frequency rate: 2, but the first day is not a day of operation";
-        let fault = Fault::field(record, 36, 36, "E312", text);
+    check_fortnights(record, period, bounds.departure_days, findings)?;
+    Ok(Some(period))
+}
+
+/// Checks that a fortnightly period has the same dates wherever its weeks begin. A later leg follows its flight's dates.
+fn check_fortnights(
+    record: Record<'_>,
+    period: Period,
+    departure_days: i32,
+    findings: &mut Findings,
+) -> Result<(), Fault> {
+    let fault = |text: &str| Fault::field(record, 36, 36, "E312", text);
+    if [period, series::shifted(period, -departure_days)].iter().all(depends_on_week_start) {
+        return Err(fault(
+            "frequency rate: 2, but the dates depend on whether weeks begin on Monday or with the period",
+        ));
+    }
+    if period.fortnightly && !period.operates(period.from) {
         findings.allow(
-            fault,
-            "fortnights are counted from the start of the period, \
-             although no leg operates on that day",
+            fault("frequency rate: 2, but the first day is not a day of operation"),
+            "fortnightly periods begin on a day without a flight",
         )?;
     }
-    Ok(Some(period))
+    Ok(())
+}
+
+/// Returns whether an arrival without a day is too late to be believed, and so is probably a mistyped earlier one. Only
+/// flights across many time zones take that long. All values are in minutes.
+pub fn needs_arrival_day(block_time: i64, [departure_offset, arrival_offset]: [i64; 2]) -> bool {
+    block_time > 18 * 60 && departure_offset.abs_diff(arrival_offset) < 6 * 60
 }
 
 /// Returns the first and last day of the period, with open ends resolved.

@@ -12,6 +12,7 @@ use super::findings::Findings;
 use super::grammar::Grammar;
 use super::line::{self, LINE_BYTES_MAX, RepairedRecord};
 use super::record::RECORD_BYTES;
+use super::skipped::SkippedRecords;
 
 /// The default limit on the dated legs of one file.
 pub const LEGS_MAX: u64 = 50_000_000;
@@ -112,7 +113,7 @@ impl SsimReader {
     /// Skips bad leg and segment data records instead of rejecting the file. [`Self::finish_blocks`] returns them.
     #[doc(hidden)]
     pub fn skip_bad_records(&mut self) {
-        self.findings.skipped = Some(SsimRefused { errors: Vec::new(), count: 0 });
+        self.findings.skipped = Some(SkippedRecords::default());
     }
 
     /// Parses the next chunk, and passes the legs of each completed record to `sink`. After a bad record no more legs
@@ -165,7 +166,7 @@ impl SsimReader {
     pub fn finish_blocks(
         mut self,
         sink: &mut impl FnMut(SsimRecord),
-    ) -> Result<(SsimSummary, Vec<CarrierBlock>, Option<SsimRefused>), SsimRefused> {
+    ) -> Result<(SsimSummary, Vec<CarrierBlock>, SkippedRecords), SsimRefused> {
         if !self.line.is_empty() && self.form == Form::Undecided {
             let start = std::mem::take(&mut self.line);
             let tape = start.len().is_multiple_of(RECORD_BYTES)
@@ -185,7 +186,7 @@ impl SsimReader {
         let (blocks, complete) = self.grammar.into_carriers();
         let mut carriers: Vec<SsimCarrier> = blocks.iter().map(|block| block.record).collect();
         carriers.dedup();
-        let skipped = self.findings.skipped.take().filter(|it| it.count > 0);
+        let skipped = self.findings.skipped.take().unwrap_or_default();
         let warnings = self.findings.into_result()?;
         Ok((
             SsimSummary { records: self.records, legs, carriers, complete, warnings },
@@ -262,8 +263,11 @@ impl SsimReader {
                 Err(fault)
             }
         };
-        if let Err(fault) = result {
-            self.findings.skip_or_refuse(line.first().copied(), fault);
+        match result {
+            Ok(()) => {}
+            Err(fault) if self.grammar.has_carrier() => self.findings.skip_or_refuse(line, fault),
+            // The input may be no SSIM file at all.
+            Err(fault) => self.findings.refuse(fault),
         }
     }
 }

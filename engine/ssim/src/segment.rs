@@ -141,13 +141,15 @@ pub(super) fn check(
     findings: &mut Findings,
 ) -> Result<(), Fault> {
     const KEPT: &str = "segment data with invalid fields is kept unchanged";
-    if matches!(last_leg, Some(LastLeg::Known(leg)) if leg != key(record)) {
-        let text = "the flight leg does not match the previous record";
+    if let Some(LastLeg::Known(leg)) = last_leg
+        && leg != key(record)
+    {
+        let text = "segment data: the flight leg does not match the previous record";
         let fault = Fault::field(record, 2, 14, "E400", text);
-        findings.allow(
-            fault,
-            "segment data that names a different leg is attached to the preceding leg",
-        )?;
+        if names_other_leg(&key(record), &leg) {
+            return Err(fault);
+        }
+        findings.allow(fault, "segment data repeats the fields of its leg inexactly")?;
     }
     let mut allow = |first, last, code, text: &str| {
         findings.allow(Fault::field(record, first, last, code, text), KEPT)
@@ -170,6 +172,16 @@ pub(super) fn check(
         }
     }
     Ok(())
+}
+
+/// Compares the [`key`] of segment data with that of its leg, apart from blank fields, padding and the service type.
+fn names_other_leg(own: &[u8; 14], leg: &[u8; 14]) -> bool {
+    let differs = |field: std::ops::Range<usize>| {
+        let [own, leg] = [own, leg].map(|key| key[field.clone()].trim_ascii());
+        let numbers = value::digits(own).zip(value::digits(leg));
+        !own.is_empty() && numbers.map_or(own != leg, |(own, leg)| own != leg)
+    };
+    own[0] != leg[0] || [1..4, 4..8, 8..10, 10..12, 13..14].into_iter().any(differs)
 }
 
 /// Returns bytes 2 to 14 and byte 28, which repeat bytes 2 to 14 and byte 128 of the leg record.

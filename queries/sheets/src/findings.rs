@@ -12,6 +12,9 @@ use crate::report::{Answer, Choice, Question, Suggestion, Topic};
 /// The maximum number of lines in a list.
 pub(crate) const LISTED_MAX: usize = 50;
 
+/// The maximum number of bad rows that a report has with their errors.
+const BAD_LINES_MAX: usize = 10_000;
+
 /// The maximum number of characters quoted from a cell.
 const QUOTED_MAX: usize = 40;
 
@@ -83,12 +86,17 @@ pub(crate) struct Findings {
     pub(crate) questions: Vec<Question>,
     /// The number of bad rows, their errors, and the first one.
     pub(crate) bad_rows: u64,
+    /// The line and the error of the first bad rows.
+    pub(crate) bad_lines: Vec<(u32, String)>,
     problems: List,
     first_problem: Option<SqlError>,
 }
 
 impl Findings {
-    pub(crate) fn bad_row(&mut self, error: SqlError) {
+    pub(crate) fn bad_row(&mut self, line: u32, error: SqlError) {
+        if self.bad_lines.len() < BAD_LINES_MAX {
+            self.bad_lines.push((line, error.message.clone()));
+        }
         self.bad_rows += 1;
         self.problems.add(|| error.message.clone());
         self.first_problem.get_or_insert(error);
@@ -121,7 +129,9 @@ impl Findings {
             counted_plain(self.bad_rows, "row was", "rows were")
         );
         let lists = [
-            self.problems.message(SqlState::WARNING, &skipped),
+            self.problems
+                .message(SqlState::WARNING, &skipped)
+                .map(|it| it.with_remedy(Remedy::SkipErrors)),
             self.doubts.message(SqlState::WARNING, "check how these values were read"),
             self.ignored.message(SqlState::SUCCESSFUL_COMPLETION, "these parts are ignored"),
         ];

@@ -98,9 +98,15 @@ impl Report {
     }
 
     /// Adds the findings about the sheet at `index`.
-    pub(crate) fn add_findings(&mut self, index: usize, name: Option<&str>, findings: Findings) {
+    pub(crate) fn add_findings(
+        &mut self,
+        index: usize,
+        name: Option<&str>,
+        mut findings: Findings,
+    ) {
         for sheet in self.sheets.iter_mut().filter(|it| it.index == index) {
             sheet.counts.skipped = findings.bad_rows;
+            sheet.bad_lines = std::mem::take(&mut findings.bad_lines);
         }
         self.questions.extend(findings.questions);
         self.suggestions.extend(findings.suggestions);
@@ -140,6 +146,7 @@ impl Report {
                 table,
                 headings,
                 counts: Counts::default(),
+                bad_lines: Vec::new(),
             });
         }
     }
@@ -158,6 +165,8 @@ pub struct SheetReport {
     pub headings: Vec<HeadingReport>,
     /// The rows that the database has stored.
     pub counts: Counts,
+    /// The line and the error of the first rows that the reader has skipped.
+    pub bad_lines: Vec<(u32, String)>,
 }
 
 /// The effect of one sheet. The rows of a timetable count as their legs.

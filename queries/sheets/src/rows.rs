@@ -1,5 +1,7 @@
 //! The rows of a sheet as typed values, which the database stores.
 
+use std::collections::BTreeSet;
+
 use rotabase_engine::schedule::{AirportCode, FlightId};
 use rotabase_values::Datum;
 use rotabase_values::datetime::DAY;
@@ -86,6 +88,10 @@ pub struct Rows {
     pub discarded: Option<Discarded>,
     /// The lines that a comparison with the other sheets has refused, each with its error.
     pub refused: Vec<(u64, SqlError)>,
+    /// The flights of the bad rows that were skipped.
+    pub bad_flights: BTreeSet<FlightId>,
+    /// The line of the first skipped row whose flight is unreadable.
+    pub unattributed_line: Option<u32>,
     /// The line of each row of the sheet.
     pub(crate) lines: Vec<u32>,
     /// The values of each row of the sheet, without those of [`LEG_COLUMNS`] for legs.
@@ -112,6 +118,8 @@ impl Rows {
             is_edit: false,
             discarded: None,
             refused: Vec::new(),
+            bad_flights: BTreeSet::new(),
+            unattributed_line: None,
             lines: Vec::new(),
             values: Vec::new(),
             order: Order::Rows(Vec::new()),

@@ -236,7 +236,7 @@ impl<'g> Sheet<'g> {
         for row in &self.rows {
             match self.check_width(*row).and_then(|()| read(*row)) {
                 Err(error) if crate::is_about_row(&error) => {
-                    self.findings.borrow_mut().bad_row(error);
+                    self.findings.borrow_mut().bad_row(self.grid.lines[*row], error);
                 }
                 other => other?,
             }

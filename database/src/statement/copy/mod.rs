@@ -24,7 +24,7 @@ mod schedule_file;
 mod storing;
 
 pub(crate) use commands::chunk::CarrierPeriod;
-pub(crate) use commands::leg_warnings::{LegList, SuspiciousLegs, offset_warning};
+pub(crate) use commands::leg_warnings::{LegList, SuspiciousLegs};
 pub(crate) use commands::sink::CommandSink;
 pub(crate) use commands::warnings::{MaintenanceAirports, ground_times_given};
 pub(crate) use copy_in::{CopyIn, complete_copy, copy_from, finish_copy};

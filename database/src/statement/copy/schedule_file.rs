@@ -57,7 +57,7 @@ pub(super) async fn read(
         return Err(error!(BAD_COPY_FILE_FORMAT, "the file is a workbook")
             .with_hint("Omit FORMAT, or use FORMAT xlsx."));
     }
-    complete::check_options(&copy.options, load, format)?;
+    complete::check_options(&copy.options, load)?;
     // A check gives the same options to all its files.
     let ignored = match foreign_options(&copy.options, load, format) {
         Some(error) if context.import_traces.is_none() => return Err(error),
@@ -240,8 +240,6 @@ async fn read_sheets(
             ),
         };
 
-        let import =
-            if options.is_complete { import.map_err(complete::without_skipping) } else { import };
         let import = import.and_then(|mut it| {
             let has_edits = options.has_edits || it.sheets.iter().any(|it| it.is_edit);
             if !options.is_complete && (has_edits || report.flight_dates.is_none()) {

@@ -59,6 +59,17 @@ pub(super) fn refusal(refused: &MessagesRefused) -> SqlError {
             SqlState::BAD_COPY_FILE_FORMAT,
             "Specify the last day of operation, as in COPY schedule_messages FROM STDIN WITH (HORIZON 'YYYY-MM-DD').",
         ),
+        MessageErrorKind::NeedsDay => (
+            SqlState::BAD_COPY_FILE_FORMAT,
+            "Correct the time, or state its day, as in FRA030020 in an ASM, and FRA0020/1 or FRA0020/0 in an SSM.",
+        ),
+        MessageErrorKind::NeedsEqt => (
+            SqlState::BAD_COPY_FILE_FORMAT,
+            "Use EQT to change the equipment, or TIM/EQT to change the times too.",
+        ),
+        MessageErrorKind::NeedsUtc => {
+            (SqlState::BAD_COPY_FILE_FORMAT, "Send the times of that date in UTC.")
+        }
         MessageErrorKind::Unconfirmed => (
             SqlState::FEATURE_NOT_SUPPORTED,
             "Systems interpret this form differently. Send the whole flight as RPL, in local time and with one flight line.",
@@ -84,9 +95,11 @@ pub(super) fn refusal(refused: &MessagesRefused) -> SqlError {
     };
     let error = SqlError::new(state, first.to_string()).with_hint(hint);
     let error = match first.kind {
-        MessageErrorKind::Syntax | MessageErrorKind::NotOperating => {
-            error.with_remedy(Remedy::SkipErrors)
-        }
+        MessageErrorKind::Syntax
+        | MessageErrorKind::NotOperating
+        | MessageErrorKind::NeedsDay
+        | MessageErrorKind::NeedsEqt
+        | MessageErrorKind::NeedsUtc => error.with_remedy(Remedy::SkipErrors),
         MessageErrorKind::NeedsSentOn => error.with_remedy(Remedy::SetSentOn),
         MessageErrorKind::NeedsHorizon => error.with_remedy(Remedy::SetHorizon),
         _ => error,

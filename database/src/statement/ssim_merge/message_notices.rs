@@ -1,17 +1,12 @@
 //! The notices of `COPY schedule_messages FROM STDIN`, which account for all input that has had no effect.
 
-use rotabase_engine::schedule::Leg;
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_queries::error::{SqlError, SqlState, error};
+use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_queries::types::wording::first_lines;
-use rotabase_ssim::{
-    DistantMove, DistantMoves, ERRORS_MAX, Leftovers, MessageError, MessageReport, Messages,
-    UnusedInput,
-};
+use rotabase_ssim::{ERRORS_MAX, Leftovers, MessageError, MessageReport, Messages, UnusedInput};
 
 use crate::state::session::api::Severity;
 use crate::state::session::outcome::{ImportOutcome, Listed, Outcome};
-use crate::state::sqlstate::describe;
 use crate::statement::copy::CommandSink;
 
 /// Sends the summary, and notices about the parts of the messages that had no effect.
@@ -27,10 +22,10 @@ pub(super) fn notify(
     output.outcome(Outcome::Import(summary));
 
     for message in ambiguous_dates.iter().take(ERRORS_MAX) {
-        let warning = SqlError::new(SqlState::WARNING, message.clone()).with_hint(
+        let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message.clone()).with_hint(
             "Senders that run Rotabase 0.1.3 or older should export with TIME_MODE local.",
         );
-        output.notice(Severity::Warning, warning);
+        output.notice(Severity::Notice, notice);
     }
 
     let mut notice = |message: String| {
@@ -53,46 +48,6 @@ pub(super) fn notify(
     }
 }
 
-/// Lists the legs that the messages have added again after a planner had removed them from their flight.
-pub(super) fn notify_restored(restored: &[Leg], output: &mut CommandSink) {
-    if restored.is_empty() {
-        return;
-    }
-    let legs = restored.iter().take(ERRORS_MAX).map(describe).collect();
-    let message = "the messages add legs again that a planner had deleted or renumbered";
-    let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
-    output.notice(Severity::Notice, notice.with_detail(first_lines(legs, restored.len())));
-}
-
-/// Warns about the legs that are probably on the wrong day. Describes them only if the role `may_read` legs.
-pub(super) fn notify_moves(moves: &DistantMoves, may_read: bool, output: &mut CommandSink) {
-    let subject = match moves.count {
-        0 => return,
-        1 => "1 leg has".to_owned(),
-        count => format!("{count} legs have"),
-    };
-    let describe = |&DistantMove { message, line, leg, minutes, dates, .. }: &DistantMove| {
-        let location = format!("message {message}, line {line}");
-        if !may_read {
-            return location;
-        }
-        let direction = if minutes < 0 { "earlier" } else { "later" };
-        let (hours, minutes) = (minutes.abs() / 60, minutes.abs() % 60);
-        let others = if dates > 1 { format!(" (first of {dates} dates)") } else { String::new() };
-        let leg = leg.label();
-        format!("{location}: leg {leg} departs {hours}:{minutes:02} hours {direction}{others}")
-    };
-    let omitted = moves.count - moves.first.iter().map(|it| it.dates).sum::<usize>();
-    let lines = moves.first.iter().map(describe).collect();
-    let warning = error!(WARNING, "{subject} moved by more than 12 hours to a time without a day")
-        .with_detail(first_lines(lines, moves.first.len() + omitted))
-        .with_hint(
-            "Check these days. A departure after the flight's date needs its day, \
-             as in FRA030020 in an ASM or FRA0020/1 in an SSM.",
-        );
-    output.notice(Severity::Warning, warning);
-}
-
 /// Reports each message that `ON_ERROR ignore` has skipped, and their number.
 pub(super) fn notify_skipped(mut skipped: Vec<MessageError>, output: &mut CommandSink) {
     let total = match skipped.len() {
@@ -101,29 +56,36 @@ pub(super) fn notify_skipped(mut skipped: Vec<MessageError>, output: &mut Comman
         count => format!("{count} messages were skipped due to errors"),
     };
     skipped.sort_shared_by_key(|error| error.message);
+    if let Some(trace) = &mut output.trace {
+        for error in &skipped {
+            trace.note_fault(error.line, error.cause.clone());
+        }
+    }
+
     let causes: Vec<String> = skipped.iter().map(ToString::to_string).collect();
     let warning = SqlError::new(SqlState::WARNING, total).with_detail(causes.join("\n"));
     output.notice(
         Severity::Warning,
-        warning.with_hint("Correct these messages, and apply them again."),
+        warning
+            .with_hint("Correct these messages, and apply them again.")
+            .with_remedy(Remedy::SkipErrors),
     );
 }
 
 /// Lists the parts of the input that no action has used.
 pub(super) fn notify_leftovers(Leftovers { data, text }: &Leftovers, output: &mut CommandSink) {
-    let list = |state, message: &str, unused: &UnusedInput| {
+    let list = |message: &str, unused: &UnusedInput| {
         let detail = first_lines(unused.parts.clone(), unused.count);
-        (unused.count > 0).then(|| SqlError::new(state, message).with_detail(detail))
+        let notice = SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message);
+        (unused.count > 0).then(|| notice.with_detail(detail))
     };
-    if let Some(warning) =
-        list(SqlState::WARNING, "some schedule data in the messages was ignored", data)
-    {
-        let hint = "To apply it, use the action that changes it, or RPL. Put a line // before each action.";
-        output.notice(Severity::Warning, warning.with_hint(hint));
-    }
-    if let Some(notice) =
-        list(SqlState::SUCCESSFUL_COMPLETION, "text without schedule data was ignored", text)
-    {
-        output.notice(Severity::Notice, notice);
+    let hint =
+        "To apply it, use the action that changes it, or RPL. Put a line // before each action.";
+    let notices = [
+        list("some schedule data in the messages was ignored", data).map(|it| it.with_hint(hint)),
+        list("text without schedule data was ignored", text),
+    ];
+    for notice in notices.into_iter().flatten() {
+        output.input_notice(notice);
     }
 }

@@ -8,9 +8,7 @@ use rotabase_queries::tables::Target;
 use rotabase_ssim::{MessageError, Messages};
 
 use super::message_input::{missing_zones, refusal};
-use super::message_notices::{
-    notify, notify_leftovers, notify_moves, notify_restored, notify_skipped,
-};
+use super::message_notices::{notify, notify_leftovers, notify_skipped};
 use super::output::{MergeOutput, outcome, warn};
 use crate::statement::copy::CommandSink;
 
@@ -51,8 +49,6 @@ pub(crate) fn apply_messages(
     let summary = outcome(&merged.merge, affected, output);
     notify(summary, &merged.report, &merged.ambiguous_dates, messages, output);
     warn(merged.merge, output);
-    notify_restored(&merged.restored, output);
-    notify_moves(&merged.moves, may_read, output);
     let leftovers = messages.leftovers_with_reasons(&merged.skipped, output.has_note);
     notify_skipped(messages.skipped.iter().cloned().chain(merged.skipped).collect(), output);
     notify_leftovers(&leftovers, output);

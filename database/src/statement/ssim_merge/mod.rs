@@ -5,14 +5,16 @@
 //! [`crate::statement::copy`] stores them.
 
 mod file;
+mod file_input;
 mod message_input;
 mod message_notices;
 mod messages;
+mod offsets;
 mod output;
 mod question;
 mod sheet;
 
-pub(crate) use file::{BadRecords, LoadOptions, load};
+pub(crate) use file::{LoadOptions, load};
 pub(crate) use message_input::{missing_zones, read_messages};
 pub(crate) use messages::apply_messages;
 pub(crate) use sheet::{CompleteFlights, SheetMode};

@@ -22,6 +22,9 @@ const EDIT_LINES_MAX: usize = 20;
 /// The maximum number of carriers that a notice names.
 pub(super) const CARRIERS_LISTED_MAX: usize = 20;
 
+/// The maximum number of flights that a notice names.
+const FLIGHTS_LISTED_MAX: usize = 50;
+
 /// The sink of one merge.
 pub(super) struct MergeOutput<'a> {
     output: &'a mut CommandSink,
@@ -105,6 +108,9 @@ pub(super) fn outcome(report: &MergeReport, legs: u64, output: &CommandSink) -> 
 
 /// Sends the messages of a merge. A role that cannot read `legs` gets only the number of changes that ASMs suppress.
 pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
+    if let Some(notice) = skipped_flights_notice(&report) {
+        output.input_notice(notice);
+    }
     if output.effects.may_read(Target::Legs) {
         let omissions = &report.omissions;
         if let Some(notice) = omissions.cancelled_notice() {
@@ -148,6 +154,16 @@ pub(super) fn report_other_carriers(carriers: &[Carrier], output: &mut CommandSi
     notice.table = Some("legs".into());
     notice.column = Some("carrier".into());
     output.notice_with_cause(notice, NoticeCause::OtherCarriers(carriers.to_vec()));
+}
+
+/// Returns the notice that names the flights with bad rows, unless there are none.
+fn skipped_flights_notice(report: &MergeReport) -> Option<SqlError> {
+    let flights = report.skipped_flights.iter().map(|it| AggregateId::Flight(*it));
+    let names = listed(flights, FLIGHTS_LISTED_MAX);
+    let notice = error!(SUCCESSFUL_COMPLETION, "flights with a bad row stay as they were: {names}");
+    (!report.skipped_flights.is_empty()).then(|| {
+        notice.with_hint("Their other rows were skipped too. Correct the file, and load it again.")
+    })
 }
 
 /// Returns the notice that names the first affected edits, unless there are none.

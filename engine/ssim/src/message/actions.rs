@@ -14,7 +14,7 @@ use super::days::{
 use super::edits::EditFinder;
 use super::error::{Cause, MessageErrorKind};
 use super::instruction::{Action, DatePeriod, Element, Kind, LegLine, Route};
-use super::moves::DistantMoves;
+use super::moves::check_moves;
 use super::retiming::is_retimed_across_midnight;
 use super::routing::{Router, overlap_text};
 use super::schedule::SourceLeg;
@@ -64,7 +64,6 @@ pub(super) struct Editor<'a> {
     pub(super) sources: &'a [SourceLeg],
     pub(super) batch: Option<&'a Batch>,
     pub(super) edits: EditFinder<'a>,
-    pub(super) moves: &'a mut DistantMoves,
     pub(super) overlaps: Vec<Overlap>,
     /// The selected legs that the flight lacks on dates on which it has others, with these dates.
     pub(super) missing: BTreeMap<Route, Vec<i32>>,
@@ -144,10 +143,10 @@ impl<'a> Editor<'a> {
             }
             self.router.report.remark(it, &text);
         }
-        for (edit, dates) in std::mem::take(&mut self.edits.removed) {
+        if !self.edits.deleted.is_empty() {
             let text = format!(
-                "{code} does not affect the legs of flight {flight} on {} that a planner has {edit}",
-                describe(dates)
+                "{code} does not affect the legs of flight {flight} on {} that a planner has deleted",
+                describe(std::mem::take(&mut self.edits.deleted))
             );
             self.router.report.remark(it, &text);
         }
@@ -355,7 +354,7 @@ impl<'a> Editor<'a> {
         }
 
         for (date, legs) in added {
-            if self.put(date, legs) {
+            if self.put(date, legs)? {
                 replaced.push(date);
             }
         }
@@ -388,16 +387,16 @@ impl<'a> Editor<'a> {
     }
 
     /// Schedules a departure for the flight date `date`. Returns whether it replaces one.
-    fn put(&mut self, date: i32, mut legs: Vec<PlannedLeg>) -> bool {
+    fn put(&mut self, date: i32, mut legs: Vec<PlannedLeg>) -> Result<bool, Cause> {
         let it = self.router.instruction;
-        let Some(first) = first_leg(&legs).copied() else { return false };
+        let Some(first) = first_leg(&legs).copied() else { return Ok(false) };
         let is_utc = it.mode == TimeMode::Utc;
         let day = if is_utc { date + local_date(&first) - utc_date(&first) } else { date };
         let flight_day = self.day(it.flight, day);
         if it.withdraws_ad_hoc {
             flight_day.withdraw_ad_hoc();
         }
-        flight_day.has_utc_addition |= is_utc && it.kind == Kind::Asm;
+        flight_day.has_addition = true;
         flight_day.keeps_other_days |= it.remarks.keeps_other_days;
         // When clocks change, two UTC dates can have the same local date. Both departures then operate.
         let existing = departures(flight_day.visible(it.kind));
@@ -418,13 +417,13 @@ impl<'a> Editor<'a> {
             self.router.report.superseded += u64::try_from(legs.len()).unwrap_or(0);
         }
         inherit_sources(&mut legs, &old);
-        self.moves.record(it, &values(&old), &legs);
+        check_moves(it, date, &values(&old), &legs, self.batch)?;
         let variation = old.first().map_or(1, |it| it.leg.itinerary_variation);
         for planned in &mut legs {
             planned.leg.itinerary_variation = variation;
         }
         self.insert(it.flight, day, legs, BTreeMap::from([(variation, scheduled)]));
-        old.iter().any(|planned| !self.edits.is_removed(planned))
+        Ok(old.iter().any(|planned| !self.edits.is_removed(planned)))
     }
 
     /// Applies the action to one departure. Returns `false` if the departure lacks the legs that the action names.
@@ -468,9 +467,9 @@ impl<'a> Editor<'a> {
                 true
             }
             Action::Tim => self.retime(target, &mut legs, &mut overlaps)?,
-            _ => self.set_details(target, &mut legs),
+            _ => self.set_details(target, &mut legs)?,
         };
-        self.moves.record(it, &before, &legs);
+        check_moves(it, target.date, &before, &legs, self.batch)?;
         let new_day =
             old.zip(first_leg(&legs)).and_then(|(old, new)| self.new_day(target, &old, new));
         let (flight, date, kind, new_day) =
@@ -514,13 +513,6 @@ impl<'a> Editor<'a> {
         let it = self.router.instruction;
         let is_listed =
             |planned: &mut PlannedLeg| selection.contains(planned) && it.lists(planned.route());
-        let mut is_restored = false;
-        for planned in legs.iter_mut().filter(|_| it.action == Action::Rin) {
-            if is_listed(planned) && self.edits.is_removed(planned) {
-                planned.is_stated = true;
-                is_restored = true;
-            }
-        }
         let mut discarded = Vec::new();
         let ad_hoc =
             self.day(it.flight, selection.day).ad_hoc.as_mut().filter(|_| it.kind == Kind::Asm);
@@ -528,13 +520,8 @@ impl<'a> Editor<'a> {
         let (from, to) =
             if it.action == Action::Rin { (cancelled, legs) } else { (legs, cancelled) };
         let before = to.len();
-        let is_stated = it.states_operation();
-        to.extend(from.extract_if(.., is_listed).map(|it| PlannedLeg {
-            is_named: true,
-            is_stated,
-            ..it
-        }));
-        to.len() > before || is_restored || it.withdraws_ad_hoc
+        to.extend(from.extract_if(.., is_listed).map(|it| PlannedLeg { is_named: true, ..it }));
+        to.len() > before || it.withdraws_ad_hoc
     }
 
     /// Applies TIM, and sets `overlaps` to the legs that it makes overlap.
@@ -578,11 +565,11 @@ impl<'a> Editor<'a> {
     }
 
     /// Applies EQT, CON or ADM.
-    fn set_details(&mut self, target: Target<'_>, legs: &mut [PlannedLeg]) -> bool {
+    fn set_details(&mut self, target: Target<'_>, legs: &mut [PlannedLeg]) -> Result<bool, Cause> {
         let it = self.router.instruction;
         let is_listed = |planned: &PlannedLeg| it.lists(planned.route());
         if !legs.iter().any(is_listed) {
-            return false;
+            return Ok(false);
         }
         for planned in legs.iter_mut().filter(|planned| is_listed(planned)) {
             let Some(equipment) = &it.equipment else { break };
@@ -591,13 +578,15 @@ impl<'a> Editor<'a> {
                 planned.set_equipment(equipment);
                 continue;
             }
-            planned.set_cabin(equipment.cabin.as_ref());
             if types != (planned.leg.service_type, planned.leg.aircraft_type) {
-                self.router.remark_once(
-                    "CON ignores the service type and the aircraft type, which EQT changes"
-                        .to_owned(),
+                let ((from, to), date) = (planned.route(), DayOfOrigin(target.date));
+                let text = format!(
+                    "the equipment of CON has another service type or aircraft type \
+                     than leg {from}-{to} on {date}"
                 );
+                return Err(Cause(MessageErrorKind::NeedsEqt, text));
             }
+            planned.set_cabin(equipment.cabin.as_ref());
         }
         self.router.set_segments(legs);
         for planned in legs.iter_mut().filter(|planned| is_listed(planned)) {
@@ -609,7 +598,7 @@ impl<'a> Editor<'a> {
                 .set_elements(planned, elements.chain(lines.flat_map(|line| &line.elements)));
             planned.is_named |= it.action != Action::Adm || it.segments.is_empty();
         }
-        true
+        Ok(true)
     }
 
     /// Returns the legs of the flight date `from` on the date `to`, at the same times in the message's time mode.
@@ -662,9 +651,8 @@ impl<'a> Editor<'a> {
             let mut legs = self.copied(template, *first_date, date)?;
             for leg in &mut legs {
                 leg.source = None;
-                leg.is_stated = true;
             }
-            self.put(date, legs);
+            self.put(date, legs)?;
         }
         Ok(())
     }

@@ -29,6 +29,10 @@ pub(super) struct Batch {
     current_days: BTreeMap<(FlightId, i32), i32>,
     /// The line and the first and last date of each action that can remove a flight from its date.
     removals: BTreeMap<FlightId, Vec<(u64, i32, i32)>>,
+    /// The first and the last date of all CNL actions of each flight.
+    cancelled: BTreeMap<FlightId, (i32, i32)>,
+    /// The same for NEW.
+    added: BTreeMap<FlightId, (i32, i32)>,
 }
 
 impl Batch {
@@ -48,7 +52,20 @@ impl Batch {
                 removals.entry(it.flight).or_default().extend(periods);
             }
         }
-        Self { current_days: current_days(instructions, flights), removals }
+        Self {
+            current_days: current_days(instructions, flights),
+            removals,
+            cancelled: spans(instructions, Action::Cnl),
+            added: spans(instructions, Action::New),
+        }
+    }
+
+    /// Returns whether the input moves a series around `date` to the next dates if `is_forward`, or else to the previous
+    /// ones. It then cancels one end and adds the other, and each date between them gets the flight of another night.
+    pub(super) fn shifts_series(&self, flight: FlightId, date: i32, is_forward: bool) -> bool {
+        let (cancelled, added) = (self.cancelled.get(&flight), self.added.get(&flight));
+        let ends = if is_forward { cancelled.zip(added) } else { added.zip(cancelled) };
+        ends.is_some_and(|(earlier, later)| earlier.0 < date && date < later.1)
     }
 
     /// Returns the day of origin that a date of an instruction denotes, if it is a flight's current date.
@@ -62,6 +79,18 @@ impl Batch {
             line > it.line && dates.iter().any(|date| (from..=to).contains(date))
         })
     }
+}
+
+/// Returns the first and the last date on which each flight has `action`.
+fn spans(instructions: &[Instruction], action: Action) -> BTreeMap<FlightId, (i32, i32)> {
+    let mut spans = BTreeMap::new();
+    for it in instructions.iter().filter(|it| it.action == action) {
+        for date in it.period_ends() {
+            let (first, last) = spans.entry(it.flight).or_insert((date, date));
+            (*first, *last) = (date.min(*first), date.max(*last));
+        }
+    }
+    spans
 }
 
 /// Returns whether the instruction is an ASM in UTC for a flight that operates.

@@ -32,13 +32,32 @@ pub(super) fn local_date(leg: &Leg) -> i32 {
     date(minutes(leg.block.departure()) + i64::from(leg.departure_utc_offset_minutes))
 }
 
-/// Converts a local time to UTC. As in PostgreSQL, a repeated time has the offset after the clock change, and a skipped
-/// time has the offset before it.
-pub(super) fn to_utc(offsets: UtcOffsets<'_>, airport: AirportCode, local: i64) -> Option<i64> {
+/// A local time in UTC.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Converted {
+    Unique(i64),
+    /// A clock change skips the time. The value has the offset before the change.
+    Skipped(i64),
+    /// A clock change repeats the time. The value is the later one.
+    Repeated(i64),
+}
+
+/// Converts a local time to UTC. Returns `None` if the airport has no time zone.
+pub(super) fn to_utc(
+    offsets: UtcOffsets<'_>,
+    airport: AirportCode,
+    local: i64,
+) -> Option<Converted> {
     let offset = |at: i64| offsets(airport, timestamp(at)).map(i64::from);
-    let after = offset(local + DAY_MINUTES)?;
-    if offset(local - after)? == after {
-        return Some(local - after);
+    let (before, after) = (offset(local - DAY_MINUTES)?, offset(local + DAY_MINUTES)?);
+    if before == after {
+        return Some(Converted::Unique(local - after));
     }
-    Some(local - offset(local - DAY_MINUTES)?)
+
+    Some(match (offset(local - before)? == before, offset(local - after)? == after) {
+        (true, true) => Converted::Repeated(local - after),
+        (true, false) => Converted::Unique(local - before),
+        (false, true) => Converted::Unique(local - after),
+        (false, false) => Converted::Skipped(local - before),
+    })
 }

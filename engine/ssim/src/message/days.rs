@@ -28,8 +28,6 @@ pub(super) struct PlannedLeg {
     pub(super) source: Option<usize>,
     /// Whether a message has specified values for the leg.
     pub(super) is_named: bool,
-    /// Whether a message has stated that the leg operates.
-    pub(super) is_stated: bool,
 }
 
 impl PlannedLeg {
@@ -69,8 +67,8 @@ pub(super) struct FlightDay {
     pub(super) original_date: Option<i32>,
     /// The basic legs before the SSMs that name this day, until those are [settled](super::retiming::settle).
     pub(super) former_basic: Option<Vec<PlannedLeg>>,
-    /// Whether an ASM in UTC has applied NEW to this day.
-    pub(super) has_utc_addition: bool,
+    /// Whether NEW or REV has added a departure to this day.
+    pub(super) has_addition: bool,
     /// Whether a NEW has stated that this day operates beside the adjacent ones.
     pub(super) keeps_other_days: bool,
     /// The findings are part of the day, so that skipping a message discards them too.

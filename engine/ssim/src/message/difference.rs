@@ -6,11 +6,13 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, DayOfOrigin, FlightId, UtcTime};
 
-use super::clock::{self, UtcOffsets};
+use super::clock::{self, Converted, UtcOffsets};
 use super::elements::{AIRCRAFT_OWNER, NAMED_IN_SEGMENT, NIL, OPERATING_CARRIER};
 use super::instruction::{Action, Element, Kind, OVERLAP_REMARK, SegmentLine};
+use super::moves::distant_move;
 use super::sent_leg::{SentLeg, is_addressable, is_one_departure, stated_operator};
 use super::syntax::STATIONS_MAX;
+use crate::operation::needs_arrival_day;
 use crate::record::{EQUIPMENT_VARIES, OVERFLOW};
 use crate::value::TimeMode;
 
@@ -95,7 +97,7 @@ impl Notation<'_> {
             _ if self.kind == Kind::Asm && is_only_rerouted(before, after) => Action::Rrt,
             _ => Action::Rpl,
         };
-        Some(vec![self.whole_flight(action, after)?])
+        Some(vec![self.whole_flight(action, before, after)?])
     }
 
     /// Describes changes that keep the routing as EQT, CON, ADM and TIM, if these fit.
@@ -139,7 +141,10 @@ impl Notation<'_> {
             {
                 return None;
             }
-            bodies.push(Body { lines: self.leg_lines(&retimed)?, ..Body::of(Action::Tim) });
+            bodies.push(Body {
+                lines: self.leg_lines(&retimed, needs_days(before, after))?,
+                ..Body::of(Action::Tim)
+            });
         }
         Some(bodies)
     }
@@ -161,12 +166,13 @@ impl Notation<'_> {
         (format!("{} {aircraft_type} {cabin}", leg.service_type), classes)
     }
 
-    fn whole_flight(&self, action: Action, legs: &[SentLeg]) -> Option<Body> {
+    fn whole_flight(&self, action: Action, before: &[SentLeg], legs: &[SentLeg]) -> Option<Body> {
         let pairs: Vec<Pair<'_>> = legs.iter().zip(legs).collect();
         let mut body = Body::of(action);
         let mut previous_equipment = String::new();
 
-        for (at, (sent, mut line)) in legs.iter().zip(self.leg_lines(&pairs)?).enumerate() {
+        let lines = self.leg_lines(&pairs, needs_days(before, legs))?;
+        for (at, (sent, mut line)) in legs.iter().zip(lines).enumerate() {
             let (mut equipment, classes) = self.equipment_line(sent);
             for text in element_texts(stated_operator(legs, at).iter().chain(&sent.elements)) {
                 let fits = line.len() + text.len() <= LINE_BYTES_MAX;
@@ -200,14 +206,15 @@ impl Notation<'_> {
         let mut minutes = clock::minutes(time);
         if self.mode == TimeMode::Local {
             let local = minutes + i64::from((self.offsets)(airport, time)?);
-            clock::to_utc(self.offsets, airport, local).filter(|it| *it == minutes)?;
+            clock::to_utc(self.offsets, airport, local)
+                .filter(|it| *it == Converted::Unique(minutes))?;
             minutes = local;
         }
         Some(minutes - clock::midnight(self.date))
     }
 
-    /// Returns the leg lines for the new legs of `pairs`.
-    fn leg_lines(&self, pairs: &[Pair<'_>]) -> Option<Vec<String>> {
+    /// Returns the leg lines for the new legs of `pairs`. If it `needs_days`, each time has its day.
+    fn leg_lines(&self, pairs: &[Pair<'_>], needs_days: bool) -> Option<Vec<String>> {
         let mut calls = Vec::with_capacity(2 * pairs.len());
         for (old, new) in pairs {
             let ((from, to), block) = (new.route(), new.leg.block);
@@ -233,15 +240,15 @@ impl Notation<'_> {
         }
 
         // Without a day, other readers move a leg that departs before the previous arrival to the next day.
-        let overlaps = overlaps(pairs.iter().map(|it| it.1));
-        let has_days = overlaps || calls.iter().any(|(_, days, ..)| *days != 0);
+        let needs_days = needs_days || overlaps(pairs.iter().map(|it| it.1));
+        let has_days = needs_days || calls.iter().any(|(_, days, ..)| *days != 0);
         let text = |(airport, days, time, passengers): (AirportCode, i32, String, String)| {
             let dated = match self.kind {
                 Kind::Asm if has_days => {
                     format!("{:02}{time}", DayOfOrigin(self.date + days).calendar().2)
                 }
                 Kind::Ssm if days < 0 => format!("{time}/M{}", -days),
-                Kind::Ssm if days > 0 || overlaps => format!("{time}/{days}"),
+                Kind::Ssm if days > 0 || needs_days => format!("{time}/{days}"),
                 Kind::Asm | Kind::Ssm => time,
             };
             format!("{airport}{dated}{passengers}")
@@ -249,6 +256,16 @@ impl Notation<'_> {
         let calls: Vec<String> = calls.into_iter().map(text).collect();
         Some(calls.as_chunks::<2>().0.iter().map(|it| it.join(" ")).collect())
     }
+}
+
+/// Returns whether a receiver would reject a time of `after` without its day. The receiver's offsets can differ from the
+/// legs', so distant time zones excuse no long leg.
+fn needs_days(before: &[SentLeg], after: &[SentLeg]) -> bool {
+    let [old, new] = [before, after].map(|legs| legs.iter().map(|it| it.leg).collect::<Vec<_>>());
+    new.iter().any(|leg| {
+        let minutes = clock::minutes(leg.block.arrival()) - clock::minutes(leg.block.departure());
+        needs_arrival_day(minutes, [0; 2]) || distant_move(leg, &old, &new).is_some()
+    })
 }
 
 /// Pairs each leg of `after` with the leg of `before` on its route, if all have exactly one.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{AggregateId, AirportCode, FlightId, Leg};
+use rotabase_engine::schedule::{AirportCode, FlightId, Leg};
 
 use super::days::PlannedLeg;
 use super::instruction::{Action, Instruction};
@@ -38,20 +38,19 @@ impl PlannerEdit {
 pub(super) struct EditFinder<'a> {
     /// The edit of each source leg.
     edits: &'a [Option<PlannerEdit>],
-    /// The description of each deletion or renumbering, with its flight dates.
-    pub(super) removed: BTreeMap<String, Vec<i32>>,
+    /// The flight dates of the deleted legs.
+    pub(super) deleted: Vec<i32>,
     /// The description of each rerouted leg that the instruction names by its new route, with its flight dates.
     pub(super) rerouted: BTreeMap<String, Vec<i32>>,
 }
 
 impl<'a> EditFinder<'a> {
     pub(super) fn new(edits: &'a [Option<PlannerEdit>]) -> Self {
-        Self { edits, removed: BTreeMap::new(), rerouted: BTreeMap::new() }
+        Self { edits, deleted: Vec::new(), rerouted: BTreeMap::new() }
     }
 
-    /// Returns the edit of a leg, unless an earlier instruction has restated the leg.
     fn edit(&self, planned: &PlannedLeg) -> Option<PlannerEdit> {
-        planned.source.filter(|_| !planned.is_stated).and_then(|source| self.edits[source])
+        planned.source.and_then(|source| self.edits[source])
     }
 
     /// Returns whether a planner has deleted the leg or moved it to another flight.
@@ -67,24 +66,21 @@ impl<'a> EditFinder<'a> {
 
     /// Records the edits of those `legs` of the flight date `date` that the instruction refers to.
     pub(super) fn record(&mut self, it: &Instruction, date: i32, legs: &[PlannedLeg]) {
-        if it.states_operation() {
+        if it.states_operation() && it.action != Action::Rin {
             return;
         }
         for planned in legs {
             let filed = route(&planned.leg);
-            let (found, text) = match (self.edit(planned), it.lists(filed)) {
+            match (self.edit(planned), it.lists(filed)) {
                 (Some(PlannerEdit::Deleted), true) if it.action != Action::Skd => {
-                    (&mut self.removed, "deleted".to_owned())
-                }
-                (Some(PlannerEdit::Renumbered(flight)), true) => {
-                    (&mut self.removed, format!("renumbered to {}", AggregateId::Flight(flight)))
+                    self.deleted.push(date);
                 }
                 (Some(PlannerEdit::Rerouted(from, to)), false) if it.lists((from, to)) => {
-                    (&mut self.rerouted, format!("{}-{} to {from}-{to}", filed.0, filed.1))
+                    let text = format!("{}-{} to {from}-{to}", filed.0, filed.1);
+                    self.rerouted.entry(text).or_default().push(date);
                 }
-                _ => continue,
-            };
-            found.entry(text).or_default().push(date);
+                _ => {}
+            }
         }
     }
 }

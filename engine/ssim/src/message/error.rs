@@ -12,6 +12,12 @@ pub enum MessageErrorKind {
     NeedsSentOn,
     /// A period that adds dates has no end, and no horizon is known.
     NeedsHorizon,
+    /// A time without a day is probably mistyped, or meant for another day.
+    NeedsDay,
+    /// An action has equipment that only EQT can set.
+    NeedsEqt,
+    /// A clock change skips or repeats a local time.
+    NeedsUtc,
     /// The meaning of the form is not publicly documented.
     Unconfirmed,
     /// An ASM has the reason `RTNS`, whose effect on the ad hoc state is not publicly documented.

@@ -14,8 +14,9 @@ pub struct MessageFindings {
     pub redated: Vec<(Leg, DayOfOrigin)>,
     /// The old and the new values of the basic legs that have moved by over 12 hours beneath an ASM.
     pub displaced: Vec<(Leg, Leg)>,
-    /// The first legs that ASMs in UTC have added, each with a leg of its flight on the other side of local midnight.
-    pub doubled: Vec<(Leg, Leg)>,
+    /// The added legs that may be a retiming of a leg that stays, each with the index of that leg in
+    /// [`MessageOutcome::sources`](super::MessageOutcome::sources).
+    pub doubled: Vec<(Leg, usize)>,
     /// The first legs of the flights that may have been retimed into or out of the dates of the SSMs.
     pub straddling: Vec<Leg>,
     /// A description of each UTC date of an ASM that is one flight's scheduled date and another's current date.

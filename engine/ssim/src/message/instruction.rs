@@ -11,8 +11,8 @@ use crate::value::TimeMode;
 /// flights, and exports must convey them. Without the remark they are refused.
 pub(super) const OVERLAP_REMARK: &str = "SI LEGS OVERLAP AS PLANNED";
 
-/// The remark with which a sender states that a NEW in UTC is no retiming of a flight on the other side of local
-/// midnight. Exports need it if both flights share a UTC date, and local time cannot represent the new one.
+/// The remark with which a sender states that a NEW is no retiming of a flight on the other side of local midnight.
+/// Exports need it if both flights share a UTC date, or fly one route within 12 hours.
 pub(super) const OTHER_DAYS_REMARK: &str = "SI KEEP OTHER LOCAL DATES";
 
 /// The remarks of a sub-message that have an effect.
@@ -259,7 +259,7 @@ impl Instruction {
         self.periods.iter().flat_map(|it| [it.from, it.to]).flatten()
     }
 
-    /// Returns whether the action states that its legs operate, which overrules a planner's cancellation.
+    /// Returns whether the action states that its legs operate.
     pub(super) fn states_operation(&self) -> bool {
         matches!(self.action, Action::New | Action::Rpl | Action::Rrt | Action::Rin)
     }

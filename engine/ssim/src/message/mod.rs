@@ -7,7 +7,7 @@
 //!   `unused` collects the input that no instruction consumes, and `reasons` describes why ASMs were sent.
 //! - Applying: `days` holds the basic and the ad hoc layer of a flight, `actions` applies an instruction to them, and
 //!   `schedule` traces each resulting leg to the leg that it continues. `edits` finds the planners' edits that keep an
-//!   instruction from taking effect, and `moves` finds the legs that it has probably put on the wrong day.
+//!   instruction from taking effect, and `moves` rejects the times that are probably on the wrong day.
 //!   `batch` resolves ambiguous dates, `renumbering` applies FLT, and `retiming` follows flights across local midnight.
 //!   `suppressed` describes the changes that ASMs hide, and `findings` collects the results to review.
 //! - Writing: `sent_leg` splits a leg's attributes into the parts of a message, and `unsent` counts the rest.
@@ -52,7 +52,6 @@ pub use envelope::is_schedule_message;
 pub use error::{MessageError, MessageErrorKind, MessagesRefused};
 pub use findings::MessageFindings;
 pub use instruction::Instruction;
-pub use moves::{DistantMove, DistantMoves};
 pub use parse::{Messages, SKIPPED_MESSAGES_MAX, parse_messages, parse_valid_messages};
 pub use reasons::Reasons;
 pub use retiming::{

@@ -57,23 +57,17 @@ pub fn displaced_legs(
     before.iter().filter_map(|it| displaced(&it.0)).collect()
 }
 
-/// Pairs the first leg of each departure that an ASM in UTC has added with a departure from before the messages, if only
-/// local midnight separates them. `exists` returns whether such an earlier leg is stored under its flight.
-pub(super) fn doubled(days: &FlightDays, exists: &dyn Fn(&PlannedLeg) -> bool) -> Vec<(Leg, Leg)> {
+/// Pairs each leg that NEW has added with the source of a leg on its route within 12 hours, which no message names.
+pub(super) fn doubled(days: &FlightDays) -> Vec<(Leg, usize)> {
     let mut pairs = Vec::new();
-    for (day, own) in days.iter().filter(|(_, it)| it.has_utc_addition && !it.keeps_other_days) {
-        let Some(added) = first_leg(own.effective().iter().filter(|it| it.is_stated)) else {
-            continue;
-        };
-        let is_same_flight = |it: &&PlannedLeg| {
-            it.leg.designator.departure_airport == added.designator.departure_airport
-                && !is_far_apart(&it.leg, added)
-                && exists(it)
-        };
-
-        let mut others =
-            neighbours(days, *day).flat_map(|it| it.effective().iter().chain(&it.manual));
-        pairs.extend(others.find(is_same_flight).map(|it| (*added, it.leg)));
+    for (day, own) in days.iter().filter(|(_, it)| it.has_addition && !it.keeps_other_days) {
+        for added in own.effective().iter().filter(|it| it.source.is_none()) {
+            let near = neighbours(days, *day).chain([own]);
+            let others = near.flat_map(|it| it.effective().iter().chain(&it.manual)).filter(|it| {
+                !it.is_named && it.route() == added.route() && !is_far_apart(&it.leg, &added.leg)
+            });
+            pairs.extend(others.filter_map(|it| Some((added.leg, it.source?))));
+        }
     }
     pairs
 }
@@ -231,10 +225,6 @@ impl FlightDay {
             planned.source = None;
         }
         inherit_sources(&mut legs, &former);
-        // The retiming keeps a planner's deletion, unless an earlier message has ended it.
-        for planned in &mut legs {
-            planned.is_stated = former.iter().any(|it| it.is_stated && it.source == planned.source);
-        }
         self.former_basic.get_or_insert_default().extend(former);
 
         let day = DayOfOrigin(day_of(&first));

@@ -8,13 +8,14 @@ use rotabase_engine::schedule::{
     LegField, LegId, UtcTime, ZoneOffsets,
 };
 
-use super::clock::{self, UtcOffsets};
+use super::clock::{self, Converted, UtcOffsets};
 use super::days::{PlannedLeg, inherit_sources};
 use super::elements::set_segments;
-use super::error::Cause;
+use super::error::{Cause, MessageErrorKind};
 use super::instruction::{Action, Call, CallDay, Element, Instruction, LegLine, Route};
 use crate::attributes::SsimAttributes;
 use crate::error::ERRORS_MAX;
+use crate::operation::needs_arrival_day;
 use crate::value::TimeMode;
 
 /// The days from a flight's date in which the day of the month of an ASM is looked up. No day occurs twice in them.
@@ -61,8 +62,8 @@ struct ResolvedCall {
     written: i64,
     minutes: i64,
     offset: i32,
-    /// Whether a clock change skips the written local time.
-    is_skipped: bool,
+    /// `skips` or `repeats`, if a clock change does that to the written local time.
+    clock_change: Option<&'static str>,
 }
 
 impl ResolvedCall {
@@ -70,29 +71,19 @@ impl ResolvedCall {
         let (minutes, offset) =
             (clock::minutes(leg.block.arrival()), leg.arrival_utc_offset_minutes);
         let written = minutes + if mode == TimeMode::Local { i64::from(offset) } else { 0 };
-        Self { airport: leg.arrival_airport, written, minutes, offset, is_skipped: false }
+        Self { airport: leg.arrival_airport, written, minutes, offset, clock_change: None }
     }
 
-    /// Describes the local time if a clock change skips it.
-    fn skipped_time(&self) -> Option<String> {
-        self.is_skipped.then(|| {
-            let (date, time) =
-                (DayOfOrigin(clock::date(self.written)), self.written.rem_euclid(DAY_MINUTES));
-            format!(
-                "local time {:02}:{:02} does not exist at {} on {date} because of a clock change",
-                time / 60,
-                time % 60,
-                self.airport
-            )
-        })
-    }
-}
-
-/// Returns the error `text` for two calls with an impossible interval, and names a nonexistent time among them.
-fn impossible_times(text: String, calls: [ResolvedCall; 2]) -> Cause {
-    match calls.iter().find_map(ResolvedCall::skipped_time) {
-        Some(skipped) => Cause::syntax(format!("{text}: {skipped}")),
-        None => Cause::syntax(text),
+    /// Fails if a clock change skips or repeats the local time.
+    fn check_clock(&self) -> Result<(), Cause> {
+        let Some(effect) = self.clock_change else { return Ok(()) };
+        let (date, time) =
+            (DayOfOrigin(clock::date(self.written)), self.written.rem_euclid(DAY_MINUTES));
+        let (hours, minutes, airport) = (time / 60, time % 60, self.airport);
+        let text = format!(
+            "a clock change {effect} the local time {hours:02}:{minutes:02} at {airport} on {date}"
+        );
+        Err(Cause(MessageErrorKind::NeedsUtc, text))
     }
 }
 
@@ -178,22 +169,26 @@ impl Router<'_> {
     ) -> Result<ResolvedCall, Cause> {
         let written = written_time(call, date)?;
         let is_utc = self.instruction.mode == TimeMode::Utc;
-        let minutes =
-            if is_utc { Some(written) } else { clock::to_utc(self.offsets, call.airport, written) };
-        let minutes = minutes.unwrap_or(written);
+        let converted =
+            if is_utc { None } else { clock::to_utc(self.offsets, call.airport, written) };
+        let (minutes, clock_change) = match converted {
+            None => (written, None),
+            Some(Converted::Unique(minutes)) => (minutes, None),
+            Some(Converted::Skipped(minutes)) => (minutes, Some("skips")),
+            Some(Converted::Repeated(minutes)) => (minutes, Some("repeats")),
+        };
 
         let offset = self.offset(call.airport, clock::timestamp(minutes), known);
         if offset.is_none() {
             self.report.missing_zones.insert(call.airport);
         }
 
-        let is_skipped = !is_utc && offset.is_some_and(|it| minutes + i64::from(it) != written);
         Ok(ResolvedCall {
             airport: call.airport,
             written,
             minutes,
             offset: offset.unwrap_or(0),
-            is_skipped,
+            clock_change,
         })
     }
 
@@ -267,6 +262,7 @@ impl Router<'_> {
     ) -> Result<(LegTimes, ResolvedCall), Cause> {
         let (from, to) = line.route();
         let arrival = self.resolve_from(&line.arrival, date, Some(departure), known)?;
+        departure.check_clock().and(arrival.check_clock())?;
         let minutes = arrival.minutes - departure.minutes;
         // Without the time zones the block time is unknown. The input is then rejected for that reason.
         let minutes = if self.report.missing_zones.is_empty() {
@@ -278,14 +274,21 @@ impl Router<'_> {
             clock::timestamp(departure.minutes),
             clock::timestamp(departure.minutes + minutes),
         );
+        let date = DayOfOrigin(date);
         let block = block.filter(|_| minutes <= DAY_MINUTES).ok_or_else(|| {
-            let text =
-                format!("leg {from}-{to} would take {minutes} minutes on {}", DayOfOrigin(date));
-            impossible_times(text, [departure, arrival])
+            Cause::syntax(format!("leg {from}-{to} would take {minutes} minutes on {date}"))
         })?;
-        for skipped in [departure, arrival].iter().filter_map(ResolvedCall::skipped_time) {
-            let text = format!("{skipped}; leg {from}-{to} takes {minutes} minutes");
-            self.report.remark(self.instruction, &text);
+
+        if line.arrival.day == CallDay::Unspecified
+            && self.report.missing_zones.is_empty()
+            && needs_arrival_day(minutes, [departure.offset, arrival.offset].map(i64::from))
+        {
+            let (hours, minutes) = (minutes / 60, minutes % 60);
+            let text = format!(
+                "leg {from}-{to} would take {hours}:{minutes:02} hours on {date}, \
+                 and its arrival has no day"
+            );
+            return Err(Cause(MessageErrorKind::NeedsDay, text));
         }
         Ok((LegTimes { block, offsets: (departure.offset, arrival.offset) }, arrival))
     }
@@ -308,10 +311,8 @@ impl Router<'_> {
                 && departure.minutes < previous.minutes
                 && self.report.missing_zones.is_empty()
             {
-                return Err(impossible_times(
-                    overlap_text(line.route(), date),
-                    [previous, departure],
-                ));
+                departure.check_clock()?;
+                return Err(Cause::syntax(overlap_text(line.route(), date)));
             }
             let (own, arrival) = self.leg_times(line, date, departure, known)?;
             previous = (!allows_overlap).then_some(arrival);
@@ -391,7 +392,6 @@ impl Router<'_> {
                 attributes: SsimAttributes::blank(),
                 source: None,
                 is_named: true,
-                is_stated: true,
             };
             if it.action == Action::Rrt {
                 keep_equipment(&mut planned, replaced);

@@ -16,7 +16,6 @@ use super::edits::{EditFinder, PlannerEdit};
 use super::error::{Cause, MessageError, MessageErrorKind};
 use super::findings::MessageFindings;
 use super::instruction::{Action, Instruction, Kind};
-use super::moves::DistantMoves;
 use super::retiming::{doubled, settle};
 use super::routing::{MessageReport, Router};
 use crate::attributes::SsimAttributes;
@@ -37,8 +36,6 @@ pub struct LayeredLeg {
     pub source: Option<usize>,
     /// Whether a message has specified values for the leg.
     pub is_named: bool,
-    /// Whether a message has stated that the leg operates, which overrules a planner's cancellation.
-    pub is_stated: bool,
 }
 
 /// A leg that was in effect before the messages.
@@ -56,13 +53,7 @@ impl SourceLeg {
     /// Returns the leg as it was planned before the messages. `at` is its index among the sources.
     pub(super) fn planned(&self, at: usize) -> PlannedLeg {
         let attributes = self.attributes.clone();
-        PlannedLeg {
-            leg: self.leg,
-            attributes,
-            source: Some(at),
-            is_named: false,
-            is_stated: false,
-        }
+        PlannedLeg { leg: self.leg, attributes, source: Some(at), is_named: false }
     }
 }
 
@@ -87,7 +78,6 @@ pub struct MessageSchedule {
     /// The conclusions from the whole input, if the caller has supplied it.
     batch: Option<Batch>,
     report: MessageReport,
-    moves: DistantMoves,
     /// The number of dated legs that the instructions so far describe.
     described: u64,
     /// The airports with a stored time zone, or `None` if all zones are stored.
@@ -129,7 +119,7 @@ impl MessageSchedule {
             Some(FilingLayer::AdHoc) => &mut day.ad_hoc.get_or_insert_default().operating,
             Some(FilingLayer::Cancelled) => &mut day.ad_hoc.get_or_insert_default().cancelled,
         };
-        legs.push(PlannedLeg { leg, attributes, source, is_named: false, is_stated: false });
+        legs.push(PlannedLeg { leg, attributes, source, is_named: false });
 
         if matches!(layer, Some(FilingLayer::AdHoc | FilingLayer::Cancelled))
             && let Some(days) = scheduled_days
@@ -192,7 +182,7 @@ impl MessageSchedule {
             instructions.iter().flat_map(Instruction::flights).collect();
         let days = |flight| (flight, self.flights.get(&flight).cloned().unwrap_or_default());
         let before: BTreeMap<FlightId, FlightDays> = flights.into_iter().map(days).collect();
-        let (report, moves) = (self.report.clone(), self.moves.clone());
+        let report = self.report.clone();
         let mut error = self.apply_together(instructions, offsets).into_iter().next();
         if let Some(airport) = self.report.missing_zones.difference(&report.missing_zones).next() {
             error = Some(
@@ -202,7 +192,7 @@ impl MessageSchedule {
         }
         let Some(error) = error else { return Vec::new() };
         self.flights.extend(before);
-        (self.report, self.moves) = (report, moves);
+        self.report = report;
         let messages = instructions.chunk_by(|one, next| one.message == next.message);
         messages.map(|it| error.of_part(it[0].message)).collect()
     }
@@ -258,16 +248,10 @@ impl MessageSchedule {
             sources: &self.sources,
             batch: self.batch.as_ref(),
             edits: EditFinder::new(&self.edits),
-            moves: &mut self.moves,
             overlaps: Vec::new(),
             missing: BTreeMap::new(),
         };
         editor.apply().map(|()| editor.overlaps).map_err(located)
-    }
-
-    /// Returns the legs that the instructions so far have moved by more than 12 hours, to a time without a day.
-    pub fn distant_moves(&self) -> &DistantMoves {
-        &self.moves
     }
 
     /// Returns the new filings.
@@ -286,10 +270,8 @@ impl MessageSchedule {
 
         let mut findings = MessageFindings::default();
         let mut filings = BTreeMap::new();
-        let edits = EditFinder::new(&self.edits);
-        let exists = |it: &PlannedLeg| it.source.is_some() && !edits.is_removed(it);
         for (flight, days) in self.flights {
-            findings.doubled.extend(doubled(&days, &exists));
+            findings.doubled.extend(doubled(&days));
 
             let mut legs = Vec::new();
             for mut day in days.into_values() {
@@ -307,14 +289,13 @@ impl MessageSchedule {
                 };
                 for (layer, planned) in layers {
                     legs.extend(planned.into_iter().map(|it| {
-                        let PlannedLeg { leg, attributes, source, is_named, is_stated } = it;
+                        let PlannedLeg { leg, attributes, source, is_named } = it;
                         LayeredLeg {
                             leg,
                             attributes,
                             layer,
                             source: source.filter(|_| layer.is_effective()),
                             is_named,
-                            is_stated,
                         }
                     }));
                 }

@@ -408,6 +408,10 @@ impl<'a> SubMessage<'a> {
                 self.report_unused_equipment();
                 self.unused_equipment = Some(line.clone());
             }
+            Action::Tim => {
+                let text = format!("TIM cannot change the equipment: \"{}\"", quoted(&line.text));
+                return Err(Cause(MessageErrorKind::NeedsEqt, text));
+            }
             _ => {
                 self.has_elements = true;
                 self.unused(&line.text, "equipment");

@@ -24,6 +24,7 @@ use super::clock::{self, UtcOffsets, local_date, utc_date};
 use super::dates::{date_text, period_line};
 use super::difference::{Body, Notation};
 use super::instruction::{Action, Kind, OTHER_DAYS_REMARK};
+use super::retiming::is_far_apart;
 use super::sent_leg::{SentLeg, are_alike, are_renumbered};
 use super::syntax;
 use super::unsent::{UnsentField, UnsentFields};
@@ -69,6 +70,8 @@ struct DayChange {
     identity: Identity,
     /// Whether the receiver may have legs that are not in `before`.
     is_uncertain: bool,
+    /// Whether an adjacent day has a leg that the receiver could take for the former version of one in `after`.
+    has_near_twin: bool,
     /// The flight that has the same legs now.
     renumbered: Option<FlightId>,
 }
@@ -146,6 +149,7 @@ impl<'a> MessageWriter<'a> {
             dates.add_day(*day, *kind, before, after);
         }
 
+        mark_near_twins(&mut days);
         days.retain(|_, change| {
             let is_changed = change.is_uncertain || !are_alike(&change.before, &change.after);
             if !is_changed {
@@ -308,7 +312,7 @@ impl<'a> MessageWriter<'a> {
             None => Notation { kind, mode, date, offsets: self.offsets }
                 .describe(&change.before, &change.after)?,
         };
-        if mode == TimeMode::Utc && change.identity != Identity::Stable {
+        if change.has_near_twin || (mode == TimeMode::Utc && change.identity != Identity::Stable) {
             for body in bodies.iter_mut().filter(|it| it.action == Action::New) {
                 body.segments.push(OTHER_DAYS_REMARK.to_owned());
             }
@@ -500,6 +504,7 @@ impl DayChange {
             after: Vec::new(),
             identity: Identity::Ambiguous,
             is_uncertain: false,
+            has_near_twin: false,
             renumbered: None,
         }
     }
@@ -532,6 +537,24 @@ impl DayChange {
         let is_kept = |old: &&SentLeg| self.after.iter().any(|new| old.is_like(new));
         let kept = self.before.iter().filter(is_kept).count();
         u64::try_from(self.before.len().max(self.after.len()) - kept).unwrap_or(0).max(1)
+    }
+}
+
+/// Sets [`DayChange::has_near_twin`] for all days of a flight.
+fn mark_near_twins(days: &mut BTreeMap<i32, DayChange>) {
+    let has_twin = |own: &&DayChange| {
+        let adjacent = [-1, 1].into_iter().filter_map(|it| days.get(&own.day.checked_add(it)?));
+        adjacent
+            .flat_map(|it| it.before.iter().chain(&it.after).filter(|_| !it.after.is_empty()))
+            .any(|other| {
+                own.after
+                    .iter()
+                    .any(|it| it.route() == other.route() && !is_far_apart(&it.leg, &other.leg))
+            })
+    };
+    let marked: Vec<i32> = days.values().filter(has_twin).map(|it| it.day).collect();
+    for day in marked {
+        days.entry(day).and_modify(|it| it.has_near_twin = true);
     }
 }
 

@@ -204,10 +204,7 @@ fn days_of_operation_may_be_out_of_place() {
 #[test]
 fn days_outside_the_period_are_ignored() {
     assert_same_after(|good| good.put(15, 29, "12345  "), &["E310 1 15/29"]);
-    let mut good = Good::new();
-    good.put(15, 29, "1      ");
-    let (legs, warnings) = load(&good.file());
-    assert_eq!((legs.len(), warnings), (16, vec!["E310 1 15/29".into()]));
+    assert_eq!(fault(|good| good.put(15, 29, "1      ")), "15/29 E310");
 }
 
 #[test]
@@ -257,7 +254,7 @@ fn optional_fields_may_be_blank() {
     assert_same_after(|good| good.put(6, 72, " "), &["E207 1 6/72"]);
     assert_same_after(|good| good.put(11, 193, " 1"), &["E320 1 11/193"]);
     assert_same_after(|good| good.put(15, 193, "0J"), &["E320 1 15/194"]);
-    assert_same_after(|good| good.put(11, 193, "00"), &["E321 1 11/194"]);
+    assert_eq!(fault(|good| good.put(11, 193, "00")), "11/194 E321");
     let mut good = Good::new();
     good.put(14, 73, "   ");
     assert_eq!(load(&good.file()).0.iter().filter(|it| it.aircraft_type.is_none()).count(), 5);

@@ -14,8 +14,12 @@ pub struct ImportTrace {
     pub sheet: Option<String>,
     /// The clocks of an SSIM file or of messages: `UTC`, `local time` or both.
     pub time_modes: BTreeSet<&'static str>,
-    /// The number of bad SSIM records that were skipped.
-    pub skipped_records: u64,
+    /// The number of bad rows, records or messages that were skipped.
+    pub skipped: u64,
+    /// The line and the cause of the first of these errors, up to [`Self::FAULTS_MAX`].
+    pub faults: Vec<(u64, String)>,
+    /// The line and the cause of each carrier block that lacks its trailer.
+    pub missing_trailers: Vec<(u64, String)>,
     /// The line that defines each leg.
     pub lines: Vec<(LegId, u64)>,
     /// The legs that stay open because of an overlap, each with the rotation that the file specifies.
@@ -23,6 +27,17 @@ pub struct ImportTrace {
 }
 
 impl ImportTrace {
+    /// The maximum number of skipped errors that are listed.
+    pub const FAULTS_MAX: usize = 10_000;
+
+    /// Records a skipped row, record or message.
+    pub fn note_fault(&mut self, line: u64, cause: String) {
+        self.skipped += 1;
+        if self.faults.len() < Self::FAULTS_MAX {
+            self.faults.push((line, cause));
+        }
+    }
+
     /// Records for each part of a file whether it is in UTC.
     pub fn note_time_modes(&mut self, are_in_utc: impl Iterator<Item = bool>) {
         self.time_modes.extend(are_in_utc.map(|is_utc| if is_utc { "UTC" } else { "local time" }));

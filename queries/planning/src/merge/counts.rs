@@ -161,6 +161,8 @@ impl ImportCounts {
             omissions: Omissions::default(),
             changed: FlightList::default(),
             has_filed_flight: false,
+            skipped_flights: BTreeSet::new(),
+            skipped_legs: 0,
         }
     }
 }

@@ -450,6 +450,9 @@ impl FlightCase<'_, '_> {
         if self.claimed.contains_key(&leg.id) {
             return Ok(());
         }
+        if self.import.has_unreadable_flight {
+            return self.merged.keep_filed(leg.id);
+        }
         let Some(row) = self.claim(leg.id)? else { return Ok(()) };
         let cause: fn(String, String) -> String = match new {
             Some(_) => |leg, new| format!("The file omits {leg}, and adds {new} in its slot."),

@@ -1,7 +1,7 @@
 //! Merges an SSIM file, several flights at a time.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
 use rotabase_engine::schedule::{FlightId, Leg};
@@ -36,6 +36,17 @@ pub struct SsimFile {
     pub records: Vec<SsimRecord>,
     /// The number of dated legs in `records`.
     pub legs: u64,
+    /// The records that were skipped.
+    pub bad_rows: BadRows,
+}
+
+/// The rows or records of a file that `ON_ERROR ignore` has skipped. None of them may cancel a leg.
+#[derive(Clone, Debug, Default)]
+pub struct BadRows {
+    /// Their flights, as far as these are readable.
+    pub flights: BTreeSet<FlightId>,
+    /// Whether one of them may be a leg of any flight. The file must then not replace the schedule.
+    pub has_unreadable_flight: bool,
 }
 
 /// Sends the commands that merge a file into the schedule. The result does not depend on the number of `threads`.
@@ -47,10 +58,16 @@ pub fn merge_file(
     output: &mut dyn MergeSink,
     cancel: &Cancel,
 ) -> Result<MergeReport> {
-    let SsimFile { blocks, mut records, legs } = file;
+    let SsimFile { blocks, mut records, legs, bad_rows } = file;
     records.sort_by_key(|record| (record.template().designator.flight, record.number));
-    let import = Import::new(snapshot, cancel, options, &blocks, &records)?;
-    merge_flights(&import, legs, threads, output, &mut |_, _| Ok(()))
+    let mut import = Import::new(snapshot, cancel, options, &blocks, &records)?;
+    import.skip(&bad_rows)?;
+    let is_skipped = |it: &&SsimRecord| import.skipped.contains(&it.template().designator.flight);
+    let skipped_legs =
+        records.iter().filter(is_skipped).flat_map(SsimRecord::legs).map(|_| 1).sum();
+
+    let report = merge_flights(&import, legs - skipped_legs, threads, output, &mut |_, _| Ok(()))?;
+    Ok(MergeReport { skipped_legs, ..report })
 }
 
 /// Gets the final merge of a flight, and can refuse it.
@@ -95,7 +112,10 @@ pub(super) fn merge_flights<'a>(
     for (flight, merged) in repeated {
         if changes_legs { file.decide(flight, merged) } else { file.repeat(flight, merged) }?;
     }
-    Ok(MergeReport { has_filed_flight, ..file.finish(legs)? })
+
+    has_filed_flight |= !import.skipped.is_empty();
+    let skipped_flights = import.skipped.clone();
+    Ok(MergeReport { has_filed_flight, skipped_flights, ..file.finish(legs)? })
 }
 
 /// The merge of a file in progress.

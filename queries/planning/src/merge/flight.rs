@@ -428,15 +428,6 @@ impl FlightMerge {
         Ok(())
     }
 
-    /// Adds a warning if a `filed` leg that a planner has deleted, or edited to `now`, moves by over 12 hours to `new`.
-    pub(super) fn warn_displaced(&mut self, filed: &Leg, now: Option<&Leg>, new: &Leg) {
-        let leg = now.unwrap_or(filed);
-        if ssim::is_far_apart(leg, new) && now.is_none_or(|it| differs(it, filed)) {
-            let carried = if now.is_some() { Carried::Edit } else { Carried::Deletion };
-            self.tally.warnings.push(&LegWarning::Displaced { leg: *leg, new: *new, carried });
-        }
-    }
-
     /// Adds a doubt if a leg moves by over 12 hours into the night of a `deleted` one, which has no match in the file.
     fn doubt_revived(&mut self, deleted: &Leg) {
         for (_, change) in &self.changes {

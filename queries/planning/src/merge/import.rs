@@ -18,6 +18,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::ad_hoc::AdHocDays;
 use super::attributes::FiledAttributes;
 use super::coverage::{Coverage, Period, dates_of, flight_dates};
+use super::file::BadRows;
 use super::filing::{self, FileLeg, on_day};
 use super::flight::{FlightMerge, LegChange, compare, free_id};
 use super::known::{Slot, StoredFlight, movement, slot};
@@ -44,6 +45,10 @@ pub(super) struct Import<'a> {
     pub(super) rotations: FxHashMap<(FlightId, Slot), RotationId>,
     /// For a sheet, returns the id that an unfiled sheet gives to a new leg.
     pub(super) edit_id: Option<fn(&FlightDesignator) -> LegId>,
+    /// The flights that stay as they are, because the file has a bad row of each.
+    pub(super) skipped: BTreeSet<FlightId>,
+    /// Whether a skipped row may be any of the legs that the file omits.
+    pub(super) has_unreadable_flight: bool,
     /// Whether the database has no legs and no filings, so that all lookups can be skipped.
     pub(super) is_empty: bool,
     /// Whether some legs may have name-based ids from an earlier release, which lie outside their flight's id range.
@@ -163,10 +168,28 @@ impl<'a> Import<'a> {
             without_operator: FxHashSet::default(),
             rotations: FxHashMap::default(),
             edit_id: None,
+            skipped: BTreeSet::new(),
+            has_unreadable_flight: false,
             is_empty: snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?,
             may_be_named: snapshot.count(Count::NamedLegs)? > 0,
             origins: Mutex::new(FiledAttributes::new(snapshot, cancel)),
         })
+    }
+
+    /// Excludes the flights of bad rows that have imported legs, which those rows could otherwise cancel.
+    pub(super) fn skip(&mut self, bad_rows: &BadRows) -> Result<()> {
+        self.has_unreadable_flight = bad_rows.has_unreadable_flight;
+        for &flight in &bad_rows.flights {
+            self.cancel.check()?;
+            let stored = self.snapshot.legs_of_flight(flight)?;
+            if !self.snapshot.filing(flight)?.is_empty()
+                || stored.iter().any(|row| has_id_of_its_day(&row.leg))
+            {
+                self.records.remove(&flight);
+                self.skipped.insert(flight);
+            }
+        }
+        Ok(())
     }
 
     /// Adds the legs of a flight of a covered carrier.
@@ -266,7 +289,7 @@ impl<'a> Import<'a> {
                 flights.extend(self.snapshot.flights_of_carrier(*carrier)?);
             }
         }
-        Ok(flights.into_iter().collect())
+        Ok(flights.difference(&self.skipped).copied().collect())
     }
 
     /// Merges a flight's records with its last filing and its stored legs.
@@ -497,7 +520,9 @@ impl<'a> Import<'a> {
             self.cancel.check()?;
             let filed = filing::dated(&self.snapshot.filing(flight)?)?;
             filed_before.extend(arrived(&filed));
-            if let Some(options) = self.carriers.get(&flight.carrier) {
+            if let Some(options) = self.carriers.get(&flight.carrier)
+                && !self.skipped.contains(&flight)
+            {
                 let options = &options.for_flight(self.records_of(flight));
                 let inputs = self.inputs(options, flight, &filed, self.file_legs(flight))?;
                 filed_after.extend(arrived(&inputs.merge().filed));

@@ -7,7 +7,6 @@
 //!
 //! - NEW replaces an operating date, and an ASM finds its flight by the scheduled UTC date, because a repeated message
 //!   must be harmless.
-//! - A message adds a deleted leg again. It states that the leg operates, whereas a file repeats every flight.
 //! - A change to an unknown flight, an incomplete group, an unmarked overlap or an action inside a remark fails. Some
 //!   input is probably missing or mistyped.
 //! - Legs need not connect. Planners can create such legs, and exports must convey them.
@@ -20,21 +19,23 @@ use rotabase_engine::schedule::{AirportCode, Carrier, Filing, FilingLayer, Fligh
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::{LegRow, Snapshot};
 use rotabase_ssim::{
-    DistantMoves, ExportDefaults, Instruction, LayeredLeg, MessageError, MessageErrorKind,
-    MessageFindings, MessageOutcome, MessageReport, MessageSchedule, Messages, MessagesRefused,
-    PlannerEdit, Reasons, SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, SsimDetails, UtcOffsets,
-    leg_id, leg_id_bounds,
+    ExportDefaults, Instruction, LayeredLeg, MessageError, MessageErrorKind, MessageFindings,
+    MessageOutcome, MessageReport, MessageSchedule, Messages, MessagesRefused, PlannerEdit,
+    Reasons, SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, SsimDetails, UtcOffsets, leg_id,
+    leg_id_bounds,
 };
 use rotabase_values::error::Result;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::attributes::FiledAttributes;
 use super::commands::{ImportState, MergeSink};
+use super::conflicts::Decision;
 use super::counts::differs;
 use super::filed_runs::has_same_route;
 use super::filing::{self, FileLeg};
 use super::flight::{FlightMerge, LegChange, free_id};
 use super::import::MergedFlight;
+use super::message_conflicts::{ConflictSearch, Exceptions};
 use super::offsets::with_offsets;
 use super::report::MergeReport;
 use super::warnings::{Carried, Input, LegWarning, LegWarnings};
@@ -47,10 +48,6 @@ pub struct MergedMessages {
     pub report: MessageReport,
     /// The descriptions of the ASMs whose UTC date fits two flights.
     pub ambiguous_dates: Vec<String>,
-    /// The legs that are added again although a planner had deleted or renumbered them.
-    pub restored: Vec<Leg>,
-    /// The legs that are probably on the wrong day.
-    pub moves: DistantMoves,
     /// The errors of the messages that the merge has skipped, without those that the parser has.
     pub skipped: Vec<MessageError>,
 }
@@ -76,6 +73,8 @@ pub fn merge_messages(
         snapshot,
         filings: BTreeMap::new(),
         stored: FxHashMap::default(),
+        moved: FxHashSet::default(),
+        exceptions: Exceptions::default(),
         renumbered: FiledAttributes::new(snapshot, cancel),
     };
     let with_zones = snapshot.time_zone_names()?.into_iter().map(|(airport, _)| airport);
@@ -87,7 +86,6 @@ pub fn merge_messages(
     }
 
     let (refused, skipped) = run(messages, skips_errors, &mut schedule, snapshot, cancel)?;
-    let moves = schedule.distant_moves().clone();
     let (MessageOutcome { mut filings, mut sources, report }, mut findings) =
         schedule.finish_with_findings();
     // Other errors may only result from the missing zones.
@@ -98,21 +96,21 @@ pub fn merge_messages(
         return Ok(Err(MessageRejection::Refused(refused)));
     }
 
+    let search = ConflictSearch {
+        conflicts: output.conflicts(),
+        sources: &mut sources,
+        stored: &merge.stored,
+        moved: &merge.moved,
+        exceptions: Exceptions::default(),
+    };
+    merge.exceptions = search.run(&mut filings, &findings)?;
+
     merge.set_agreed_bases(&findings.agreed, &mut sources)?;
-    let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
-    for source in sources.iter().filter(|it| !it.is_continued) {
-        merge.cancel(source, flights.entry(source.leg.designator.flight).or_default());
-    }
-    let mut restored = Vec::new();
+    let mut flights = merge.cancellations(&sources);
     for flight in merge.filings.keys() {
         cancel.check()?;
         let legs = filings.remove(flight).unwrap_or_default();
-        restored.extend(merge.flight(
-            *flight,
-            legs,
-            &sources,
-            flights.entry(*flight).or_default(),
-        )?);
+        merge.flight(*flight, legs, &sources, flights.entry(*flight).or_default())?;
     }
 
     output.note_reasons(Reasons::of(messages, &skipped));
@@ -131,7 +129,7 @@ pub fn merge_messages(
     let ambiguous_dates = std::mem::take(&mut findings.ambiguous_dates);
     warn_about(findings, &mut state.tally.warnings);
     let merge = state.tally.into_report(Input::Messages);
-    Ok(Ok(MergedMessages { merge, report, ambiguous_dates, restored, moves, skipped }))
+    Ok(Ok(MergedMessages { merge, report, ambiguous_dates, skipped }))
 }
 
 fn warn_about(findings: MessageFindings, warnings: &mut LegWarnings) {
@@ -140,12 +138,6 @@ fn warn_about(findings: MessageFindings, warnings: &mut LegWarnings) {
     }
     for (leg, day) in findings.redated {
         warnings.push(&LegWarning::Redated { leg, day, carried: Carried::Asm });
-    }
-    for (leg, new) in findings.displaced {
-        warnings.push(&LegWarning::Displaced { leg, new, carried: Carried::Asm });
-    }
-    for (added, other) in findings.doubled {
-        warnings.push(&LegWarning::DoubledByAsm { added, other });
     }
     for leg in findings.straddling {
         warnings.push(&LegWarning::Straddling(leg));
@@ -246,6 +238,9 @@ struct MessageMerge<'a> {
     snapshot: &'a Snapshot,
     filings: BTreeMap<FlightId, Filing>,
     stored: FxHashMap<LegId, LegRow>,
+    /// The filed legs that a planner has given another flight or day, on which they are not filed.
+    moved: FxHashSet<LegId>,
+    exceptions: Exceptions,
     renumbered: FiledAttributes,
 }
 
@@ -275,9 +270,15 @@ impl MessageMerge<'_> {
             for FileLeg { leg, attributes, .. } in day {
                 let (layer, attributes) = FilingLayer::split(attributes);
                 let now = match by_id.get(&leg.id) {
-                    None if layer.is_effective() => self.snapshot.leg(leg.id)?.map(|row| row.leg),
+                    None if layer.is_effective() => self.read_leg(leg.id)?,
                     now => now.copied(),
                 };
+                if let Some(now) =
+                    now.filter(|it| layer.is_effective() && !it.has_flight_and_day_of(leg))
+                    && !self.is_filed(&now)?
+                {
+                    self.moved.insert(now.id);
+                }
                 schedule.add(
                     *leg,
                     SsimAttributes::from_stored(attributes).map_err(filing::malformed)?,
@@ -298,6 +299,20 @@ impl MessageMerge<'_> {
         }
         self.filings.insert(flight, before);
         Ok(())
+    }
+
+    /// Reads a leg of any flight.
+    fn read_leg(&mut self, id: LegId) -> Result<Option<Leg>> {
+        let row = self.snapshot.leg(id)?;
+        self.stored.extend(row.map(|row| (id, row)));
+        Ok(row.map(|row| row.leg))
+    }
+
+    /// Returns whether a stored leg is filed under its flight and day.
+    fn is_filed(&self, leg: &Leg) -> Result<bool> {
+        let filed = filing::dated(&self.snapshot.filing(leg.designator.flight)?)?;
+        let day = filing::on_day(&filed, leg.designator.day_of_origin.0);
+        Ok(day.iter().any(|it| it.leg.id == leg.id && it.layer().is_effective()))
     }
 
     /// Sets the merge base of each leg whose renumbering an FLT agrees with. As in a file import, it is the filed leg from
@@ -326,28 +341,34 @@ impl MessageMerge<'_> {
         self.stored.get(&source.leg.id).filter(|row| row.leg.flight() == source.leg.flight())
     }
 
-    fn cancel(&self, source: &SourceLeg, merge: &mut FlightMerge) {
-        let Some(now) = self.stored(source) else { return };
-        merge.tally.counts.cancelled += 1;
-        merge.changes.push((0, LegChange::Cancelled(*now)));
+    /// Starts the merge of each flight that loses stored legs.
+    fn cancellations(&self, sources: &[SourceLeg]) -> BTreeMap<FlightId, FlightMerge> {
+        let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
+        for (at, source) in sources.iter().enumerate() {
+            let now = match self.exceptions.sources.get(&at) {
+                _ if self.exceptions.replaced.contains(&at) => self.stored(source),
+                _ if source.is_continued => None,
+                Some(Decision::Accept) => self.stored.get(&source.leg.id),
+                Some(Decision::Keep) => None,
+                None => self.stored(source),
+            };
+            if let Some(now) = now {
+                let merge = flights.entry(source.leg.designator.flight).or_default();
+                merge.tally.counts.cancelled += 1;
+                merge.changes.push((0, LegChange::Cancelled(*now)));
+            }
+        }
+        flights
     }
 
-    /// Merges the new filing of one flight into its stored legs. Returns the legs that it adds again although a
-    /// planner had deleted or renumbered them.
+    /// Merges the new filing of one flight into its stored legs.
     fn flight(
         &self,
         flight: FlightId,
         mut legs: Vec<LayeredLeg>,
         sources: &[SourceLeg],
         merge: &mut FlightMerge,
-    ) -> Result<Vec<Leg>> {
-        let mut restored = Vec::new();
-        for stated in legs.iter_mut().filter(|it| it.is_stated) {
-            if let Some(source) = stated.source.take_if(|it| self.stored(&sources[*it]).is_none()) {
-                stated.leg.id = sources[source].leg.id;
-                restored.push(stated.leg);
-            }
-        }
+    ) -> Result<()> {
         let (first, last) = leg_id_bounds(&flight);
         let mut taken: FxHashSet<LegId> = FxHashSet::default();
         if legs.iter().any(|it| it.layer.is_effective() && it.source.is_none()) {
@@ -356,9 +377,11 @@ impl MessageMerge<'_> {
         }
         restore_basic_seats(&mut legs, sources);
         for LayeredLeg { mut leg, mut attributes, layer, source, is_named, .. } in legs {
-            if let Some(source) = source.map(|it| &sources[it]) {
+            if let Some((at, source)) = source.map(|it| (it, &sources[it])) {
                 leg.id = source.leg.id;
-                if is_named || leg != source.leg {
+                if let Some(decision) = self.exceptions.sources.get(&at) {
+                    self.follow_decision(*decision, &leg, merge);
+                } else if is_named || leg != source.leg {
                     attributes.set_for_moved_leg(source.attributes.is_for_moved_leg());
                     let has_new_attributes = attributes != source.attributes;
                     let result = self.continue_leg(source, &leg, has_new_attributes, merge);
@@ -368,14 +391,12 @@ impl MessageMerge<'_> {
                     {
                         merge.note_new_attributes(&now.leg, &result, &leg);
                     }
-                    if layer == FilingLayer::Basic && leg.flight() == source.leg.flight() {
-                        let now = self.stored(source).map(|row| row.leg);
-                        merge.warn_displaced(&source.leg, now.as_ref(), &result);
-
-                        // The marker distinguishes this change from that of a file, which skips a moved leg.
-                        if has_new_attributes {
-                            attributes.set_for_moved_leg(!result.has_flight_and_day_of(&leg));
-                        }
+                    // The marker distinguishes this change from that of a file, which skips a moved leg.
+                    if has_new_attributes
+                        && layer == FilingLayer::Basic
+                        && leg.flight() == source.leg.flight()
+                    {
+                        attributes.set_for_moved_leg(!result.has_flight_and_day_of(&leg));
                     }
                 }
             } else if layer.is_effective() {
@@ -383,8 +404,12 @@ impl MessageMerge<'_> {
                     leg.id = leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation);
                 }
                 leg.id = free_id(&leg, &mut taken);
-                merge.tally.counts.scheduled += 1;
-                merge.changes.push((0, LegChange::Scheduled(leg)));
+                if self.exceptions.withholds(&leg) {
+                    merge.tally.kept_cancelled();
+                } else {
+                    merge.tally.counts.scheduled += 1;
+                    merge.changes.push((0, LegChange::Scheduled(leg)));
+                }
             }
             merge.filed.push(FileLeg {
                 leg,
@@ -392,7 +417,21 @@ impl MessageMerge<'_> {
                 record: 0,
             });
         }
-        Ok(restored)
+        Ok(())
+    }
+
+    /// Gives the stored leg of a conflict the values that are `filed` now, unless it is kept.
+    fn follow_decision(&self, decision: Decision, filed: &Leg, merge: &mut FlightMerge) {
+        let Some(now) = self.stored.get(&filed.id) else { return merge.tally.kept_cancelled() };
+        let result = match decision {
+            Decision::Accept => Leg { revision: now.leg.revision, ..*filed },
+            Decision::Keep => now.leg,
+        };
+
+        merge.tally.merge_matched(&now.leg, &result, filed, true, false);
+        if result != now.leg {
+            merge.changes.push((0, LegChange::Rescheduled(*now, result)));
+        }
     }
 
     /// Merges the new filed values `leg` of a leg that was in effect before the messages. Returns the merged leg, or `leg` if

@@ -1,5 +1,8 @@
 //! The results of a merge, apart from its commands.
 
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::FlightId;
 use rotabase_executor::tables::affected_edits::{Edit, EditOutcome};
 use rotabase_values::error::SqlError;
 use serde::Serialize;
@@ -34,6 +37,10 @@ pub struct MergeReport {
     pub changed: FlightList,
     /// Whether the file has a flight number with a filing.
     pub has_filed_flight: bool,
+    /// The flights whose rows were all skipped, because one of them is bad.
+    pub skipped_flights: BTreeSet<FlightId>,
+    /// The number of legs in the valid records of these flights.
+    pub skipped_legs: u64,
 }
 
 /// A planner's edit or deletion that an import has affected.

@@ -22,7 +22,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::attributes::FiledAttributes;
 use super::commands::MergeSink;
 use super::coverage::{Coverage, Period, dates_of, flight_dates};
-use super::file::merge_flights;
+use super::file::{BadRows, merge_flights};
 use super::filed_runs::has_same_route;
 use super::filing::{self, FileLeg, malformed, on_day};
 use super::import::{DatedFlight, Import, MergedFlight};
@@ -48,6 +48,8 @@ pub struct CompleteSheet {
     pub utc: bool,
     /// Whether a sheet has the headings of an export, and so probably contains planners' edits.
     pub has_export_headings: bool,
+    /// The rows that were skipped.
+    pub bad_rows: BadRows,
     /// Returns the id that an unfiled sheet gives to a new leg.
     pub edit_id: fn(&FlightDesignator) -> LegId,
 }
@@ -113,6 +115,7 @@ impl<'a> SheetMerge<'a> {
         let options = FileOptions { overwrite, replace: sheet.period.is_some() };
         let mut import = Import::covering(snapshot, cancel, options, coverages)?;
         import.edit_id = Some(sheet.edit_id);
+        import.skip(&sheet.bad_rows)?;
         let mut this = Self {
             import,
             period,
@@ -131,6 +134,10 @@ impl<'a> SheetMerge<'a> {
         for legs in flights() {
             cancel.check()?;
             let flight = legs[0].leg.designator.flight;
+            if this.import.skipped.contains(&flight) {
+                this.survey.has_stored_leg = true;
+                continue;
+            }
             if let Err(error) = check_new_carrier(flight.carrier)
                 && !snapshot.flights_of_carrier(flight.carrier)?.contains(&flight)
             {
@@ -265,6 +272,11 @@ impl<'a> SheetMerge<'a> {
         self.rotations.extend(rotation.map(|it| ((row.designator.flight, slot(row)), it)));
     }
 
+    /// Returns whether a row is skipped with a bad row of its flight.
+    pub fn skips(&self, row: &SheetLeg) -> bool {
+        self.import.skipped.contains(&row.leg.designator.flight)
+    }
+
     /// Returns the rotation of the stored leg that a row matches.
     pub fn rotation_of(&self, row: &SheetLeg) -> Option<RotationId> {
         self.rotations.get(&(row.leg.designator.flight, slot(&row.leg))).copied()
@@ -285,7 +297,7 @@ impl<'a> SheetMerge<'a> {
         for carrier in &self.carriers {
             for flight in self.import.snapshot.flights_of_carrier(*carrier)? {
                 self.import.cancel.check()?;
-                if self.import.has_rows_of(flight) {
+                if self.import.has_rows_of(flight) || self.import.skipped.contains(&flight) {
                     continue;
                 }
 

@@ -31,14 +31,6 @@ pub(super) enum Carried {
 }
 
 impl Carried {
-    fn as_state(self) -> &'static str {
-        match self {
-            Self::Edit => "has an edit",
-            Self::Deletion => "is deleted",
-            Self::Asm => "has an ASM",
-        }
-    }
-
     fn as_kept(self) -> &'static str {
         match self {
             Self::Edit => "keeps its edits",
@@ -69,12 +61,8 @@ pub(super) enum LegWarning {
     Incomplete { changed: Leg, deleted: Leg },
     /// A retiming across local midnight gives a leg the day of origin `day`.
     Redated { leg: Leg, day: DayOfOrigin, carried: Carried },
-    /// A leg matches a `new` one that departs over 12 hours away, and so is probably the flight of another night.
-    Displaced { leg: Leg, new: Leg, carried: Carried },
     /// A row of a sheet takes the described `values` from a leg with another route.
     Inherited { leg: Leg, source: Leg, values: Vec<String> },
-    /// An ASM adds a flight that already departs on the other side of local midnight.
-    DoubledByAsm { added: Leg, other: Leg },
     /// A retiming has put a leg and the ASM of another flight on one day of origin.
     SharesAdHocDay(Leg),
     /// Two legs of a through flight come from the sheets of adjacent periods, and form two flights.
@@ -92,9 +80,7 @@ enum Topic {
     Boundary,
     Deletion,
     Midnight,
-    Displacement,
     Inherited,
-    Doubling,
     Precedence,
     ThroughFlight,
     LateStart,
@@ -112,9 +98,7 @@ impl LegWarning {
             | Self::UnfiledAtBoundary(_) => Topic::Boundary,
             Self::Incomplete { .. } => Topic::Deletion,
             Self::Redated { .. } | Self::SharesAdHocDay(_) => Topic::Midnight,
-            Self::Displaced { .. } => Topic::Displacement,
             Self::Inherited { .. } => Topic::Inherited,
-            Self::DoubledByAsm { .. } => Topic::Doubling,
             Self::Suppressed(_) => Topic::Precedence,
             Self::Split { .. } => Topic::ThroughFlight,
             Self::BeforeFirstDate { .. } => Topic::LateStart,
@@ -151,15 +135,8 @@ impl LegWarning {
             Self::Redated { leg, day, carried } => {
                 (leg, format!("{} as the flight of {}", carried.as_kept(), date(day.0)))
             }
-            Self::Displaced { leg, new, carried } => {
-                let departure = utc(new.block.departure().0);
-                (leg, format!("{}, and matches the departure at {departure}", carried.as_state()))
-            }
             Self::Inherited { leg, source, values } => {
                 (leg, format!("inherits {} from {}", values.join(" and "), source.label()))
-            }
-            Self::DoubledByAsm { added, other } => {
-                (added, format!("is new, and {} operates too", without_id(other)))
             }
             Self::SharesAdHocDay(leg) => {
                 (leg, "shares its day with an ASM, which suppresses later changes".to_owned())
@@ -184,10 +161,8 @@ impl LegWarning {
             Self::Straddling(_)
                 | Self::Doubled { .. }
                 | Self::Incomplete { .. }
-                | Self::DoubledByAsm { .. }
                 | Self::Inherited { .. }
                 | Self::Split { .. }
-                | Self::Displaced { carried: Carried::Asm, .. }
         )
     }
 }
@@ -250,21 +225,12 @@ impl Topic {
                  has another date. If it was meant for the calendar day, edit the legs of both \
                  days.",
             ),
-            Self::Displacement => (
-                "flights with an edit, a deletion or an ASM move by over 12 hours",
-                "An edit, a deletion or an ASM stays with its day of origin, so it can now apply \
-                 to the flight of another night. Check these days and the adjacent ones.",
-            ),
             Self::Inherited => (
                 "rows inherit values from legs with another route",
                 "If the file lacks a column, a row gets that value from the existing leg with its \
                  flight number and day. If the number now denotes another flight, add the column \
                  Service type, and change the code shares with an SSIM file \
                  or a message.",
-            ),
-            Self::Doubling => (
-                "an ASM adds a flight that already departs on the other side of local midnight",
-                "If the ASM was meant as a retiming, delete one of the legs.",
             ),
             Self::ThroughFlight => (
                 "the boundary of the period cuts through flights",

@@ -4,6 +4,7 @@ use rotabase_ssim::PERIOD_DAYS_MAX;
 use rotabase_values::error::{Result, SqlState};
 
 use super::weekdays::Weekdays;
+use crate::bad_file;
 use crate::findings::quoted;
 use crate::layout::ColumnLayout;
 use crate::parsed::Parsed;
@@ -261,17 +262,28 @@ impl<'s> Dates<'s> {
                 &format!("the period must run forward for less than {PERIOD_DAYS_MAX} days"),
             ));
         }
-        dates.extend(
-            (first..=last)
-                .filter(|day| {
-                    days >> weekday(shown(*day)) & 1 == 1 && (day - first) / 7 % weeks == 0
-                })
-                .map(Some),
-        );
+        let weekly = (first..=last).filter(|day| days >> weekday(shown(*day)) & 1 == 1);
+        dates.extend(weekly.clone().filter(|day| (day - first) / 7 % weeks == 0).map(Some));
+        // An export counts its weeks as this reader does.
+        if weeks > 1
+            && !self.sheet.has(ColumnId::ExportStamp)
+            && let Some(monday) = weekly.clone().next().map(|it| it - weekday(it))
+            && weekly.filter(|day| (day - monday) / 7 % weeks == 0).map(Some).ne(dates.clone())
+        {
+            let error = bad_file(format!(
+                "{}: the dates depend on whether weeks begin on Monday or with the period",
+                self.weeks.place(row)
+            ));
+            return Err(error.with_hint(
+                "Begin the period on a Monday, or give each weekday its own row. \
+                 ON_ERROR ignore skips such rows.",
+            ));
+        }
         if dates.is_empty() && !self.is_given {
-            return Err(self
-                .first
-                .invalid(row, "none of the days of operation occurs in the period"));
+            let place = self.first.place(row);
+            return Err(bad_file(format!(
+                "{place}: none of the days of operation occurs in the period"
+            )));
         }
         if dates.is_empty() {
             self.sheet.ignore(|| {

@@ -121,6 +121,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
         Ok(())
     })?;
     checks.finish();
+    note_bad_flights(sheet, &flights, &mut rows);
     if sheet.is_whole_schedule() {
         rows.discarded = Discarded::find(sheet, &flights, &times, &dates.weekdays, budget)?;
     }
@@ -128,7 +129,6 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     number_flights(sheet, &flights, &mut legs, &rows, known)?;
     check_airplanes(sheet, &rows);
     rows.export.series = stamps::series(sheet, &stamps, &rows.lines);
-    rows.export.has_headings = stamps::has_export_headings(sheet);
 
     sort_by_flight(&mut legs, &rows);
     through_rows::check(sheet, &mut legs, &rows);
@@ -136,6 +136,20 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     StatedZones::read(sheet).check(&times.zones, &known.zones, movements);
 
     Ok(with_legs(sheet, rows, legs))
+}
+
+/// Records the flights of the sheet's rows that `rows` lacks.
+fn note_bad_flights(sheet: &Sheet<'_>, flights: &Flights<'_>, rows: &mut Rows) {
+    for &row in &sheet.rows {
+        let line = sheet.grid.lines[row];
+        if rows.lines.binary_search(&line).is_ok() {
+            continue;
+        }
+        match flights.of(row) {
+            Ok(flight) => drop(rows.bad_flights.insert(flight)),
+            Err(_) => drop(rows.unattributed_line.get_or_insert(line)),
+        }
+    }
 }
 
 /// Gives a flight number to each leg that lacks one, and keeps the sheet's numbers from the later sheets.
@@ -152,7 +166,9 @@ fn number_flights(
 }
 
 /// Completes the rows with their legs, in the order of their flights.
-fn with_legs(sheet: &Sheet<'_>, rows: Rows, mut legs: Vec<DatedLeg>) -> Rows {
+fn with_legs(sheet: &Sheet<'_>, mut rows: Rows, mut legs: Vec<DatedLeg>) -> Rows {
+    rows.export.has_headings = stamps::has_export_headings(sheet);
+
     leg_order::check_shared_stops(sheet, &legs, &rows);
     arrange(&mut legs, &rows, numbering(sheet));
     leg_order::check(sheet, &legs, &rows);

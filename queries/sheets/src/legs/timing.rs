@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::AirportCode;
+use rotabase_ssim::needs_arrival_day;
 use rotabase_values::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
-use rotabase_values::error::{Result, bail};
+use rotabase_values::error::{Result, bail, error};
 
 use super::dates::date;
 use super::{cell_dates, fitting_mode, weekdays};
@@ -19,12 +20,9 @@ use crate::time_modes::{UTC, own_base};
 use crate::values::durations::BLOCK_TIMES;
 use crate::values::offsets::OFFSETS;
 use crate::values::times::{Moment, TIMES, TimeBase};
-use crate::values::{codes, whole_number};
+use crate::values::{clock_text, codes, whole_number};
 use crate::words::{Stage, folded};
 use crate::zones::{AirportZone, Zones};
-
-/// The longest block time that causes no warning if the day of the arrival is inferred.
-const INFERRED_BLOCK_TIME_MAX: i64 = 18 * HOUR;
 
 /// An airport of a row, with the means to find its local time.
 #[derive(Clone, Copy)]
@@ -328,19 +326,7 @@ impl<'s> TimeColumns<'s> {
             }
             None => (departs.saturating_add(*self.block_times.required(row)?), None),
         };
-        if arrives <= departs || lands.is_none() && arrives > departs + DAY {
-            let column = if lands.is_some() {
-                self.times[1].place(row)
-            } else {
-                self.block_times.place(row)
-            };
-            let cause = if arrives <= departs {
-                "the leg must arrive after it departs"
-            } else {
-                "the block time exceeds a day"
-            };
-            bail!(CHECK_VIOLATION, "{column}: {cause}");
-        }
+        self.check_block_time(row, cells, [departs, arrives])?;
         let local_date =
             (departs + from.offset_at(departs).unwrap_or(leaves - departs)).div_euclid(DAY);
         // The date beside a later leg of a flight can be that of its first one.
@@ -358,6 +344,35 @@ impl<'s> TimeColumns<'s> {
             origin: date.filter(|_| is_stated),
             local_date,
         })
+    }
+
+    /// Fails if a leg's times in UTC are impossible, or need the day of the arrival.
+    fn check_block_time(&self, row: usize, cells: &RowTimes<'_>, times: [i64; 2]) -> Result<()> {
+        let (duration, has_arrival) = (times[1] - times[0], cells.arrival.is_some());
+        let column =
+            || if has_arrival { self.times[1].place(row) } else { self.block_times.place(row) };
+        if duration <= 0 {
+            bail!(BAD_COPY_FILE_FORMAT, "{}: the leg must arrive after it departs", column());
+        }
+        if !has_arrival && duration > DAY {
+            bail!(CHECK_VIOLATION, "{}: the block time exceeds a day", column());
+        }
+
+        let offset = |end: usize| cells.places[end].offset_at(times[end]).unwrap_or(0) / MINUTE;
+        if cells.arrival.as_ref().is_some_and(|(it, _)| it.date.is_none() && it.days.is_none())
+            && needs_arrival_day(duration / MINUTE, [offset(0), offset(1)])
+        {
+            let (column, duration) = (column(), clock_text(duration));
+            let error = error!(
+                BAD_COPY_FILE_FORMAT,
+                "{column}: the leg would take {duration} hours, and its arrival has no day"
+            );
+            return Err(error.with_hint(
+                "Correct the times, or state the day of the arrival, as in 07:30+1. \
+                 ON_ERROR ignore skips such rows.",
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the arrival in its own clock. Without a day, it is the first such time after the departure.
@@ -388,14 +403,6 @@ impl<'s> TimeColumns<'s> {
             .into_iter()
             .find(|lands| utc(*lands) >= departs)
             .unwrap_or(near + 2 * DAY);
-        if utc(lands) - departs > INFERRED_BLOCK_TIME_MAX {
-            self.times[1].doubt(row, || {
-                format!(
-                    "the arrival was read as more than {} hours after the departure",
-                    INFERRED_BLOCK_TIME_MAX / HOUR
-                )
-            });
-        }
         Ok(lands)
     }
 

@@ -35,7 +35,8 @@ fn check_options(
         (ScheduleFormat::Ssim, true) => {
             valid.ssim.clone_from(&options.ssim);
             valid.answers.clone_from(&options.answers);
-            "Valid options are HORIZON, REPLACE, PARTIAL, ACCEPT, KEEP, OVERWRITE and STRICT."
+            valid.messages.skips_errors = options.messages.skips_errors;
+            "Valid options are HORIZON, REPLACE, PARTIAL, ACCEPT, KEEP, OVERWRITE, STRICT and ON_ERROR."
         }
         (ScheduleFormat::Ssim, false) => {
             valid.messages.utc = options.messages.utc;

@@ -87,7 +87,7 @@ async fn all_overlaps_of_a_file_are_listed() {
 }
 
 #[test]
-fn ssim_offset_that_contradicts_the_time_zone_loads_with_a_warning() {
+fn ssim_offset_that_contradicts_the_time_zone_loads_with_a_notice() {
     let server = Server::start();
     server.run("INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin');");
     let load = |last_day| {
@@ -100,8 +100,8 @@ fn ssim_offset_that_contradicts_the_time_zone_loads_with_a_warning() {
     };
     assert!(!load("28MAR26").contains("contradicts"));
     let notices = load("30MAR26");
-    assert!(notices.contains("WARNING:  2 legs have a UTC offset that contradicts"), "{notices}");
-    assert!(notices.contains("XX1/29MAR26 MUC-FRA has +0100 at FRA instead of +0200"), "{notices}");
+    assert!(notices.contains("NOTICE:  2 legs have a UTC offset that contradicts"), "{notices}");
+    assert!(notices.contains("and +0100 at FRA instead of +0200"), "{notices}");
     let stored = server.psql("SELECT count(*) FROM legs WHERE arrival_utc_offset = 60;");
     assert_eq!(stored.expect_success().trim(), "30");
 }

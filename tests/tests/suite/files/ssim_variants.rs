@@ -63,7 +63,7 @@ async fn deviations_load_and_strict_mode_names_them() {
     let cases: [(String, u64, &[&str]); 12] = [
         (sample("me_2022_netline"), 168, &[]),
         (sample("gna_duplicates_crlf"), 6, &["record 13, byte 10: E328", "E325", "E501"]),
-        (sample("ssimparser_af_test"), 24, &["record 12, byte 29: E401", "E006"]),
+        (new().with_segment_data().put(4, 29, "XX").file(), 17, &["record 4, byte 29: E401"]),
         (new().put(1, 192, "000").file(), 17, &[]),
         (new().put(1, 192, "   ").file(), 17, &["record 1, byte 192: E111"]),
         (new().put(3, 195, "      ").file(), 17, &["record 3, byte 195: E105"]),
@@ -71,7 +71,7 @@ async fn deviations_load_and_strict_mode_names_them() {
         (new().put(2, 11, "    W26 01NOV2630NOV26").file(), 17, &["record 2, byte 15"]),
         (new().put(5, 3, "XX").file(), 17, &["record 5, byte 3: E301"]),
         (new().put(5, 12, "02").file(), 17, &["record 5, byte 12: E304"]),
-        (new().with_segment_data().put(4, 6, " 999").file(), 17, &["record 4, byte 2: E400"]),
+        (new().with_segment_data().put(4, 6, "0145").file(), 17, &["record 4, byte 2: E400"]),
         // RB901 flies on the nine Mondays up to the horizon, and RB903 once.
         (fragment.file(), 10, &["E002", "E106", "E005", "E006"]),
     ];
@@ -86,7 +86,8 @@ async fn deviations_load_and_strict_mode_names_them() {
             }
         }
         client.run("ROLLBACK; BEGIN").await;
-        let loaded = client.copy("COPY ssim FROM STDIN (HORIZON '2026-12-28')", &file).await;
+        let loaded =
+            client.copy("COPY ssim FROM STDIN (PARTIAL, HORIZON '2026-12-28')", &file).await;
         assert_eq!(loaded.unwrap(), legs, "{deviations:?}");
         client.run("ROLLBACK").await;
     }

@@ -171,20 +171,14 @@ impl Findings {
         for file in files {
             let name = file.path.display().to_string();
             let sheets = || file.report.iter().flat_map(|report| &report.sheets);
-            let skipped: u64 = sheets().map(|sheet| sheet.counts.skipped).sum();
-            if skipped > 0 {
-                let message =
-                    format!("{} skipped in {name}", counted(skipped, "row was", "rows were"));
-                self.note("skipped_rows", skipped, vec![name.clone()], message);
-            }
-            if file.skipped_records > 0 {
-                let records = counted(file.skipped_records, "record was", "records were");
-                let message = format!("{records} skipped in {name}");
-                self.note("skipped_rows", file.skipped_records, vec![name.clone()], message);
-            }
-            if file.has_bad_rows && file.format == Format::Messages {
-                let message = format!("The messages with errors were skipped in {name}");
-                self.note("skipped_messages", 0, vec![name.clone()], message);
+            if file.skipped > 0 {
+                let (kind, one, many) = match file.format {
+                    Format::Csv | Format::Workbook => ("skipped_rows", "row was", "rows were"),
+                    Format::Ssim => ("skipped_rows", "record was", "records were"),
+                    Format::Messages => ("skipped_messages", "message was", "messages were"),
+                };
+                let message = format!("{} skipped in {name}", counted(file.skipped, one, many));
+                self.note(kind, file.skipped, vec![name.clone()], message);
             }
             let names = sheets()
                 .filter(|sheet| sheet.table.is_err())

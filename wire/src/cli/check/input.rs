@@ -14,6 +14,7 @@ use rotabase_queries::types::functions::quote_literal;
 use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Format, HEAD_BYTES, Input, Layout, Options, Question, Report};
 
+use super::faults::{self, Fault};
 use crate::cli::error::CliError;
 
 /// The flags that mirror the options of `COPY schedule`.
@@ -43,7 +44,7 @@ pub(super) struct ReadArguments {
     /// Whether a sheet's row updates the row of an earlier file with the same key, or is ignored [default: update].
     #[arg(long, value_name = "ACTION", value_parser = ["update", "ignore"])]
     on_conflict: Option<String>,
-    /// Whether a bad row, SSIM record or message stops the check, or is skipped with a warning [default: stop].
+    /// Whether a bad row, SSIM record or message is a violation (stop) or a warning (ignore). The rest is checked with both [default: stop].
     #[arg(long, value_name = "ACTION", value_parser = ["stop", "ignore"])]
     on_error: Option<String>,
     /// The last day of open-ended periods.
@@ -90,8 +91,8 @@ impl ReadArguments {
             .collect()
     }
 
-    /// Returns whether bad rows, records and messages are skipped.
-    pub(super) fn skips_errors(&self) -> bool {
+    /// Returns whether the faults of files are warnings instead of violations.
+    pub(super) fn ignores_faults(&self) -> bool {
         self.on_error.as_deref() == Some("ignore")
     }
 
@@ -135,11 +136,11 @@ pub(super) struct InputFile {
     pub(super) traces: Vec<ImportTrace>,
     /// The clocks in which the times were read, such as `UTC`.
     pub(super) time_modes: BTreeSet<String>,
-    pub(super) skipped_records: u64,
+    /// The number of bad rows, records or messages.
+    pub(super) skipped: u64,
+    pub(super) faults: Vec<Fault>,
     pub(super) error: Option<SqlError>,
     pub(super) is_loaded: bool,
-    /// Whether the file loaded only with `ON_ERROR ignore`.
-    pub(super) has_bad_rows: bool,
 }
 
 impl InputFile {
@@ -157,10 +158,10 @@ impl InputFile {
             notices: Vec::new(),
             traces: Vec::new(),
             time_modes: BTreeSet::new(),
-            skipped_records: 0,
+            skipped: 0,
+            faults: Vec::new(),
             error,
             is_loaded: false,
-            has_bad_rows: false,
         }
     }
 
@@ -169,7 +170,14 @@ impl InputFile {
         let of_sheets = report.iter().flat_map(|it| it.time_modes.iter().map(String::as_str));
         let of_records = traces.iter().flat_map(|it| it.time_modes.iter().copied());
         self.time_modes = of_sheets.chain(of_records).map(str::to_owned).collect();
-        self.skipped_records = traces.iter().map(|it| it.skipped_records).sum();
+
+        self.skipped = if self.has_sheets() {
+            report.iter().flat_map(|it| &it.sheets).map(|it| it.counts.skipped).sum()
+        } else {
+            traces.iter().map(|it| it.skipped).sum()
+        };
+        let path = self.path.display().to_string();
+        self.faults = faults::of_file(&path, self.format, report.as_ref(), &traces);
 
         self.report = report;
         self.traces = traces;

@@ -5,10 +5,14 @@ use rotabase_sheets::Question;
 use serde_json::{Value, json};
 
 use super::Check;
+use super::faults::Fault;
 use super::input::InputFile;
 use super::messages::{flag, hint, notices, warnings};
 use super::text::{FileNames, Style, breach};
 use crate::cli::error::CliError;
+
+/// The style of the warnings, whose file is a field of its own.
+const PLAIN: Style = Style { is_verbose: false, file_names: FileNames::Omitted };
 
 /// Returns the result as one JSON object.
 pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
@@ -19,6 +23,9 @@ pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
         all_warnings
             .extend(own.map(|it| json!({"file": file.path.to_string_lossy(), "message": it})));
     }
+    for fault in check.faults().filter(|_| check.ignores_faults) {
+        all_warnings.push(json!({"file": &*fault.line.file, "message": PLAIN.fault(fault)}));
+    }
     let findings = check.findings.as_ref();
     let series = findings.iter().flat_map(|it| &it.report.findings);
     all_warnings.extend(series.filter(|it| !it.kind.is_violation()).map(warning_json));
@@ -27,6 +34,7 @@ pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
         all_warnings.extend(lines.map(|it| json!({"file": null, "message": it})));
     }
 
+    let faults = check.faults().map(|it| fault_json(it, check.ignores_faults));
     let result = json!({
         "error": error.map(ToString::to_string),
         "files": check.files.iter().map(|file| file_json(file, &check.files)).collect::<Value>(),
@@ -38,7 +46,9 @@ pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
         "rotations": findings.map(|it| it.rotations),
         "airplanes": findings.map(|it| it.airplanes),
         "violations": findings.map(|it| &it.violations),
-        "findings": findings.map(|it| it.report.findings.iter().map(finding_json).collect::<Value>()),
+        "findings": findings.map(|it| {
+            faults.chain(it.report.findings.iter().map(finding_json)).collect::<Value>()
+        }),
         "house_rules": findings.is_some().then_some(&check.rules),
         "summary": findings.map(|it| it.report.fleets.iter().map(fleet_json).collect::<Value>()),
         "unchecked": findings.map(|it| &it.unchecked),
@@ -85,7 +95,7 @@ fn file_json(file: &InputFile, files: &[InputFile]) -> Value {
 }
 
 fn warning_json(series: &Series) -> Value {
-    let message = Style { is_verbose: false, file_names: FileNames::Omitted }.finding(series);
+    let message = PLAIN.finding(series);
     json!({"file": series.lines.first().map(|it| &*it.file), "message": message})
 }
 
@@ -97,6 +107,17 @@ fn finding_json(series: &Series) -> Value {
         "days": series.days.iter().map(ToString::to_string).collect::<Value>(),
         "flown_by": series.flown_by,
         "lines": series.lines.iter().map(line_json).collect::<Value>(),
+    })
+}
+
+fn fault_json(fault: &Fault, is_ignored: bool) -> Value {
+    json!({
+        "kind": fault.kind.name,
+        "severity": if is_ignored { "warning" } else { "violation" },
+        "message": fault.message,
+        "days": [],
+        "flown_by": [],
+        "lines": [line_json(&fault.line)],
     })
 }
 

@@ -8,7 +8,7 @@ use indicatif::{HumanCount, ProgressBar, ProgressFinish, ProgressStyle};
 use rotabase_database::internal::database::Database;
 use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::session::{Notice, Session, SessionApi as _, Severity};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_queries::types::wording::counted;
 use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Answer, Format};
@@ -19,6 +19,9 @@ use super::input::{InputFile, ReadArguments, read_error};
 use crate::cli::error::CliError;
 
 const PIECE_BYTES: usize = 256 << 10;
+
+/// The number of errors that are listed for a file without a valid row.
+const REASONS_MAX: usize = 20;
 
 /// The time before progress is first shown, and between its updates.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(300);
@@ -75,7 +78,7 @@ pub(super) async fn load_all(
 }
 
 /// Returns whether the last attempt failed for lack of rows or time zones that another file can supply.
-pub(super) fn lacks_references(file: &InputFile) -> bool {
+fn lacks_references(file: &InputFile) -> bool {
     let states = [
         SqlState::FOREIGN_KEY_VIOLATION,
         SqlState::NO_DATA_FOUND,
@@ -111,10 +114,12 @@ struct Loader<'l> {
 }
 
 impl Loader<'_> {
-    /// Repeats a failed attempt with `ON_ERROR ignore`, if the user has chosen that.
+    /// Repeats a failed attempt with `ON_ERROR ignore`, unless a flag or a file would make the skipped input valid.
     async fn load_good_rows(&mut self, file: &mut InputFile) -> Result<()> {
-        if !file.is_loaded && self.arguments.skips_errors() {
-            file.has_bad_rows = true;
+        let remedy = file.error.as_ref().and_then(SqlError::remedy);
+        let is_question =
+            matches!(remedy, Some(Remedy::SetHorizon | Remedy::SetSentOn | Remedy::SetTimeZones));
+        if !file.is_loaded && (!is_question || self.arguments.ignores_faults()) {
             self.load(file, true).await?;
         }
         Ok(())
@@ -177,7 +182,9 @@ impl Loader<'_> {
         let copied: u64 = tag.trim_start_matches("COPY ").parse().unwrap_or(0);
         // A valid row that yields to an earlier file does not count as copied.
         let may_yield = self.arguments.ignores_conflicts() && legs_before > 0;
-        if file.has_bad_rows && !may_yield && (copied == 0 || skips_all_legs(file)) {
+        // With warnings instead of violations, a check of nothing would pass.
+        let ignores_faults = self.arguments.ignores_faults() && file.skipped > 0;
+        if ignores_faults && !may_yield && (copied == 0 || skips_all_legs(file)) {
             (file.is_loaded, file.error) = (false, Some(all_skipped(file)));
             return Ok(());
         }
@@ -215,16 +222,14 @@ fn skips_all_legs(file: &InputFile) -> bool {
     of_legs.clone().any(|it| it.counts.skipped > 0) && of_legs.all(|it| it.counts.rows == 0)
 }
 
-/// Returns the error for a file of which nothing is left to check, with the reasons from its warnings.
+/// Returns the error for a file of which nothing is left to check.
 fn all_skipped(file: &InputFile) -> SqlError {
     let unit = match file.format {
         Format::Ssim => "record",
         Format::Messages => "message",
         _ => "row",
     };
-    let warnings = file.notices.iter().filter(|it| it.severity == Severity::Warning);
-    let reasons: Vec<&str> =
-        warnings.map(|it| it.error.detail.as_deref().unwrap_or(&it.error.message)).collect();
+    let reasons: Vec<&str> = file.faults.iter().take(REASONS_MAX).map(|it| &*it.message).collect();
     SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, format!("every {unit} was skipped"))
         .with_detail(reasons.join("\n"))
         .with_hint("Correct the file. Add --verbose to see how it was read.")

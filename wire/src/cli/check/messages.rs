@@ -5,10 +5,9 @@ use std::fmt::Write as _;
 use rotabase_database::internal::session::Severity;
 use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_sheets::layout::ZONE_PLACEHOLDER;
-use rotabase_sheets::{Answer, Format, Layout, Suggestion, Topic};
+use rotabase_sheets::{Answer, Layout, Suggestion, Topic};
 
-use super::input::{InputFile, ReadArguments};
-use super::load::lacks_references;
+use super::input::InputFile;
 
 /// The options of `COPY schedule` that messages mention, with their flags.
 const FLAGS: [(&str, &str); 8] = [
@@ -23,7 +22,7 @@ const FLAGS: [(&str, &str); 8] = [
 ];
 
 /// Returns the text for standard error: the questions or the error of each file that could not be loaded.
-pub(super) fn problems(files: &[InputFile], arguments: &ReadArguments) -> String {
+pub(super) fn problems(files: &[InputFile]) -> String {
     let mut lines = Vec::new();
     for file in files {
         let (Some(error), name) = (&file.error, file.path.display()) else { continue };
@@ -39,25 +38,6 @@ pub(super) fn problems(files: &[InputFile], arguments: &ReadArguments) -> String
             continue;
         }
         lines.push(format!("error: {name}: {}", message(error, hint(error))));
-        let has_bad_rows = file.report.iter().flat_map(|it| &it.sheets).any(|it| it.table.is_ok());
-        let has_bad_records = file.format == Format::Ssim
-            && error.state == SqlState::BAD_COPY_FILE_FORMAT
-            && error.remedy().is_none();
-        if lacks_references(file)
-            && files.iter().any(|it| it.error.is_some() && !lacks_references(it))
-        {
-            lines.push(
-                "  The missing rows may be in another file that could not be loaded.".to_owned(),
-            );
-        } else if (has_bad_rows || has_bad_records || file.format == Format::Messages)
-            && !arguments.skips_errors()
-            && error.remedy() != Some(Remedy::SkipErrors)
-        {
-            lines.push(
-                "  To skip bad rows, records or messages and check the others, add --on-error ignore."
-                    .to_owned(),
-            );
-        }
     }
     lines.into_iter().map(|line| line + "\n").collect()
 }
@@ -110,6 +90,8 @@ pub(super) fn warnings(file: &InputFile, files: &[InputFile]) -> Vec<String> {
     };
 
     let warnings = file.notices.iter().filter(|it| it.severity == Severity::Warning);
+    // The report lists these errors as faults.
+    let warnings = warnings.filter(|it| it.error.remedy() != Some(Remedy::SkipErrors));
     warnings.map(|it| with_hint(&it.error)).collect()
 }
 

@@ -1,5 +1,6 @@
 //! `rotabase check`: loads files into a private database, and reports the findings and the unchecked parts.
 
+mod faults;
 mod findings;
 mod house_rules;
 mod input;
@@ -20,6 +21,7 @@ use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::session::catch_panic;
 use rotabase_queries::error::{SqlError, SqlState};
 
+use self::faults::Fault;
 use self::findings::Findings;
 use self::house_rules::{CheckedRule, RulesFile};
 use self::input::{InputFile, ReadArguments};
@@ -81,6 +83,8 @@ impl CheckArguments {
 struct Check {
     /// The files, in the order of loading.
     files: Vec<InputFile>,
+    /// Whether the faults of the files are warnings instead of violations.
+    ignores_faults: bool,
     /// The warnings that concern no single file.
     warnings: Vec<String>,
     /// Present only if all files are loaded.
@@ -94,7 +98,7 @@ struct Check {
 
 /// Runs the check and returns the exit status.
 pub(super) fn run(arguments: &CheckArguments) -> i32 {
-    let mut check = Check::default();
+    let mut check = Check { ignores_faults: arguments.read.ignores_faults(), ..Check::default() };
     let is_supervised = arguments.supervised_in.is_some();
     if is_supervised {
         supervisor::follow_parent();
@@ -105,7 +109,11 @@ pub(super) fn run(arguments: &CheckArguments) -> i32 {
             return supervisor::run(arguments, &mut check.is_printed);
         }
         check.run(arguments)?;
-        Ok(check.findings.as_ref().map_or(FAILED, |it| i32::from(it.has_violations())))
+        let has_faults = !check.ignores_faults && check.faults().next().is_some();
+        Ok(check
+            .findings
+            .as_ref()
+            .map_or(FAILED, |it| i32::from(has_faults || it.has_violations())))
     });
     result.unwrap_or_else(|panic| Err(panic.into())).unwrap_or_else(|error| {
         check.findings = None;
@@ -118,6 +126,10 @@ pub(super) fn run(arguments: &CheckArguments) -> i32 {
 }
 
 impl Check {
+    fn faults(&self) -> impl Iterator<Item = &Fault> {
+        self.files.iter().filter(|file| file.is_loaded).flat_map(|file| &file.faults)
+    }
+
     fn run(&mut self, arguments: &CheckArguments) -> Result<(), CliError> {
         // This can block on a pipe, so it runs while signals still end the process and nothing needs removal.
         self.files = input::open_all(&arguments.files, &arguments.read)?;
@@ -216,7 +228,7 @@ impl Check {
         let text =
             if arguments.json { json::report(self, error) } else { text::report(self, arguments) };
         write_text(&text, false)?;
-        write_text(&messages::problems(&self.files, &arguments.read), true)
+        write_text(&messages::problems(&self.files), true)
     }
 }
 

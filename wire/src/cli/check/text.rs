@@ -6,6 +6,7 @@ use std::path::Path;
 use rotabase_database::internal::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
 use rotabase_queries::types::wording::{counted, grouped, listed};
 
+use super::faults::Fault;
 use super::findings::Findings;
 use super::house_rules::{BreachSeries, CheckedRule};
 use super::messages::{indented, notices, quoted, warnings};
@@ -13,6 +14,9 @@ use super::{Check, CheckArguments};
 
 /// The number of findings that fit on the first screen. Every kind gets a share.
 const FINDINGS_MAX: usize = 16;
+
+/// The number of listed bad rows, records and messages.
+const FAULTS_MAX: usize = 10;
 
 /// The number of lines about one house rule.
 const BREACHES_MAX: usize = 5;
@@ -41,7 +45,7 @@ pub(super) fn report(check: &Check, arguments: &CheckArguments) -> String {
     let Some(findings) = &check.findings else {
         return joined([section("Warnings", style.file_warnings(check)), style.reading(check)]);
     };
-    let (violations, mut warnings) = style.findings(&findings.report.findings);
+    let (violations, mut warnings) = style.faults_and_findings(check, findings);
     warnings.extend(check.rules.iter().flat_map(|rule| style.breaches(rule)));
     warnings.extend(style.file_warnings(check));
     let fleets = &findings.report.fleets;
@@ -61,14 +65,14 @@ pub(super) fn report(check: &Check, arguments: &CheckArguments) -> String {
         section("Airplanes needed", fleets.collect()),
         section("Not checked", unchecked.collect()),
         style.reading(check),
-        Some(totals(findings) + &kept.unwrap_or_default()),
+        Some(totals(check, findings) + &kept.unwrap_or_default()),
     ])
 }
 
 /// Returns the lines of the report's section "Violations".
 pub(super) fn violations(check: &Check, arguments: &CheckArguments) -> Vec<String> {
     let style = Style { is_verbose: arguments.verbose, file_names: FileNames::of(check) };
-    check.findings.as_ref().map_or_default(|it| style.findings(&it.report.findings).0)
+    check.findings.as_ref().map_or_default(|it| style.faults_and_findings(check, it).0)
 }
 
 fn section(title: &str, lines: Vec<String>) -> Option<String> {
@@ -116,9 +120,10 @@ fn period(mut days: impl ExactSizeIterator<Item = impl std::fmt::Display>) -> Op
     })
 }
 
-fn totals(findings: &Findings) -> String {
+fn totals(check: &Check, findings: &Findings) -> String {
     let series = findings.report.findings.iter().filter(|it| it.kind.is_violation());
-    let violations: usize = series.map(|it| it.days.len()).sum();
+    let faults = if check.ignores_faults { 0 } else { check.faults().count() };
+    let violations = faults + series.map(|it| it.days.len()).sum::<usize>();
     let mut schedule = counted(findings.legs, "leg", "legs");
     if findings.rotations + findings.airplanes > 0 {
         let rotations = counted(findings.rotations, "rotation", "rotations");
@@ -169,7 +174,23 @@ impl Style {
         if self.is_verbose { usize::MAX } else { usual }
     }
 
-    /// Returns the lines of the violations and of the warnings.
+    /// Returns the lines of the violations and of the warnings. The faults of the files come first, because they can cause
+    /// other findings.
+    fn faults_and_findings(self, check: &Check, findings: &Findings) -> (Vec<String>, Vec<String>) {
+        let shown = self.limit(FAULTS_MAX);
+        let faults = check.faults().take(shown).map(|it| self.fault(it));
+        let faults = faults.chain(omitted(check.faults().count(), shown, "faults in the files"));
+
+        let (mut violations, mut warnings) = self.findings(&findings.report.findings);
+        let lines = if check.ignores_faults { &mut warnings } else { &mut violations };
+        lines.splice(..0, faults);
+        (violations, warnings)
+    }
+
+    pub(super) fn fault(self, Fault { kind, message, line }: &Fault) -> String {
+        format!("{}: {message} ({})", kind.title, self.location(&[line]))
+    }
+
     fn findings(self, findings: &[Series]) -> (Vec<String>, Vec<String>) {
         let mut totals: BTreeMap<&str, usize> = BTreeMap::new();
         for series in findings {

@@ -1,15 +1,13 @@
-//! Warnings about legs that are valid but probably wrong: a day of origin far from the departure, a value that
-//! exports cannot represent, and an SSIM offset that contradicts the airport's time zone. The legs are stored as given.
+//! Warnings about legs that are valid but probably wrong: a day of origin far from the departure, and a value that
+//! exports cannot represent. The legs are stored as given.
 
-use rotabase_engine::schedule::{AirportCode, Command, FlightDesignator, Leg, UtcTime};
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::planning::check::offset_text;
-use rotabase_queries::projection::TimeZones;
+use rotabase_engine::schedule::{Command, FlightDesignator, Leg, UtcTime};
+use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::tables::CommandRequest;
 use rotabase_queries::types::datetime::{DAY, MINUTE};
 use rotabase_queries::types::wording::{counted_plain, first_lines};
 use rotabase_sheets::known_airports;
-use rotabase_ssim::{SsimExportError, SsimRecord};
+use rotabase_ssim::SsimExportError;
 use rustc_hash::FxHashMap;
 
 use crate::state::sqlstate;
@@ -26,9 +24,6 @@ const RETIMING_MAX: i64 = DAY / 2;
 
 /// The number of a statement's legs among which through flights are recognised although `leg_sequence` has its default.
 const REMEMBERED_LEGS_MAX: usize = 1 << 14;
-
-/// An offset that a time zone has at both ends of this period is assumed to hold throughout it.
-const STABLE_PERIOD: i64 = 7 * DAY;
 
 /// The number of legs that a warning concerns, and a line of detail for the first ones.
 #[derive(Debug, Default)]
@@ -188,79 +183,4 @@ fn days_after_origin(leg: &Leg) -> i64 {
 fn days_at_offset(leg: &Leg, minutes: i32) -> i64 {
     let local = leg.block.departure().0.saturating_add(i64::from(minutes) * MINUTE);
     local.div_euclid(DAY) - i64::from(leg.designator.day_of_origin.0)
-}
-
-/// Returns a warning about the legs of an SSIM file whose UTC offsets differ from their airports' time zones.
-pub(crate) fn offset_warning(
-    records: &[SsimRecord],
-    zones: &TimeZones,
-) -> Result<Option<SqlError>> {
-    if zones.are_none() {
-        return Ok(None);
-    }
-    let mut list = LegList::default();
-    for record in records {
-        let template = record.template();
-        let mut departure = FiledOffset::new(
-            template.designator.departure_airport,
-            template.departure_utc_offset_minutes,
-        );
-        let mut arrival =
-            FiledOffset::new(template.arrival_airport, template.arrival_utc_offset_minutes);
-        for leg in record.legs() {
-            let conflicts = [
-                departure.conflict(leg.block.departure(), zones)?.map(|zone| (&departure, zone)),
-                arrival.conflict(leg.block.arrival(), zones)?.map(|zone| (&arrival, zone)),
-            ];
-            if conflicts.iter().any(Option::is_some) {
-                list.add(|| {
-                    let ends =
-                        conflicts.iter().flatten().map(|(filed, zone)| filed.describe(*zone));
-                    let ends = ends.collect::<Vec<_>>().join(", and ");
-                    format!("Record {}: leg {} has {ends}.", record.number, leg.label())
-                });
-            }
-        }
-    }
-    Ok(list.warning(
-        "a UTC offset that contradicts the airport's time zone",
-        "The legs were loaded as filed. Check the file near clock changes, and airports.time_zone.",
-    ))
-}
-
-/// The UTC offset that a record specifies for its departures or its arrivals.
-struct FiledOffset {
-    airport: AirportCode,
-    minutes: i32,
-    /// The time up to which the offset is known to be right, which saves most lookups.
-    confirmed_until: i64,
-}
-
-impl FiledOffset {
-    fn new(airport: AirportCode, minutes: i32) -> Self {
-        Self { airport, minutes, confirmed_until: i64::MIN }
-    }
-
-    /// Returns the offset of the airport's time zone at `time`, if it differs. Times must ascend from call to call.
-    fn conflict(&mut self, time: UtcTime, zones: &TimeZones) -> Result<Option<i32>> {
-        if time.0 <= self.confirmed_until {
-            return Ok(None);
-        }
-        match zones.offset(self.airport, time)? {
-            None => self.confirmed_until = i64::MAX,
-            Some(minutes) if minutes != self.minutes => return Ok(Some(minutes)),
-            Some(minutes) => {
-                let later = time.0 + STABLE_PERIOD;
-                if zones.offset(self.airport, UtcTime(later))? == Some(minutes) {
-                    self.confirmed_until = later;
-                }
-            }
-        }
-        Ok(None)
-    }
-
-    fn describe(&self, zone_minutes: i32) -> String {
-        let (filed, zone) = (offset_text(self.minutes), offset_text(zone_minutes));
-        format!("{filed} at {} instead of {zone}", self.airport)
-    }
 }

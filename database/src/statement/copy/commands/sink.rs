@@ -4,7 +4,7 @@
 //! fixed in one pass. No commands are sent after the first bad record, unless `ON_ERROR ignore` skips it.
 
 use rotabase_engine::schedule::{AggregateId, Command, LegId, Schedule};
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::error::{Remedy, Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Part;
 use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::planning::merge::{ConflictKind, Conflicts};
@@ -202,7 +202,7 @@ impl CommandSink {
             cause,
         );
         self.leading_refusals += usize::from(self.leading_refusals == self.faults.len());
-        self.fault(error);
+        self.fault(error, line);
         Ok(true)
     }
 
@@ -233,11 +233,14 @@ impl CommandSink {
     }
 
     /// Records the error of a bad record and drops the queued commands.
-    pub(crate) fn fault(&mut self, error: SqlError) {
+    pub(crate) fn fault(&mut self, error: SqlError, line: u64) {
         if let Some(skipped) =
             self.skipped.as_mut().filter(|_| rotabase_sheets::is_about_row(&error))
         {
             skipped.count += 1;
+            if let Some(trace) = &mut self.trace {
+                trace.note_fault(line, error.message.clone());
+            }
             if skipped.lines.len() < SKIPPED_SHOWN {
                 skipped.lines.push(
                     [Some(one_line(&error)), error.detail]
@@ -309,7 +312,8 @@ impl CommandSink {
                 self.skipped.take().filter(|it| it.count > 0)
             {
                 let rows = counted_plain(count, "row was", "rows were");
-                let warning = error!(WARNING, "{rows} skipped due to errors");
+                let warning =
+                    error!(WARNING, "{rows} skipped due to errors").with_remedy(Remedy::SkipErrors);
                 self.notice(Severity::Warning, warning.with_detail(first_lines(lines, count)));
             }
             self.notices.extend(self.airports.notice(snapshot)?);

@@ -137,7 +137,7 @@ impl CopyConverter {
             Some(noun) => SqlError { context: Some(format!("{noun} {line}")), ..error },
             None => located(error, table, line),
         };
-        self.output.fault(error);
+        self.output.fault(error, line);
     }
 
     /// Decodes the field at index `at` as a value of type `ty`.

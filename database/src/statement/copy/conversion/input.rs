@@ -23,7 +23,7 @@ use crate::statement::copy::formats::parser::RecordParser;
 use crate::statement::copy::formats::record::Record;
 use crate::statement::copy::formats::spool::disk_error;
 use crate::statement::ssim_merge;
-use crate::statement::ssim_merge::{BadRecords, CompleteFlights, LoadOptions};
+use crate::statement::ssim_merge::{CompleteFlights, LoadOptions};
 use crate::statement::write::target_of;
 
 const READ_BYTES: usize = 256 << 10;
@@ -109,10 +109,14 @@ impl CopyConverter {
         }
         let horizon = self.date_option(horizon.as_deref())?;
         let ssim = SsimOptions { horizon, strict: *strict, ..SsimOptions::default() };
-        let skips = self.copy.options.messages.skips_errors == Some(true);
-        let bad_records = if skips { BadRecords::Skip } else { BadRecords::Refuse };
-        let check = self.output.trace.is_some().then_some(bad_records);
-        Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace, partial: *partial, check })
+        let skips_errors = self.copy.options.messages.skips_errors == Some(true);
+        Ok(LoadOptions {
+            ssim,
+            overwrite: *overwrite,
+            replace: *replace,
+            partial: *partial,
+            skips_errors,
+        })
     }
 
     fn date_option(&self, text: Option<&str>) -> Result<Option<DayOfOrigin>> {
@@ -225,7 +229,7 @@ impl CopyConverter {
                     if is_first {
                         error = shape.explain(&options, error);
                     }
-                    self.output.fault(located(error, table, record.line));
+                    self.output.fault(located(error, table, record.line), record.line);
                 }
             }
             Ok(())

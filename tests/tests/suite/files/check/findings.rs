@@ -299,7 +299,7 @@ fn skipping_every_row_fails_and_hints_name_flags() {
     let open_ended = content("short-through-stop.ssim").replace("08NOV26", "00XXX00");
     folder.write("open.ssim", &open_ended);
     let error = folder.check("legs.csv open.ssim", 2).err;
-    assert!(error.contains("--on-error ignore") && error.contains("--horizon YYYY"), "{error}");
+    assert!(error.contains("--horizon YYYY"), "{error}");
     for sql in ["COPY", "ON_ERROR", "LAYOUT", "HORIZON"] {
         assert!(!error.contains(sql), "{error}");
     }

@@ -89,11 +89,11 @@ fn one_action_can_name_several_flights() {
 }
 
 #[test]
-fn an_arrival_before_its_departure_causes_a_warning() {
+fn an_arrival_before_its_departure_is_an_error() {
     let server = Server::start();
     for text in [schedule("05"), schedule("12").replace("MUC0900", "MUC0720")] {
-        let warning = load(&server, &[&text], "", COUNT).err;
-        assert!(warning.contains("WARNING") && warning.contains("takes 23:20 hours"), "{warning}");
+        let error = load(&server, &[&text], "", COUNT).err;
+        assert!(error.contains("ERROR") && error.contains("arrival"), "{error}");
     }
 }
 
@@ -107,7 +107,7 @@ fn placeholders_are_no_seats_and_new_details_are_changes() {
     for (file, expected) in
         [("13", "14 with other changes"), ("14", "14 with other changes"), ("base", "56 unchanged")]
     {
-        let notices = load(&server, &[&schedule("base"), &schedule(file)], "", COUNT).err;
+        let notices = load(&server, &[&schedule("base"), &schedule(file)], "(partial)", COUNT).err;
         assert!(notices.contains(expected), "{notices}");
     }
 }

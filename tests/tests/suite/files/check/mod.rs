@@ -2,6 +2,7 @@
 
 #[cfg(target_os = "linux")]
 mod exit;
+mod faults;
 mod findings;
 mod house_rules;
 mod imports;
@@ -319,16 +320,6 @@ fn the_layout_in_a_warning_can_be_pasted_into_a_shell() {
         let out = folder.check(&format!("{files} {flag}"), 0).out;
         assert!(!out.contains(warning), "{out}");
     }
-}
-
-#[test]
-fn skipped_rows_are_among_the_unchecked_parts() {
-    let folder = Folder::new();
-    folder.write("legs.csv", &[HEADINGS, OUTBOUND, &INBOUND.replace("09:20", "soon")].concat());
-    assert!(folder.check("legs.csv", 2).err.contains("--on-error ignore"));
-    let result = folder.json("legs.csv --on-error ignore", 0);
-    assert!(each(&result["unchecked"], "kind").contains(&"skipped_rows"), "{result:#}");
-    assert_eq!((&result["legs"], &result["warnings"][0]["file"]), (&json!(1), &json!("legs.csv")));
 }
 
 #[test]

@@ -139,7 +139,7 @@ fn one_record_does_not_prevent_the_check() {
     assert_eq!(result(&schedule("17"), "--horizon 2027-06-20", 0)["legs"], 28);
     assert_eq!(result(&schedule("18"), "", 0)["legs"], 42);
 
-    check(&schedule("19"), "", 2);
+    check(&schedule("19"), "", 1);
     let report = check(&schedule("19"), "--on-error ignore", 0);
     for words in ["record 5, byte 40: E315", "1 record was skipped", "0 violations in 28 legs"] {
         assert!(report.contains(words), "{report}");

@@ -164,7 +164,7 @@ fn an_owner_or_disclosure_that_messages_overwrite_causes_a_warning() {
 fn change_of_a_former_flight_leaves_its_renumbered_legs_unchanged() {
     let (sender, partner) = (with_airports(), with_airports());
     let period = "02NOV26 03NOV26 12";
-    let send = |message: &str| apply(&sender, message).to_string();
+    let send = |message: &str| sender.run(&copy_in(message, "(KEEP 'all')"));
 
     // The ids of RB100's legs encode that flight. After the FLT, those of RB300 encode RB200.
     for flight in [100, 200] {

@@ -1,6 +1,8 @@
 //! Messages and exports for legs that a planner has rerouted or renumbered.
 
-use super::{apply, assert_fails, assert_reports, copy_out, mark, on_day, send, with_flight};
+use super::{
+    apply, assert_fails, assert_reports, copy_in, copy_out, mark, on_day, send, with_flight,
+};
 
 const AS_FILED: &str = "FRA0800 MUC0900 320, MUC1000 FCO1130 320";
 
@@ -16,9 +18,8 @@ fn messages_report_a_rerouted_or_renumbered_leg() {
     assert_fails(&retimed, "P0002", "filed_legs");
     assert_reports(&send(&server, "ASM|CNL|RB100/04NOV26 MUC/LHR"), 0, rerouted);
     assert_eq!(apply(&server, "ASM|CNL|RB100/04NOV26 MUC/FCO"), 1);
-    assert_reports(&send(&server, "ASM|CNL|RB100/05NOV26"), 0, "a planner has renumbered to RB101");
-    assert_eq!(apply(&server, "ASM|RIN|RB100/05NOV26"), 2);
-    assert_eq!([100, 101].map(|flight| on_day(&server, flight, 5)), [AS_FILED; 2]);
+    assert_fails(&send(&server, "ASM|CNL|RB100/05NOV26"), "55000", "moved to RB101/05NOV26");
+    assert_eq!(on_day(&server, 101, 5), AS_FILED);
 }
 
 #[test]
@@ -36,7 +37,7 @@ fn renumbered_legs_keep_their_cabin_and_segment_data() {
     let mut legs = file.lines().filter(|record| record.starts_with('3'));
     assert!(legs.all(|record| record.contains("C12Y150")), "{file}");
     assert!(file.contains("010FRAFCOZZ  900"), "{file}");
-    apply(&server, "SSM|CNL|RB100|29NOV26 29NOV26 7");
+    server.run(&copy_in("SSM|CNL|RB100|29NOV26 29NOV26 7", "(KEEP 'all')"));
     assert_eq!(server.rows("SELECT count(seats) FROM leg_details"), "56");
 
     // Legs that are inserted again have no history.

@@ -256,11 +256,8 @@ fn check_successive_exports(seed: u64) {
             (until, export)
         });
         let notices = deliver(&receiver, &export.out);
-        // Exports omit the day of a departure on the flight's date, even if the leg has moved far.
-        let mut warnings = notices.lines().filter(|line| line.contains("WARNING"));
         assert!(
-            warnings.all(|line| line.contains("moved by more than 12 hours")
-                || line.contains("continue across the boundary")),
+            !notices.contains("WARNING"),
             "seed {seed}, round {round}: {notices}\n{}",
             export.out
         );

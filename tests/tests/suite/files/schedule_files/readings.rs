@@ -120,11 +120,9 @@ fn no_airplane_is_invented() {
 }
 
 #[test]
-fn message_that_moves_a_leg_by_most_of_a_day_is_a_warning() {
+fn message_that_moves_a_leg_by_most_of_a_day_needs_the_day() {
     let server = with_base(Server::start());
-    let (legs, notices) = preview(&server, "20-delay-past-midnight.asm", "", LEGS);
-    assert!(legs[0].ends_with("FRA 02 00:20 MUC 02 01:20"), "{legs:?}");
-    assert!(notices.contains("WARNING") && notices.contains("12 hours"), "{notices}");
+    assert_refused(&server, "20-delay-past-midnight.asm", "", &["23:20 hours earlier"]);
 }
 
 #[test]

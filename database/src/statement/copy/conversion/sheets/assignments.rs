@@ -84,7 +84,7 @@ pub(crate) fn assign_filed(
 ) -> Result<()> {
     let (mut assignments, mut stored) = (LegAssignments::default(), StoredRotations::default());
     let mut wanted = Vec::new();
-    for row in legs {
+    for row in legs.iter().filter(|row| !merge.skips(row)) {
         let Some(Assignment { name, id, registration }) = row.assignment.as_deref() else {
             continue;
         };

@@ -4,30 +4,25 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{Leg, LegField, LegId, RotationId};
-use rotabase_queries::error::{Remedy, Result, SqlError, error};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::merge::{Assignment, CompleteSheet, SheetLeg};
 use rotabase_queries::sql::{CopyOptions, ScheduleLoad};
 use rotabase_queries::tables::{Target, command, legs};
 use rotabase_queries::types::Datum;
 use rotabase_sheets::tables::ColumnId;
-use rotabase_sheets::{
-    Counts, Format, Import, Options, Report, Rows, Value, flight_dates, given_days, in_sheet,
-};
+use rotabase_sheets::{Import, Options, Report, Rows, Value, flight_dates, given_days, in_sheet};
 use uuid::Uuid;
 
 use super::row::SheetRow;
+use super::row_skipper::RowSkipper;
 use crate::statement::copy::conversion::identity::leg_id;
 
 /// The memory for one leg: as read, and with its missing values.
 pub(crate) const LEG_BYTES: usize = 2 * size_of::<SheetLeg>();
 
-/// Rejects the options and the types of files that cannot be part of a complete schedule.
-pub(crate) fn check_options(
-    options: &CopyOptions,
-    load: &ScheduleLoad,
-    format: Format,
-) -> Result<()> {
+/// Rejects the options that contradict each other, or no longer exist.
+pub(crate) fn check_options(options: &CopyOptions, load: &ScheduleLoad) -> Result<()> {
     if load.baseline.is_some() {
         return Err(error!(INVALID_PARAMETER_VALUE, "COPY BASELINE no longer exists")
             .with_hint("To file the previous version, load it with PARTIAL, KEEP 'all'."));
@@ -40,32 +35,7 @@ pub(crate) fn check_options(
     if is_partial && load.complete.is_some() {
         return Err(error!(INVALID_PARAMETER_VALUE, "COPY PARTIAL cannot be used with COMPLETE"));
     }
-    if !matches!(format, Format::Csv | Format::Workbook) || !(is_partial || load.complete.is_some())
-    {
-        return Ok(());
-    }
-
-    let option = if is_partial { "PARTIAL" } else { "COMPLETE" };
-    if options.messages.skips_errors == Some(true) {
-        let error =
-            error!(INVALID_PARAMETER_VALUE, "COPY {option} cannot be used with ON_ERROR ignore");
-        let detail = if is_partial {
-            "A skipped row could split a through flight."
-        } else {
-            "A skipped row would count as a cancelled flight."
-        };
-        return Err(error.with_detail(detail).with_hint("Correct the bad rows instead."));
-    }
     Ok(())
-}
-
-/// Replaces the reader's advice to skip bad rows.
-pub(crate) fn without_skipping(error: SqlError) -> SqlError {
-    if error.remedy() != Some(Remedy::SkipErrors) {
-        return error;
-    }
-    SqlError { constraint: None, ..error }
-        .with_hint("Correct these rows. A complete or partial schedule cannot skip them.")
 }
 
 /// Removes the sheets of flights from `import`, and returns their legs. `complete` is the period of that option.
@@ -78,14 +48,17 @@ pub(crate) fn take_flights(
 ) -> Result<CompleteSheet> {
     let (mut legs, mut utc) = (Vec::new(), true);
     let mut has_export_headings = false;
+    let mut skipper = RowSkipper::new(options.skips_errors);
     for sheet in &mut report.sheets {
         let Some(rows) = import.sheets.iter().find(|it| it.sheet == sheet.index) else { continue };
         let name = sheet.name.as_deref();
         if rows.table.has_legs() {
-            read_legs(rows, &mut legs, cancel).map_err(|error| in_sheet(name, error))?;
+            let read = skipper.add_sheet(rows, complete.is_some());
+            read.and_then(|()| read_legs(rows, &mut legs, &mut skipper, cancel))
+                .map_err(|error| in_sheet(name, error))?;
             utc &= rows.has_utc_dates;
             has_export_headings |= rows.export.has_headings;
-            sheet.counts = Counts::stored(u64::try_from(rows.count()).unwrap_or(u64::MAX), 0, 0);
+            sheet.counts.rows = u64::try_from(rows.count()).unwrap_or(u64::MAX);
         }
     }
     let stated_dates = flight_dates(&import.sheets);
@@ -108,34 +81,44 @@ pub(crate) fn take_flights(
         None => None,
     };
 
-    sort_distinct(&mut legs)?;
+    sort_distinct(&mut legs, &mut skipper)?;
+    import.messages.extend(skipper.warning());
     Ok(CompleteSheet {
         legs,
         period,
         utc,
         stated_dates,
         has_export_headings,
+        bad_rows: skipper.bad_rows,
         edit_id: |designator| LegId(leg_id(designator, 0)),
     })
 }
 
-/// Orders legs by flight and departure. Fails if two rows have the same leg, as overlapping periods do.
-fn sort_distinct(legs: &mut [SheetLeg]) -> Result<()> {
+/// Orders legs by flight and departure. A row that repeats a leg, as in overlapping periods, is a bad row.
+fn sort_distinct(legs: &mut Vec<SheetLeg>, skipper: &mut RowSkipper) -> Result<()> {
     let key = |it: &SheetLeg| {
         let Leg { designator, block, arrival_airport, .. } = it.leg;
         (designator.flight, block.departure(), block.arrival(), designator, arrival_airport)
     };
     legs.sort_unstable_by_key(|it| (key(it), it.line));
 
-    let Some([one, other]) = legs.windows(2).find(|it| key(&it[0]) == key(&it[1])) else {
-        return Ok(());
-    };
-    Err(error!(CARDINALITY_VIOLATION, "leg {} appears twice in the file", one.leg.label())
-        .with_detail(format!("It is in line {} and in line {}.", one.line, other.line))
-        .with_hint("Keep this day in only one of these rows."))
+    for [one, other] in legs.array_windows().filter(|[one, other]| key(one) == key(other)) {
+        let error =
+            error!(CARDINALITY_VIOLATION, "leg {} appears twice in the file", one.leg.label())
+                .with_detail(format!("It is in line {} and in line {}.", one.line, other.line))
+                .with_hint("Keep this day in only one of these rows.");
+        skipper.skip(other.line, other.leg.designator.flight, error)?;
+    }
+    legs.dedup_by_key(|it| key(it));
+    Ok(())
 }
 
-fn read_legs(rows: &Rows, legs: &mut Vec<SheetLeg>, cancel: &Cancel) -> Result<()> {
+fn read_legs(
+    rows: &Rows,
+    legs: &mut Vec<SheetLeg>,
+    skipper: &mut RowSkipper,
+    cancel: &Cancel,
+) -> Result<()> {
     let position = |id: &ColumnId| Target::Legs.columns().iter().position(|it| *it == id.name());
     let columns: Vec<Option<usize>> = rows.columns.iter().map(position).collect();
     let offsets =
@@ -148,8 +131,16 @@ fn read_legs(rows: &Rows, legs: &mut Vec<SheetLeg>, cancel: &Cancel) -> Result<(
     for at in 0..rows.count() {
         cancel.check()?;
         let line = rows.read(at, &mut values);
-        let leg = leg_of(&columns, &values)
-            .map_err(|error| SqlError { context: Some(format!("line {line}")), ..error })?;
+        let leg = match leg_of(&columns, &values) {
+            Ok(leg) => leg,
+            Err(error) => {
+                let error = SqlError { context: Some(format!("line {line}")), ..error };
+                let designator = SheetRow { at, line, values: &values }.designator(rows);
+                let Some(designator) = designator else { return Err(error) };
+                skipper.skip(line, designator.flight, error)?;
+                continue;
+            }
+        };
         let is_known = |at: usize| matches!(values[at], Value::Stated(_) | Value::Derived(_));
         legs.push(SheetLeg {
             leg,

@@ -7,6 +7,7 @@ mod edits;
 mod later_legs;
 mod positions;
 mod row;
+mod row_skipper;
 pub(crate) mod sheet;
 mod timetable;
 pub(crate) mod workbook;
