@@ -16,7 +16,7 @@ use uuid::Uuid;
 use super::conflicts::{ConflictKind, Conflicts, Decision};
 use super::filed_runs::{has_same_route, route};
 use super::filing::{self, on_day};
-use super::flight::Doubt;
+use super::flight::{Doubt, LegChange, is_elsewhere};
 use super::import::{Import, MergedFlight};
 use super::known::{movement, slot};
 use super::sheet_doubts::cut_legs;
@@ -321,7 +321,13 @@ impl FlightCase<'_, '_> {
 
     /// Compares the new and the rerouted legs with the stored legs that the file neither lists nor cancels.
     fn unlisted_legs(&mut self) -> Result<()> {
-        let mut added: Vec<Leg> = self.merged.scheduled().copied().collect();
+        // A leg that moves to another night is new there.
+        let displaced =
+            self.merged.compared.changes.iter().filter_map(|(_, change)| match change {
+                LegChange::Rescheduled(row, leg) if is_far_apart(&row.leg, leg) => Some(leg),
+                _ => None,
+            });
+        let mut added: Vec<Leg> = self.merged.scheduled().chain(displaced).copied().collect();
         let rerouted: BTreeSet<i32> = self.merged.rerouted().map(day).collect();
         if added.is_empty() && rerouted.is_empty() {
             return Ok(());
@@ -353,7 +359,7 @@ impl FlightCase<'_, '_> {
                     self.doubled(&new, row)?;
                     added.remove(at);
                 }
-                Some((at, new)) if !is_filed => {
+                Some((at, new)) if !is_filed && self.merged.rescheduled(new.id).is_none() => {
                     self.unfiled(&new, row)?;
                     added.remove(at);
                 }
@@ -378,10 +384,25 @@ impl FlightCase<'_, '_> {
         }
 
         let cause = |new, other| format!("The file adds {new} beside {other}.");
-        match self.decide(ConflictKind::Doubled, [new, &other.leg], cause)? {
-            Some(Accept) => self.merged.adopt(new, other, Accept),
-            Some(Keep) => self.merged.withhold(new.id),
-            None => {}
+        let Some(decision) = self.decide(ConflictKind::Doubled, [new, &other.leg], cause)? else {
+            return Ok(());
+        };
+        let displaced = self.merged.rescheduled(new.id);
+        match decision {
+            Accept => self.merged.adopt(new, other, Accept),
+            Keep => self.merged.withhold(new.id),
+        }
+
+        // The stored leg that had matched `new` is that of another night, which the file omits or has under the next day.
+        if let Some(displaced) = displaced {
+            let filed = self.merged.compared.filed.iter().filter(|it| it.record > 0);
+            let is_repeated = filed.map(|it| &it.leg).any(|it| !is_elsewhere(it, &displaced.leg));
+            if is_repeated || self.import.replaces(self.flight) {
+                self.claimed.insert(displaced.leg.id, self.flight);
+                self.merged.remove(displaced);
+            } else if decision == Accept {
+                self.merged.refile(displaced.leg.id)?;
+            }
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use rustc_hash::FxHashSet;
 use super::commands::{ImportState, MergeSink};
 use super::counts::{differs, filed_edits_warning};
 use super::doubts::Arbiter;
-use super::flight::LegChange;
+use super::flight::{Doubt, LegChange};
 use super::import::{Import, MergedFlight};
 use super::known::{Slot, slot};
 use super::omissions::{FlightList, Omissions};
@@ -99,7 +99,10 @@ pub(super) fn merge_flights<'a>(
     for flights in import.flights()?.chunks(FLIGHTS_TOGETHER * threads.get().min(THREADS_MAX)) {
         import.cancel.check()?;
         for (&flight, merged) in flights.iter().zip(merge_in_parallel(import, flights)?) {
-            changes_legs |= !merged.compared.changes.is_empty();
+            // An export of some days can omit the flight that a leg has left, but it never changes that flight.
+            let may_change = |it: &Doubt| !matches!(it, Doubt::Moved { new: None, .. });
+            changes_legs |= !merged.compared.changes.is_empty()
+                || merged.compared.doubts.iter().any(may_change);
             has_filed_flight |= import.has_rows_of(flight) && !merged.before.is_empty();
             file.compare(flight, &merged);
             if !changes_legs && merged.filing.is_some() && import.is_export(flight) {

@@ -25,6 +25,14 @@ impl MergedFlight {
         })
     }
 
+    /// Returns a stored leg, if the merge changes its values.
+    pub(super) fn rescheduled(&self, id: LegId) -> Option<LegRow> {
+        self.compared.changes.iter().find_map(|(_, change)| match change {
+            LegChange::Rescheduled(row, _) if row.leg.id == id => Some(*row),
+            _ => None,
+        })
+    }
+
     pub(super) fn filed_ids(&self) -> FxHashSet<LegId> {
         let effective = self.compared.filed.iter().filter(|it| it.layer().is_effective());
         effective.map(|it| it.leg.id).collect()
@@ -114,6 +122,11 @@ impl MergedFlight {
             decrement(&mut self.compared.tally.counts.absent);
         }
         self.unfile(&stored.leg);
+        self.remove(stored);
+    }
+
+    /// Cancels a stored leg that has no other change. If it is filed, it then counts as deleted.
+    pub(super) fn remove(&mut self, stored: LegRow) {
         self.compared.tally.counts.cancelled += 1;
         self.compared.changes.push((0, LegChange::Cancelled(stored)));
     }
@@ -128,13 +141,17 @@ impl MergedFlight {
 
     /// Revokes the cancellation of a leg, and files it as before.
     pub(super) fn keep_filed(&mut self, id: LegId) -> Result<()> {
-        if self.remove_change(id).is_some() {
-            self.compared.tally.counts.absent += 1;
-            let before = filing::dated(&self.before)?.into_iter();
-            let own = before.filter(|it| it.leg.id == id && it.layer().is_effective());
-            self.compared.filed.extend(own);
-            self.compared.filed.sort_by_key(FileLeg::day);
-        }
+        if self.remove_change(id).is_some() { self.refile(id) } else { Ok(()) }
+    }
+
+    /// Files an omitted leg as before.
+    pub(super) fn refile(&mut self, id: LegId) -> Result<()> {
+        self.compared.tally.counts.absent += 1;
+        let before = filing::dated(&self.before)?.into_iter();
+        self.compared
+            .filed
+            .extend(before.filter(|it| it.leg.id == id && it.layer().is_effective()));
+        self.compared.filed.sort_by_key(FileLeg::day);
         Ok(())
     }
 

@@ -8,8 +8,11 @@ const COUNTS: &str = "SELECT (SELECT count(*) FROM legs), (SELECT count(*) FROM 
 /// Imports two files of one carrier with 7 and 21 legs in overlapping periods, and returns the notices.
 fn import_both(server: &Server) -> String {
     let copies = [(100, "08NOV26"), (200, "22NOV26")].map(|(flight, last)| {
-        let record = Record::daily(flight, ("02NOV26", last), (480, 540));
-        format!("COPY ssim FROM STDIN;\n{}\\.\n", ssim::file("RB", "02NOV26", last, &[record]))
+        let record = Record::daily(flight, ("02NOV26", last), (3 * flight, 3 * flight + 60));
+        format!(
+            "COPY ssim FROM STDIN (PARTIAL);\n{}\\.\n",
+            ssim::file("RB", "02NOV26", last, &[record])
+        )
     });
     server.psql(&copies.concat()).err
 }
@@ -27,7 +30,7 @@ fn files_load_whole_after_truncate() {
     ] {
         server.run(truncate);
         assert_eq!(server.run(COUNTS), "0|0\n", "{truncate}");
-        assert!(!import_both(&server).contains("WARNING"), "{truncate}");
+        assert!(!import_both(&server).contains("did not restore"), "{truncate}");
         assert_eq!(server.run(COUNTS), "28|28\n", "{truncate}");
     }
 }
@@ -36,7 +39,7 @@ fn files_load_whole_after_truncate() {
 fn a_concurrent_import_keeps_or_loses_its_legs_together_with_their_filings() {
     let server = Server::start();
     let copy = |flight| {
-        let record = Record::daily(flight, ("02NOV26", "08NOV26"), (480, 540));
+        let record = Record::daily(flight, ("02NOV26", "08NOV26"), (480 + flight, 540));
         let file = ssim::file("RB", "02NOV26", "08NOV26", &[record]);
         format!("COPY ssim FROM STDIN;\n{file}\\.\n")
     };
@@ -63,18 +66,18 @@ fn undo_restores_the_filings_and_a_deleted_leg_stays_deleted() {
     assert_eq!(server.run(COUNTS), "0|0\n");
     server.run(&format!("CALL undo('{}')", change.lines().last().unwrap()));
     assert_eq!(server.run(COUNTS), "27|28\n");
-    assert!(!import_both(&server).contains("WARNING"));
+    assert!(!import_both(&server).contains("did not restore"));
     assert_eq!(server.run(COUNTS), "27|28\n");
 }
 
 #[test]
-fn an_import_warns_if_most_of_its_legs_stay_deleted() {
+fn an_import_reports_if_most_of_its_legs_stay_deleted() {
     let server = Server::start();
     import_both(&server);
     server.run("DELETE FROM legs");
     let notices = import_both(&server);
     assert!(
-        notices.contains("WARNING:  the import did not restore 14 of the file's 21"),
+        notices.contains("NOTICE:  the import did not restore 14 of the file's 21"),
         "{notices}"
     );
     assert_eq!(server.run(COUNTS), "14|28\n");

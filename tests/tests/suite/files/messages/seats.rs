@@ -71,19 +71,15 @@ fn stale_seats_and_terminals_leave_the_segment_data_too() {
 }
 
 #[test]
-fn reloading_an_export_warns_that_it_files_the_options() {
+fn reloading_an_export_does_not_file_its_options() {
     let server = with_flight();
-    for (options, warns) in [
-        ("STATUS confirmed", false),
-        ("TERMINALS 'FRA=1'", true),
-        ("CONFIGURATIONS '320=Y180'", true),
-        (OPTIONS, false),
-    ] {
+    let details = "SELECT DISTINCT seats, departure_terminal FROM leg_details ORDER BY 1, 2";
+    let before = server.rows(details);
+    for options in ["STATUS confirmed", "TERMINALS 'FRA=1'", "CONFIGURATIONS '320=Y180'", OPTIONS] {
         let file = copy_out(&server, &format!("COPY ssim TO STDOUT ({options})"));
-        let notices = load_file(&server, &file, "");
-        assert_eq!(notices.contains("now count as filed values"), warns, "{options}: {notices}");
+        load_file(&server, &file, "");
+        assert_eq!(server.rows(details), before, "{options}");
     }
-    assert_eq!(server.rows("SELECT DISTINCT seats FROM leg_details"), "180");
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! One example for each rule of a reload, with its exact result.
 
-use rotabase_tests::client::LAST_CHANGE;
 use rotabase_tests::server::Server;
 
 use super::database::{Database, insert};
@@ -43,12 +42,11 @@ impl Fixture {
         self.database.load(&self.timetable.file("RB", Mode::Utc, periods), options).await
     }
 
-    /// Imports a file with REPLACE, and returns the messages of its warnings.
-    async fn warnings(&self, file: &str) -> Vec<String> {
+    /// Imports a file with REPLACE, and returns the messages of its notices.
+    async fn notices(&self, file: &str) -> Vec<String> {
         self.database.client.copy("COPY ssim FROM STDIN (REPLACE)", file).await.unwrap();
         let notices = self.database.client.notices();
-        let warnings = notices.iter().filter(|it| it.severity() == "WARNING");
-        warnings.map(|it| it.message().to_owned()).collect()
+        notices.iter().map(|it| it.message().to_owned()).collect()
     }
 
     /// Edits flight 1 in the database.
@@ -244,7 +242,7 @@ async fn an_overwritten_leg_of_a_planner_is_listed() {
     it.planner(FIVE_DAYS, Action::Add(flight(2, "FRA-LHR", FIRST * DAY + 600))).await;
     it.carrier(FIVE_DAYS, Action::Add(flight(2, "FRA-MUC", FIRST * DAY + 900)));
 
-    assert_eq!(it.load("").await, 1);
+    assert_eq!(it.load("(ACCEPT 'all')").await, 1);
     assert_eq!(it.database.overruled().await.len(), 1);
     it.assert_as_timetable().await;
 }
@@ -359,23 +357,22 @@ async fn swapped_numbers_cause_no_warning_about_deleted_legs() {
     let it = Fixture::new(&[("FRA-MUC", 720), ("FRA-LHR", 600)]).await;
     it.planner(FIVE_DAYS, Action::Swap(2)).await;
 
-    let warnings = it.warnings(&it.timetable.file("RB", Mode::Utc, &[FIVE_DAYS])).await;
+    let warnings = it.notices(&it.timetable.file("RB", Mode::Utc, &[FIVE_DAYS])).await;
     assert!(warnings.iter().all(|it| !it.contains("did not restore")), "{warnings:?}");
 }
 
 #[tokio::test]
-async fn an_export_that_files_edits_warns_and_can_be_undone() {
+async fn an_export_that_changes_no_leg_files_no_edit() {
     for action in [Action::Delay(20), Action::Renumber(3), Action::Cancel] {
         let it = Fixture::new(&[("FRA-MUC", 720), ("FRA-LHR", 600)]).await;
         it.planner(FIVE_DAYS, action).await;
         let edited = it.database.legs().await;
 
         let file = it.database.export("").await;
-        let warnings = it.warnings(&file).await;
-        assert!(warnings.iter().any(|it| it.contains("count as filed")), "{warnings:?}");
+        let change = it.database.last_change().await;
+        it.notices(&file).await;
+        assert_eq!(it.database.last_change().await, change);
 
-        let import = it.database.client.rows(LAST_CHANGE).await;
-        it.database.run(&format!("CALL undo('{}')", import[0])).await;
         it.load("(REPLACE)").await;
         assert_eq!(it.database.legs().await, edited);
     }
@@ -667,34 +664,35 @@ async fn a_file_that_agrees_with_a_renumbering_applies_an_earlier_retiming() {
 }
 
 #[tokio::test]
-async fn a_change_to_the_former_number_of_a_leg_causes_a_warning() {
+async fn a_change_to_the_former_number_of_a_leg_is_a_conflict_only_once() {
     let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
     it.planner(FIVE_DAYS, Action::Renumber(7)).await;
     let renumbered = it.database.legs().await;
 
-    for (change, verb) in [(Action::Delay(60), "changes"), (Action::Cancel, "cancels")] {
+    for (change, verb) in [(Action::Delay(60), "has"), (Action::Cancel, "cancels")] {
         it.carrier((FIRST, FIRST), change);
         let file = it.timetable.file("RB", Mode::Utc, &[FIVE_DAYS]);
-        let warned = it.database.import(&file, "(REPLACE)").await.moves;
-        assert!(warned.contains(&format!("{verb} its former flight RB1/01NOV26")), "{warned}");
+        let warned = it.database.import(&file, "(REPLACE)").await.conflicts;
+        assert!(warned.contains(&format!("The file {verb} RB1/01NOV26")), "{warned}");
 
-        assert_eq!(it.database.import(&file, "(REPLACE)").await.moves, "");
+        assert_eq!(it.database.import(&file, "(REPLACE)").await.conflicts, "");
         assert_eq!(it.database.legs().await, renumbered);
     }
 }
 
 #[tokio::test]
-async fn a_change_to_a_flight_with_a_deleted_leg_causes_a_warning() {
-    for (route, action) in [("FRA-MUC-LHR", Action::DropStops), ("FRA-LHR", Action::Cancel)] {
-        let mut it = Fixture::new(&[(route, 720)]).await;
-        it.planner((FIRST, FIRST), action).await;
-        it.timetable = Timetable::daily(1, "FRA-MUC-LHR", 725, FIVE_DAYS);
-        let file = it.timetable.file("RB", Mode::Utc, &[FIVE_DAYS]);
+async fn a_change_to_a_flight_with_a_deleted_leg_causes_a_notice() {
+    let mut it = Fixture::new(&[("FRA-MUC-LHR", 720)]).await;
+    it.planner((FIRST, FIRST), Action::DropStops).await;
+    it.timetable = Timetable::daily(1, "FRA-MUC-LHR", 725, FIVE_DAYS);
+    let file = it.timetable.file("RB", Mode::Utc, &[FIVE_DAYS]);
 
-        let warnings = it.warnings(&file).await;
-        assert!(warnings.iter().any(|it| it.contains("has removed a leg")), "{warnings:?}");
-
-        let warnings = it.warnings(&file).await;
-        assert!(warnings.iter().all(|it| !it.contains("has removed a leg")), "{warnings:?}");
+    for is_first in [true, false] {
+        let notices = it.notices(&file).await;
+        assert_eq!(
+            notices.iter().any(|it| it.contains("has removed a leg")),
+            is_first,
+            "{notices:?}"
+        );
     }
 }

@@ -1,5 +1,6 @@
 //! A connection that loads, exports and reads the legs of one carrier.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -27,13 +28,15 @@ pub(super) struct Report {
     pub(super) overruled: usize,
     /// The number of all affected edits.
     pub(super) affected: usize,
-    /// The detail of the warning about moved legs.
+    /// The detail of the notice about the decided conflicts.
+    pub(super) conflicts: String,
+    /// The detail of the notice about moved legs.
     pub(super) moves: String,
-    /// The detail of the warning about the boundary of the period.
+    /// The detail of the notice about the boundary of the period.
     pub(super) boundary: String,
-    /// The detail of the warning about edits that change their day.
+    /// The detail of the notice about edits that change their day.
     pub(super) midnight: String,
-    /// The detail of the warning about the changes that ASMs suppress.
+    /// The detail of the notice about the changes that ASMs suppress.
     pub(super) suppressed: String,
     /// The detail of the warning about two flights at one stop.
     pub(super) shared_stop: String,
@@ -42,6 +45,8 @@ pub(super) struct Report {
 pub(super) struct Database {
     pub(super) client: TestClient,
     pub(super) carrier: String,
+    /// Whether an import has had a conflict since the caller reset this.
+    pub(super) has_conflicts: Cell<bool>,
     legs: Statement,
     filed: Statement,
 }
@@ -56,7 +61,7 @@ impl Database {
             .prepare(&format!("SELECT leg_id::text, {COLUMNS} FROM filed_legs"))
             .await
             .unwrap();
-        Self { client, carrier: carrier.to_owned(), legs, filed }
+        Self { client, carrier: carrier.to_owned(), has_conflicts: Cell::new(false), legs, filed }
     }
 
     pub(super) async fn run(&self, sql: &str) {
@@ -68,23 +73,23 @@ impl Database {
         self.import(file, options).await.overruled
     }
 
-    /// Imports an SSIM file with `options`, or a sheet as the complete schedule.
+    /// Imports an SSIM file with `options`, or a sheet as the complete schedule. Without such options, the file is a
+    /// part, and `KEEP` decides its conflicts.
     pub(super) async fn import(&self, file: &str, options: &str) -> Report {
-        let statement = sheets::statement_for(file);
-        self.copy(&statement.unwrap_or_else(|| format!("COPY ssim FROM STDIN {options}")), file)
-            .await
+        let mut options: Vec<&str> =
+            options.trim_matches(['(', ')']).split_terminator(", ").collect();
+        if !options.contains(&"REPLACE") {
+            options.push("PARTIAL");
+        }
+        if !options.iter().any(|it| *it == "OVERWRITE" || it.starts_with("ACCEPT")) {
+            options.push("KEEP 'all'");
+        }
+        let ssim = || format!("COPY ssim FROM STDIN ({})", options.join(", "));
+        self.copy(&sheets::statement_for(file).unwrap_or_else(ssim), file).await
     }
 
-    /// Imports a partial sheet, unless it omits a leg on which one of its rows depends.
-    pub(super) async fn import_partial(&self, sheet: &str) -> Option<Report> {
-        let Err(error) = self.client.copy("COPY schedule FROM STDIN (PARTIAL)", sheet).await else {
-            return Some(self.report());
-        };
-        let error = format!("{error:?}");
-        let causes = ["omits a leg of a flight that it changes", "cannot cancel legs"];
-        assert!(causes.iter().any(|it| error.contains(it)), "{error}\n{sheet}");
-        self.client.notices();
-        None
+    pub(super) async fn import_partial(&self, sheet: &str) -> Report {
+        self.copy("COPY schedule FROM STDIN (PARTIAL, KEEP 'all')", sheet).await
     }
 
     pub(super) async fn send(&self, messages: &str, options: &str) -> Report {
@@ -107,22 +112,22 @@ impl Database {
         let affected = affected.and_then(|it| it.split(' ').next());
 
         let topics = [
-            "moved to another day",
+            " decided",
+            "has both days",
             "across the boundary",
             "across midnight",
             "take precedence over",
             "either of two days",
         ];
-        let [moves, boundary, midnight, suppressed, shared_stop] = topics.map(|topic| {
-            let warnings = notices.iter().filter(|it| it.severity() == "WARNING");
-            warnings
-                .filter(|it| it.message().contains(topic))
-                .filter_map(|it| it.detail())
-                .collect()
+        let [conflicts, moves, boundary, midnight, suppressed, shared_stop] = topics.map(|topic| {
+            let own = notices.iter().filter(|it| it.message().contains(topic));
+            own.filter_map(|it| it.detail()).collect::<String>()
         });
+        self.has_conflicts.update(|it| it || !conflicts.is_empty());
         Report {
             overruled: count.map_or(0, |it| it.parse().unwrap()),
             affected: affected.map_or(0, |it| it.replace(',', "").parse().unwrap()),
+            conflicts,
             moves,
             boundary,
             midnight,

@@ -33,6 +33,9 @@ const DEPENDENT_FIELDS: [SameField; 5] = [
     |a, b| a.variation == b.variation,
 ];
 
+/// The checks that compare two ways to the same legs. An answer to a conflict decides between them.
+const WITHOUT_CONFLICTS: [&str; 2] = ["law 3: two periods equal one", "law 5: later files apply"];
+
 /// A carrier's timetable, and the database of its planners.
 pub(super) struct Airline {
     pub(super) database: Database,
@@ -96,6 +99,7 @@ impl Airline {
 
     /// Law 5. The database must have the timetable's legs, and has them again afterwards.
     pub(super) async fn check_agreement(&mut self, days: Dates) {
+        self.database.has_conflicts.set(false);
         let edit = Edit::random(&self.random, &self.timetable, days);
         if edit.apply(&mut self.timetable) {
             self.edit(&edit).await;
@@ -183,6 +187,7 @@ impl Airline {
         let parts = *self.random.pick(&[[first, second], [second, first]]);
         self.steps.push(format!("load {mode:?} {parts:?} {options}"));
 
+        self.database.has_conflicts.set(false);
         self.database.run("BEGIN").await;
         let mut warned = String::new();
         for part in parts {
@@ -240,10 +245,7 @@ impl Airline {
         let sheet = without_title(&sheet);
 
         let (before, baseline) = (Before::read(&self.database).await, self.baseline().await);
-        let Some(report) = self.database.import_partial(sheet).await else {
-            self.steps.push("refused".to_owned());
-            return self.require_legs("a refused sheet changes no leg", &before.legs).await;
-        };
+        let report = self.database.import_partial(sheet).await;
         self.absences.note(&before.legs, &before.filed);
         self.check_affected_edits(&baseline, &report).await;
 
@@ -528,6 +530,9 @@ impl Airline {
     }
 
     pub(super) fn violate(&mut self, law: &str, evidence: &dyn Debug) {
+        if self.database.has_conflicts.get() && WITHOUT_CONFLICTS.contains(&law) {
+            return;
+        }
         self.violations.push(format!("{law}\n  {evidence:?}\n    {}", self.steps.join("\n    ")));
     }
 }

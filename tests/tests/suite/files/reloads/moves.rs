@@ -11,6 +11,7 @@ use super::timetable::{CLOCK_CHANGE, DAY, Dates, Mode, Timetable, UNEDITED, betw
 const ZERO: i64 = CLOCK_CHANGE + 6;
 const NOON: i64 = 720;
 const REPLACE: &str = "(REPLACE)";
+const ACCEPTING: &str = "(REPLACE, ACCEPT 'all')";
 
 /// A database with flight 1.
 struct Series {
@@ -117,12 +118,12 @@ async fn a_cancelled_day_of_a_moved_series_loses_its_current_leg() {
     let it = Series::moved(&[1, 2, 3, 4]).await;
     let file = timetable(&[1, 3, 4], NOON);
     for split in 1..5 {
-        it.load_split(&file, [1, split, 5], REPLACE).await;
+        it.load_split(&file, [1, split, 5], ACCEPTING).await;
     }
 
-    let report = it.load(&file, (1, 5), REPLACE).await;
+    let report = it.load(&file, (1, 5), ACCEPTING).await;
     assert_eq!(it.days().await, [3, 4, 5]);
-    assert!(report.moves.contains("after a move from 2026-11-01"), "{report:?}");
+    assert!(report.conflicts.contains("cancels the day to which"), "{report:?}");
     assert_eq!((report.overruled, it.database.overruled().await.len()), (1, 1));
 }
 
@@ -165,19 +166,19 @@ async fn two_files_that_agree_with_a_series_keep_its_other_edits() {
 }
 
 #[tokio::test]
-async fn a_change_to_the_day_that_a_leg_has_left_causes_a_warning() {
+async fn a_change_to_the_day_that_a_leg_has_left_is_a_conflict() {
     let it = Series::moved(&[1]).await;
     let moved = it.legs().await;
 
-    for (days, verb) in [(&[1][..], "changes"), (&[], "cancels")] {
+    for (days, verb) in [(&[1][..], "has"), (&[], "cancels")] {
         let report = it.load(&timetable(days, NOON + 30), (1, 5), REPLACE).await;
         assert_eq!(it.legs().await, moved);
-        assert!(report.moves.contains(&format!("{verb} the flight of 2026-11-01")), "{report:?}");
+        assert!(report.conflicts.contains(&format!("The file {verb} RB1/01NOV26")), "{report:?}");
     }
 }
 
 #[tokio::test]
-async fn the_next_period_takes_over_a_moved_leg_with_a_warning() {
+async fn the_next_period_takes_over_a_moved_leg_with_a_notice() {
     let it = Series::moved(&[1, 2, 3]).await;
     let file = timetable(&[1, 2, 3, 4, 5], NOON);
 
@@ -236,7 +237,7 @@ async fn replace_with_overwrite_leaves_exactly_the_file_after_a_move() {
 async fn a_utc_export_of_one_day_keeps_the_previous_day_at_a_partner() {
     let sender = Series::new(&[1], DAY - 30).await;
     for (condition, options) in [("", REPLACE), ("", ""), ("AND flight_number = 1", "")] {
-        let partner = Series::new(&[1], DAY - 120).await;
+        let partner = Series::new(&[1], 600).await;
         let clauses = format!("(TIME_MODE utc) WHERE day_of_origin = '2026-11-02' {condition}");
 
         partner.database.load(&sender.database.export(&clauses).await, options).await;
@@ -245,7 +246,7 @@ async fn a_utc_export_of_one_day_keeps_the_previous_day_at_a_partner() {
 }
 
 #[tokio::test]
-async fn the_carrier_reverts_an_edit_that_a_partial_export_has_filed() {
+async fn an_edit_survives_the_reload_of_a_partial_export() {
     for (action, clauses) in [
         (Action::Move(1), "WHERE flight_number = 1"),
         (Action::Move(1), "WHERE day_of_origin = '2026-11-02'"),
@@ -254,10 +255,10 @@ async fn the_carrier_reverts_an_edit_that_a_partial_export_has_filed() {
         let it = Series::new(&[1], NOON).await;
         it.planner((1, 1), action).await;
         it.database.load(&it.database.export(clauses).await, "").await;
+        let edited = it.database.legs().await;
 
-        let file = timetable(&[1], NOON);
-        it.load(&file, (1, 5), REPLACE).await;
-        assert_eq!(it.database.values().await, file.legs(), "{clauses}");
+        let report = it.load(&timetable(&[1], NOON), (1, 5), REPLACE).await;
+        assert_eq!((it.database.legs().await, report), (edited, Report::default()), "{clauses}");
     }
 }
 
@@ -273,14 +274,14 @@ async fn a_utc_export_by_number_delays_a_flight_past_midnight_at_a_partner() {
 }
 
 #[tokio::test]
-async fn a_retiming_into_a_utc_period_names_both_legs() {
+async fn a_retiming_into_a_utc_period_can_keep_its_leg() {
     let it = Series::new(&[1], DAY - 10).await;
-    let report = it.load(&timetable(&[2], 10), (2, 5), REPLACE).await;
+    let (before, file) = (it.legs().await, timetable(&[2], 10));
+    let report = it.load(&file, (2, 5), ACCEPTING).await;
 
-    assert_eq!(it.days().await, [2, 2]);
-    let (added, outside) = report.boundary.split_once(" is new, and ").expect("a warning");
-    assert!(added.starts_with("RB1/") && !added.contains(" id "), "{report:?}");
-    assert!(it.legs().await.keys().any(|id| outside.contains(id)), "{report:?}");
+    assert!(report.conflicts.contains("The file adds RB1/"), "{report:?}");
+    assert!(it.legs().await.keys().eq(before.keys()));
+    assert_eq!(it.database.values().await, file.legs());
 }
 
 #[tokio::test]

@@ -32,7 +32,7 @@ impl Arrivals {
 }
 
 impl Timetable {
-    /// Adds flights that are never edited, because a sheet is refused if planners have entered most of its legs.
+    /// Adds flights that are never edited, so that no sheet is empty.
     pub(super) fn add_unedited_flights(&mut self) {
         for suffix in *b"AB" {
             let (number, days) =
@@ -106,7 +106,7 @@ pub(super) fn without_title(sheet: &str) -> &str {
 /// Returns the statement that imports a file, if that is a sheet.
 pub(super) fn statement_for(file: &str) -> Option<String> {
     let period = file.strip_prefix(TITLE)?.lines().next()?;
-    Some(format!("COPY schedule FROM STDIN (COMPLETE '{period}', CANCEL_LIMIT 1000)"))
+    Some(format!("COPY schedule FROM STDIN (COMPLETE '{period}', CANCEL_LIMIT 1000, KEEP 'all')"))
 }
 
 #[tokio::test]

@@ -106,8 +106,8 @@ async fn second_import_changes_nothing_in_any_order_of_rows() {
     assert_eq!(client.copy(UPDATE, &lines.join("\n")).await.unwrap(), 200);
     assert_eq!(client.one("SELECT count(*) FROM events").await, events);
 
-    let error = client.copy("COPY schedule FROM STDIN", &text).await.unwrap_err();
-    assert_eq!(error.code().unwrap().code(), "23505");
+    assert_eq!(client.copy("COPY schedule FROM STDIN", &text).await.unwrap(), 200);
+    assert_eq!(client.one("SELECT count(*) || ' ' || max(revision) FROM legs").await, "200 1");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
