@@ -30,11 +30,16 @@ pub async fn run(topology: Topology, seed: u64, rounds: u32) -> Result<(), Failu
 async fn run_round(clients: &[Client], random: &SplitMix, flight: u32) -> Result<(), Failure> {
     let planner = random.pick(clients);
     let in_file = format!("carrier = 'RB' AND flight_number = {flight}");
-    let mut renamed = BTreeSet::new();
-    let mut option = "";
+    let mut first_ids = None;
+    // All rounds use the same slots.
+    let mut option = "(PARTIAL, KEEP 'all')";
     for generation in 1..=3 {
         load(&clients[..=random.index(CLIENTS)], flight, option).await?;
-        let legs = check(planner, &in_file, &renamed).await?;
+        let legs = check(planner, &in_file).await?;
+        let first = first_ids.get_or_insert_with(|| legs.clone());
+        if *first != legs {
+            return Err(format!("OVERWRITE has replaced the legs {first:?} with {legs:?}"));
+        }
         let set = match random.below(3) {
             0 => "carrier = 'XR'".to_owned(),
             _ => format!("flight_number = {}", 1000 * generation + flight),
@@ -47,43 +52,34 @@ async fn run_round(clients: &[Client], random: &SplitMix, flight: u32) -> Result
             planner.query(&assign).await?;
         }
         planner.query(&format!("UPDATE legs SET {set} WHERE id = '{leg}'")).await?;
-        renamed.insert(leg.clone());
-        option = " WITH (OVERWRITE)";
+        option = "(PARTIAL, OVERWRITE)";
     }
     Ok(())
 }
 
 /// Loads a file on all given connections at once. Every load must succeed.
 async fn load(clients: &[Client], flight: u32, option: &str) -> Result<(), Failure> {
-    let sql = format!("COPY ssim FROM STDIN{option}");
+    let sql = format!("COPY ssim FROM STDIN {option}");
     for result in join_all(clients.iter().map(|it| it.copy(&sql, ssim_file(flight)))).await {
         result.map_err(|error| format!("{sql} on {} clients failed: {error:?}", clients.len()))?;
     }
     Ok(())
 }
 
-/// Checks that the file's legs and the renamed legs all exist under different ids. Returns the file's leg ids.
-async fn check(
-    client: &Client,
-    in_file: &str,
-    renamed: &BTreeSet<String>,
-) -> Result<Vec<String>, Failure> {
+/// Checks that the file's legs exist, and that all legs have different ids. Returns the file's leg ids.
+async fn check(client: &Client, in_file: &str) -> Result<Vec<String>, Failure> {
     let column = async |sql: &str| -> Result<Vec<String>, Failure> {
         Ok(client.query(sql).await?.into_iter().flatten().flatten().collect())
     };
     let loaded =
         column(&format!("SELECT id FROM legs WHERE {in_file} ORDER BY leg_sequence")).await?;
-    if loaded.len() != FILE_LEGS || loaded.iter().any(|id| renamed.contains(id)) {
-        return Err(format!(
-            "the load stored the legs {loaded:?}; the ids {renamed:?} were in use"
-        ));
+    if loaded.len() != FILE_LEGS {
+        return Err(format!("the load stored the legs {loaded:?}"));
     }
     let all: BTreeSet<String> = column("SELECT id FROM legs").await?.into_iter().collect();
     let counted = column("SELECT count(*) FROM legs").await?;
-    if !all.is_superset(renamed) || counted != [all.len().to_string()] {
-        return Err(format!(
-            "count(*) is {counted:?}, the ids are {all:?}, renamed are {renamed:?}"
-        ));
+    if counted != [all.len().to_string()] {
+        return Err(format!("count(*) is {counted:?}, but the ids are {all:?}"));
     }
     Ok(loaded)
 }
