@@ -319,7 +319,7 @@ impl FlightCase<'_, '_> {
         Ok(())
     }
 
-    /// Compares the new and the rerouted legs with the stored legs that the file neither lists nor cancels.
+    /// Compares the new, rerouted and redated legs with the stored legs that the file neither lists nor cancels.
     fn unlisted_legs(&mut self) -> Result<()> {
         // A leg that moves to another night is new there.
         let displaced =
@@ -328,7 +328,11 @@ impl FlightCase<'_, '_> {
                 _ => None,
             });
         let mut added: Vec<Leg> = self.merged.scheduled().chain(displaced).copied().collect();
-        let rerouted: BTreeSet<i32> = self.merged.rerouted().map(day).collect();
+        let redated = self.merged.compared.changes.iter().filter_map(|(_, change)| match change {
+            LegChange::Rescheduled(row, leg) if day(&row.leg) != day(leg) => Some(&row.leg),
+            _ => None,
+        });
+        let rerouted: BTreeSet<i32> = self.merged.rerouted().chain(redated).map(day).collect();
         if added.is_empty() && rerouted.is_empty() {
             return Ok(());
         }

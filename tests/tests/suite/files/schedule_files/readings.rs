@@ -134,7 +134,7 @@ fn skipping_errors_leaves_an_overlapping_leg_open() {
     let query = "SELECT flight_number, rotation_id IS NULL FROM legs ORDER BY 1;";
     let (legs, notices) = preview(&server, file, "on_error ignore", query);
     assert_eq!(legs, ["100|f", "101|t"]);
-    assert!(notices.contains("WARNING") && notices.contains("X1101"), "{notices}");
+    assert!(notices.contains("X1101"), "{notices}");
 }
 
 #[test]

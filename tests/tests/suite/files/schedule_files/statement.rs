@@ -27,13 +27,14 @@ fn legs(day: usize, has_airplanes: bool) -> String {
 }
 
 #[test]
-fn ssim_is_recognised_and_inapplicable_options_are_named() {
-    let file = "../ssim/example_local.ssim";
-    let (rows, notices) =
-        preview(&Server::start(), file, "carrier 'XX'", "SELECT count(*) FROM legs;");
+fn ssim_is_recognised_and_inapplicable_options_are_refused() {
+    let (server, file) = (Server::start(), "../ssim/example_local.ssim");
+    let (rows, notices) = preview(&server, file, "", "SELECT count(*) FROM legs;");
     assert_eq!(rows, ["17"]);
     assert!(notices.contains("SSIM file"), "{notices}");
-    assert!(notices.contains("WARNING") && notices.contains("CARRIER"), "{notices}");
+
+    let refused = run(&server, &load(file, "carrier 'XX'")).err;
+    assert!(refused.contains("do not apply") && refused.contains("CARRIER"), "{refused}");
 }
 
 #[test]

@@ -20,16 +20,23 @@ fn each_format_asks_about_hidden_rows_and_uses_the_zones_of_a_later_sheet() {
 
 #[test]
 fn sheets_are_stored_as_one_change_or_not_at_all() {
+    const OTHER_FLIGHT: &str = "COPY (SELECT carrier, 999 AS flight_number, day_of_origin, \
+        departure_airport, 'VIE' AS arrival_airport, departure_time, arrival_time FROM legs \
+        ORDER BY departure_time LIMIT 1) TO STDOUT (FORMAT csv, HEADER);";
     let server = with_base(Server::start_sharded());
     let counts = "SELECT (SELECT count(*) FROM changes), (SELECT count(*) FROM airports), \
         (SELECT count(*) FROM legs), (SELECT count(*) FROM ground_time_violations);";
     let import = load("hidden-row.xlsx", &format!("format xlsx, {SKIPS_HIDDEN}"));
     assert_eq!(run(&server, &(import.clone() + counts)).out, "3|6|2|1\n");
 
-    // The sheet of airports succeeds again, and then the legs exist.
-    let output = run(&server, &format!("DELETE FROM airports WHERE code = 'XXA';\n{import}"));
-    assert!(output.err.contains("already exists"), "{}", output.err);
-    assert_eq!(run(&server, counts).out, "4|5|2|0\n");
+    // The sheet of airports succeeds again, and then the sheet of legs omits a filed one.
+    let other = "COPY schedule FROM STDIN (FORMAT csv, PARTIAL);\n".to_owned()
+        + &run(&server, OTHER_FLIGHT).out
+        + "\\.\n";
+    let output =
+        run(&server, &format!("DELETE FROM airports WHERE code = 'XXA';\n{other}{import}"));
+    assert!(output.err.contains("the file omits"), "{}", output.err);
+    assert_eq!(run(&server, counts).out, "5|5|3|0\n");
 }
 
 #[test]

@@ -121,7 +121,8 @@ fn deleted_rows_of_a_sheet_stay_deleted_if_the_plan_loads_it() {
         "DELETE FROM legs WHERE day_of_origin = '2026-11-03'; DELETE FROM maintenance_periods;";
     let sheets = |arrival: &str| {
         format!(
-            "COPY schedule FROM STDIN (FORMAT csv, TIME_MODE utc);\nFlight,Date,From,To,STD,STA\n\
+            "COPY schedule FROM STDIN (FORMAT csv, TIME_MODE utc, ON_CONFLICT ignore);\n\
+             Flight,Date,From,To,STD,STA\n\
              XY1,2026-11-02,FRA,MUC,07:00,08:00\nXY1,2026-11-03,FRA,MUC,07:00,{arrival}\n\\.\n\
              COPY schedule FROM STDIN (FORMAT csv);\nregistration,starts_at,ends_at\n\
              D-A,2026-11-05 01:00Z,2026-11-05 02:00Z\n\\.\n"
