@@ -44,12 +44,12 @@ pub(super) fn ask(
         }
         None => ("REPLACE".to_owned(), ""),
     };
-    let error = Topic::Question
-        .message(SqlState::BAD_COPY_FILE_FORMAT, message)
-        .with_detail(format!(
-            "- It is the whole schedule: {whole}\n- It is a part of the next version: PARTIAL{edits}"
-        ))
-        .with_hint("Add one of these options. Only the first cancels the legs that the file omits.");
+    let detail = format!(
+        "- It is the whole schedule: {whole}\n- It is a part of the next version: PARTIAL{edits}"
+    );
+    let hint = "Add one of these options. Only the first cancels the legs that the file omits.";
+    let error = Topic::Question.message(SqlState::BAD_COPY_FILE_FORMAT, message);
+    let error = error.with_detail(detail).with_hint(hint);
 
     let question = FileQuestion {
         is_sheet: period.is_some(),
