@@ -149,8 +149,8 @@ impl Airline {
         for _ in 0..between(&self.random, (1, self.edits_max)) {
             let mut edit = Edit::random(&self.random, &self.timetable, days);
             if self.random.chance(50) {
-                // SSIM cannot represent this type.
-                edit.action = Action::ChangeType("A20N");
+                // The carrier never files this type.
+                edit.action = Action::ChangeType("32N");
             } else if self.random.chance(400) && edit.apply(&mut self.timetable) {
                 self.steps.push("the carrier agrees with the next edit".to_owned());
             }
