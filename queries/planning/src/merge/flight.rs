@@ -321,9 +321,10 @@ impl Merger<'_> {
             // A type that the leg lacks contradicts no edit.
             let has_other_type =
                 now.leg.aircraft_type.is_some_and(|it| Some(it) != merged.aircraft_type);
-            if self.origin(file.id).is_none()
-                && (movement(&now.leg) != movement(merged) || has_other_type)
-            {
+            let has_origin = self.origin(file.id).is_some();
+            if has_origin && keeps_edit && !has_same_route(&now.leg, merged) {
+                self.result.doubts.push(Doubt::EditCarried { now: *now, new: *file });
+            } else if !has_origin && (movement(&now.leg) != movement(merged) || has_other_type) {
                 self.result.doubts.push(Doubt::Unfiled { now: now.leg, new: *file });
             }
             return;
