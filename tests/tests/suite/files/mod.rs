@@ -11,6 +11,7 @@ mod spreadsheets;
 mod ssim_variants;
 mod truncate_filings;
 mod weekly;
+mod weekly_conflicts;
 
 super::transcripts! {
     affected_edits, bad_records, bad_rows,
