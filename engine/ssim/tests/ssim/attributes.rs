@@ -85,9 +85,14 @@ fn the_samples_come_out_as_they_went_in() {
     assert_eq!(contents(&write(&load(&local))), contents(&local));
     let utc = samples::example("example_utc.ssim");
     assert_eq!(contents(&write(&load(&utc))), contents(&local), "the output is in local time");
-    for name in ["me_2022_netline", "gna_duplicates_crlf", "ssimparser_af_test"] {
+    for name in ["me_2022_netline", "gna_duplicates_crlf"] {
         assert_contents_are_kept(name, samples::example);
     }
+
+    // This sample fills every optional field. Its fortnights must begin on a Monday.
+    assert_contents_are_kept("ssimparser_af_test", |name| {
+        String::from_utf8(samples::example(name)).unwrap().replace("01NOV20", "02NOV20").into()
+    });
 }
 
 #[test]

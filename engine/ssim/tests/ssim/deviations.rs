@@ -301,6 +301,8 @@ fn legs_outside_a_block_have_the_time_mode_of_the_file() {
         let leg = good.0.remove(13);
         good.0.insert(1, leg);
         good.put(7, 2, mode);
+        // Read as UTC, AKL-HNL arrives on the day of its departure.
+        good.put(15, 194, if mode == "U" { "0" } else { "A" });
         good.renumber();
         good
     };

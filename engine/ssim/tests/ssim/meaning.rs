@@ -65,7 +65,6 @@ fn samples_load_and_report_their_deviations_in_strict_mode() {
         ("example_utc", 17),
         ("me_2022_netline", 168),
         ("gna_duplicates_crlf", 6),
-        ("ssimparser_af_test", 24),
     ];
     assert_legs_and_deviations(&legs, samples::example);
 }
@@ -75,7 +74,6 @@ fn samples_load_and_report_their_deviations_in_strict_mode() {
 fn external_samples_load_and_report_their_deviations() {
     let legs = [
         ("hr_2015_codeshare", 162),
-        ("schiphol_2018_utc", 22),
         ("ssim_editor_blank_serials", 310),
         ("oag_ca_open_period_fragment", 1273),
     ];
@@ -107,11 +105,24 @@ fn assert_legs_and_deviations(files: &[(&str, usize)], read: fn(&str) -> Vec<u8>
 /// The expected errors of the sample files: record, byte and code.
 const REFUSED: &str = "\
 gna_duplicates_crlf: 1/192 E111, 13/10 E328, 14/10 E328, 15/15 E325, 16/15 E325, 18/188 E501
-schiphol_2018_utc: 11/12 E304, 12/3 E301, 13/3 E301, 14/2 E400, 15/3 E301, 16/2 E400, 17/3 E301, 18/3 E301, 21/195 E106
-ssimparser_af_test: 12/29 E401, 13/29 E401, 14/29 E401, 15/10 E328, 17/1 E006
 ssim_editor_blank_serials: 1/192 E111, 3/195 E105, 7/3 E301, 8/195 E105
 oag_ca_open_period_fragment: 1/1 E002, 2/1 E004, 3/195 E106, 4/195 E106, 5/1 E005, 6/195 E106, 7/1 E006
 ";
+
+#[test]
+fn fortnights_from_a_sunday_are_ambiguous() {
+    let errors = samples::load(&samples::example("ssimparser_af_test.ssim")).unwrap_err().errors;
+    let errors: Vec<_> = errors.iter().map(|it| (it.record, it.code)).collect();
+    assert_eq!(errors, [(11, "E312"), (15, "E312"), (16, "E312")]);
+}
+
+#[test]
+#[ignore = "needs $SAMPLE_FILES/data/ssim"]
+fn segment_data_of_other_airlines_is_an_error() {
+    let errors = samples::load(&samples::external("schiphol_2018_utc.ssim")).unwrap_err().errors;
+    let errors: Vec<_> = errors.iter().map(|it| (it.record, it.code)).collect();
+    assert_eq!(errors, [(14, "E400"), (16, "E400")]);
+}
 
 #[test]
 fn a_fragment_with_several_deviations_loads_unless_the_mode_is_strict() {
