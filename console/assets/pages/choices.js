@@ -10,6 +10,9 @@ const REMEMBERED_MAX = 20;
 /** The form's fields that are remembered. The others, such as the date, differ from file to file. */
 const FIELDS = ['time_mode', 'date_order', 'carrier'];
 
+/** The fields that answer whether a file is a whole schedule. */
+export const VERSION_FIELDS = ['complete', 'replace', 'partial', 'update'];
+
 /**
  * @typedef {{ table?: string, columns?: Record<string, any>, sheets?: Record<string, any> }} Layout the value of the option `LAYOUT`, or a part of it
  * @typedef {{ headings: string, file: string, sheets: string[], layout: Layout, fields: Record<string, string> }} Entry
@@ -116,6 +119,7 @@ export class Choices {
         this.#reused = {};
         this.#patches.clear();
         this.#questions = [];
+        for (const name of VERSION_FIELDS) this.#field(name).value = '';
     }
 
     /**

@@ -1,11 +1,11 @@
 // Imports a file in two steps: a preview shows the changes, then the user confirms or cancels.
 
 import { isEdited, listTimeZones, register } from './airports.js';
-import { Choices } from './choices.js';
+import { Choices, VERSION_FIELDS } from './choices.js';
+import { Decisions } from './conflicts.js';
 import { HEAD_BYTES, factsOf, objection } from './file-type.js';
 import { BASE, countAgain, part, savedPart } from './parts.js';
 import { KEY_FIELD, UnknownOutcome, newKey } from './resend.js';
-import { SheetMode } from './sheet-mode.js';
 
 /** The file types that are not CSV tables. */
 const FORMATS = ['auto', 'ssim', 'messages', 'xlsx'];
@@ -26,6 +26,7 @@ class ImportForm {
     selectedType = 'auto';
     /** Identifies the import of the chosen file in all attempts. */
     key = '';
+    decisions = new Decisions();
 
     options = find('#choices', HTMLFieldSetElement);
     type = find('#load [name=type]', HTMLSelectElement);
@@ -41,7 +42,6 @@ class ImportForm {
     constructor(form) {
         this.form = form;
         this.choices = new Choices(form);
-        this.mode = new SheetMode(form);
     }
 
     reset() {
@@ -51,7 +51,7 @@ class ImportForm {
         this.file = null;
         this.selectedType = 'auto';
         this.choices = new Choices(this.form);
-        this.mode = new SheetMode(this.form);
+        this.decisions = new Decisions();
         this.form.reset();
         this.label.textContent = this.invitation;
         for (const element of [this.options, this.decision, this.progress, this.remembered]) element.hidden = true;
@@ -96,13 +96,13 @@ class ImportForm {
         // Read the form first, because `FormData` omits disabled fields.
         const fields = new FormData(this.form);
         fields.set('type', this.selectedType);
-        fields.set('replace', String(this.type.value === 'ssim' && fields.has('replace')));
         this.options.disabled = !isPreview;
         if (!isPreview) this.remembered.hidden = true;
         this.outcome.toggleAttribute('inert', true);
         try {
             const query = queryOf(fields, {
                 ...(await factsOf(file)),
+                ...this.decisions.parameters(),
                 layout: JSON.stringify(this.choices.layout()),
                 preview: String(isPreview),
                 ask: 'true',
@@ -110,15 +110,11 @@ class ImportForm {
                 file: file.name,
                 [KEY_FIELD]: isPreview ? '' : this.key,
             });
-            const [type, { action }, { signal }] = [this.type.value, this.form, request];
+            const [address, { signal }] = [`${this.form.action}?${query}`, request];
             // Reading fails at once if the file has changed on disk, whereas its upload would be retried.
             await file.slice(0, 1).arrayBuffer();
             const post = { method: 'POST', body: file, signal };
-            const result = await (isPreview
-                ? this.mode.preview(type, query, it => part(`${action}?${it}`, post))
-                : savedPart(`${action}?${this.mode.query(type, query)}`, file, signal));
-            if (this.mode.cancelsUnasked(type, result)) setTimeout(() => this.send(true));
-            else this.show(result);
+            this.show(await (isPreview ? part(address, post) : savedPart(address, file, signal)));
         } catch (error) {
             if (this.running !== request) return;
             if (error instanceof UnknownOutcome) {
@@ -149,13 +145,14 @@ class ImportForm {
     }
 
     /**
-     * Repeats the preview with the answer to a question.
+     * Repeats the preview with the answer to a question or a conflict.
      * @param {HTMLInputElement} radio
      */
     async answer(radio) {
-        this.choices.answer(radio);
+        if (radio.closest('.conflicts')) this.decisions.decide(radio);
+        else this.choices.answer(radio);
         await this.send(true);
-        radio.focus();
+        [...this.outcome.querySelectorAll('input')].find(it => it.name === radio.name && it.checked)?.focus();
     }
 
     /** Repeats the preview without the columns that have a question. */
@@ -166,12 +163,19 @@ class ImportForm {
         return this.send(true);
     }
 
-    /** Shows the field for an answer only if a question leads to it, or if no question shows its value. */
-    showAnswerFields() {
+    /**
+     * Shows the options for a file's kinds. The field for an answer appears only if a question leads to it, or if no
+     * question lets the user change its value.
+     * @param {string[]} kinds
+     */
+    showOptions(kinds) {
+        for (const option of this.options.querySelectorAll('[data-for]')) {
+            option.toggleAttribute('hidden', !kinds.some(it => option.matches(`[data-for~="${it}"]`)));
+        }
         for (const label of this.options.querySelectorAll('[data-answer]')) {
             const { name, value } = /** @type {HTMLInputElement | HTMLSelectElement} */ (label.querySelector('[name]'));
             const isAsked = this.outcome.querySelector(`button[data-parameter=${name}]`);
-            const isInQuestion = this.outcome.querySelector(`[data-answered=${name}]`);
+            const isInQuestion = name !== 'complete' && this.outcome.querySelector(`[data-answered=${name}]`);
             label.toggleAttribute('hidden', !isAsked && (!value || Boolean(isInQuestion)));
         }
     }
@@ -180,10 +184,9 @@ class ImportForm {
     show(result) {
         const [state, type, board] = ['state', 'type', 'board'].map(name => result.getAttribute(`data-${name}`));
         if (type && this.selectedType === 'auto') this.type.value = type;
-        this.mode.showOptions(this.type.value, result);
         this.choices.complete(result);
         this.outcome.replaceChildren(result);
-        this.showAnswerFields();
+        this.showOptions((result.getAttribute('data-kinds') ?? 'list').split(' '));
         const hasQuestions = result.hasAttribute('data-asks');
         this.decision.hidden = state !== 'tried' && !hasQuestions;
         for (const button of this.decision.querySelectorAll('#accept, #try'))
@@ -268,7 +271,6 @@ function attachChoices(upload) {
             upload.selectedType = upload.type.value;
             upload.choices.clear();
         } else if (target instanceof HTMLSelectElement) upload.choices.dropAnswers(target.name);
-        upload.mode.noteChange(target);
         upload.send(true);
     });
     upload.outcome.addEventListener('change', ({ target }) => {
@@ -345,11 +347,10 @@ function queryOf(fields, more) {
     const text = (/** @type {string} */ name) => String(fields.get(name) ?? '').trim();
     const type = text('type');
     const query = new URLSearchParams(FORMATS.includes(type) ? { format: type } : { format: 'csv', table: type });
-    for (const name of ['update', 'overwrite', 'revert', 'skip']) query.set(name, String(fields.has(name)));
-    const texts = ['note', 'horizon', 'sent_on', 'seen', 'time_mode', 'date_order', 'carrier', 'date', 'replace'].map(
-        name => [name, text(name)],
-    );
-    for (const [name = '', value] of [...texts, ...Object.entries(more)]) if (value) query.set(name, value);
+    for (const name of ['update_rows', 'overwrite', 'revert', 'skip']) query.set(name, String(fields.has(name)));
+    const names = ['note', 'horizon', 'sent_on', 'seen', 'time_mode', 'date_order', 'carrier', 'date'];
+    for (const name of [...names, ...VERSION_FIELDS]) if (text(name)) query.set(name, text(name));
+    for (const [name, value] of Object.entries(more)) if (value) query.set(name, value);
     return query;
 }
 

@@ -25,7 +25,7 @@ pub(crate) async fn load(
     Query(options): Query<ImportOptions>,
     body: Body,
 ) -> Result<Response> {
-    let (mut upload, _request) = Upload::open(&options, None, body).await?;
+    let (mut upload, _request) = Upload::open(&options, body).await?;
     let (report, is_preview) = (Arc::clone(&upload.report), options.preview);
     let transaction =
         Transaction { begin: None, settings: options.settings(), is_preview, seen: None };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_sheets::csv::DELIMITERS;
 use rotabase_sheets::layout::{column_key, sheet_key};
 use rotabase_sheets::tables::Table;
@@ -31,17 +31,23 @@ pub(crate) struct ImportOptions {
     /// For tables, whether to update existing rows. For SSIM, whether the file replaces the whole schedule of its
     /// carriers.
     replace: bool,
-    /// Whether to update existing rows. Unlike `replace`, it is safe for a file of unknown type.
+    /// Whether to update existing rows, which makes the flights of a sheet edits unless they are `complete` or `partial`.
+    /// Unlike `replace`, it is safe for a file of unknown type.
     update: bool,
+    /// Whether to update the existing rows of lists and exports, without making other flights edits.
+    pub(super) update_rows: bool,
     /// Whether to update rows that have changed since the file was exported.
     overwrite: bool,
-    /// Whether an SSIM file or a complete or partial schedule reverts planners' edits and ASMs.
+    /// Whether a version of the schedule reverts planners' edits and ASMs.
     revert: bool,
     /// The period for which the sheets are the complete schedule.
     complete: Option<String>,
-    /// Whether the sheets are a part of the next version of the schedule.
+    /// Whether the file is a part of the next version of the schedule.
     partial: bool,
-    /// The period for which the sheets are the previous version of the schedule.
+    /// The conflicts in which the file prevails, and those in which the schedule does.
+    accept: String,
+    keep: String,
+    /// A former parameter. Ignoring it would store the file.
     baseline: Option<String>,
     /// The number of legs of each carrier that a complete schedule may cancel.
     cancel_limit: Option<u64>,
@@ -55,7 +61,7 @@ pub(crate) struct ImportOptions {
     /// Whether every question refuses the file, as in the import form. Otherwise a question with a customary answer
     /// takes that answer, with a warning.
     ask: bool,
-    /// Whether to skip the messages or the rows that have errors.
+    /// Whether to skip the messages, records or rows that have errors.
     skip: bool,
     /// `dmy`, `mdy` or `ymd`, for dates that do not show their order.
     date_order: String,
@@ -86,11 +92,18 @@ impl ImportOptions {
     }
 
     /// Returns the type of the file that begins with `head`, and the statement that stores it. The statement has only
-    /// the options that apply to this type, because any other causes a notice.
+    /// the options that apply to this type, because any other is an error.
     pub(super) fn statement(&self, head: &[u8]) -> Result<(Format, String)> {
         if self.into.as_deref().is_some_and(|into| into != "plan") {
             return Err(SqlError::unsupported("\"into\" can only be \"plan\"")
                 .with_hint("Begin the path with /scenario:NAME to import into a scenario."));
+        }
+        if self.baseline.is_some() {
+            return Err(error!(
+                INVALID_PARAMETER_VALUE,
+                "the parameter \"baseline\" no longer exists"
+            )
+            .with_hint("To file the previous version, use partial=true&keep=all."));
         }
         let stated = self.stated_format()?;
         let format = stated.unwrap_or_else(|| Format::of(head));
@@ -100,7 +113,9 @@ impl ImportOptions {
             stated.map(|it| format!("FORMAT {}", it.name())),
             is_text.then(|| format!("ENCODING '{encoding}'")),
             date_literal("horizon", &self.horizon)?.map(|date| format!("HORIZON {date}")),
-            flag(self.skip && format != Format::Ssim, "ON_ERROR ignore"),
+            flag(self.skip, "ON_ERROR ignore"),
+            text("ACCEPT", &self.accept),
+            text("KEEP", &self.keep),
             // A file that an earlier release loaded through these routes must keep loading.
             Some(format!("ON_AMBIGUITY {}", if self.ask { "stop" } else { "warn" })),
         ];
@@ -118,23 +133,28 @@ impl ImportOptions {
         Ok((format, format!("COPY schedule FROM STDIN WITH ({})", options.join(", "))))
     }
 
-    /// Returns the options that file the same reading as the baseline of a period.
-    pub(crate) fn as_baseline(&self, period: &str) -> Self {
-        Self { baseline: Some(period.to_owned()), ..self.clone() }
+    /// Returns whether the file prevails in all conflicts.
+    pub(crate) fn overwrites(&self) -> bool {
+        let has_edits = self.update && self.complete.is_none() && !self.partial;
+        self.overwrite || (self.revert && !has_edits)
     }
 
-    /// Returns whether the user has chosen a complete schedule or a previous version, but no period yet.
-    pub(crate) fn lacks_period(&self) -> bool {
-        self.complete.iter().chain(&self.baseline).any(String::is_empty)
+    /// Lets the schedule prevail in the unanswered conflicts of a preview, which lists them, and of its confirmation.
+    pub(crate) fn preselect_keep(&mut self) {
+        let accepts_all = self.revert
+            || self.overwrite
+            || self.accept.split(',').any(|it| it.trim().eq_ignore_ascii_case("all"));
+        if (self.preview || self.is_confirmed) && !accepts_all {
+            self.keep.push_str(",all");
+        }
     }
 
-    /// Returns the options of a version of the schedule. COPY refuses them for a file without sheets.
-    fn period_options(&self) -> [Option<String>; 4] {
+    /// Returns the options of a version of the schedule. COPY refuses those that do not apply to the file.
+    fn period_options(&self) -> [Option<String>; 3] {
         let is_reviewed = self.complete.is_some() && (self.preview || self.is_confirmed);
         let limit = self.cancel_limit.or(is_reviewed.then_some(u64::MAX));
         [
             self.complete.as_deref().map(|period| format!("COMPLETE {}", literal(period))),
-            self.baseline.as_deref().map(|period| format!("BASELINE {}", literal(period))),
             flag(self.partial, "PARTIAL"),
             limit.map(|legs| format!("CANCEL_LIMIT {legs}")),
         ]
@@ -147,9 +167,6 @@ impl ImportOptions {
     }
 
     fn sheet_options(&self, format: Format) -> Result<Vec<Option<String>>> {
-        let text = |option: &str, value: &str| {
-            (!value.is_empty()).then(|| format!("{option} {}", literal(value)))
-        };
         let order = &self.date_order;
         if !order.is_empty() && DateOrder::find(order).is_none() {
             return Err(malformed(format!("unknown date order \"{order}\": use dmy, mdy or ymd")));
@@ -163,10 +180,7 @@ impl ImportOptions {
             text("DATE", self.date.trim()),
             text("LAYOUT", &self.layout(format)?.to_string()),
             flag(self.replace || self.update, "ON_CONFLICT update"),
-            flag(
-                self.overwrite || (self.revert && (self.complete.is_some() || self.partial)),
-                "OVERWRITE",
-            ),
+            flag(self.overwrites(), "OVERWRITE"),
         ])
     }
 
@@ -197,6 +211,10 @@ impl ImportOptions {
         layout.merge(&Layout::parse(self.layout.as_deref().unwrap_or("{}"))?);
         Ok(layout)
     }
+}
+
+fn text(option: &str, value: &str) -> Option<String> {
+    (!value.is_empty()).then(|| format!("{option} {}", literal(value)))
 }
 
 fn flag(is_set: bool, option: &str) -> Option<String> {

@@ -13,16 +13,12 @@ use tokio::sync::oneshot;
 use super::import_options::ImportOptions;
 use crate::sessions::copied_rows;
 
-/// The maximum size of a file that is kept in memory, to be read again as a baseline.
-const KEPT_BYTES_MAX: u64 = 32 << 20;
-
 /// A file whose beginning has been received.
 pub(crate) struct Upload {
     /// Receives the reading of the file, even if the import fails.
     pub(crate) report: Arc<Mutex<Report>>,
     statement: String,
-    /// The statement that then files the rows as a baseline, and the parts of the file that are kept for it.
-    baseline: Option<(String, Vec<Bytes>)>,
+    updates_rows: bool,
     head: Bytes,
     rest: BodyDataStream,
     /// Closes when the browser drops the request. A cancellation reaches the session only while a statement is running.
@@ -33,7 +29,6 @@ impl Upload {
     /// Receives the beginning of a file. Dropping the returned receiver cancels the import unless it has committed.
     pub(crate) async fn open(
         options: &ImportOptions,
-        baseline: Option<&ImportOptions>,
         body: Body,
     ) -> Result<(Self, oneshot::Receiver<()>)> {
         let (mut head, mut rest) = (Vec::new(), body.into_data_stream());
@@ -43,16 +38,16 @@ impl Upload {
             head.extend_from_slice(&chunk.map_err(interrupted)?);
         }
         let (format, statement) = options.statement(&head)?;
-        let baseline = baseline.map(|it| it.statement(&head)).transpose()?;
-        let baseline = baseline.map(|(_, statement)| (statement, Vec::new()));
+        let updates_rows = options.update_rows;
         let report = Arc::new(Mutex::new(Report::new(format)));
         let (request, guard) = oneshot::channel();
-        Ok((Self { report, statement, baseline, head: head.into(), rest, request }, guard))
+        Ok((Self { report, statement, updates_rows, head: head.into(), rest, request }, guard))
     }
 
     /// Stores the file as one change, in the session's transaction if one is open. Returns the number of rows or legs.
     /// After an error, the caller must roll back.
     pub(crate) async fn store(&mut self, session: &mut Session) -> Result<u64> {
+        session.update_imported_rows(self.updates_rows);
         session.begin_copy(&self.statement).await?;
         let tag = match self.send(session).await {
             Ok(()) => session.finish_copy().await,
@@ -67,20 +62,6 @@ impl Upload {
         copied_rows(&tag?)
     }
 
-    pub(crate) fn has_baseline(&self) -> bool {
-        self.baseline.is_some()
-    }
-
-    /// Reads the stored file again as a baseline. After an error, the caller must roll back.
-    pub(crate) async fn store_baseline(&mut self, session: &mut Session) -> Result<()> {
-        let Some((statement, chunks)) = self.baseline.take() else { return Ok(()) };
-        session.begin_copy(&statement).await?;
-        for chunk in chunks {
-            session.copy_piece(&chunk).await.inspect_err(|_| session.copy_abort())?;
-        }
-        session.finish_copy().await.map(drop)
-    }
-
     async fn send(&mut self, session: &mut Session) -> Result<()> {
         let format = self.report.lock().format;
         let (mut next, mut size) = (Some(std::mem::take(&mut self.head)), 0);
@@ -88,16 +69,6 @@ impl Upload {
             size += u64::try_from(chunk.len()).unwrap_or(0);
             check_size(format, size)?;
             session.copy_piece(&chunk).await?;
-            if let Some((_, kept)) = &mut self.baseline {
-                if size > KEPT_BYTES_MAX {
-                    let error =
-                        error!(PROGRAM_LIMIT_EXCEEDED, "the file is too large for a first version");
-                    return Err(
-                        error.with_hint("Import it, and then once more as \"Previous version\".")
-                    );
-                }
-                kept.push(chunk);
-            }
             next = self.rest.next().await.transpose().map_err(interrupted)?;
         }
         self.check_connected()

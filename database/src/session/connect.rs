@@ -194,6 +194,7 @@ impl Session {
             has_written_seconds: false,
             import_report: None,
             import_traces: None,
+            updates_imported_rows: false,
             cause: LastCause::default(),
             database,
         };

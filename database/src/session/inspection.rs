@@ -27,6 +27,12 @@ impl Session {
         self.context.cause.take(error)
     }
 
+    /// Sets whether `COPY schedule` updates the existing rows of lists and exports. It serves a client that has not seen
+    /// the file: `ON_CONFLICT update` would also make any flights a planner's edits, and so suppress their question.
+    pub fn update_imported_rows(&mut self, updates: bool) {
+        self.context.updates_imported_rows = updates;
+    }
+
     /// Returns whether `rotabase.scenario` names a scenario.
     pub fn is_in_scenario(&self) -> bool {
         self.context.settings.scenario().is_some()

@@ -63,6 +63,8 @@ pub(crate) struct StatementContext {
     pub(crate) import_report: Option<rotabase_sheets::Report>,
     /// The traces of the last COPY until the caller takes them, or `None` if the session keeps none.
     pub(crate) import_traces: Option<Vec<ImportTrace>>,
+    /// Whether `COPY schedule` updates the existing rows of lists and exports without `ON_CONFLICT`.
+    pub(crate) updates_imported_rows: bool,
     pub(crate) cause: LastCause,
 }
 

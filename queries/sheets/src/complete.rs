@@ -2,52 +2,16 @@
 //!
 //! Such a file cancels the flights that it lacks, so the reader must not lose a row that the user has not excluded.
 
-use std::collections::BTreeSet;
-
-use rotabase_engine::schedule::Carrier;
 use rotabase_values::error::{Result, invalid};
 
 use crate::bad_file;
 use crate::field::Field;
-use crate::report::Report;
-use crate::rows::Rows;
 use crate::sheet::Sheet;
 use crate::tables::ColumnId;
 
 /// The columns that assign legs.
 pub(crate) const ASSIGNMENTS: [ColumnId; 3] =
     [ColumnId::Rotation, ColumnId::RotationId, ColumnId::Registration];
-
-/// The facts about a file's flights that decide whether it can be a complete schedule.
-#[derive(Clone, Debug, Default)]
-pub struct FlightFacts {
-    /// The carriers of the flights.
-    pub carriers: BTreeSet<Carrier>,
-    /// Whether the file's period has days of origin. Otherwise it has UTC dates.
-    pub has_local_dates: bool,
-    /// Whether a sheet has the ids, the stamps or the headings of an export.
-    pub is_export: bool,
-    /// Whether flights have rotations or registrations.
-    pub has_assignments: bool,
-}
-
-impl FlightFacts {
-    /// Returns the facts about the sheets that have been read.
-    pub fn of(report: &Report) -> &Self {
-        &report.flights
-    }
-
-    pub(crate) fn add(&mut self, sheet: &Sheet<'_>, rows: &Rows) {
-        if !sheet.table.has_legs() {
-            return;
-        }
-
-        self.carriers.extend(rows.dated_legs().iter().map(|it| it.flight.carrier));
-        self.has_local_dates |= !rows.has_utc_dates;
-        self.is_export |= rows.export.has_headings || sheet.export_column().is_some();
-        self.has_assignments |= !sheet.assignment_columns().is_empty();
-    }
-}
 
 impl Sheet<'_> {
     /// Returns the name of a column that only an export has.
@@ -58,12 +22,6 @@ impl Sheet<'_> {
     /// Returns whether the legs can only be a planner's edits.
     pub(crate) fn has_edits(&self) -> bool {
         self.export_column().is_some() || self.numbers_flights()
-    }
-
-    /// Returns the names of the columns that assign any leg.
-    fn assignment_columns(&self) -> Vec<String> {
-        let fields = ASSIGNMENTS.iter().filter_map(|id| self.field(*id));
-        fields.filter(|it| !it.is_empty()).map(Field::name).collect()
     }
 
     /// Returns whether the sheet has flights of a complete schedule.

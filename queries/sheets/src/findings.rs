@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{BlockTime, Registration};
 use rotabase_values::error::{Remedy, SqlError, SqlState};
 use rotabase_values::wording::{self, and_more, counted_plain};
 
@@ -55,18 +54,6 @@ impl List {
     }
 }
 
-/// The values that a warning about a sheet names.
-#[derive(Clone, Debug)]
-pub enum SheetCause {
-    /// Rows overlap stored maintenance periods that the file does not list.
-    OverlappedPeriods {
-        /// The line, the airplane and the stored time of the first periods.
-        first: Vec<(u32, Registration, BlockTime)>,
-        /// The number of all such periods.
-        count: usize,
-    },
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     /// The sentences that state how times and dates were read.
@@ -79,8 +66,6 @@ pub(crate) struct Findings {
     /// The values that were stored, but may mean something else.
     pub(crate) doubts: List,
     pub(crate) warnings: Vec<SqlError>,
-    /// Those `warnings` that have a cause.
-    pub(crate) causes: Vec<(SqlError, SheetCause)>,
     pub(crate) suggestions: Vec<Suggestion>,
     pub(crate) confirmations: Vec<Suggestion>,
     pub(crate) questions: Vec<Question>,

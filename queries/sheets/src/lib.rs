@@ -70,8 +70,6 @@ mod zones;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Seek};
 
-pub use complete::FlightFacts;
-pub use findings::SheetCause;
 use fleet::Fleet;
 pub use format::{Format, HEAD_BYTES};
 pub use grid::CSV_BYTES_MAX;
@@ -90,6 +88,7 @@ use rotabase_values::error::{Remedy, Result, SqlError, SqlState, error};
 use rotabase_values::wording::{counted_plain, date};
 pub use rows::{Rows, Value, flight_dates};
 use sheet::Sheet;
+pub use stored_periods::{MovedPeriod, moved_periods};
 use tables::Table;
 use used_types::UsedTypes;
 pub use values::aircraft_types::iata_code;
@@ -124,8 +123,6 @@ pub struct Import {
     pub sheets: Vec<Rows>,
     /// The messages that state how the file was read. Those with the SQLSTATE 01000 are warnings.
     pub messages: Vec<SqlError>,
-    /// Those `messages` that have a cause.
-    pub causes: Vec<(SqlError, SheetCause)>,
 }
 
 /// Receives the memory that the reader uses, in bytes. It is called often, and an error ends the reading.
@@ -306,7 +303,7 @@ pub fn read(
     let mut found = file.recognise(options, &known.fleet)?;
     report.describe(&found, &options.layout);
     let removed = found.iter().filter_map(|it| Some(in_sheet(it.name, it.removed_rows()?)));
-    let mut import = Import { sheets: Vec::new(), messages: removed.collect(), causes: Vec::new() };
+    let mut import = Import { sheets: Vec::new(), messages: removed.collect() };
     let skipped: Vec<SqlError> = found.iter().filter_map(Recognised::skip_notice).collect();
     if options.is_complete {
         report.questions.extend(found.iter().filter_map(unread::skipped_flights));
@@ -325,10 +322,10 @@ pub fn read(
         let (sheet, rows) = read_sheet(found, options, &types, file.calendar, &mut known, budget)
             .map_err(|error| in_sheet(name, error))?;
         let may_conflict = match lookup {
-            Some(it) => {
-                stored_periods::check_overlaps(&sheet, &rows, it, budget)? || !it.accepts_periods()
+            Some(it) if is_tentative => {
+                stored_periods::has_overlap(&rows, it, budget)? || !it.accepts_periods()
             }
-            None => false,
+            _ => false,
         };
         if is_tentative && (may_conflict || !sheet.has_only_valid_periods(&rows, &known.fleet)) {
             report.withdraw(index);
@@ -339,15 +336,13 @@ pub fn read(
             legs::check_versions(&sheet, &rows, (earlier, *name));
         }
         names.push(name);
-        let mut findings = sheet.findings.take();
+        let findings = sheet.findings.take();
         if !options.skips_errors && !findings.has_open_questions() {
             errors.extend(findings.error().map(|it| in_sheet(name, it)));
         }
         let summary = summary(&sheet, &rows, &findings.readings, report.format);
         let messages = findings.messages(&known.given_layout(options));
         import.messages.extend([summary].into_iter().chain(messages).map(|it| in_sheet(name, it)));
-        import.causes.append(&mut findings.causes);
-        report.flights.add(&sheet, &rows);
         import.sheets.push(Rows { sheet: index, ..rows });
         report.add_findings(index, name, findings);
     }

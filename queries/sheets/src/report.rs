@@ -6,7 +6,6 @@ use std::fmt;
 use rotabase_engine::schedule::AirportCode;
 use rotabase_values::error::{SqlError, SqlState};
 
-use crate::complete::FlightFacts;
 use crate::field::Field;
 use crate::findings::Findings;
 use crate::format::Format;
@@ -54,7 +53,6 @@ pub struct Report {
     /// The first and the last date of the sheets' flights, as `2027-03-28`, if they have any.
     pub flight_dates: Option<(String, String)>,
     /// The facts about those flights that decide whether they can be a complete schedule.
-    pub(crate) flights: FlightFacts,
     /// The open and the assumed questions.
     pub questions: Vec<Question>,
     /// The warnings that offer another reading.
@@ -76,7 +74,6 @@ impl Report {
             format,
             sheets: Vec::new(),
             flight_dates: None,
-            flights: FlightFacts::default(),
             questions: Vec::new(),
             suggestions: Vec::new(),
             confirmations: Vec::new(),

@@ -8,7 +8,7 @@ use rotabase_values::wording::counted_plain;
 
 use crate::bad_file;
 use crate::field::{Field, Role};
-use crate::findings::{Findings, SheetCause, quoted};
+use crate::findings::{Findings, quoted};
 use crate::grid::{CellKind, Grid};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
 use crate::options::Options;
@@ -289,12 +289,6 @@ impl<'g> Sheet<'g> {
 
     pub(crate) fn warn(&self, warning: SqlError) {
         self.findings.borrow_mut().warnings.push(warning);
-    }
-
-    /// Records a warning, and the values that it names.
-    pub(crate) fn warn_with_cause(&self, warning: SqlError, cause: SheetCause) {
-        self.warn(warning.clone());
-        self.findings.borrow_mut().causes.push((crate::in_sheet(self.name, warning), cause));
     }
 
     /// Records a question. The caller continues with the first choice, to find the other questions.

@@ -4,14 +4,17 @@ use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{AirportCode, MaintenancePeriod, Registration};
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlState};
+use rotabase_values::datetime::DAY;
+use rotabase_values::error::Result;
 
 use crate::Budget;
-use crate::findings::{LISTED_MAX, List, SheetCause};
 use crate::options::Lookup;
 use crate::rows::{Rows, Value};
-use crate::sheet::Sheet;
-use crate::tables::{ColumnId, TableId};
+use crate::tables::{ColumnId, POSITION_DESCRIPTION, TableId};
+use crate::words::folded;
+
+/// The greatest distance between the starts of a check and of its moved version, unless they overlap.
+const MOVE_MAX: i64 = 7 * DAY;
 
 /// A row of a maintenance list.
 pub(crate) struct ListedPeriod<'r> {
@@ -27,6 +30,15 @@ pub(crate) struct ListedPeriod<'r> {
 impl ListedPeriod<'_> {
     fn overlaps(&self, stored: &MaintenancePeriod) -> bool {
         self.start < stored.time.arrival().0 && stored.time.departure().0 < self.end
+    }
+
+    /// Returns whether the row has the description of `stored`, and starts near it.
+    fn resembles(&self, stored: &MaintenancePeriod) -> bool {
+        let is_alike = match (self.description, &stored.description) {
+            (Some(Value::Stated(Datum::Text(own))), Some(other)) => folded(own) == folded(other),
+            _ => false,
+        };
+        is_alike && (self.start - stored.time.departure().0).abs() <= MOVE_MAX
     }
 
     /// Returns whether storing the row in place of `stored` changes nothing.
@@ -70,41 +82,78 @@ pub(crate) fn listed_periods(rows: &Rows) -> impl Iterator<Item = ListedPeriod<'
     })
 }
 
-/// Warns about the rows that overlap a stored period which the sheet does not list, as a moved check does.
+fn by_airplane(rows: &Rows) -> BTreeMap<Registration, Vec<ListedPeriod<'_>>> {
+    let mut periods: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for period in listed_periods(rows) {
+        periods.entry(period.airplane).or_default().push(period);
+    }
+    periods
+}
+
 /// Returns whether any row overlaps a stored period, unless `ON_CONFLICT` finds that period unchanged.
-pub(crate) fn check_overlaps(
-    sheet: &Sheet<'_>,
+pub(crate) fn has_overlap(
     rows: &Rows,
     lookup: &dyn Lookup,
     budget: &mut Budget<'_>,
 ) -> Result<bool> {
-    let mut by_airplane: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for period in listed_periods(rows) {
-        budget.charge(size_of_val(&period))?;
-        by_airplane.entry(period.airplane).or_default().push(period);
-    }
-
     let by_start = lookup.matches_periods_by_start();
-    let (mut has_overlap, mut lines) = (false, List::default());
-    let (mut first, mut count) = (Vec::new(), 0);
-    for (airplane, listed) in by_airplane {
+    for (airplane, listed) in by_airplane(rows) {
         for stored in lookup.periods(airplane)? {
             budget.charge(0)?;
-            let Some(row) = listed.iter().find(|it| it.overlaps(&stored)) else { continue };
-            has_overlap |= !(by_start && listed.iter().any(|it| it.repeats(&stored)));
-            if !listed.iter().any(|it| it.denotes(&stored, by_start)) {
-                lines.add(|| format!("line {}: period {} of {airplane}", row.line, stored.id.0));
-                first.extend((count < LISTED_MAX).then_some((row.line, airplane, stored.time)));
-                count += 1;
+            if listed.iter().any(|it| it.overlaps(&stored))
+                && !(by_start && listed.iter().any(|it| it.repeats(&stored)))
+            {
+                return Ok(true);
             }
         }
     }
+    Ok(false)
+}
 
-    let text = "rows overlap stored maintenance periods that the file does not list";
-    if let Some(warning) = lines.message(SqlState::WARNING, text) {
-        let hint = "If a check has moved, delete its former period from maintenance_periods.";
-        let cause = SheetCause::OverlappedPeriods { first, count };
-        sheet.warn_with_cause(warning.with_hint(hint), cause);
+/// A stored period that a list omits, and a new row that may be its moved version.
+#[derive(Debug)]
+pub struct MovedPeriod {
+    /// The airplane of both.
+    pub airplane: Registration,
+    /// The omitted period.
+    pub stored: MaintenancePeriod,
+    /// The line of the row.
+    pub line: u64,
+    /// The start of the row.
+    pub start: i64,
+}
+
+/// Returns the `periods` that the rows may replace: each that a new row overlaps, and otherwise the nearest one with that
+/// row's description. With `by_start`, a row that starts with a period updates it.
+pub fn moved_periods(
+    rows: &Rows,
+    by_start: bool,
+    periods: impl Fn(Registration) -> Result<Vec<MaintenancePeriod>>,
+) -> Result<Vec<MovedPeriod>> {
+    let mut moved = Vec::new();
+    for (airplane, listed) in by_airplane(rows) {
+        let (known, mut omitted): (Vec<_>, Vec<_>) = periods(airplane)?
+            .into_iter()
+            .partition(|stored| listed.iter().any(|it| it.denotes(stored, by_start)));
+        omitted.retain(|it| it.description.as_deref() != Some(POSITION_DESCRIPTION));
+        let mut add = |row: &ListedPeriod<'_>, stored| {
+            moved.push(MovedPeriod { airplane, stored, line: row.line.into(), start: row.start });
+        };
+
+        let mut added: Vec<_> =
+            listed.iter().filter(|row| !known.iter().any(|it| row.denotes(it, by_start))).collect();
+        added.sort_by_key(|row| row.start);
+        added.retain(|row| {
+            let overlapped = omitted.extract_if(.., |it| row.overlaps(it));
+            overlapped.map(|stored| add(row, stored)).count() == 0
+        });
+        for row in added {
+            let similar = (0..omitted.len()).filter(|at| row.resembles(&omitted[*at]));
+            let distance = |at: &usize| (row.start - omitted[*at].time.departure().0).abs();
+            if let Some(nearest) = similar.min_by_key(distance) {
+                add(row, omitted.remove(nearest));
+            }
+        }
     }
-    Ok(has_overlap)
+    Ok(moved)
 }

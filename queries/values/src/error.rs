@@ -188,6 +188,8 @@ remedies! {
     WithdrawAdHoc = "file_ad_hoc",
     /// Decide the conflicts of an import with `ACCEPT` or `KEEP`.
     DecideConflicts = "file_conflict",
+    /// Import the whole SSIM file, or add `PARTIAL`.
+    ImportPart = "file_truncated",
     /// Set the time zones of airports.
     SetTimeZones = "airport_time_zone",
     /// Undo a later change as well.

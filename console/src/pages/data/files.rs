@@ -85,15 +85,10 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         option value="xlsx" { "Workbook" }
                         @for table in &TABLES { option value=(table.name) { (table.title) " (CSV)" } }
                     } }
-                    label data-for="table complete partial baseline" { span { "Import as" } select name="mode" {
-                        option value="" { "Add or update rows" }
-                        option value="complete" { "Complete schedule" }
-                        option value="partial" { "Partial schedule" }
-                        option value="baseline" { "Previous version" }
-                        option value="ask" hidden disabled { "Choose…" }
-                    } }
-                    label data-for="complete baseline" { span { "Period from" } input type="date" name="first_day"; }
-                    label data-for="complete baseline" { span { "Period to" } input type="date" name="last_day"; }
+                    label data-answer {
+                        span { "Period of the complete schedule" }
+                        input name="complete" size="26" autocomplete="off" spellcheck="false";
+                    }
                     label data-answer { span { "Times without a mode" } select name="time_mode" {
                         option value="" { "Not stated" }
                         option value="utc" { "UTC" }
@@ -113,24 +108,19 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                     label data-answer { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
                     label data-for="messages" { span { "Sent on (for dates without a year)" } input type="date" name="sent_on"; }
                 }
-                (mode_question())
-                p.quiet data-for="complete baseline" {
-                    span.flight-dates {} " "
-                    span data-for="complete" { "Flights of its carriers that it omits in the period are cancelled. Legs outside the period stay." }
-                    span data-for="baseline" { "No leg changes. The next complete schedule is compared with this file." }
-                }
-                p.quiet data-for="partial" { "Only the file's changes since the previous version apply. The legs that it omits stay." }
-                div.checks data-for="ssim messages table list exported-list complete partial" {
-                    label data-for="ssim" { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" }
-                    label data-for="ssim complete partial" { input type="checkbox" name="revert"; " Revert edits" span data-for="ssim complete" { " and ASMs" } ": the file takes precedence" }
-                    label data-for="table list exported-list complete partial" {
-                        input type="checkbox" name="update" checked;
-                        " Update existing rows" span data-for="complete partial" { " of other tables" }
+                // The script stores the other answers to the question about the file's version here.
+                @for name in ["replace", "partial", "update"] { input name=(name) hidden; }
+                div.checks {
+                    label data-for="ssim flights" { input type="checkbox" name="revert"; " Revert edits and ASMs: the file takes precedence" }
+                    label data-for="list export" {
+                        input type="checkbox" name="update_rows" checked;
+                        " Update existing rows" span data-for="flights" { " of other tables" }
                     }
-                    label data-for="table exported-list" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
-                    label data-for="messages table list exported-list" {
+                    label data-for="export" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
+                    label {
                         input type="checkbox" name="skip";
-                        " Skip " span data-for="messages" { "messages" } span data-for="table list exported-list" { "rows" } " with errors"
+                        " Skip " span data-for="messages" { "messages" } span data-for="ssim" { "records" }
+                        span data-for="flights list export" { "rows" } " with errors"
                     }
                 }
             }
@@ -152,28 +142,6 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                 label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
             }
             datalist #time-zones {}
-        }
-    }
-}
-
-/// Renders the question for a sheet whose period has filed legs. The script fills in the dates and the cancellations.
-fn mode_question() -> Html {
-    html! {
-        fieldset.question #mode-question data-for="ask" hidden {
-            legend { "Is this file the complete schedule of its carriers?" }
-            p { span.flight-dates {} " An earlier import has flights in this period." }
-            label {
-                input type="radio" name="mode_answer" value="complete";
-                span { b { "Complete schedule: " span #cancellations {} } " Planners' edits are kept unless the file changes the same values. Legs outside the period stay." }
-            }
-            label {
-                input type="radio" name="mode_answer" value="partial";
-                span { b { "Partial schedule: cancels no leg." } " Planners' edits are kept in the same way. Use it for a file with only some of the flights." }
-            }
-            label {
-                input type="radio" name="mode_answer" value="";
-                span { b { "Add or update rows: cancels no leg." } " The file's rows overwrite planners' edits, and restore cancelled legs." }
-            }
         }
     }
 }

@@ -4,10 +4,9 @@ use maud::{Html, html};
 use rotabase_database::internal::session::outcome::Listed;
 use rotabase_database::internal::session::{Severity, TypedNotice};
 use rotabase_database::internal::{ExportProblem, NoticeCause};
-use rotabase_engine::schedule::{AggregateId, AircraftType, UtcTime};
+use rotabase_engine::schedule::{AggregateId, AircraftType};
 use rotabase_queries::planning::merge::FlightList;
-use rotabase_queries::types::wording::{date, first_lines, listed, utc};
-use rotabase_sheets::SheetCause;
+use rotabase_queries::types::wording::{date, first_lines, listed};
 
 use crate::format::{counted, time};
 use crate::pages::common::wording::capitalised;
@@ -128,7 +127,6 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
             Text::new(format!("The positions of aircraft that have legs are skipped: {names}."))
                 .advice("Their legs determine where these aircraft are.")
         }
-        NoticeCause::Sheet(cause) => of_sheet(cause),
         NoticeCause::IncompletePeriod => {
             Text::new("The file may omit other legs that operate in its period.").advice(
                 "A system other than Rotabase may cancel them if it has received them before. \
@@ -148,25 +146,6 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
 
 pub(super) fn unregistered_airports(codes: &str) -> String {
     format!("Only the aircraft's minimum ground times apply at unregistered airports: {codes}.")
-}
-
-fn of_sheet(cause: &SheetCause) -> Text {
-    match cause {
-        SheetCause::OverlappedPeriods { first, count } => {
-            let lines = first.iter().map(|(line, aircraft, period)| {
-                let [start, end] = [period.departure(), period.arrival()].map(day_and_clock);
-                format!("Line {line}: {aircraft} is in maintenance from {start} to {end} UTC")
-            });
-            Text::new("The file overlaps existing maintenance that it does not list.")
-                .detail(first_lines(lines.collect(), *count))
-                .advice("If a check has moved, delete its former period under \"Maintenance\".")
-        }
-    }
-}
-
-fn day_and_clock(at: UtcTime) -> String {
-    let at = utc(at.0);
-    format!("{} {}", time::day(&at), time::clock(&at))
 }
 
 fn of_review(problems: &[(ExportProblem, Listed<String>)], types: &[AircraftType]) -> Text {

@@ -2,7 +2,6 @@
 
 use rotabase_engine::schedule::{AircraftType, Carrier};
 use rotabase_queries::planning::merge::{Conflict, FlightList};
-use rotabase_sheets::SheetCause;
 
 use super::outcome::Listed;
 
@@ -31,8 +30,6 @@ pub enum NoticeCause {
     UnregisteredMaintenanceAirports(String),
     /// The positions in this list are skipped, because their airplanes have legs.
     PositionsWithLegs(String),
-    /// The reader of sheets has a warning.
-    Sheet(SheetCause),
     /// The period of an SSIM export may include legs that the file omits.
     IncompletePeriod,
     /// The complete days of an SSIM export lack their automatic ferry flights.

@@ -16,8 +16,8 @@ use rotabase_queries::sql::{
 use rotabase_queries::types::datetime;
 use rotabase_sheets::tables::{TABLES, TableId};
 use rotabase_sheets::{
-    DateOrder, Discarded, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows,
-    SheetCause, Stored, TimeMode, Topic,
+    DateOrder, Discarded, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored,
+    TimeMode, Topic,
 };
 
 use super::conversion::sheets::sheet::SheetInput;
@@ -28,7 +28,6 @@ use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges}
 use super::storing::sheet_lookup::SheetLookup;
 use crate::state::blocking::blocking_for;
 use crate::state::node::copy_progress::Entry;
-use crate::state::session::notice_cause::NoticeCause;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::statement::read::wait_until_latest;
@@ -205,6 +204,7 @@ async fn read_sheets(
     statement: &running::StatementGuard,
 ) -> Result<(Vec<CopyPart>, Vec<TypedNotice>)> {
     let options = sheet_options(context, &copy.options, load)?;
+    let copy = &with_default_update(context, copy);
     wait_until_latest(context, statement).await?;
     let (snapshot, cancel) = (newest_snapshot(context)?, statement.cancel());
     let encoding = copy.options.encoding.unwrap_or(context.settings.shared().encoding);
@@ -258,7 +258,7 @@ async fn read_sheets(
     };
     let (import, report, memory) = blocking_for(statement, read).await?;
     let report = context.import_report.insert(report).clone();
-    let (Import { sheets, messages, causes }, flights) =
+    let (Import { sheets, messages }, flights) =
         import.map_err(|error| statement.explain(error))?;
 
     let memory = Arc::new(memory);
@@ -287,12 +287,16 @@ async fn read_sheets(
         parts.insert(flights_at, flights_part(context, (copy, load), flights, discarded, &memory)?);
     }
     parts.extend(position_parts(context, copy, &parts)?);
-    Ok((parts, messages.into_iter().map(|it| with_cause(it, &causes)).collect()))
+    Ok((parts, messages.into_iter().map(|it| TypedNotice::new(it, None)).collect()))
 }
 
-fn with_cause(message: SqlError, causes: &[(SqlError, SheetCause)]) -> TypedNotice {
-    let cause = causes.iter().find(|it| it.0 == message).map(|it| it.1.clone());
-    TypedNotice::new(message, cause.map(NoticeCause::Sheet))
+/// Applies the session's default for `ON_CONFLICT`, which does not affect whether flights are edits.
+fn with_default_update(context: &StatementContext, copy: &CopyFrom) -> CopyFrom {
+    let mut copy = copy.clone();
+    if context.updates_imported_rows && copy.options.on_conflict == CopyConflict::Refuse {
+        copy.options.on_conflict = CopyConflict::Update;
+    }
+    copy
 }
 
 /// Returns a part for each fleet list that has positions. These follow all other parts, whose legs and checks can

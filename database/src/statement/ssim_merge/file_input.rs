@@ -49,7 +49,8 @@ impl ParsedFile {
         let error = error!(
             BAD_COPY_FILE_FORMAT,
             "the file may be truncated: a carrier block has no trailer (type 5)"
-        );
+        )
+        .with_remedy(Remedy::ImportPart);
         Err(error.with_detail(format!("The block ends with record {}.", record - 1)).with_hint(
             "Load the whole file. If this is an intended part of it, use PARTIAL, \
              which cancels no leg.",

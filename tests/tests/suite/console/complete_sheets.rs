@@ -1,19 +1,18 @@
-//! Complete schedules in workbooks, in the import form and through its routes.
+//! Complete schedules in workbooks, through the import routes.
 
-use rotabase_tests::browser::Browser;
 use rotabase_tests::http;
 
 use super::files::{assert_rejected, export, upload};
 use super::import_page::choose;
 use super::round_trips::on_page;
 use super::sheets::workbook;
-use super::{CLOSE, asked, empty, enter, enter_as, keep_picture, open_page};
+use super::{CLOSE, asked, empty, enter_as};
 
 const HEADINGS: &str = "Flight,Date,From,To,STD (local),STA (local)";
 const COMPLETE: &str = "complete=2027-11-01/2027-11-07";
 
 /// Returns a sheet with one leg for each flight.
-fn sheet(flights: &[u32]) -> String {
+pub(super) fn sheet(flights: &[u32]) -> String {
     let rows = flights.iter().map(|it| format!("RB{it},2027-11-0{it},FRA,MUC,08:00,09:00\n"));
     format!("{HEADINGS}\n{}", rows.collect::<Vec<_>>().concat())
 }
@@ -44,10 +43,6 @@ fn the_sheets_of_a_workbook_form_one_schedule_in_one_change() {
 
     let unread = upload(&client, COMPLETE, &version(&[1, 3], "Qa,Qb,Qc,Qd,Qe,Qf"));
     assert_rejected(&unread, "22P04", "sheet \"Abroad\"");
-
-    asked(&server, "UPDATE legs SET rotation_id = NULL");
-    load("baseline=2027-11-01/2027-11-07", &[1, 2]);
-    assert_eq!(asked(&server, LEGS), "1/01/1 f, 3/03/1 f, 9/06/1 f, 9/06/2 f");
 }
 
 #[test]
@@ -105,142 +100,6 @@ fn a_preview_lists_the_affected_edits_and_the_other_carriers() {
     assert!(!page.contains("affected_edits()"), "{page}");
 }
 
-/// Sets an option of the form, once the previous preview is complete.
-fn set(browser: &Browser, name: &str, value: &str) {
-    browser.wait("document.querySelector('#outcome:not([inert]) [data-state]')");
-    browser.run(&format!(
-        "const field = document.querySelector('#choices [name={name}]');
-        field.value = '{value}';
-        field.dispatchEvent(new Event('change', {{ bubbles: true }}));"
-    ));
-}
-
-#[test]
-#[ignore = "slow"]
-fn the_form_leads_from_an_ordinary_sheet_to_a_complete_schedule() {
-    let (server, client) = empty();
-    assert_eq!(upload(&client, "", sheet(&[1, 2, 3]).as_bytes()).status, 200);
-    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
-    browser.press("Data");
-    let select = |mode: &str| {
-        set(&browser, "mode", mode);
-        browser.wait_for_text("The file covers Mon 1 Nov – Wed 3 Nov 2027");
-        set(&browser, "last_day", "");
-        browser.wait_for_text("Enter the period");
-        set(&browser, "last_day", "2027-11-07");
-    };
-    let accept = || {
-        browser.click("#decision:not([hidden]) #accept");
-        browser.wait_for_text("The file was imported");
-    };
-
-    choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
-    browser.wait_for_text("If you still have the earlier file");
-    select("complete");
-    browser.wait_for_text("First import the file from which these legs come");
-
-    choose(&browser, &directory, "previous.csv", &sheet(&[1, 2, 3]));
-    select("baseline");
-    accept();
-
-    // One of three legs exceeds the default limit.
-    choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
-    browser.click("#mode-question:not([hidden]) [value=complete]");
-    browser.wait_for_text("1 leg cancelled");
-    keep_picture(&browser, "complete-schedule");
-    accept();
-    assert_eq!(asked(&server, "SELECT flight_number FROM legs ORDER BY 1"), "1\n3");
-}
-
-/// Waits for the response to a file, and returns the value of "Import as".
-fn mode(browser: &Browser) -> serde_json::Value {
-    browser.wait("document.querySelector('#outcome:not([inert]) [data-state]')");
-    browser.run("return document.querySelector('[name=mode]').value")
-}
-
-#[test]
-fn the_next_version_keeps_edits_and_cancels_only_after_an_answer() {
-    const LEGS: &str = "SELECT flight_number, to_char(arrival_time, 'MI') FROM legs ORDER BY 1";
-    let (server, _client) = empty();
-    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
-    browser.press("Data");
-    choose(&browser, &directory, "first.csv", &sheet(&[1, 2, 3, 4]));
-    assert_eq!(mode(&browser), "complete");
-    browser.click("#decision:not([hidden]) #accept");
-    browser.wait("location.pathname === '/'");
-    asked(&server, "UPDATE legs SET arrival_time = '2027-11-01 08:10Z' WHERE flight_number = 1");
-
-    open_page(&server, &browser, "/data");
-    choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
-    browser.wait_for_text("Complete schedule: cancels 1 leg that the file omits.");
-    browser.wait("document.querySelector('#accept').disabled && !document.querySelector('#mode-question :checked')");
-
-    browser.click("#mode-question [value='']");
-    browser.wait_for_text("The file overrules planners' edits of 1 leg");
-    let text = browser.text();
-    assert!(text.find("The file overrules") < text.find("Warning"), "{text}");
-
-    choose(&browser, &directory, "part.csv", &sheet(&[1, 3]));
-    browser.click("#mode-question:not([hidden]) [value=partial]");
-    browser.wait("document.querySelector('#outcome:not([inert]) [data-cancelled]')");
-    browser.click("#decision:not([hidden]) #accept");
-    browser.wait_for_text("The file was imported");
-    assert_eq!(asked(&server, LEGS), "1|10\n2|00\n3|00\n4|00");
-
-    choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
-    browser.click("#mode-question:not([hidden]) [value=complete]");
-    browser.wait_for_text("RB2: 1 leg, Tue 2 Nov 2027");
-    browser.click("#decision:not([hidden]) #accept");
-    browser.wait_for_text("The file was imported");
-    assert_eq!(asked(&server, LEGS), "1|10\n3|00\n4|00");
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_complete_schedule_is_not_preselected_if_it_is_refused_or_cancels_legs() {
-    let (server, client) = empty();
-    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
-    browser.press("Data");
-    let unread = sheet(&[1, 3]) + "RB2 FRA-MUC 08:00 09:00\n";
-    choose(&browser, &directory, "unread.csv", &unread);
-    assert_eq!(mode(&browser), "");
-
-    // Another user imports a schedule between the preview and its confirmation.
-    open_page(&server, &browser, "/data");
-    choose(&browser, &directory, "first.csv", &sheet(&[1, 3]));
-    assert_eq!(mode(&browser), "complete");
-    assert_eq!(upload(&client, COMPLETE, sheet(&[2]).as_bytes()).status, 200);
-    browser.click("#decision:not([hidden]) #accept");
-    browser.wait_for_text("Complete schedule: cancels 1 leg");
-    assert_eq!(asked(&server, "SELECT flight_number FROM legs"), "2");
-}
-
-#[test]
-fn the_default_mode_depends_on_the_legs_of_the_files_carriers_and_dates() {
-    let (_server, client) = empty();
-    assert_eq!(upload(&client, COMPLETE, sheet(&[1, 2]).as_bytes()).status, 200);
-    assert_eq!(upload(&client, "", sheet(&[4]).as_bytes()).status, 200);
-    let assigned = format!("{HEADINGS},Registration\nRB6,2027-11-06,FRA,MUC,08:00,09:00,D-RBAA");
-
-    for (file, expected) in [
-        (sheet(&[2, 4]), Some("ask")),
-        (sheet(&[2]).replace("local", "UTC"), Some("ask")),
-        (sheet(&[2]).replace("RB", "LH"), Some("complete")),
-        (sheet(&[3]), Some("complete")),
-        (sheet(&[3, 5]), None),
-        (assigned, Some("first_version")),
-        (export(&client, "legs.csv").body, None),
-        (export(&client, "timetable.csv").body, None),
-    ] {
-        let headers =
-            [("Cookie", client.cookie.as_str()), ("Sec-Fetch-Site", "same-origin"), CLOSE];
-        let path = "/data/load?format=auto&preview=true&default_mode=true";
-        let page = http::ask(client.port, "POST", path, &headers, file.as_bytes()).body;
-        let found = page.split_once("data-mode=\"").and_then(|it| it.1.split('"').next());
-        assert_eq!(found, expected, "{file}: {page}");
-    }
-}
-
 #[test]
 fn only_a_ferry_flight_that_a_planner_has_edited_counts_as_omitted() {
     let (server, client) = empty();
@@ -253,34 +112,27 @@ fn only_a_ferry_flight_that_a_planner_has_edited_counts_as_omitted() {
     assert_eq!(asked(&server, "SELECT count(*) FROM legs WHERE service_type = 'P'"), "2");
     client.open("/changes").shows(&["2 ferry flights added"]);
 
-    let reports = |query| upload(&client, query, file.as_bytes()).body.contains("the file omits");
-    assert_eq!([COMPLETE, ""].map(reports), [false; 2]);
+    let is_reported = || upload(&client, COMPLETE, file.as_bytes()).body.contains("the file omits");
+    assert!(!is_reported());
     let review = export(&client, "schedule.ssim?check=true").body;
     assert!(review.contains("2 ferry flights") && review.contains("seats of 320"), "{review}");
     assert!(!review.contains("plan_season") && !review.contains("CONFIGURATIONS"), "{review}");
 
     asked(&server, "UPDATE legs SET flight_number = 77 WHERE service_type = 'P'");
-    assert_eq!([COMPLETE, ""].map(reports), [true; 2]);
+    assert!(is_reported());
 }
 
 #[test]
-fn an_update_of_rows_lists_the_reverted_edits_and_advises_a_choice_that_works() {
-    for (first, advice) in [(COMPLETE, "which cancels no leg"), ("", "remove their rows")] {
-        let (server, client) = empty();
-        assert_eq!(upload(&client, first, sheet(&[1, 2, 3]).as_bytes()).status, 200);
-        asked(
-            &server,
-            "UPDATE legs SET arrival_time = '2027-11-01 08:10Z' WHERE flight_number = 1",
-        );
-        asked(&server, "DELETE FROM legs WHERE flight_number = 2");
+fn a_preview_of_edits_lists_the_rows_that_would_revert_planners_work() {
+    let (server, client) = empty();
+    assert_eq!(upload(&client, COMPLETE, sheet(&[1, 2, 3]).as_bytes()).status, 200);
+    asked(&server, "UPDATE legs SET arrival_time = '2027-11-01 08:10Z' WHERE flight_number = 1");
+    asked(&server, "DELETE FROM legs WHERE flight_number = 2");
 
-        let next = sheet(&[1, 2, 4]) + "RB3,2027-11-03,FRA,MUC,08:30,09:30";
-        let page = on_page(&client, "preview=true", next.as_bytes());
-        for expected in ["edits of 2 legs", "cancellation reverted", "overwrites 1 leg", advice] {
-            assert!(page.contains(expected), "{expected}: {page}");
-        }
-        assert!(!page.contains("Complete schedule"), "{page}");
-    }
+    let page = on_page(&client, "preview=true", sheet(&[1, 2, 3]).as_bytes());
+    assert!(page.contains("has 2 conflicts") && !page.contains("overrules"), "{page}");
+    let page = on_page(&client, "preview=true&accept=RB1", sheet(&[1, 2, 3]).as_bytes());
+    assert!(page.contains("edits of 1 leg"), "{page}");
 }
 
 #[test]
@@ -300,8 +152,8 @@ fn skipped_legs_and_questions_have_readable_dates() {
 }
 
 #[test]
-fn a_preview_has_the_days_as_read_and_links_to_the_legs_that_a_partial_schedule_keeps() {
-    let (server, client) = empty();
+fn a_preview_has_the_days_as_read_and_the_day_that_a_partial_schedule_drops() {
+    let (_server, client) = empty();
     let timetable = |days: &str| {
         format!(
             "Flight,From,To,STD (UTC),STA (UTC),Period,Days\nRB1,FRA,MUC,08:00,09:00,2027-11-01/2027-11-07,{days}"
@@ -311,16 +163,10 @@ fn a_preview_has_the_days_as_read_and_links_to_the_legs_that_a_partial_schedule_
 
     let page = on_page(&client, "preview=true&partial=true", timetable(".2..5..").as_bytes());
     let visible = page.split("How the file was read").next().unwrap();
-    for expected in
-        ["&quot;.2..5..&quot; as Tue, Fri", "keeps 1 leg that it may", "RB1: 1 leg on Mon"]
+    for expected in ["&quot;.2..5..&quot; as Tue, Fri", "has 1 conflict", "RB1</b>, Mon 1 Nov 2027"]
     {
         assert!(visible.contains(expected), "{expected}: {page}");
     }
-    let (_, warning) = visible.split_once("keeps 1 leg").unwrap();
-    let (warning, _) = warning.split_once("</div>").unwrap();
-    let links: Vec<&str> = warning.split('"').filter(|it| it.starts_with('/')).collect();
-    let monday = asked(&server, "SELECT id FROM legs WHERE day_of_origin = '2027-11-01'");
-    assert_eq!(links, [format!("/?leg={monday}")]);
 }
 
 #[test]
@@ -346,22 +192,6 @@ RB2,2027-11-01,MUC,FRA,10:00,11:00,D-RBAA
 const FILED: &str = "SELECT (SELECT count(*) FROM airplane_legs), (SELECT count(*) FROM filed_legs), (SELECT count(*) FROM changes)";
 
 #[test]
-fn the_form_files_a_first_sheet_with_registrations_if_it_can_be_a_baseline() {
-    for (file, expected) in
-        [(ASSIGNED.to_owned(), "2|2|1"), (format!("{ASSIGNED}RB3 FRA-MUC 12:00 13:00\n"), "2|0|1")]
-    {
-        let (server, _client) = empty();
-        let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
-        browser.press("Data");
-        choose(&browser, &directory, "first.csv", &file);
-        assert_eq!(mode(&browser), "");
-        browser.click("#decision:not([hidden]) #accept");
-        browser.wait("location.pathname === '/'");
-        assert_eq!(asked(&server, FILED), expected);
-    }
-}
-
-#[test]
 fn the_form_files_a_first_sheet_for_a_role_that_cannot_read_filings() {
     const ROLE: &str = "CREATE ROLE ben LOGIN;
         GRANT SELECT, INSERT, UPDATE, DELETE ON legs, airplanes, rotations, airplane_rotations TO ben";
@@ -374,23 +204,6 @@ fn the_form_files_a_first_sheet_for_a_role_that_cannot_read_filings() {
     browser.click("#decision:not([hidden]) #accept");
     browser.wait("location.pathname === '/'");
     assert_eq!(asked(&server, FILED), "2|2|1");
-}
-
-#[test]
-fn a_first_version_is_filed_only_on_request_and_never_beside_other_legs() {
-    const FIRST: &str = "first_version=2027-11-01/2027-11-07";
-    let (server, client) = empty();
-    on_page(&client, "", ASSIGNED.as_bytes());
-    assert_eq!(asked(&server, FILED), "2|0|1");
-
-    let other = ASSIGNED.replace("RB1,", "RB3,").replace("RB2,", "RB4,").replace("11-01", "11-02");
-    let page = on_page(&client, FIRST, other.as_bytes());
-    assert!(page.contains("other legs than the file"), "{page}");
-    assert_eq!(asked(&server, FILED), "2|0|1");
-
-    let page = on_page(&client, "first_version=2027-11-02/2027-11-02", other.as_bytes());
-    assert!(page.contains("first version") && !page.contains("ignores"), "{page}");
-    assert_eq!(asked(&server, FILED), "4|2|2");
 }
 
 #[test]
@@ -423,8 +236,8 @@ fn an_export_without_automatic_ferry_flights_has_complete_days() {
     }
     assert!(exported("WHERE departure_airport = 'FRA'").out.contains("INCOMPLETE"));
 
-    // This files the ferry flights, so a later file could cancel them.
-    reload(&exported("").out);
+    // Another system's copy files the ferry flights, so a later file could cancel them.
+    reload(&exported("").out.replace("ROTABASE", "PARTNER "));
     let output = exported("WHERE service_type <> 'P'");
     assert!(output.out.contains("INCOMPLETE"), "{output:?}");
     reload(&output.out);

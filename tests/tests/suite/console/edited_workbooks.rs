@@ -28,7 +28,7 @@ RB3,2027-11-01,FRA,MUC,16:00,17:00,Late,D-RBAB",
 }
 
 /// Replaces the first cell of a sheet that has the text `old`.
-fn with_cell(file: &[u8], sheet: u8, old: &str, new: &str) -> Vec<u8> {
+pub(super) fn with_cell(file: &[u8], sheet: u8, old: &str, new: &str) -> Vec<u8> {
     edited(file, |directory| {
         let path = directory.join(format!("worksheets/sheet{sheet}.xml"));
         let (text, old) = (fs::read_to_string(&path).unwrap(), format!("<t>{old}</t>"));

@@ -10,7 +10,12 @@ use tempfile::TempDir;
 use super::{Client, asked, download_into, enter};
 
 /// Selects a file with this content in the import form.
-pub(super) fn choose(browser: &Browser, directory: &TempDir, name: &str, content: &str) {
+pub(super) fn choose(
+    browser: &Browser,
+    directory: &TempDir,
+    name: &str,
+    content: impl AsRef<[u8]>,
+) {
     let file = directory.path().join(name);
     std::fs::write(&file, content).unwrap();
     browser.wait("document.querySelector('.drop:not([hidden])')");
@@ -93,6 +98,8 @@ fn open_ended_file_is_previewed_by_series_and_its_airports_are_registered() {
     choose(&browser, &directory, "second.ssim", &format!("{truncated}\n"));
     set_horizon(&browser);
     browser.wait_for_text("trailer");
+    browser.click("#version [data-parameter=partial]");
+    browser.wait("document.querySelector('[data-state=tried]')");
     assert!(!browser.text().contains("Register 2 airports"), "no airport gains legs");
     assert_eq!(series(&browser), [row("Current", "08:00|09:00"), row("New", "08:10|09:10")]);
     browser.click("#accept");
@@ -166,7 +173,7 @@ fn unknown_headings_are_mapped_and_the_preview_counts_changed_rows() {
 
 #[test]
 #[ignore = "slow"]
-fn downloads_show_omitted_legs_and_messages_continue_the_previous_download() {
+fn downloads_omit_unwritable_legs_on_request_and_messages_continue_the_previous_download() {
     let server = Server::start();
     let insert = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
         SELECT 'RB', number, '2026-11-02', 'FRA', 'MUC', '2026-11-02 08:00Z', '2026-11-02 09:00Z', type FROM (VALUES (1, 'DH8D'), (2, '320')) v (number, type)";
@@ -176,6 +183,10 @@ fn downloads_show_omitted_legs_and_messages_continue_the_previous_download() {
     let download = |name: &str, text: &str| {
         browser.click(&format!("#export [formaction$='/{name}']"));
         browser.wait_for_text(text);
+        if text.contains("type") {
+            browser.press("Download without these legs");
+            browser.wait("document.querySelector('a.main')");
+        }
         browser.press("Download");
         let path = directory.path().join(name);
         let file = eventually(name, || {
@@ -194,7 +205,7 @@ fn downloads_show_omitted_legs_and_messages_continue_the_previous_download() {
             .contains("RB    2")
     );
     browser.fill("[name=since]", "2020-01-01 00:00");
-    assert!(download("schedule.ssm", "Could not write leg").contains("NEW\nRB002"));
+    assert!(download("schedule.ssm", "its aircraft type").contains("NEW\nRB002"));
     asked(&server, "DELETE FROM legs WHERE flight_number = 2");
     assert_eq!(
         download("schedule.ssm", "change 1 leg"),

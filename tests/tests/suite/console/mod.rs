@@ -22,6 +22,7 @@ mod import_page;
 mod live;
 mod modules;
 mod move_model;
+mod next_version;
 mod nginx;
 mod nodes;
 mod null_values;

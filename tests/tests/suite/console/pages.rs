@@ -44,13 +44,14 @@ pub(super) fn load_schedule(server: &Server, browser: &Browser) {
     let file = directory.path().join("next.ssim");
     fs::write(&file, next.concat()).unwrap();
     browser.choose("input[type=file]", &file);
+    browser.click("#version [data-parameter=replace]");
     browser.wait_for_text("17 retimed");
     browser.wait_for_text("07:15\t08:55");
-    browser.click("input[name=replace]");
     browser.wait_for_text("1 leg cancelled");
     browser.press("Discard file");
     assert_eq!(asked(server, times), "17|03:00:00");
     browser.choose("input[type=file]", &file);
+    browser.click("#version [data-parameter=partial]");
     browser.wait_for_text("17 retimed");
     browser.fill("input[name=note]", "slots at EVN");
     browser.press("Import");

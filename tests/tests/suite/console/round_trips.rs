@@ -347,7 +347,7 @@ fn a_file_without_ferry_flights_sets_only_a_partners_first_mark() {
 }
 
 #[test]
-fn maintenance_warnings_name_times_and_pages_instead_of_ids_and_columns() {
+fn maintenance_messages_name_times_and_pages_instead_of_ids_and_columns() {
     let (server, client) = empty();
     asked(&server, "INSERT INTO airplanes (registration) VALUES ('D-RBAA')");
     let check = |start: &str| {
@@ -356,8 +356,9 @@ fn maintenance_warnings_name_times_and_pages_instead_of_ids_and_columns() {
     };
 
     assert!(check("06:00").contains("The file has unregistered airports: BZO."));
-    let page = check("07:00");
-    assert!(page.contains("D-RBAA is in maintenance from Mon 9 Nov 2026 06:00"), "{page}");
+    let moved = b"Registration,Start,End\nD-RBAA,2026-11-09 07:00Z,2026-11-09 11:00Z";
+    let page = on_page(&client, "preview=true", moved);
+    assert!(page.contains("D-RBAA</b>, Mon 9 Nov 2026") && page.contains("Both stay."), "{page}");
     assert!(!page.contains("maintenance_periods."), "{page}");
 
     let unknown = b"Registration,Start,End\nD-NONE,2026-11-09 06:00Z,2026-11-09 11:00Z";

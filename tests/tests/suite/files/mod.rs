@@ -19,6 +19,6 @@ super::transcripts! {
     fleet_positions, former_places, import_conflicts, next_versions,
     known_airports, known_zones, leg_details, message_actions, message_conflicts,
     message_details, message_merging, message_reasons,
-    message_times, night_flights, operating_carrier, other_nights, partial_sheets,
+    message_times, moved_checks, night_flights, operating_carrier, other_nights, partial_sheets,
     whole_exports,
 }

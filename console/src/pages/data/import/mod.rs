@@ -2,8 +2,8 @@
 
 mod affected_edits;
 mod columns;
+mod conflicts;
 mod flights;
-mod mode;
 mod overruled;
 mod questions;
 mod refusals;
@@ -22,21 +22,20 @@ use rotabase_database::internal::session::outcome::{Figure, ImportOutcome, Outco
 use rotabase_database::internal::session::{Cause, Session, Severity, TypedNotice};
 use rotabase_queries::error::{Remedy, SqlState};
 use rotabase_queries::types::wording::first_lines;
-use rotabase_sheets::tables::Table;
+use rotabase_sheets::tables::{ColumnId, Table};
 use rotabase_sheets::{Counts, Format, Report, SheetReport, Topic};
 use serde::Deserialize;
 
 use self::flights::Flights;
-use self::mode::DefaultMode;
 use crate::changes::{
-    Applied, BEGIN_SNAPSHOT, BreachChanges, Departed, Detail, EditBase, Effects, Ending,
-    IMPORT_NOTE, Overruled, Transaction, ViolationSeries, describe_save, overruled_by_transaction,
-    preview_or_save, record_failure, scenarios,
+    Applied, BreachChanges, Departed, Detail, EditBase, Effects, Ending, IMPORT_NOTE, Overruled,
+    Transaction, ViolationSeries, describe_save, overruled_by_transaction, preview_or_save,
+    record_failure, scenarios,
 };
 use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
 use crate::exchange::upload::Upload;
-use crate::format::{Address, checksum, counted, grouped, time};
+use crate::format::{Address, checksum, counted, grouped};
 use crate::pages::common::{Reader, breaches, layout, preview};
 use crate::pages::data::missing_airports::{MissingAirport, Offer};
 use crate::pages::data::next_step::next_step;
@@ -58,10 +57,6 @@ pub(super) struct FormParams {
     new_scenario: Option<String>,
     /// The name of the file, for the note of the change.
     file: Option<String>,
-    /// Whether a preview also reports the default of "Import as", because the user has not chosen yet.
-    default_mode: bool,
-    /// The period for which an ordinary import also files its rows as a baseline.
-    first_version: Option<String>,
 }
 
 /// The changes that an import would make.
@@ -99,75 +94,45 @@ pub(super) async fn answer(
         options.note = Some(format!("{IMPORT_NOTE}{file}{reason}"));
     }
     options.is_confirmed = form.seen.is_some();
+    options.preselect_keep();
     describe_save(&format!("Import of {}", form.file.as_deref().unwrap_or("a file")));
     let fail = |refusal: &HttpError, report: Option<&Report>| {
         record_failure(&request, (!options.preview).then_some(refusal));
-        let lacks_period =
-            options.lacks_period() && refusal.error.state == SqlState::INVALID_DATETIME_FORMAT;
-        let part = match report.filter(|it| lacks_period && it.flight_dates.is_some()) {
-            Some(report) => Part::asking("Enter the period to see a preview", report),
-            None => refused(refusal, report),
-        };
-        Part { status: refusal.status, ..part }
+        Part { status: refusal.status, ..refused(refusal, report) }
     };
-    let baseline = form.first_version.as_deref().map(|period| options.as_baseline(period));
-    let (upload, _request) = match Upload::open(&options, baseline.as_ref(), body).await {
+    let (upload, _request) = match Upload::open(&options, body).await {
         Ok(opened) => opened,
-        Err(error) => return fail(&error.into(), None).respond(None, None),
+        Err(error) => return fail(&error.into(), None).respond(None),
     };
 
-    let (report, wants_default) =
-        (Arc::clone(&upload.report), form.default_mode && options.preview);
+    let report = Arc::clone(&upload.report);
     let loaded = match form.new_scenario.clone() {
         Some(name) => load_into_new(&request, &name, &options, upload, form).await,
         None => load(&request, &options, upload, form).await,
     };
-
-    // A next version can be refused as an update of rows, so a refusal gets the default too.
     let report = report.lock().clone();
-    let default = if wants_default { DefaultMode::find(&request, &report).await } else { Ok(None) };
-    let part = match (&default, loaded.as_ref()) {
-        (Ok(Some(DefaultMode::Ask)), _) => {
-            Part::asking("Choose how to import the file to see a preview", &report)
-        }
-        (_, Err(refusal)) | (Err(refusal), _) => fail(refusal, Some(&report)),
-        (Ok(_), Ok(part)) => part.clone(),
-    };
-    part.respond(Some(&report), default.ok().flatten())
+    loaded.unwrap_or_else(|refusal| fail(&refusal, Some(&report))).respond(Some(&report))
 }
 
 /// The content that the script shows in the form, and the facts that it acts on.
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct Part {
     status: StatusCode,
     /// `refused`, `tried` or `loaded`.
     state: &'static str,
     /// Whether the user must answer before the import can continue.
     asks: bool,
-    /// The number of legs that a merge cancels.
-    cancelled: Option<u64>,
     /// The page that the script opens next.
     board: Option<Address>,
     content: Html,
 }
 
 impl Part {
-    fn asking(heading: &str, report: &Report) -> Self {
-        let content =
-            html! { h3 { (heading) } (questions::render(report)) (columns::render(report, false)) };
-        Self { state: "refused", asks: true, content, ..Self::default() }
-    }
-
-    fn respond(self, report: Option<&Report>, default: Option<DefaultMode>) -> Response {
-        let Self { status, state, asks, cancelled, board, content } = self;
-        let dates = report.and_then(|it| it.flight_dates.as_ref());
-        let period = dates.map(|(first, last)| format!("{first}/{last}"));
-        let dates = dates.map(|(first, last)| time::period(first, last));
-
+    fn respond(self, report: Option<&Report>) -> Response {
+        let Self { status, state, asks, board, content } = self;
         let section = html! {
             section data-part data-state=(state) data-asks[asks] data-type=[report.map(file_type)]
-                data-board=[board] data-dates=[dates] data-period=[period] data-cancelled=[cancelled]
-                data-list=[report.and_then(mode::list_kind)] data-mode=[default.map(DefaultMode::name)] { (content) }
+                data-board=[board] data-kinds=[report.map(kinds)] { (content) }
         };
         (status, layout::bare("Import", section)).into_response()
     }
@@ -177,9 +142,14 @@ fn refused(refusal: &HttpError, report: Option<&Report>) -> Part {
     let asks = Topic::Question.is_of(&refusal.error);
     // An error with a context arose when a row was stored, after its columns had been read.
     let opens_columns = !asks && refusal.error.context.is_none();
+    let version = match refusal.cause.as_deref() {
+        Some(Cause::FileQuestion(question)) => questions::version(question),
+        _ if refusal.error.remedy() == Some(Remedy::ImportPart) => questions::fragment(),
+        _ => html! {},
+    };
     let content = html! {
         @if asks { h3 { "Answer the questions to see a preview" } }
-        @if let Some(report) = report { (questions::render(report)) }
+        @if let Some(report) = report { (questions::render(report, &version)) }
         @if !asks {
             (refusals::render(refusal, report.map(|it| it.format)))
             @if let Some(Cause::MissingTimeZones { airports }) = refusal.cause.as_deref() {
@@ -198,6 +168,22 @@ fn file_type(report: &Report) -> &'static str {
             report.sheets.iter().find_map(|it| it.table.ok()).map_or("auto", |it| it.name)
         }
         format => format.name(),
+    }
+}
+
+/// Returns the words by which the form selects the options that apply to a file.
+fn kinds(report: &Report) -> &'static str {
+    let tables = || report.sheets.iter().filter_map(|it| it.table.ok());
+    let mut columns = report.sheets.iter().flat_map(|it| &it.headings).filter_map(|it| it.column);
+    match report.format {
+        Format::Ssim => "ssim",
+        Format::Messages => "messages",
+        _ if columns.any(|it| matches!(it.id, ColumnId::Revision | ColumnId::ExportStamp)) => {
+            "export"
+        }
+        _ if !tables().any(Table::has_legs) => "list",
+        _ if tables().all(Table::has_legs) => "flights",
+        _ => "flights list",
     }
 }
 
@@ -244,8 +230,7 @@ async fn load(
     let is_first = !is_preview && request.has_no_legs().await.unwrap_or(false);
     let seen = form.seen.filter(|_| !is_preview);
     let carriers = (is_preview || seen.is_some()).then_some(form.carriers);
-    let begin = upload.has_baseline().then_some(BEGIN_SNAPSHOT);
-    let transaction = Transaction { begin, settings, is_preview, seen };
+    let transaction = Transaction { begin: None, settings, is_preview, seen };
     let result =
         preview_or_save(request, transaction, |session| Box::pin(apply(session, upload, carriers)))
             .await?;
@@ -258,7 +243,6 @@ async fn load(
     }
 
     let report = report.lock().clone();
-    mode::advise(request, &report, &mut imported.notices).await;
 
     let mut board = None;
     let mut advice = html! {};
@@ -272,7 +256,7 @@ async fn load(
         }
         advice = next_step(&after).await;
     }
-    Ok(render(request, &report, &imported, &ending, &advice, board))
+    Ok(render(request, &report, &imported, (&ending, options), &advice, board))
 }
 
 /// Stores the file. Measures the outcome if `carriers` is given, which lists those whose series are compared.
@@ -282,12 +266,8 @@ async fn apply(
     carriers: Option<String>,
 ) -> SqlResult<Applied<Imported>> {
     let rows = upload.store(session).await?;
-    let mut notices = Vec::new();
-    if upload.has_baseline() {
-        notices = mode::file_first_version(session, &mut upload).await?;
-    }
     let Some(carriers) = carriers else {
-        return Ok(Applied::new(Imported { rows, notices, preview: None }, None));
+        return Ok(Applied::new(Imported { rows, notices: Vec::new(), preview: None }, None));
     };
     let report = upload.report.lock().clone();
     let effects = Effects::read(session, Detail::Violations).await?;
@@ -302,7 +282,7 @@ async fn apply(
     if before.is_some() {
         after = flights::read(session, Side::After, &carriers).await?;
     }
-    notices.extend(session.take_typed_notices());
+    let notices = session.take_typed_notices();
     let is_unchecked = notices.iter().any(notices::reports_reverted_edits);
     let base = if is_unchecked { EditBase::FilingOrCreation } else { EditBase::Filing };
     let overruled = overruled_by_transaction(session, base).await?;
@@ -310,7 +290,9 @@ async fn apply(
     let flights = before.zip(after);
     let series = flights.as_ref().map(|(before, after)| flights::changes(before, after));
     let affected = import_outcome(&notices).map(|it| &it.affected_edits);
-    let checksum = checksum(&(rows, &effects.counts, series, &overruled, affected, &violations));
+    let decided: Vec<_> = conflicts::of(&notices).iter().map(|it| (&it.names, &it.days)).collect();
+    let checksum =
+        checksum(&(rows, &effects.counts, series, &overruled, affected, &violations, decided));
     let preview = Preview {
         departed: effects.departed,
         violations,
@@ -341,12 +323,14 @@ fn render(
     request: &AuthenticatedRequest,
     report: &Report,
     Imported { rows, notices, preview }: &Imported,
-    ending: &Ending,
+    (ending, options): (&Ending, &ImportOptions),
     advice: &Html,
     board: Option<Address>,
 ) -> Part {
     let summary = notices.iter().find_map(|it| it.outcome.as_deref());
     let losses = losses(summary, report, preview.as_ref());
+    let flights = report.sheets.iter().filter(|it| it.table.is_ok_and(Table::has_legs));
+    let skipped: u64 = flights.map(|it| it.counts.skipped).sum();
     let preview = preview.as_ref().filter(|_| !matches!(ending, Ending::Saved(_)));
     let content = html! {
         @match ending {
@@ -366,6 +350,7 @@ fn render(
         @match (&summary, report.sheets.as_slice()) {
             (Some(outcome), _) => ul.figures {
                 @for it in outcome.figures().iter().filter(|it| it.count == 0 || !LOSSES.contains(&it.field)) { (figure(&grouped(it.count), label(it))) }
+                @if skipped > 0 { (total(skipped, "skipped row")) }
             },
             (None, []) => ul.figures { (total(*rows, "leg")) },
             (None, [sheet]) if report.format == Format::Csv => (row_figures(sheet)),
@@ -375,14 +360,15 @@ fn render(
         @for (sheet, days) in &report.days_as_read {
             p.quiet { @if let Some(sheet) = sheet { "Sheet \"" (sheet) "\": " } (days) }
         }
-        @if let Some(preview) = preview { (overruled::render(&preview.overruled)) }
-        @for it in notices.iter().filter(|it| notices::reports_reverted_edits(it)) { (notices::render(it)) }
-        @if let Some(preview) = preview {
+        @if preview.is_some() {
             // The script adds the answered questions.
             div.questions { @for it in questions::applicable(report) { (questions::suggestion(report, it)) } }
-            (missing_airports::form(&preview.missing_airports))
         }
-        (render_notices(request, notices, report, preview))
+        (conflicts::render(&conflicts::of(notices), preview.is_none() || options.overwrites()))
+        @if let Some(preview) = preview { (overruled::render(&preview.overruled)) }
+        @for it in notices.iter().filter(|it| notices::reports_reverted_edits(it)) { (notices::render(it)) }
+        @if let Some(preview) = preview { (missing_airports::form(&preview.missing_airports)) }
+        (render_notices(notices, report, preview))
         @if let Some(import) = import_outcome(notices) { (affected_edits::render(import)) }
         @if let Some(Preview { violations, breaches, flights, checksum, .. }) = preview {
             input type="hidden" name="seen" value=(checksum);
@@ -398,8 +384,7 @@ fn render(
     };
 
     let state = if preview.is_some() { "tried" } else { "loaded" };
-    let cancelled = import_outcome(notices).map(|it| it.counts.cancelled);
-    Part { state, cancelled, board, content, ..Part::default() }
+    Part { state, board, content, ..Part::default() }
 }
 
 /// Renders the figures that a planner must not overlook, unless all are zero.
@@ -428,12 +413,7 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
     html! { @if !losses.is_empty() { ul.figures { @for it in losses { li.loss { b { (it) } } } } } }
 }
 
-fn render_notices(
-    _request: &AuthenticatedRequest,
-    notices: &[TypedNotice],
-    report: &Report,
-    preview: Option<&Preview>,
-) -> Html {
+fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Preview>) -> Html {
     let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
     let is_among_questions = |it: &TypedNotice| {
         preview.is_some() && questions::applicable(report).any(|own| own.warning == it.notice.error)
@@ -462,12 +442,11 @@ fn render_notices(
     let (readings, shown): (Vec<_>, Vec<_>) = notices
         .iter()
         .filter(|it| it.outcome.is_none() && !notices::reports_reverted_edits(it))
+        .filter(|it| !matches!(it.cause.as_deref(), Some(NoticeCause::Decisions(_))))
         .filter(|it| about_airports(it).is_none() && !is_for_sql(it) && !is_among_questions(it))
         .partition(is_harmless);
     html! {
-        @for it in shown {
-            (notices::render(it))
-        }
+        @for it in shown { (notices::render(it)) }
         @if let Some(import) = import_outcome(notices).filter(|it| it.released.count > 0) {
             details {
                 summary { "Legs that become unassigned" }

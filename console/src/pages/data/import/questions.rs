@@ -2,19 +2,73 @@
 
 use maud::{Html, html};
 use rotabase_engine::schedule::AirportCode;
+use rotabase_queries::planning::merge::FileQuestion;
 use rotabase_sheets::tables::ColumnId;
 use rotabase_sheets::{Answer, Choice, HeadingReport, Question, Report, Suggestion};
 
 use super::columns;
 use crate::exchange::import_options::parameter_of;
+use crate::format::{counted, time};
 use crate::pages::common::wording::capitalised;
 use crate::pages::data::missing_airports::time_zone_form;
 
-/// Renders the questions that the grid of columns does not ask. The script adds those that the user has answered, so
-/// the container is never omitted.
-pub(super) fn render(report: &Report) -> Html {
+/// The name of the question whether a file is a whole schedule.
+const VERSION: &str = "version";
+
+/// Renders the questions that the grid of columns does not ask, and then those in `last`. The script adds those that the
+/// user has answered, so the container is never omitted.
+pub(super) fn render(report: &Report, last: &Html) -> Html {
     let questions = report.questions.iter().filter(|it| !columns::asks(report, it));
-    html! { div.questions { @for it in questions { (question(it)) } } }
+    html! { div.questions { @for it in questions { (question(it)) } (last) } }
+}
+
+/// Renders the question whether a file is a whole schedule, with the omitted legs that each answer cancels or keeps.
+pub(super) fn version(question: &FileQuestion) -> Html {
+    let FileQuestion { carriers, period, changed, omitted, omitted_flights, .. } = question;
+    let effect = |verb: &str| match omitted {
+        Some(0) => "cancels no leg.".to_owned(),
+        Some(count) => format!("{verb} {} that the file omits.", counted(*count, "leg")),
+        None => format!("{verb} the legs that the file omits."),
+    };
+    let whole = period.as_deref().map_or(("replace", "true"), |it| ("complete", it));
+    let carriers = if carriers.is_empty() { "its carriers".into() } else { carriers.join(", ") };
+
+    html! {
+        fieldset.question #version name=(VERSION) {
+            legend { "Is this file the whole schedule of " (carriers) "?" }
+            p {
+                @if let Some((first, last)) = period.as_deref().and_then(|it| it.split_once('/')) { "It covers " (time::period(first, last)) ". " }
+                @if let Some(count) = changed.filter(|it| *it > 0) { "It changes " (counted(count, "existing leg")) "." }
+            }
+            (version_choice(whole, &format!("Complete schedule: {}", effect("cancels")), "Planners' edits stay, unless the file changes the same values."))
+            (version_choice(("partial", "true"), &format!("Part of the next version: {}", effect("keeps")), "Planners' edits stay in the same way."))
+            @if question.is_sheet {
+                (version_choice(("update", "true"), &format!("My own edits: {}", effect("keeps")), "The rows count as a planner's edits."))
+            }
+            @if !omitted_flights.is_empty() {
+                details { summary { "Legs that the file omits" } p.detail { (omitted_flights.join("\n")) } }
+            }
+        }
+    }
+}
+
+/// Renders the offer to import an SSIM file that may be truncated.
+pub(super) fn fragment() -> Html {
+    html! {
+        fieldset.question #version name=(VERSION) {
+            legend { "Is the file meant to be incomplete?" }
+            (version_choice(("partial", "true"), "Part of the next version: cancels no leg.", ""))
+        }
+    }
+}
+
+fn version_choice((parameter, value): (&str, &str), title: &str, explanation: &str) -> Html {
+    html! {
+        label {
+            input type="radio" name=(VERSION) value=(value) data-parameter=(parameter);
+            span { b { (title) } " " (explanation) }
+        }
+    }
 }
 
 /// Returns the warnings whose layout is complete, so that a click can apply it.

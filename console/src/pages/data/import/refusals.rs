@@ -11,13 +11,6 @@ use crate::pages::common::{layout, wording};
 pub(super) fn render(refusal: &HttpError, format: Option<Format>) -> Html {
     let mut error = with_form_hint(wording::for_planners(refusal), format);
     error.message = wording::capitalised(&error.message);
-    if lacks_previous_version(&error) {
-        error.message = "The existing legs were not imported as a complete schedule.".into();
-        error = error.with_detail(
-            "Without the previous version, \
-             the import cannot distinguish the file's changes from planners' edits.",
-        );
-    }
 
     // The detail repeats these messages with ids and columns, but also has the file's other bad rows.
     let folded = if is_overlap(&error) || wording::fault(refusal).is_some() {
@@ -30,11 +23,6 @@ pub(super) fn render(refusal: &HttpError, format: Option<Format>) -> Html {
         @if refusal.error.remedy() == Some(Remedy::SetHorizon) { p { button type="button" data-parameter="horizon" { "Enter the horizon" } } }
         @if let Some(detail) = folded { details { summary { "Details of all rejected rows" } pre.plan { (detail) } } }
     }
-}
-
-fn lacks_previous_version(error: &SqlError) -> bool {
-    error.state == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
-        && error.table.as_deref() == Some("filed_legs")
 }
 
 fn is_overlap(error: &SqlError) -> bool {
@@ -50,16 +38,16 @@ pub(super) fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlErro
         _ if is_overlap(&error) => {
             "Correct the times, or select \"Skip rows with errors\" to leave the overlapping legs unassigned."
         }
-        _ if lacks_previous_version(&error) => {
-            "First import the file from which these legs come as \"Previous version\". \
-             Or select \"Revert edits\", which keeps the omitted legs."
-        }
         Some(Remedy::IgnoreRevisions) => {
             "Export the data again, or select \"Skip rows with errors\" to import only the other rows. \"Overwrite changes made since the export\" reverts the later changes."
         }
         Some(Remedy::SkipErrors) if format == Some(Format::Messages) => {
             "Correct the message, or select \"Skip messages with errors\"."
         }
+        Some(Remedy::SkipErrors) if format == Some(Format::Ssim) => {
+            "Correct the file, or select \"Skip records with errors\"."
+        }
+        Some(Remedy::ImportPart) => "Ask for the whole file, or import this one as a part.",
         Some(Remedy::SkipErrors) => "Correct the file, or select \"Skip rows with errors\".",
         Some(Remedy::SetLayout) => "Select the file type above, or the columns below.",
         Some(Remedy::SetHorizon) => "Enter the last day of operation under \"Horizon\".",
@@ -70,7 +58,7 @@ pub(super) fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlErro
             "To accept the change of one date, import it as an SSM with NEW XASM or CNL XASM. \
              To accept all, select \"Revert edits and ASMs\", which applies to all flights."
         }
-        Some(Remedy::DecideConflicts) => "Decide the conflicts below.",
+        Some(Remedy::DecideConflicts) => "Preview the file to decide the conflicts.",
         Some(Remedy::SetTimeZones) => "Set the time zones below.",
         Some(Remedy::UndoLaterChange | Remedy::UseFullNode | Remedy::PrepareAgain) | None => {
             return error;

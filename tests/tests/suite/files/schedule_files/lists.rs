@@ -207,18 +207,6 @@ fn a_table_without_evidence_is_a_question() {
 }
 
 #[test]
-fn a_moved_check_is_a_warning() {
-    let server = server_with(&["fleet", "01-location"]);
-    for (old, new, warns) in
-        [("21:00", "22:00", true), ("04:00", "05:00", false), ("-06-", "-07-", false)]
-    {
-        let output =
-            load(&server, &list("01-location").replace(old, new), "ON_CONFLICT update", "");
-        assert!(output.success && output.err.contains("overlap stored") == warns, "{output:?}");
-    }
-}
-
-#[test]
 fn the_best_column_of_airports_is_offered() {
     let server = server_with(&["fleet"]);
     let text = list("01-location").replace("Location", "MRO,Location").replace("VIE", "SRT,ZRH");

@@ -5,6 +5,7 @@ mod cancelled_legs;
 pub(crate) mod complete;
 mod edits;
 mod later_legs;
+mod moved_periods;
 mod positions;
 mod row;
 mod row_skipper;

@@ -18,6 +18,7 @@ use rotabase_sheets::{Counts, Report, Rows, Value};
 use super::assignments::LegAssignments;
 use super::cancelled_legs;
 use super::edits::{Denoted, EditedLegs};
+use super::moved_periods;
 use super::positions::{self, Position};
 use super::row::each_row;
 use super::timetable::Timetable;
@@ -95,6 +96,7 @@ impl SheetInput {
         } else if self.rows.table.id == TableId::Legs {
             refused = cancelled_legs::check(&self.rows, &mut converter)?;
         }
+        moved_periods::decide(&self.rows, &mut converter)?;
         for (line, error) in &self.rows.refused {
             if refused.insert(*line) {
                 converter.fault(error.clone(), self.rows.table.target(), *line);
