@@ -2,16 +2,16 @@
 //!
 //! They omit the other airplanes of a rotation or period, so those are taken from the plan. That is safe if the plan still
 //! has the row where the scenario found it and the row gains no airplane, or if the plan has made the same change. In all
-//! other cases, an airplane can have got the row later. It counts only if it had the row at the scenario's creation, and
-//! otherwise puts the entry in conflict.
+//! other cases, an airplane can have got the row later. It counts only if it has had the row ever since the scenario's
+//! creation, and otherwise puts the entry in conflict.
 
 use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{
     ChildRow, MaintenancePeriod, Registration, RowKey, RowState, ScenarioEntry,
 };
-use rotabase_projection::history::Subject;
 use rotabase_projection::history::read::states;
+use rotabase_projection::history::{Record, Subject};
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
@@ -19,6 +19,7 @@ use super::Edits;
 use super::placements::{airplanes, period_on};
 use super::rows::{child_of, read_row};
 use crate::undo::fields::{OwnerRow, difference};
+use crate::undo::obstacle::culprit;
 use crate::undo::state::State;
 use crate::undo::{Limits, cancelled};
 
@@ -84,7 +85,7 @@ fn with_other_airplanes(
 
     planned.retain(|it| !before.contains_key(it) && !after.contains_key(it));
     for airplane in planned {
-        if is_as_found || is_shared || creation.has(airplane, key)? {
+        if is_as_found || is_shared || creation.has_kept(airplane, key)? {
             let period = period_on(now.as_ref(), airplane).cloned();
             before.insert(airplane, period.clone());
             after.insert(airplane, period);
@@ -101,7 +102,7 @@ fn row(key: RowKey, holders: Holders) -> Option<RowState> {
     })
 }
 
-/// The plan at the time of a scenario's creation. It reads each airplane's history only once.
+/// The plan at the time of a scenario's creation. It reads each airplane's state at that time only once.
 struct PlanAtCreation<'a> {
     plan: &'a Snapshot,
     scenario: &'a ScenarioRow,
@@ -110,8 +111,8 @@ struct PlanAtCreation<'a> {
 }
 
 impl PlanAtCreation<'_> {
-    /// Returns whether an airplane had the assignment or period `key`.
-    fn has(&mut self, airplane: Registration, key: RowKey) -> Result<bool> {
+    /// Returns whether an airplane had the assignment or period `key`, and has not lost and regained it since.
+    fn has_kept(&mut self, airplane: Registration, key: RowKey) -> Result<bool> {
         let subject = Subject::Airplane(airplane);
         if let Some(feed) = self.plan.feed().filter(|_| !self.airplanes.contains_key(&subject)) {
             let (at, stopped) = (self.scenario.created_at, || self.limits.check().is_err());
@@ -119,6 +120,12 @@ impl PlanAtCreation<'_> {
             let then = then.ok_or_else(cancelled)?.into_iter();
             self.airplanes.extend(then.map(|(subject, state)| (subject, State::of(state))));
         }
-        Ok(self.airplanes.get(&subject).and_then(State::owner).is_some_and(|it| it.has(key)))
+
+        let has = |state: &State| state.owner().is_some_and(|it| it.has(key));
+        let regains = |was: &State, is: &State, by: &Record| {
+            by.timestamp > self.scenario.created_at && has(is) && !has(was)
+        };
+        Ok(self.airplanes.get(&subject).is_some_and(has)
+            && culprit(self.plan, subject, &regains, self.limits)?.is_none())
     }
 }

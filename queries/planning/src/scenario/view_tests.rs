@@ -227,5 +227,6 @@ fn old_entries_keep_other_airplanes_or_are_in_conflict() {
         assert_eq!(load([&[add(0)], &[], &[add(1)], &[]]), (vec![0, 1], false));
         assert_eq!(load([&[], &[], &[add(1)], &[add(0)]]), (vec![0], true));
         assert_eq!(load([&[], &[add(0)], &[add(1)], &[]]), (vec![0], true));
+        assert_eq!(load([&[add(0)], &[take(0)], &[add(1)], &[add(0)]]), (vec![0], true));
     }
 }

@@ -359,7 +359,7 @@ fn revert_rotations(change: &RowVersions<'_, OwnerRow>, back: &mut OwnerRow) -> 
         && difference(found, left).all(|it| !has(now, it));
     let kept = back.iter().filter(|it| has(found, it) || !has(left, it));
     *back = sorted(kept.chain(difference(found, left)).copied());
-    fits || change.tolerance.accepts_target()
+    fits
 }
 
 /// Returns the rotations of `one` that the sorted `other` lacks.
@@ -371,7 +371,7 @@ pub(crate) fn difference<'a>(
 }
 
 /// Sorts rotations and removes duplicates.
-pub(crate) fn sorted(rotations: impl IntoIterator<Item = RotationId>) -> Vec<RotationId> {
+pub(super) fn sorted(rotations: impl IntoIterator<Item = RotationId>) -> Vec<RotationId> {
     rotations.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
