@@ -69,7 +69,7 @@ impl Session {
         }
     }
 
-    /// Adds the warnings that committing the open transaction would give, for a preview that rolls it back. An error in
+    /// Adds the notices that committing the open transaction would give, for a preview that rolls it back. An error in
     /// computing them takes their place.
     pub fn warn_as_commit_would(&mut self) {
         if self.replaced_entries().is_empty() {
@@ -79,9 +79,9 @@ impl Session {
         let (now, limits) = (self.context.now(), self.context.limits(&statement));
         let Some(open) = self.context.transaction.open_mut() else { return };
 
-        let warnings = offload::run_if_large(open.size(), || open.previewed_warnings(now, &limits));
-        for warning in warnings.unwrap_or_else(|error| vec![error]) {
-            self.context.notices.add(Severity::Warning, warning);
+        match offload::run_if_large(open.size(), || open.previewed_notices(now, &limits)) {
+            Ok(notices) => self.context.notices.add_warnings_first(notices),
+            Err(error) => self.context.notices.add(Severity::Warning, error),
         }
     }
 

@@ -306,6 +306,7 @@ impl Domain for Schedule {
             Event::KeyRecorded
             | Event::ScenarioEntryStored(_)
             | Event::ScenarioEntryRemoved(_)
+            | Event::ScenarioEntryBackdated { .. }
             | Event::ScenarioMerged => {}
             Event::ScenarioCreated(_) => *state = AggregateState::Scenario { exists: true },
             Event::ScenarioDropped => *state = AggregateState::Scenario { exists: false },

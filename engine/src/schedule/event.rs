@@ -7,6 +7,7 @@ use super::leg::Leg;
 use super::row::RowKey;
 use super::scenario::{NewScenario, ScenarioEntry};
 use super::value::{AircraftType, LegId, MinimumGroundTime, PeriodId, RotationId, TimeZoneName};
+use crate::env::Timestamp;
 
 /// An event of one schedule aggregate, in its latest schema version.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,6 +129,13 @@ pub enum Event {
     ScenarioEntryStored(Box<ScenarioEntry>),
     /// A scenario no longer changes a row.
     ScenarioEntryRemoved(RowKey),
+    /// A scenario chose a leg's designator from an earlier state of the plan than the time of its entry suggests.
+    ScenarioEntryBackdated {
+        /// The leg of the entry.
+        id: LegId,
+        /// The time of that state.
+        as_of: Timestamp,
+    },
     /// A scenario's entries were applied to the plan, and removed.
     ScenarioMerged,
     /// A scenario was removed with its entries.
@@ -142,6 +150,7 @@ impl Event {
             Self::ScenarioCreated(_)
                 | Self::ScenarioEntryStored(_)
                 | Self::ScenarioEntryRemoved(_)
+                | Self::ScenarioEntryBackdated { .. }
                 | Self::ScenarioMerged
                 | Self::ScenarioDropped
         )

@@ -10,7 +10,7 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 
 use super::{
     ChildRow, Event, FiledLegs, Filing, FilingLayer, FlightDesignator, FlightId, GroundTimeRule,
-    Leg, MaintenancePeriod, Registration, RotationId, RowState,
+    Leg, MaintenancePeriod, Registration, RotationId, RowState, UtcTime,
 };
 
 /// The initial size of a text's buffer in bytes, which suffices for a leg.
@@ -97,6 +97,10 @@ impl Fields for &Event {
                 map.serialize_entry("after", &entry.after.as_ref().map(AsObject))?;
                 map.serialize_entry("before", &entry.before.as_ref().map(AsObject))?;
                 map.serialize_entry("relation", entry.key.table())
+            }
+            Event::ScenarioEntryBackdated { id, as_of } => {
+                map.serialize_entry("key", &Text(id))?;
+                map.serialize_entry("as_of", &Text(UtcTime(as_of.microseconds())))
             }
             Event::ScenarioEntryRemoved(key) => {
                 map.serialize_entry("key", &Text(key))?;

@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use rotabase_engine::domain::{Domain, EventKind};
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
     BlockTime, DayOfOrigin, EVENT_TYPES, Event, EventType, FiledLegs, Filing, FlightDesignator,
     FlightId, FlightNumber, GroundTimeRule, Leg, LegId, MaintenancePeriod, MinimumGroundTime,
@@ -127,6 +128,10 @@ fn of_scenario(name: &str, rotation: RotationId, period: PeriodId) -> Event {
         "ScenarioEntryRemoved" => {
             Event::ScenarioEntryRemoved(RowKey::OnAirplane("D-AIZA".parse().unwrap(), Some(period)))
         }
+        "ScenarioEntryBackdated" => Event::ScenarioEntryBackdated {
+            id: leg().id,
+            as_of: Timestamp(Timestamp::from_microseconds(leg().block.departure().0).0 + 1),
+        },
         "ScenarioMerged" => Event::ScenarioMerged,
         "ScenarioDropped" => Event::ScenarioDropped,
         unknown => panic!("{unknown} has no golden event: add one"),

@@ -42,7 +42,6 @@ use super::row_locks::{lock_rows, read_newest};
 use super::submit::note_stored;
 use super::{new_leg_ids, rehearsals};
 use crate::state::blocking::blocking;
-use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::transaction::StatementContext;
@@ -146,10 +145,11 @@ async fn finish(
 
     let now = context.now();
     let limits = context.limits(statement);
-    let finished = blocking(move || txn.finish_scenario(now, &limits)).await;
-    let (request, warnings) = finished.map_err(|error| statement.explain(error))?;
-    for warning in warnings {
-        context.notices.add(Severity::Warning, warning);
+    let latest = context.database.projections().snapshot();
+    let finished = blocking(move || txn.finish_scenario(&latest, now, &limits)).await;
+    let (request, notices) = finished.map_err(|error| statement.explain(error))?;
+    for notice in notices {
+        context.notices.push(notice);
     }
     Ok(request)
 }

@@ -98,6 +98,7 @@ pub(crate) fn command_of(event: Event) -> Command {
         Event::ScenarioCreated(_)
         | Event::ScenarioEntryStored(_)
         | Event::ScenarioEntryRemoved(_)
+        | Event::ScenarioEntryBackdated { .. }
         | Event::ScenarioMerged
         | Event::ScenarioDropped => Command::ChangeScenario(Box::new(event)),
         Event::FlightFiled(filing) => Command::FileFlight { filing, replaced: None },

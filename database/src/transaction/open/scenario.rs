@@ -10,8 +10,8 @@ use rotabase_engine::schedule::{AggregateId, Event, RowKey, ScenarioEntry, Scena
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::{Part, ReadSet};
 use rotabase_queries::planning::scenario::{
-    AppliedScenario, ScenarioView, Writes, check_size, deleted_imports, record_edits,
-    replaced_deletions,
+    AppliedScenario, ScenarioView, Writes, backdated_entries, check_size, deleted_imports,
+    record_edits, replaced_deletions,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
@@ -25,6 +25,7 @@ use super::view::View;
 use super::{CommitRequest, OpenTransaction};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::node::scenario_views::SharedView;
+use crate::state::session::notices::TypedNotice;
 
 /// The schedule that a transaction belongs to.
 #[derive(Debug)]
@@ -113,9 +114,11 @@ impl OpenTransaction {
         }
     }
 
-    /// Returns the plan's snapshot, and the events that record the transaction's writes in its scenario.
+    /// Returns the plan's snapshot, and the events that record the transaction's writes in its scenario. A commit passes
+    /// the `latest` state of the plan.
     fn scenario_events(
         &mut self,
+        latest: Option<&Snapshot>,
         now: i64,
         limits: &Limits,
     ) -> Result<(Snapshot, Vec<PendingEvent>)> {
@@ -133,15 +136,21 @@ impl OpenTransaction {
         };
         let writes =
             Writes { keys: self.written_keys(), assigned: &self.view.assigned, restored: &kept };
-        let events = record_edits(&base, &view, writes, limits)?;
+        let mut events = record_edits(&base, &view, writes, limits)?;
+        events.extend(backdated_entries(&base, latest.unwrap_or(&plan), &events, &kept, limits)?);
+
         let versions = (plan.version(&id)?.0 + 1..).map(Version);
         let events = events.into_iter().zip(versions).map(|(event, version)| (id, version, event));
         Ok((plan, events.collect()))
     }
 
-    /// Returns the warnings about the conflicts that `events` decide, leave or cause. The transaction's view is valid, so only
+    /// Returns the notices about the conflicts that `events` decide, leave or cause. The transaction's view is valid, so only
     /// an entry that it lacks because of a conflict can cause one.
-    fn conflict_warnings(&self, events: &[PendingEvent], limits: &Limits) -> Result<Vec<SqlError>> {
+    fn conflict_notices(
+        &self,
+        events: &[PendingEvent],
+        limits: &Limits,
+    ) -> Result<Vec<TypedNotice>> {
         let base = self.scenario()?;
         if base.conflicts.is_empty() {
             return Ok(Vec::new());
@@ -154,39 +163,38 @@ impl OpenTransaction {
         let new = conflicts.iter().filter(|it| is_new(&it.key)).count();
         let edited = base.edited_conflicts(&plan, &conflicts)?;
 
-        let mut warnings = Vec::new();
+        let warning = |message| TypedNotice::new(conflict_warning(message), None);
+        let mut notices = Vec::new();
         if edited.replaced > 0 {
             let rows = rows(edited.replaced);
-            warnings.push(
+            notices.push(TypedNotice::caution(
                 error!(WARNING, "the edit replaces the scenario's earlier changes to {rows}")
                     .with_detail(
                         "Those changes were in conflict with the plan, and had no effect.",
                     ),
-            );
+            ));
         }
         if edited.remaining > 0 {
             let rows = rows(edited.remaining);
-            warnings.push(conflict_warning(format!(
-                "the edit is stored, but leaves {rows} in conflict"
-            )));
+            notices.push(warning(format!("the edit is stored, but leaves {rows} in conflict")));
         }
         if new > 0 {
             let rows = rows(new);
             let message =
                 format!("the edit puts {rows} in conflict with other changes of the scenario");
-            warnings.push(conflict_warning(message));
+            notices.push(warning(message));
         }
-        Ok(warnings)
+        Ok(notices)
     }
 
-    /// Returns the warnings about conflicts that COMMIT would give.
-    pub(crate) fn previewed_warnings(
+    /// Returns the notices about conflicts that COMMIT would give.
+    pub(crate) fn previewed_notices(
         &mut self,
         now: i64,
         limits: &Limits,
-    ) -> Result<Vec<SqlError>> {
-        let (_, events) = self.scenario_events(now, limits)?;
-        self.conflict_warnings(&events, limits)
+    ) -> Result<Vec<TypedNotice>> {
+        let (_, events) = self.scenario_events(None, now, limits)?;
+        self.conflict_notices(&events, limits)
     }
 
     /// Records that an UPDATE sets `columns` in a row, if that is in conflict. `key` returns the row's primary key, with spaces
@@ -249,21 +257,22 @@ impl OpenTransaction {
 
     /// Makes `scenarios` and `scenario_changes` show the transaction's writes so far.
     pub(crate) fn list_own_entries(&mut self, now: i64, limits: &Limits) -> Result<()> {
-        let (plan, events) = self.scenario_events(now, limits)?;
+        let (plan, events) = self.scenario_events(None, now, limits)?;
         self.view.show_plan(plan.with(Timestamp::from_microseconds(now), &events)?);
         Ok(())
     }
 
     /// Like [`Self::finish`], in a scenario. The request holds no event of the plan, and validates only the scenario's
-    /// version. Also returns the warnings for the client.
+    /// version. Also returns the notices for the client. `latest` is the plan's current state.
     pub(crate) fn finish_scenario(
         mut self,
+        latest: &Snapshot,
         now: i64,
         limits: &Limits,
-    ) -> Result<(Option<CommitRequest>, Vec<SqlError>)> {
-        let (base, events) = self.scenario_events(now, limits)?;
-        let warnings = self.conflict_warnings(&events, limits)?;
-        Ok((self.scenario_request(base, events)?, warnings))
+    ) -> Result<(Option<CommitRequest>, Vec<TypedNotice>)> {
+        let (base, events) = self.scenario_events(Some(latest), now, limits)?;
+        let notices = self.conflict_notices(&events, limits)?;
+        Ok((self.scenario_request(base, events)?, notices))
     }
 
     /// Like [`Self::finish_scenario`], for a transaction that changes no entry.

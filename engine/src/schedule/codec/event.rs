@@ -12,6 +12,7 @@
 //! | `ScenarioCreated` | The name, a flag and the comment, and the role, each text with its length |
 //! | `ScenarioEntryStored`, `ScenarioEntryRemoved` | The key: 1 and an aggregate's id, 2 with an id and a child's key, or 3 and a leg's id. A stored entry continues with two rows, each after a flag (`codec/scenario.rs`). |
 //! | The same events under the numbers 117 and 118 | The key is 4 and a registration, 5 and a rotation's id, or 6 and a period's id. The earlier numbers stored assignments and periods by airplane. |
+//! | `ScenarioEntryBackdated` | The leg's id, and the timestamp as a varint |
 //! | `Revised` | Sets the revision of an airport, airplane or rotation, which is otherwise counted from its events. |
 
 use uuid::Uuid;
@@ -21,9 +22,10 @@ use super::{
     write_aircraft_type, write_ground_time, write_time_zone,
 };
 use crate::domain::{DecodeError, EventKind};
+use crate::env::Timestamp;
 use crate::schedule::value::{LegId, PeriodId, RotationId};
 use crate::schedule::{Event, Filing, Leg, NewScenario, ScenarioEntry};
-use crate::varint::{Reader, write_signed};
+use crate::varint::{Reader, write_signed, write_unsigned};
 
 /// The description of a stored event type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +97,7 @@ event_types! {
     ScenarioEntryRemoved = 114 or FLEET_ENTRY_REMOVED version 1;
     ScenarioMerged = 115 version 1;
     ScenarioDropped = 116 version 1;
+    ScenarioEntryBackdated = 119 version 1;
 }
 
 /// Returns the name of an event type, as shown in `events.event_type`.
@@ -132,6 +135,10 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
             if key.is_of_fleet() {
                 return EventKind { event_type: FLEET_ENTRY_REMOVED, ..kind_of(event) };
             }
+        }
+        Event::ScenarioEntryBackdated { id, as_of } => {
+            out.extend_from_slice(id.0.as_bytes());
+            write_unsigned(as_of.0, out);
         }
         Event::RotationAssigned { rotation, beside } => {
             out.extend_from_slice(rotation.0.as_bytes());
@@ -234,6 +241,10 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
         }
         (115, 1) => Event::ScenarioMerged,
         (116, 1) => Event::ScenarioDropped,
+        (119, 1) => Event::ScenarioEntryBackdated {
+            id: LegId(Uuid::from_bytes(reader.array()?)),
+            as_of: Timestamp(reader.unsigned()?),
+        },
 
         _ => {
             return Err(

@@ -8,7 +8,7 @@
 //! adopted too if the plan imports it, and then gets the entry of a deletion.
 //!
 //! The plan's id wins, because later files know only that one. A leg that the plan adds while a write to the scenario is
-//! in flight looks like a deliberate duplicate, and a merge only reports it.
+//! in flight is not adopted, and puts the entry [in conflict](super::designators).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,19 +2,22 @@
 //!
 //! A planner can add a duplicate on purpose. That is the case if the plan's leg already had the designator when the scenario
 //! chose it. A later edit of the leg's other fields does not change that time.
+//!
+//! An entry has the time of its commit. If the planner chose the designator earlier and has never seen the other leg, the
+//! commit [backdates](backdated_entries) the entry.
 
 use std::collections::BTreeMap;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{FlightDesignator, Leg, RowKey};
+use rotabase_engine::schedule::{Event, FlightDesignator, Leg, LegId, RowKey, ScenarioEntry};
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::read::states;
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
-use super::AppliedScenario;
 use super::conflict::Reason;
 use super::rows::{leg_in, planned_legs};
+use super::{AppliedScenario, ScenarioView};
 use crate::undo::state::State;
 use crate::undo::{Limits, cancelled};
 
@@ -48,6 +51,58 @@ pub(super) fn reject_duplicates(
         }
     }
     Ok(())
+}
+
+/// Returns the events that must follow the `events` of a transaction in the scenario `base`, so that their commit accepts no
+/// duplicate designator. The `latest` plan can have a leg that the transaction's snapshot lacks, and a `restored` entry was
+/// chosen before the step that the transaction reverts.
+pub fn backdated_entries(
+    base: &ScenarioView,
+    latest: &Snapshot,
+    events: &[Event],
+    restored: &[ScenarioEntry],
+    limits: &Limits,
+) -> Result<Vec<Event>> {
+    let plan = base.snapshot.plan();
+    let mut times = BTreeMap::new();
+
+    if latest.newest() > plan.newest() {
+        let stored = events.iter().filter_map(|event| match event {
+            Event::ScenarioEntryStored(entry) => Some(&**entry),
+            _ => None,
+        });
+        let chosen = chosen_designators(stored);
+        let designators: Vec<_> = chosen.keys().copied().collect();
+        for twin in planned_legs(latest, &designators, limits)?.into_iter().map(|row| row.leg) {
+            if plan.leg(twin.id)?.is_none_or(|seen| seen.leg.designator != twin.designator) {
+                let others = chosen[&twin.designator].iter().filter(|(id, _)| *id != twin.id);
+                times.extend(others.map(|(id, _)| (*id, plan.newest())));
+            }
+        }
+    }
+
+    for (id, entry) in chosen_designators(restored.iter()).into_values().flatten() {
+        limits.check()?;
+        let mut versions = plan.entry_versions(entry.key)?;
+        versions.retain(|it| it.created_at == base.scenario.created_at && it.entry == *entry);
+        times.extend(versions.iter().map(|it| (id, it.since)).min());
+    }
+    Ok(times.into_iter().map(|(id, as_of)| Event::ScenarioEntryBackdated { id, as_of }).collect())
+}
+
+/// Groups the `entries` that give their leg a new designator by that designator.
+fn chosen_designators<'e>(
+    entries: impl Iterator<Item = &'e ScenarioEntry>,
+) -> BTreeMap<FlightDesignator, Vec<(LegId, &'e ScenarioEntry)>> {
+    let mut chosen = BTreeMap::<_, Vec<_>>::new();
+    for entry in entries {
+        if let Some(leg) = leg_in(entry.after.as_ref())
+            && leg_in(entry.before.as_ref()).is_none_or(|it| it.designator != leg.designator)
+        {
+            chosen.entry(leg.designator).or_default().push((leg.id, entry));
+        }
+    }
+    chosen
 }
 
 /// Pairs the index of each entry that gives its leg a new designator with the legs that have it only from the plan.

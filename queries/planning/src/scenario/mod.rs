@@ -38,6 +38,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use conflict::EntryConflict;
 use conflict::Reason;
 pub use deleted_imports::{deleted_imports, replaced_deletions};
+pub use designators::backdated_entries;
 pub use edits::{Edits, Writes, check_size, drop_entry, record_edits};
 pub use exports::may_be_stale_export;
 use placements::is_placed;

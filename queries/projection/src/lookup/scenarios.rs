@@ -174,6 +174,14 @@ pub(crate) fn apply(
             retire(rows, &mut row, &key, false)?;
             rows.delete(key);
         }
+        Event::ScenarioEntryBackdated { id: leg, as_of } => {
+            let key = entry_key(id, RowKey::Leg(*leg));
+            if let Some((since, entry)) = rows.get(&key, decode_timed)? {
+                let mut value = Vec::new();
+                encode_timed(since.min(*as_of), &entry, &mut value);
+                rows.put(key, &value);
+            }
+        }
         Event::ScenarioMerged | Event::ScenarioDropped => {
             for key in rows.chunk(&mut entries_of(id), usize::MAX, |key, _| Ok(Key::from(key)))? {
                 retire(rows, &mut row, &key, matches!(event, Event::ScenarioMerged))?;
@@ -256,7 +264,7 @@ impl Snapshot {
     }
 
     /// Returns the time at which a scenario's entry for a row was stored, if it has one. That of a leg keeps its time until it
-    /// is removed, or gives the leg another designator.
+    /// is removed or backdated, or gives the leg another designator.
     pub fn scenario_entry_time(&self, id: ScenarioId, row: RowKey) -> Result<Option<Timestamp>> {
         self.get(&entry_key(id, row), |value| Ok(Timestamp(Fields(value).uint8()?)))
     }

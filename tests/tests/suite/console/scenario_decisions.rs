@@ -42,6 +42,13 @@ fn decide(client: &Client, name: &str) -> Page {
     )
 }
 
+/// Presses Undo on the page that reports a saved step.
+fn undo(client: &Client, saved: &Page) {
+    let (_, step) = saved.0.body.split_once("name=\"undo\" value=\"").expect("the button");
+    let form = format!("undo={}", step.split('"').next().unwrap());
+    client.submit_form("/scenario:s/scenario/decide", &form);
+}
+
 fn with_import() -> (Server, Client) {
     let (server, client) = shuttle();
     asked(&server, &format!("CALL create_scenario('s'); {}", import(540, "320")));
@@ -175,8 +182,34 @@ fn an_edit_of_a_row_in_conflict_reports_its_effect() {
     };
     set("leg_sequence = 2").shows(&["Warning: the edit is stored, but leaves 3 rows in conflict"]);
     set("service_type = 'F'")
-        .shows(&["Warning: the edit replaces the scenario's earlier changes to 3 rows"]);
-    set("service_type = 'J'").lacks("Warning");
+        .shows(&["edit replaces the scenario's earlier changes to 3 rows"])
+        .lacks("Warning");
+    set("service_type = 'J'").lacks("edit replaces");
+}
+
+#[test]
+fn undoing_a_kept_designator_restores_its_conflict() {
+    const INSERT: &str =
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport,
+        arrival_airport, departure_time, arrival_time) VALUES ('XY', %, '2026-11-02', 'FRA', 'MUC',
+        '2026-11-02 08:00Z', '2026-11-02 09:00Z')";
+    let insert = |number: &str| INSERT.replace('%', number);
+    let renumber =
+        |number: u32| format!("UPDATE legs SET flight_number = 7 WHERE flight_number = {number}");
+
+    for own in [renumber(1), insert("7")] {
+        let (server, client) = super::empty();
+        asked(&server, &format!("{}; {}; CALL create_scenario('s')", insert("1"), insert("2")));
+        asked_in(&server, "s", &own);
+        asked(&server, &renumber(2));
+
+        for _ in 0..2 {
+            let kept = decide(&client, "keep");
+            assert_eq!(asked(&server, CONFLICTS), "0", "{own}");
+            undo(&client, &kept);
+            assert_eq!(asked(&server, CONFLICTS), "1", "{own}");
+        }
+    }
 }
 
 #[test]
@@ -335,10 +368,7 @@ fn keeping_a_move_takes_the_row_from_the_plans_airplane() {
         assert_eq!(asked(&server, CONFLICTS), "1");
 
         // Undoing the decision restores the conflict.
-        let kept = decide(&client, "keep");
-        let (_, step) = kept.0.body.split_once("name=\"undo\" value=\"").expect("the button");
-        let form = format!("undo={}", step.split('"').next().unwrap());
-        client.submit_form("/scenario:s/scenario/decide", &form);
+        undo(&client, &decide(&client, "keep"));
         assert_eq!(
             asked(&server, "SELECT count(*), count(conflict) FROM scenario_changes('s')"),
             "1|1"
