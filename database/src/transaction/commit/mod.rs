@@ -143,6 +143,11 @@ async fn finish(
         return txn.finish_unchanged_scenario();
     }
 
+    // The plan can have given a designator to another leg while the client kept the transaction open.
+    if !txn.implicit && txn.may_choose_designators() {
+        read_newest(context, statement).await?;
+    }
+
     let now = context.now();
     let limits = context.limits(statement);
     let latest = context.database.projections().snapshot();

@@ -170,7 +170,9 @@ impl OpenTransaction {
             notices.push(TypedNotice::caution(
                 error!(WARNING, "the edit replaces the scenario's earlier changes to {rows}")
                     .with_detail(
-                        "Those changes were in conflict with the plan, and had no effect.",
+                        "Those changes were in conflict with the plan. The edit replaces only the \
+                         fields that it sets, and a leg's airports, times and UTC offsets are \
+                         one field.",
                     ),
             ));
         }
@@ -227,6 +229,19 @@ impl OpenTransaction {
     pub(crate) fn edits_scenario(&self) -> bool {
         let restores = self.view.restored.as_ref().is_some_and(|it| !it.is_empty());
         self.has_written() || restores || !self.view.assigned.is_empty()
+    }
+
+    /// Returns whether the transaction can have given a leg a new designator.
+    pub(crate) fn may_choose_designators(&self) -> bool {
+        self.draft.events().iter().any(|(.., event)| {
+            matches!(
+                event,
+                Event::LegAdded(_)
+                    | Event::LegRedesignated(_)
+                    | Event::OpenLegScheduled(_)
+                    | Event::OpenLegRedesignated(_)
+            )
+        })
     }
 
     /// Returns the entries in conflict whose rows the transaction has edited.

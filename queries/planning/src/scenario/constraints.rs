@@ -33,14 +33,18 @@ pub(super) fn enforce(
     name_assignments(scenario, plan)
 }
 
-/// Makes the conflicts of assignments name their rotations, which their rows lack.
+/// Makes the conflicts of assignments name their rotations, which their rows lack, or report that those are gone.
 fn name_assignments(scenario: &mut AppliedScenario, plan: &Snapshot) -> Result<()> {
     for place in 0..scenario.entries.len() {
         let it = &scenario.entries[place];
-        if let (key @ RowKey::Assignment(_), Some(_)) = (it.entry.key, &it.conflict) {
+        if let (key @ RowKey::Assignment(id), Some(_)) = (it.entry.key, &it.conflict) {
             let name = scenario.row_name(plan, key)?;
+            let is_gone = !exists(scenario, RowKey::Rotation(id), plan)?;
             if let Some(conflict) = &mut scenario.entries[place].conflict {
                 conflict.row = name;
+                if is_gone {
+                    conflict.reason = Reason::Missing;
+                }
             }
         }
     }

@@ -90,6 +90,24 @@ pub fn backdated_entries(
     Ok(times.into_iter().map(|(id, as_of)| Event::ScenarioEntryBackdated { id, as_of }).collect())
 }
 
+/// Returns the designator that a leg has without its `entry`, if the entry gives it another.
+pub(super) fn vacated_designator(entry: &ScenarioEntry) -> Option<FlightDesignator> {
+    let (before, after) = (leg_in(entry.before.as_ref())?, leg_in(entry.after.as_ref())?);
+    Some(before.designator).filter(|it| *it != after.designator)
+}
+
+/// Returns the events that put the `entries` in conflict which have taken the designator that the `dropped` entry vacated,
+/// as in a swap of flight numbers. Their legs were chosen without seeing any leg of the plan under it.
+pub(super) fn backdated_successors(
+    dropped: &ScenarioEntry,
+    entries: &[ScenarioEntry],
+) -> Vec<Event> {
+    let vacated = vacated_designator(dropped);
+    let successors = vacated.and_then(|it| chosen_designators(entries.iter()).remove(&it));
+    let backdated = |(id, _)| Event::ScenarioEntryBackdated { id, as_of: Timestamp::default() };
+    successors.into_iter().flatten().map(backdated).collect()
+}
+
 /// Groups the `entries` that give their leg a new designator by that designator.
 fn chosen_designators<'e>(
     entries: impl Iterator<Item = &'e ScenarioEntry>,

@@ -8,6 +8,7 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, error};
 
+use super::designators::{backdated_successors, vacated_designator};
 use super::earlier_changes::{keeping_shared, keeping_undecided};
 use super::filed_change::FiledChange;
 use super::rows::{filing_of, filing_row, leg_in};
@@ -213,7 +214,9 @@ pub fn drop_entry(
     let mut parsed = RowKey::parse(relation, key);
     // While the plan has not changed, there is no id to adopt, so a series of drops reads the legs' entries only once.
     if let Some(key) = parsed.filter(|_| plan.newest() <= scenario.changed_at)
-        && plan.scenario_entry(scenario.id(), key)?.is_some_and(|it| it.is_listed())
+        && let Some(entry) = plan.scenario_entry(scenario.id(), key)?
+        && entry.is_listed()
+        && vacated_designator(&entry).is_none()
     {
         return Ok(Some(vec![Event::ScenarioEntryRemoved(key)]));
     }
@@ -227,7 +230,7 @@ pub fn drop_entry(
     let Some(entry) = entries.iter().find(|it| is_meant(it) && it.is_listed()).cloned() else {
         return Ok(None);
     };
-    let key = entry.key;
+    let (key, backdated) = (entry.key, backdated_successors(&entry, &entries));
     edits.insert(key, None);
     if let RowKey::Filing(flight) = key {
         let now = plan.filing(flight)?;
@@ -243,7 +246,7 @@ pub fn drop_entry(
             .filter(|it| !days.is_empty() && it.is_change());
         edits.insert(key, rest);
     }
-    Ok(Some(edits.into_iter().map(event).collect()))
+    Ok(Some(edits.into_iter().map(event).chain(backdated).collect()))
 }
 
 /// Returns the keys of the `entries` that only apply the change of the entry `filing` on `days`. An entry in conflict is

@@ -126,8 +126,13 @@ pub(super) fn target(
         revert(rows[0].as_ref(), rows[1].as_ref(), rows[2].as_ref(), tolerance)
     }
     let parts = Parts::of(rows);
-    let (placement, period) =
-        (merged(&parts.placements, tolerance)?, merged(&parts.periods, tolerance)?);
+    let placement = merged(&parts.placements, tolerance).map_err(|conflict| match conflict {
+        Conflict::Field(_) if parts.periods.iter().all(Option::is_none) => {
+            Conflict::Field("airplanes or values")
+        }
+        conflict => conflict,
+    })?;
+    let period = merged(&parts.periods, tolerance)?;
 
     let mut row = placement.map(|placement| joined(placement, period.as_ref(), after));
     if let Some(RowState::Period(periods)) = &mut row {
