@@ -1,12 +1,17 @@
 //! Converts the entries that 0.1 stored by airplane. The next write to the scenario stores the result.
 //!
-//! They omit the other airplanes of a rotation or period, so those are taken from the plan. That is safe if the plan still
-//! has the row where the scenario found it and the row gains no airplane, or if the plan has made the same change. In all
-//! other cases, an airplane can have got the row later. It counts only if it has had the row ever since the scenario's
-//! creation, and otherwise puts the entry in conflict.
+//! They omit the other airplanes of a rotation or period, so those are taken from the plan. Such an airplane counts:
+//!
+//! - if the plan has made the same change;
+//! - if it has had the row since the scenario's latest write, the plan still has the row where the scenario found it, and
+//!   the row gains no airplane;
+//! - if it has had the row ever since the scenario's creation.
+//!
+//! Any other airplane can have got the row later, and puts the entry in conflict.
 
 use std::collections::BTreeMap;
 
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
     ChildRow, MaintenancePeriod, Registration, RowKey, RowState, ScenarioEntry,
 };
@@ -85,7 +90,11 @@ fn with_other_airplanes(
 
     planned.retain(|it| !before.contains_key(it) && !after.contains_key(it));
     for airplane in planned {
-        if is_as_found || is_shared || creation.has_kept(airplane, key)? {
+        let is_seen = is_shared
+            || (is_as_found
+                && !creation.gains_after(airplane, key, creation.scenario.changed_at)?)
+            || creation.has_kept(airplane, key)?;
+        if is_seen {
             let period = period_on(now.as_ref(), airplane).cloned();
             before.insert(airplane, period.clone());
             after.insert(airplane, period);
@@ -121,11 +130,19 @@ impl PlanAtCreation<'_> {
             self.airplanes.extend(then.map(|(subject, state)| (subject, State::of(state))));
         }
 
-        let has = |state: &State| state.owner().is_some_and(|it| it.has(key));
-        let regains = |was: &State, is: &State, by: &Record| {
-            by.timestamp > self.scenario.created_at && has(is) && !has(was)
-        };
-        Ok(self.airplanes.get(&subject).is_some_and(has)
-            && culprit(self.plan, subject, &regains, self.limits)?.is_none())
+        let had = self.airplanes.get(&subject).is_some_and(|it| has(it, key));
+        Ok(had && !self.gains_after(airplane, key, self.scenario.created_at)?)
     }
+
+    /// Returns whether a change after the `time` has given an airplane the assignment or period `key`.
+    fn gains_after(&self, airplane: Registration, key: RowKey, time: Timestamp) -> Result<bool> {
+        let gains = |was: &State, is: &State, by: &Record| {
+            by.timestamp > time && has(is, key) && !has(was, key)
+        };
+        Ok(culprit(self.plan, Subject::Airplane(airplane), &gains, self.limits)?.is_some())
+    }
+}
+
+fn has(airplane: &State, key: RowKey) -> bool {
+    airplane.owner().is_some_and(|it| it.has(key))
 }

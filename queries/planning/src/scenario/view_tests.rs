@@ -218,6 +218,7 @@ fn old_entries_keep_other_airplanes_or_are_in_conflict() {
         let moved = [take(0), add(1)];
         assert_eq!(load([&[add(0)], &[], &moved, &[]]), (vec![1], false));
         assert_eq!(load([&[], &[add(0), add(2)], &moved, &[]]), (vec![1, 2], false));
+        assert_eq!(load([&[add(0)], &[], &moved, &[add(2)]]), (vec![0, 2], true));
         // The plan makes the same move, another one, or removes the row.
         assert_eq!(load([&[], &[add(0), add(2)], &moved, &moved]), (vec![1, 2], false));
         assert_eq!(load([&[add(0)], &[], &moved, &[take(0), add(2)]]), (vec![2], true));
