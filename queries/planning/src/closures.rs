@@ -46,12 +46,16 @@ impl Restrictions {
     }
 }
 
-/// Returns the closures that name an aircraft type or a registration, and match no airplane.
+/// Returns the closures that name an aircraft type or a registration, and match no airplane. The view is shared, so an
+/// airplane of the plan counts in a scenario too.
 fn unmatched(snapshot: &Snapshot, closures: &[Closure]) -> Result<Vec<Closure>> {
     let mut named = closures.to_vec();
     named.retain(|it| it.aircraft_type.is_some() || it.registration.is_some());
-    if !named.is_empty() {
-        let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
+    for schedule in [snapshot, snapshot.plan()] {
+        if named.is_empty() {
+            break;
+        }
+        let airplanes = all_rows(schedule, table::AIRPLANES, AirplaneRow::decode)?;
         named.retain(|it| !airplanes.iter().any(|row| it.matches(row)));
     }
     Ok(named)

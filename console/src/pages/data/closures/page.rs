@@ -100,7 +100,7 @@ async fn body(
     let is_writer = request.is_administrator() && !request.is_replica().await?;
     // A role that cannot read the fleet gets no suggestions and no warnings.
     let sql = "SELECT registration, aircraft_type FROM airplanes ORDER BY 1";
-    let fleet: Vec<Airplane> = request.rows(sql, &[]).await.unwrap_or_default();
+    let fleet: Vec<Airplane> = plan.rows(sql, &[]).await.unwrap_or_default();
 
     let content = match read {
         Ok(read) => {
