@@ -3,6 +3,7 @@
 //! The merge itself never depends on an answer. An answer changes its result only for the legs in conflict, and the
 //! file is filed under both, so that the same file raises the conflict only once.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{AirportCode, FlightId, Leg, LegId};
@@ -16,7 +17,7 @@ use uuid::Uuid;
 use super::conflicts::{ConflictKind, Conflicts, Decision};
 use super::filed_runs::{has_same_route, route};
 use super::filing::{self, on_day};
-use super::flight::{Doubt, LegChange, is_elsewhere};
+use super::flight::{Doubt, FlightMerge, LegChange, is_elsewhere};
 use super::import::{Import, MergedFlight};
 use super::known::{movement, slot};
 use super::sheet_doubts::cut_legs;
@@ -25,6 +26,9 @@ use super::warnings::without_id;
 use crate::filing_history::never_filed;
 
 use Decision::{Accept, Keep};
+
+/// The maximum number of flights through which the return of one renumbered leg displaces others.
+const DISPLACEMENTS_MAX: usize = 16;
 
 /// Decides the conflicts of one import.
 pub(super) struct Arbiter<'a> {
@@ -66,6 +70,7 @@ impl<'a> Arbiter<'a> {
         for doubt in std::mem::take(&mut case.merged.compared.doubts) {
             case.doubt(&doubt)?;
         }
+        case.displaced_legs()?;
         case.operating_carriers()?;
         case.cut_legs()?;
         case.gained_legs()?;
@@ -85,7 +90,6 @@ impl<'a> Arbiter<'a> {
         let added = flights.values().flat_map(|it| it.scheduled().chain(it.rerouted()));
         let mut added: NewLegs = added.map(|leg| (key(leg), *leg)).collect();
 
-        // The deleted legs of a daily series would otherwise each take the new leg of the previous day.
         let mut pairs = Vec::new();
         for deleted in std::mem::take(&mut self.dropped_deletions) {
             // A part omits most flights, so another number is only suspect in the same slot.
@@ -95,15 +99,10 @@ impl<'a> Arbiter<'a> {
             });
             pairs.extend(candidates.map(|new| (deleted, new)));
         }
-        pairs.sort_by_key(|(deleted, new)| distance(deleted, new));
-        let mut returned = FxHashSet::default();
-        for (deleted, new) in pairs {
+        for (deleted, new) in nearest_pairs(pairs) {
             let flight = new.designator.flight;
-            if !returned.contains(&deleted.id)
-                && added.remove(&key(&new)).is_some()
-                && let Some(merged) = flights.get_mut(&flight)
-            {
-                returned.insert(deleted.id);
+            added.remove(&key(&new));
+            if let Some(merged) = flights.get_mut(&flight) {
                 self.case(flight, merged, conflicts).returning(&deleted, &new)?;
             }
         }
@@ -127,6 +126,19 @@ impl<'a> Arbiter<'a> {
     ) -> FlightCase<'c, 'a> {
         FlightCase { import: self.import, claimed: &mut self.claimed, conflicts, flight, merged }
     }
+}
+
+/// Keeps one pair for each deleted and each new leg, preferring close departures. A deleted leg of a daily series would
+/// otherwise take the new legs of the adjacent days too.
+pub(super) fn nearest_pairs(mut pairs: Vec<(Leg, Leg)>) -> Vec<(Leg, Leg)> {
+    pairs.sort_by_key(|(deleted, new)| distance(deleted, new));
+    let (mut returned, mut taken) = (FxHashSet::default(), FxHashSet::default());
+    pairs.retain(|(deleted, new)| {
+        !returned.contains(&deleted.id)
+            && taken.insert((new.designator, new.block.departure().0))
+            && returned.insert(deleted.id)
+    });
+    pairs
 }
 
 /// Legs by their route, departure and id.
@@ -242,6 +254,52 @@ impl FlightCase<'_, '_> {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Decides about the renumbered legs whose new number `ACCEPT` would give back to another leg, as after a swap.
+    fn displaced_legs(&mut self) -> Result<()> {
+        let mut merges = BTreeMap::new();
+        for filed in self.merged.compared.kept_deleted.clone() {
+            if !self.claimed.contains_key(&filed.id)
+                && let Some(row) = self.import.snapshot.leg(filed.id)?
+                && self.is_displaced(row.leg, &mut merges)?
+            {
+                self.moved(&row.leg, &filed, Some(filed))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a conflict can return another leg to the designator of `leg`. `merges` has the flights so far.
+    fn is_displaced(
+        &self,
+        mut leg: Leg,
+        merges: &mut BTreeMap<FlightId, FlightMerge>,
+    ) -> Result<bool> {
+        for _ in 0..DISPLACEMENTS_MAX {
+            let place = leg.designator;
+            if place.flight == self.flight || !self.import.has_rows_of(place.flight) {
+                break;
+            }
+            let merge = match merges.entry(place.flight) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(self.import.flight(place.flight)?.compared),
+            };
+
+            let returns = |doubt: &Doubt| match doubt {
+                Doubt::Moved { new: Some(new), .. } => new.designator == place,
+                _ => false,
+            };
+            if merge.doubts.iter().any(returns) {
+                return Ok(true);
+            }
+            let Some(former) = merge.kept_deleted.iter().find(|it| it.designator == place) else {
+                break;
+            };
+            let Some(row) = self.import.snapshot.leg(former.id)? else { break };
+            leg = row.leg;
+        }
+        Ok(false)
     }
 
     fn returning(&mut self, deleted: &Leg, new: &Leg) -> Result<()> {
@@ -445,8 +503,14 @@ impl FlightCase<'_, '_> {
                 continue;
             };
             let now = row.leg.designator.flight;
-            let own = if now == self.flight { None } else { Some(self.import.flight(now)?) };
-            if !own.as_ref().unwrap_or(self.merged).filed_ids().contains(&id) {
+            let is_filed = if now == self.flight {
+                self.merged.filed_ids().contains(&id)
+            } else if self.import.covers(now) {
+                self.import.flight(now)?.filed_ids().contains(&id)
+            } else {
+                filing::dated(&snapshot.filing(now)?)?.iter().any(|it| it.leg.id == id)
+            };
+            if !is_filed {
                 self.unfiled(&new, row)?;
             }
         }

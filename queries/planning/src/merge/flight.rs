@@ -59,7 +59,7 @@ pub(super) enum Doubt {
     DeletionCarried { deleted: Leg, new: Leg },
     /// The same for the ASM that supersedes the basic leg `old`.
     AdHoc { old: Leg, new: Leg },
-    /// A leg moves by over 12 hours into the night of a deleted one.
+    /// A leg is new in the night of a deleted one, or moves there by over 12 hours.
     Revived { deleted: Leg, new: Leg },
     /// The file changes a leg that has no filing.
     Unfiled { now: Leg, new: Leg },

@@ -211,6 +211,11 @@ impl<'a> Import<'a> {
         Ok((inputs.stored, matched))
     }
 
+    /// Returns whether the import merges a flight, if it is stored.
+    pub(super) fn covers(&self, flight: FlightId) -> bool {
+        self.carriers.contains_key(&flight.carrier) && !self.skipped.contains(&flight)
+    }
+
     /// Returns whether the file has rows or records of a flight.
     pub(super) fn has_rows_of(&self, flight: FlightId) -> bool {
         self.dated.contains_key(&flight) || self.records.contains_key(&flight)
@@ -318,7 +323,8 @@ impl<'a> Import<'a> {
         let filed = filing::dated(&before)?;
         let mut inputs = self.inputs(options, flight, &filed, self.file_legs(flight))?;
         let agreed = self.agreed_moves(&inputs)?;
-        inputs.stored.released.extend(agreed.keys().filter(|id| agreed[*id] == FormerPlace::Free));
+        let freed = agreed.iter().filter(|(_, place)| **place != FormerPlace::Deleted);
+        inputs.stored.released.extend(freed.map(|(id, _)| *id));
 
         let mut compared = inputs.merge();
         // A moved leg outlasts the cancellation of the flight that it has left.
@@ -328,6 +334,12 @@ impl<'a> Import<'a> {
         }
         moves::doubt_moved(&inputs.stored, &mut compared);
         moves::doubt_renumbered(&inputs.stored, &|id| agreed.contains_key(&id), &mut compared);
+        if !options.is_wiped {
+            let is_reused = |leg: &&Leg| agreed.get(&leg.id) == Some(&FormerPlace::Reused);
+            for former in inputs.stored.filed.iter().map(|it| &it.leg).filter(is_reused) {
+                moves::doubt_reused(former, &mut compared);
+            }
+        }
         compared.omitted.retain(|leg| !agreed.contains_key(&leg.id));
         compared.kept_deleted.retain(|leg| !agreed.contains_key(&leg.id));
         compared.warn_misfits(&mut self.origins.lock())?;
@@ -520,10 +532,8 @@ impl<'a> Import<'a> {
             self.cancel.check()?;
             let filed = filing::dated(&self.snapshot.filing(flight)?)?;
             filed_before.extend(arrived(&filed));
-            if let Some(options) = self.carriers.get(&flight.carrier)
-                && !self.skipped.contains(&flight)
-            {
-                let options = &options.for_flight(self.records_of(flight));
+            if self.covers(flight) {
+                let options = &self.carriers[&flight.carrier].for_flight(self.records_of(flight));
                 let inputs = self.inputs(options, flight, &filed, self.file_legs(flight))?;
                 filed_after.extend(arrived(&inputs.merge().filed));
             }
@@ -541,19 +551,25 @@ impl<'a> Import<'a> {
             let stated = on_day(file, date.day);
             // An export that files the new place agrees with the whole edit, even if it does not cover the former one.
             let is_exported = options.coverage.is_export && !was_filed;
-            let is_free = if was_filed && flight_of_leg_id(leg.id) == Some(now.flight) {
+            let is_reused = scope.includes(date)
+                && !stated.is_empty()
+                && stated.iter().all(|it| movement(&it.leg) != movement(leg));
+            let place = if was_filed && flight_of_leg_id(leg.id) == Some(now.flight) {
                 // The leg was deleted, and a new leg of its original flight has its id.
-                false
+                FormerPlace::Deleted
             } else if stated.is_empty() && (is_exported || options.coverage.is_complete_on(date)) {
-                true
-            } else {
+                FormerPlace::Free
+            } else if now.day_of_origin.0 != date.day {
                 // Only a renumbering frees a place that the file still has, because another day can be in another file.
-                let is_reused = scope.includes(date)
-                    && !stated.is_empty()
-                    && stated.iter().all(|it| movement(&it.leg) != movement(leg));
-                now.day_of_origin.0 == date.day && (!was_filed || is_reused)
+                FormerPlace::Deleted
+            } else if !was_filed {
+                FormerPlace::Free
+            } else if is_reused {
+                FormerPlace::Reused
+            } else {
+                FormerPlace::Deleted
             };
-            agreed.insert(leg.id, if is_free { FormerPlace::Free } else { FormerPlace::Deleted });
+            agreed.insert(leg.id, place);
         }
         Ok(agreed)
     }
@@ -564,6 +580,8 @@ impl<'a> Import<'a> {
 enum FormerPlace {
     /// A leg that a file has there is a new one.
     Free,
+    /// The leg has counted as deleted there, and the file has other movements, which may be those of a new flight.
+    Reused,
     /// The leg still counts as deleted there.
     Deleted,
 }

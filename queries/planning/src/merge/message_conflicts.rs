@@ -15,6 +15,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::conflicts::{ConflictKind, Conflicts, Decision};
 use super::counts::differs;
+use super::doubts::nearest_pairs;
 use super::filed_runs::has_same_route;
 
 /// A flight and a day of origin.
@@ -210,11 +211,13 @@ impl ConflictSearch<'_> {
         let deleted = sources.filter(|(at, it)| !it.is_continued && self.is_deleted(*at));
         let deleted: BTreeMap<_, Leg> = deleted.map(|(_, it)| (key(&it.leg, 0), it.leg)).collect();
 
+        let mut pairs = Vec::new();
         for LayeredLeg { leg: new, .. } in filings.values().flatten().filter(|it| is_new(it)) {
-            let near = deleted.range(key(new, -DAY)..=key(new, DAY)).map(|(_, leg)| leg);
-            let distance = |it: &&Leg| it.block.departure().0.abs_diff(new.block.departure().0);
-            let Some(old) = near.min_by_key(distance) else { continue };
+            let near = deleted.range(key(new, -DAY)..=key(new, DAY));
+            pairs.extend(near.map(|(_, old)| (*old, *new)));
+        }
 
+        for (old, new) in &nearest_pairs(pairs) {
             let cause = || format!("The deleted {} may return as {}.", timed(old), timed(new));
             if self.decide(ConflictKind::Returning, [new, old], cause)? == Some(Decision::Keep) {
                 self.exceptions.withheld.insert(flight_day(new));

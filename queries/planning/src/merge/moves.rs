@@ -19,7 +19,7 @@ use rotabase_ssim::is_retimed_across_midnight;
 use super::counts::differs;
 use super::coverage::{FlightDate, dates_of};
 use super::filing::{FileLeg, on_day};
-use super::flight::{Doubt, FlightMerge, LegChange};
+use super::flight::{Doubt, FlightMerge, LegChange, is_elsewhere};
 use super::known::{StoredFlight, movement};
 use super::options::MergeOptions;
 use super::warnings::LegWarning;
@@ -240,6 +240,18 @@ pub(super) fn doubt_renumbered(
             _ => None,
         });
         doubts.push(Doubt::Moved { now, filed: before, new });
+    }
+}
+
+/// Adds a doubt for each new leg that may only retime the `former` one, which has counted as deleted since its leg was
+/// filed under another number.
+pub(super) fn doubt_reused(former: &Leg, FlightMerge { changes, doubts, .. }: &mut FlightMerge) {
+    for (_, change) in changes {
+        if let LegChange::Scheduled(new) = change
+            && !is_elsewhere(former, new)
+        {
+            doubts.push(Doubt::Revived { deleted: *former, new: *new });
+        }
     }
 }
 

@@ -100,7 +100,7 @@ impl<'r> EditedLegs<'r> {
         )
     }
 
-    /// Decides about a row that has the filed values of an edited or deleted leg.
+    /// Decides about a row that has the filed values of an edited or deleted leg, or the former number of a leg.
     fn reverted(
         &mut self,
         row: &SheetRow<'_>,
@@ -108,7 +108,8 @@ impl<'r> EditedLegs<'r> {
         conflicts: &mut Conflicts,
     ) -> Result<Option<Denoted>> {
         let has_values = |leg: &Leg| has_values_of(self.rows, row.at, leg, false);
-        if self.snapshot.legs_by_designator(own)?.iter().any(|it| has_values(&it.leg)) {
+        let stored = self.snapshot.legs_by_designator(own)?;
+        if stored.iter().any(|it| has_values(&it.leg)) {
             return Ok(None);
         }
         let runs = self.snapshot.filing(own.flight)?.effective_legs();
@@ -117,8 +118,12 @@ impl<'r> EditedLegs<'r> {
         let runs = runs.iter().filter(|it| it.days.binary_search(&own.day_of_origin).is_ok());
         let on_day =
             |run: &Leg| run.days_later(own.day_of_origin.0 - run.designator.day_of_origin.0);
-        let Some(filed) = runs.filter_map(|it| on_day(&it.leg)).find(has_values) else {
-            return Ok(None);
+        let legs: Vec<Leg> = runs.filter_map(|it| on_day(&it.leg)).collect();
+        let Some(filed) = legs.iter().copied().find(has_values) else {
+            return match legs.iter().find(|it| it.designator == *own && stored.is_empty()) {
+                Some(filed) => self.renumbered(row, filed, conflicts),
+                None => Ok(None),
+            };
         };
 
         let is_stored = self.snapshot.leg(filed.id)?.is_some();
@@ -143,6 +148,34 @@ impl<'r> EditedLegs<'r> {
                 cause,
             )? == Some(Decision::Accept);
         Ok(Some(if is_applied { Denoted::Leg(filed.id) } else { Denoted::None }))
+    }
+
+    /// Decides about a row that would add a `filed` leg again, although that leg still operates under another number.
+    fn renumbered(
+        &mut self,
+        row: &SheetRow<'_>,
+        filed: &Leg,
+        conflicts: &mut Conflicts,
+    ) -> Result<Option<Denoted>> {
+        let Some(now) = self.snapshot.leg(filed.id)?.map(|it| it.leg) else { return Ok(None) };
+        let destination = row.text(self.rows.position(ColumnId::ArrivalAirport));
+        if self.action != CopyConflict::Update
+            || now.flight() == filed.flight()
+            || destination != Some(now.arrival_airport.as_str())
+            || self.has_row_within(&now.designator, now.block.departure().0, SUSPECT_MAX)
+        {
+            return Ok(None);
+        }
+
+        let cause = || {
+            format!("Line {} has {}, whose leg is now {}.", row.line, filed.label(), now.label())
+        };
+        let (names, day) = ([filed.flight(), now.flight()], filed.designator.day_of_origin.0);
+        let decision = conflicts.decide(ConflictKind::Moved, &names, day, cause)?;
+        Ok(Some(match decision {
+            Some(Decision::Accept) => Denoted::Leg(filed.id),
+            Some(Decision::Keep) | None => Denoted::None,
+        }))
     }
 
     fn has_legs(&mut self, carrier: Carrier) -> Result<bool> {
