@@ -70,8 +70,7 @@ impl Sheet<'_> {
     fn offer_confirmation(&self, warning: SqlError) {
         let answer = self.choice_of_table(self.table).answer;
         let layout = answer.added_to(&self.options.layout);
-        let warning =
-            warning.with_hint(format!("Undo the import, or confirm the table with {layout}"));
+        let warning = warning.with_hint(format!("If that is right, confirm it with {layout}"));
         self.warn(warning.clone());
 
         let choice = Choice { text: "Confirm the table".to_owned(), answer };

@@ -281,7 +281,7 @@ impl Recognised<'_> {
         Some(rows.map(|(row, _)| row).collect())
     }
 
-    /// Returns a warning if rows of the export are missing. Users also remove the rows that they do not want to change, so
+    /// Returns a notice if rows of the export are missing. Users also remove the rows that they do not want to change, so
     /// this cancels nothing.
     pub(crate) fn removed_rows(&self) -> Option<SqlError> {
         let (mut present, mut exported) = (BTreeSet::new(), 0);
@@ -293,7 +293,7 @@ impl Recognised<'_> {
         let removed = exported - present.range(1..=exported).count();
         let rows = counted_plain(removed, "exported row was", "exported rows were");
         Some(
-            error!(WARNING, "{rows} removed, which cancels no legs")
+            error!(SUCCESSFUL_COMPLETION, "{rows} removed, which cancels no legs")
                 .with_detail(format!("The first was line {} of the export.", first + 1))
                 .with_hint("Cancel a whole series on the Flights page, or with DELETE."),
         )

@@ -126,8 +126,9 @@ fn day_of_origin_far_from_the_departure_causes_a_warning() {
     ] {
         let printed = server.psql(&script);
         assert!(printed.success, "{printed:?}");
+        let severity = if script.starts_with("COPY") { "NOTICE" } else { "WARNING" };
         assert_eq!(
-            printed.err.contains("WARNING:  1 leg has a day_of_origin far"),
+            printed.err.contains(&format!("{severity}:  1 leg has a day_of_origin far")),
             warns,
             "{script}: {printed:?}"
         );

@@ -20,7 +20,6 @@ use super::identity::RowIds;
 use super::moved_legs::{LEGS_MAX, MovedLegs};
 use super::on_conflict::ExistingRows;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::api::Severity;
 use crate::state::sqlstate::{refused, write_error};
 use crate::statement::copy::commands::leg_warnings::SuspiciousLegs;
 
@@ -44,7 +43,6 @@ pub(super) struct ExistingCounts {
 /// The state of a COPY into one table while its rows arrive.
 pub(super) struct TableRows {
     target: Target,
-    is_sheet: bool,
     suspicious_legs: SuspiciousLegs,
     time_zones: TimeZones,
     /// The lookup of existing rows, if the statement has `ON_CONFLICT`.
@@ -75,7 +73,6 @@ impl TableRows {
         let identifies = is_sheet || (target, action) == (Target::Legs, CopyConflict::Update);
         Ok(Self {
             target,
-            is_sheet,
             suspicious_legs: SuspiciousLegs::default(),
             time_zones: converter.snapshot.time_zones()?,
             existing: converter
@@ -240,11 +237,7 @@ impl TableRows {
             existing.notice().into_iter().for_each(|notice| converter.notice(notice));
         }
         for warning in self.suspicious_legs.warnings().chain(self.ids.and_then(RowIds::warning)) {
-            if self.is_sheet {
-                converter.output.input_notice(warning);
-            } else {
-                converter.output.notice(Severity::Warning, warning);
-            }
+            converter.output.input_notice(warning);
         }
         counts.kept +=
             self.assignments.map_or(Ok(0), |assignments| assignments.finish(converter))?;
