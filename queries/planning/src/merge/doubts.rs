@@ -342,12 +342,20 @@ impl FlightCase<'_, '_> {
         Ok(())
     }
 
-    /// Decides about the new legs of the days on which a planner has deleted or moved a leg.
+    /// Decides about the new legs of the days on which a planner has deleted or moved a leg, and of the night to which
+    /// a renumbered leg has moved.
     fn gained_legs(&mut self) -> Result<()> {
+        if self.merged.scheduled().next().is_none() {
+            return Ok(());
+        }
         let compared = &self.merged.compared;
         let absent = compared.kept_deleted.iter().chain(&compared.dropped_deletions);
         for absent in absent.copied().collect::<Vec<_>>() {
-            let added = self.merged.scheduled().filter(|it| day(it) == day(&absent));
+            let now = self.import.snapshot.leg(absent.id)?.map(|row| row.leg);
+            let renumbered = now.filter(|it| it.designator.flight != self.flight);
+            let added = self.merged.scheduled().filter(|it| {
+                day(it) == day(&absent) || renumbered.is_some_and(|now| !is_elsewhere(&now, it))
+            });
             let added: Vec<Leg> = added.filter(|it| it.id != absent.id).copied().collect();
             let Some(first) = added.first() else { continue };
 
