@@ -35,7 +35,7 @@ pub(crate) struct ImportOptions {
     /// Unlike `replace`, it is safe for a file of unknown type.
     update: bool,
     /// Whether to update the existing rows of lists and exports, without making other flights edits.
-    pub(super) update_rows: bool,
+    update_rows: bool,
     /// Whether to update rows that have changed since the file was exported.
     overwrite: bool,
     /// Whether a version of the schedule reverts planners' edits and ASMs.
@@ -133,6 +133,11 @@ impl ImportOptions {
         Ok((format, format!("COPY schedule FROM STDIN WITH ({})", options.join(", "))))
     }
 
+    /// Returns whether lists and exports update existing rows. Other flights are edits only if the request specifies it.
+    pub(super) fn updates_rows(&self) -> bool {
+        self.update_rows || self.replace
+    }
+
     /// Returns whether the file prevails in all conflicts.
     pub(crate) fn overwrites(&self) -> bool {
         let has_edits = self.update && self.complete.is_none() && !self.partial;
@@ -179,7 +184,7 @@ impl ImportOptions {
             text("CARRIER", self.carrier.trim()),
             text("DATE", self.date.trim()),
             text("LAYOUT", &self.layout(format)?.to_string()),
-            flag(self.replace || self.update, "ON_CONFLICT update"),
+            flag(self.update || (self.replace && self.format == "csv"), "ON_CONFLICT update"),
             flag(self.overwrites(), "OVERWRITE"),
         ])
     }

@@ -38,7 +38,7 @@ impl Upload {
             head.extend_from_slice(&chunk.map_err(interrupted)?);
         }
         let (format, statement) = options.statement(&head)?;
-        let updates_rows = options.update_rows;
+        let updates_rows = options.updates_rows();
         let report = Arc::new(Mutex::new(Report::new(format)));
         let (request, guard) = oneshot::channel();
         Ok((Self { report, statement, updates_rows, head: head.into(), rest, request }, guard))
