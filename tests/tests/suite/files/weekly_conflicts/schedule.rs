@@ -114,7 +114,9 @@ impl Schedule {
     pub(super) fn check_file_applies(&self, before: &Self, answered: &BTreeSet<u32>) {
         for (id, old) in before.filed.iter().filter(|it| before.stored.get(it.0) == Some(it.1)) {
             if !answered.contains(&old.flight) {
-                assert_eq!(self.stored.get(id), self.filed.get(id), "the former {old:?}");
+                // The flight that a leg has left still names its id after the leg is cancelled.
+                let filed = self.filed.get(id).filter(|it| it.flight == old.flight);
+                assert_eq!(self.stored.get(id), filed, "the former {old:?}");
             }
         }
 
