@@ -20,6 +20,7 @@ use super::filing::FileLeg;
 use super::known::{KnownLeg, Reach, StoredFlight, known_legs, movement};
 use super::matching::{Itinerary, matches};
 use super::options::MergeOptions;
+use super::sheet_flight::distance;
 use super::warnings::{Carried, LegWarning};
 
 /// The number of itinerary variations that a leg id can encode.
@@ -136,6 +137,10 @@ pub(super) fn compare(
             known.iter().filter(|it| it.now.is_none() && !it.is_matched).map(KnownLeg::leg);
         for deleted in absent.filter(|it| !stored.moved.contains_key(&it.id)) {
             result.doubt_revived(deleted);
+        }
+        let retimed = known.iter().filter(|it| it.now.is_none() && it.is_matched);
+        for deleted in retimed.map(KnownLeg::leg).filter(|it| !stored.moved.contains_key(&it.id)) {
+            result.doubt_nearer(deleted);
         }
     }
     result.warn_about_incomplete_flights();
@@ -436,6 +441,19 @@ impl FlightMerge {
                 && ssim::is_far_apart(&row.leg, new)
                 && !ssim::is_far_apart(deleted, new)
                 && has_same_route(deleted, new)
+            {
+                self.doubts.push(Doubt::Revived { deleted: *deleted, new: *new });
+            }
+        }
+    }
+
+    /// Adds a doubt if a new leg departs closer to a `deleted` one than the leg of the file that matches it.
+    fn doubt_nearer(&mut self, deleted: &Leg) {
+        let Some(matched) = self.kept_deleted.iter().find(|it| it.id == deleted.id) else { return };
+        for (_, change) in &self.changes {
+            if let LegChange::Scheduled(new) = change
+                && !is_elsewhere(deleted, new)
+                && distance(deleted, new) < distance(deleted, matched)
             {
                 self.doubts.push(Doubt::Revived { deleted: *deleted, new: *new });
             }
