@@ -66,14 +66,12 @@ fn filled() -> (Server, Client) {
 }
 
 pub(super) fn upload(client: &Client, query: &str, file: &[u8]) -> Answer {
+    upload_without_update(client, &format!("update=true&{query}"), file)
+}
+
+pub(super) fn upload_without_update(client: &Client, query: &str, file: &[u8]) -> Answer {
     let headers = [("Cookie", client.cookie.as_str()), ("Sec-Fetch-Site", "same-origin"), CLOSE];
-    http::ask(
-        client.port,
-        "POST",
-        &format!("/api/load?format=auto&update=true&{query}"),
-        &headers,
-        file,
-    )
+    http::ask(client.port, "POST", &format!("/api/load?format=auto&{query}"), &headers, file)
 }
 
 pub(super) fn import(client: &Client, file: &[u8]) {

@@ -6,7 +6,7 @@ use rotabase_tests::ssim::{self, Record};
 use tempfile::TempDir;
 
 use super::complete_sheets::sheet;
-use super::files::{assert_rejected, export, import, upload};
+use super::files::{assert_rejected, export, import, upload, upload_without_update};
 use super::import_page::choose;
 use super::sheets::workbook;
 use super::{asked, empty, enter, keep_picture, open_page};
@@ -188,4 +188,12 @@ fn the_routes_take_answers_and_refuse_a_baseline() {
     assert_eq!(load("accept=RB2&keep=all", &[1, 4]).status, 200);
     assert_eq!(asked(&server, LEGS), "1|00\n4|00\n13|00");
     assert_rejected(&load("baseline=2027-11-01/2027-11-07", &[1]), "22023", "baseline");
+}
+
+#[test]
+fn replace_does_not_turn_the_next_version_of_a_sheet_into_edits() {
+    let (_server, client) = empty();
+    let load = |file: &str| upload_without_update(&client, "replace=true", file.as_bytes());
+    assert_eq!(load(&sheet(&[1, 2])).status, 200);
+    assert_rejected(&load(&sheet(&[1, 2]).replace("09:00", "09:10")), "22P04", "changes 2");
 }
