@@ -15,7 +15,7 @@ use rotabase_values::error::Result;
 use super::compare;
 use crate::undo::Limits;
 
-/// Returns whether COPY has derived a row's id. A leg from SSIM has its flight number in place of the three zero bytes,
+/// Returns whether COPY has derived a row's id. A filed leg has its flight number in place of the three zero bytes,
 /// and its filing records its deletion.
 fn has_derived_id(key: RowKey) -> bool {
     match key {

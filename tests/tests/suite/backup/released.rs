@@ -413,7 +413,9 @@ fn released_schedule_reloads_its_export_without_changes() {
     unpack("alone.tar.gz", directory.path());
     let server = Server::start_on(&directory.path().join("alone"), &[]);
     let file = directory.path().join("out.ssim");
-    server.run(&format!("\\copy ssim to '{}'\n", file.display()));
+    // SSIM cannot hold the other legs.
+    let selected = "arrival_time < day_of_origin + 8";
+    server.run(&format!("\\copy ssim to '{}' where {selected}\n", file.display()));
     let ids = "SELECT id, rotation_id, departure_time FROM legs ORDER BY id;";
     let before = server.run(ids);
     assert!(before.lines().count() > 100);

@@ -26,7 +26,8 @@ fn storage_parts_have_labels_and_violations_omit_generated_rotation_names() {
 #[test]
 fn the_import_of_an_unchanged_file_is_described() {
     let (server, client) = shuttle();
-    let file = client.get("/data/export/schedule.ssim").body;
+    // An own export would store nothing, not even a filing.
+    let file = client.get("/data/export/schedule.ssim").body.replace("ROTABASE", "PLANNING");
     client.submit_form("/data/load?format=auto&ask=true", &file).shows(&["28 unchanged"]);
     for path in ["/changes".to_owned(), format!("/changes/{}", asked(&server, LAST_CHANGE))] {
         client.open(&path).shows(&["No changes to the schedule"]).lacks("no rows");

@@ -26,11 +26,6 @@ fn assert_only_finding(text: &str, status: i32, kind: &str, words: &str) {
 #[test]
 fn a_typing_error_is_one_warning() {
     for (file, kind, words) in [
-        (
-            "05",
-            "block_time",
-            "X1101 VIE-FRA takes 23:20 hours, so its arrival may be mistyped; Mon Wed Fri, 10:10-09:30+1",
-        ),
         ("06", "block_time", "X1101 VIE-FRA takes 5 minutes, but X1100 FRA-VIE takes 80 minutes"),
         (
             "20",
@@ -44,6 +39,11 @@ fn a_typing_error_is_one_warning() {
     ] {
         assert_only_finding(&schedule(file), 0, kind, words);
     }
+}
+
+#[test]
+fn a_mistyped_arrival_without_a_day_is_one_violation() {
+    assert_only_finding(&schedule("05"), 1, "bad_record", "23:20 hours after the departure");
 }
 
 #[test]

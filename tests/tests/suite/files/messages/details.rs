@@ -201,7 +201,7 @@ fn renumbered_legs_do_not_take_the_details_of_another_route() {
         next_week.rows("TRUNCATE legs");
         apply(&next_week, &format!("{flight}|J 320 Y.Y99|{route} 6/RB007"));
         publish(&sender, &partner, || {
-            load_file(&sender, &copy_out(&next_week, EXPORT), "");
+            load_file(&sender, &copy_out(&next_week, EXPORT), "(KEEP 'RB100')");
             String::new()
         });
 
