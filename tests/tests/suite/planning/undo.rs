@@ -33,7 +33,7 @@ fn load(server: &Server, departure: u32, (from, to): (&str, &str)) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("file.ssim");
     std::fs::write(&path, ssim::file("RB", "01NOV26", "30NOV26", &[record])).unwrap();
-    server.run(&format!("\\copy ssim from '{}'", path.display()));
+    server.run(&format!("\\copy ssim from '{}' (PARTIAL)", path.display()));
 }
 
 #[tokio::test]

@@ -442,7 +442,7 @@ impl Airline {
         self.steps.push(format!("{message:?}"));
 
         let before = self.baseline().await;
-        let report = self.database.send(message, "(ON_ERROR ignore)").await;
+        let report = self.database.send(message, "(ON_ERROR ignore, KEEP 'all')").await;
         self.check_affected_edits(&before, &report).await;
     }
 
