@@ -85,7 +85,7 @@ fn planner_goes_from_an_empty_database_to_a_valid_export() {
     download_into(&browser, directory.path());
 
     open(&browser, "/data");
-    choose(&browser, &directory, "winter.ssim", &regional_season());
+    choose(&browser, &directory, "winter.ssim", regional_season());
     browser.wait_for_text(&format!("{LEGS} new"));
     browser.fill("[data-code=BZO] .zone", "Europe/Rome");
     browser.fill(".default-minutes", "30");

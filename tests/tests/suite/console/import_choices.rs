@@ -277,7 +277,7 @@ fn one_press_registers_all_airports_with_their_zones() {
         &browser,
         &directory,
         "hub.csv",
-        &format!("Flight,Date,From,To,STD (UTC),STA (UTC)\n{rows}"),
+        format!("Flight,Date,From,To,STD (UTC),STA (UTC)\n{rows}"),
     );
     browser.fill(".default-minutes", "30");
     assert_eq!(browser.run("return document.querySelectorAll('tr[data-code]').length"), 200);

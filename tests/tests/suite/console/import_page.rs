@@ -62,7 +62,7 @@ fn open_ended_file_is_previewed_by_series_and_its_airports_are_registered() {
     let server = Server::start();
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
     browser.press("Data");
-    choose(&browser, &directory, "first.ssim", &open_ended(480));
+    choose(&browser, &directory, "first.ssim", open_ended(480));
     set_horizon(&browser);
     let row = |change: &str, times: &str| {
         format!("RB100|FRA–MUC|{change}|Mon 2 Nov – Wed 25 Nov 2026|1.3....|{times}|320|J|8")
@@ -95,7 +95,7 @@ fn open_ended_file_is_previewed_by_series_and_its_airports_are_registered() {
     asked(&server, "DELETE FROM airports");
     let file = open_ended(490);
     let (truncated, _) = file.split_once("\n5").unwrap();
-    choose(&browser, &directory, "second.ssim", &format!("{truncated}\n"));
+    choose(&browser, &directory, "second.ssim", format!("{truncated}\n"));
     set_horizon(&browser);
     browser.wait_for_text("trailer");
     browser.click("#version [data-parameter=partial]");

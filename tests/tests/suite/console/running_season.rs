@@ -31,7 +31,7 @@ fn imported() -> (Server, Browser) {
     browser.resize(1366, 800);
     browser.wait_for_text("or a spreadsheet");
     browser.press("Import a schedule");
-    choose(&browser, &directory, "season.csv", &season(&server));
+    choose(&browser, &directory, "season.csv", season(&server));
     browser.click("#decision:not([hidden]) #accept");
     browser.wait(&format!("{BOARD}.drawn().legs.length"));
     browser.press("Local time");

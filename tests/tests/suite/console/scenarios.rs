@@ -200,7 +200,7 @@ fn a_file_is_reviewed_in_a_new_scenario_and_an_edit_is_kept() {
     );
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
     browser.press("Data");
-    choose(&browser, &directory, "week 46.ssim", &file(380));
+    choose(&browser, &directory, "week 46.ssim", file(380));
     browser.click("#decision:not([hidden]) #try");
     browser.wait_for_text("The scenario overrules planners' edits of 4 legs");
     let listed = rows(&browser, ".entries", 7);

@@ -81,7 +81,7 @@ fn a_typed_ground_time_applies_to_a_file_in_a_new_scenario() {
     let (server, browser) = board_after("SELECT 1");
     let directory = tempfile::tempdir().unwrap();
     browser.press("Data");
-    choose(&browser, &directory, "winter.ssim", &regional_season());
+    choose(&browser, &directory, "winter.ssim", regional_season());
     browser.wait("document.querySelector('[data-state=tried]')");
 
     browser.fill(".default-minutes", "30");

@@ -71,7 +71,7 @@ impl Planner {
     fn import_season(&self) {
         let browser = &self.browser;
         open(browser, "/data");
-        choose(browser, &self.directory, "winter.ssim", &file(&SEASON));
+        choose(browser, &self.directory, "winter.ssim", file(&SEASON));
         browser.wait_for_text("684 new");
         browser.fill(".default-minutes", "30");
         for code in ["BZO", "FCO", "DUS", "BER", "HAM"] {
@@ -178,7 +178,7 @@ impl Planner {
         open(browser, "/data");
         let mut trips = [SEASON.as_slice(), &[(1908, "FCO", "     6 ", 480)]].concat();
         trips[2].3 += 5;
-        choose(browser, &self.directory, "week 46.ssim", &file(&trips));
+        choose(browser, &self.directory, "week 46.ssim", file(&trips));
         browser.wait_for_text("The file overrules planners' edits of 252 legs");
         self.picture("next-file");
         browser.click("#decision:not([hidden]) #accept");
