@@ -128,6 +128,13 @@ fn recover_and_rebuild_raise_the_format_but_a_dry_run_does_not() {
 fn refused_member_keeps_the_format_of_both_logs() {
     let fixture = Fixture::new(LAST_OF_0_1, "cluster5");
     let data = &fixture.data.join("node2");
+
+    // A start does not open the projections of an older version.
+    let mut current = Server::start();
+    assert!(current.terminate().success());
+    fs::remove_dir_all(data.join("projections")).unwrap();
+    fs::rename(current.data().join("projections"), data.join("projections")).unwrap();
+
     let formats = || ["log", "cluster"].map(|store| store_format(data, store));
     let (files, before) = (contents(data), formats());
 
