@@ -168,16 +168,16 @@ pub(super) fn time_zone_changes_reach_write_nodes(cluster: &Cluster) {
     run(query, &insert_rotation(20));
     let mut hours = 0..24;
     for (change, offset) in [
-        ("INSERT INTO airports (code, time_zone) VALUES ('TZA', 'Europe/Berlin')", "60"),
-        ("UPDATE airports SET time_zone = 'Asia/Tokyo' WHERE code = 'TZA'", "540"),
-        // TZA is a known airport in Belize.
-        ("DELETE FROM airports WHERE code = 'TZA'", "-360"),
+        ("INSERT INTO airports (code, time_zone) VALUES ('BZE', 'Europe/Berlin')", "60"),
+        ("UPDATE airports SET time_zone = 'Asia/Tokyo' WHERE code = 'BZE'", "540"),
+        // The zone in `known_airports` then applies.
+        ("DELETE FROM airports WHERE code = 'BZE'", "-360"),
         ("CALL undo('LAST')", "540"),
     ] {
-        let deleted = "SELECT transaction_id FROM airport_history WHERE code = 'TZA' ORDER BY version DESC LIMIT 1";
+        let deleted = "SELECT transaction_id FROM airport_history WHERE code = 'BZE' ORDER BY version DESC LIMIT 1";
         run(query, &change.replace("LAST", &run(query, deleted)));
         for node in WRITERS {
-            let leg = insert_leg(20, "TZA", hours.next().unwrap());
+            let leg = insert_leg(20, "BZE", hours.next().unwrap());
             let derived = format!("{leg} RETURNING departure_utc_offset");
             assert_eq!(run(cluster.node(node), &derived), offset);
         }
