@@ -32,8 +32,8 @@ fn load(server: &Server, departure: u32, (from, to): (&str, &str)) {
     let record = Record::daily(145, (from, to), (departure, departure + 60));
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("file.ssim");
-    std::fs::write(&path, ssim::file("RB", "01NOV26", "30NOV26", &[record])).unwrap();
-    server.run(&format!("\\copy ssim from '{}' (PARTIAL)", path.display()));
+    std::fs::write(&path, ssim::file("RB", from, to, &[record])).unwrap();
+    server.run(&format!("\\copy ssim from '{}'", path.display()));
 }
 
 #[tokio::test]

@@ -287,14 +287,11 @@ async fn an_ssim_load_picks_another_id_for_a_renumbered_leg() {
     let talk = TestClient::to(&server).await;
     let flights = "SELECT carrier || flight_number, count(*) FROM legs GROUP BY 1 ORDER BY 1";
     for (change, options, expected) in [
-        (
-            "flight_number = 11 WHERE day_of_origin = '2026-11-03'",
-            "(OVERWRITE)",
-            ["RB10|3", "RB11|1"],
-        ),
-        ("carrier = 'XY'", "(OVERWRITE)", ["RB10|3", "XY10|3"]),
+        // The leg gets its number back, so it keeps its id.
+        ("flight_number = 11 WHERE day_of_origin = '2026-11-03'", "(OVERWRITE)", &["RB10|3"][..]),
+        ("carrier = 'XY'", "(OVERWRITE)", &["RB10|3", "XY10|3"]),
         // The carrier has no leg left, so the file counts as its first one.
-        ("carrier = 'XY'", "", ["RB10|3", "XY10|3"]),
+        ("carrier = 'XY'", "", &["RB10|3", "XY10|3"]),
     ] {
         talk.copy("COPY ssim FROM STDIN", &file).await.unwrap();
         talk.run(&format!("UPDATE legs SET {change}")).await;
