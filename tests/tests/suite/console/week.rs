@@ -97,6 +97,11 @@ impl Planner {
 
     /// Takes 15 clicks and filled fields at most.
     fn add_weekly_round_trip(&self) {
+        asked(
+            &self.server,
+            "INSERT INTO airports (code, minimum_ground_time) VALUES ('VIE', '0:30')",
+        );
+
         let browser = &self.browser;
         let fields = [
             ("flight", "X1 1990"),
