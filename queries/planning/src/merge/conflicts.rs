@@ -13,7 +13,7 @@ const CONFLICTS_LISTED_MAX: usize = 50;
 /// The maximum number of days that a message lists for one conflict.
 const DAYS_LISTED_MAX: usize = 7;
 
-/// The name that stands for all conflicts without an answer of their own.
+/// The name that selects all conflicts without an answer of their own.
 const ALL: &str = "ALL";
 
 /// The answer to a conflict.

@@ -139,7 +139,7 @@ struct FileMerge<'a> {
 }
 
 impl FileMerge<'_> {
-    /// Records the legs that a part changes or omits, whatever the answers to its conflicts are.
+    /// Records the legs that a part changes or omits, regardless of the answers to its conflicts.
     fn compare(&mut self, flight: FlightId, merged: &MergedFlight) {
         if self.import.replaces(flight) {
             return;
