@@ -219,7 +219,7 @@ impl Tracked {
             } else if self == Self::Other {
                 reads.note_all_legs();
             }
-            return self.note_tested_row(access, columns, snapshot, reads);
+            return Ok(());
         }
 
         if let (Self::AirplaneRotations, AccessPath::Index { index: 0, prefix, .. }) =
@@ -270,13 +270,17 @@ impl Tracked {
     }
 
     /// Records the row that a lookup by primary key finds. The scan's filter tests it, and may reject it.
-    fn note_tested_row(
+    pub(crate) fn note_tested_row(
         self,
         access: &AccessPath,
         columns: ColumnSet,
         snapshot: &Snapshot,
         reads: &Reads,
     ) -> Result<()> {
+        if !reads.records(self) || reads.keeps_absence() {
+            return Ok(());
+        }
+
         let AccessPath::Index { index: 0, prefix, .. } = access else { return Ok(()) };
         let Some((id, part)) = self.stored_row(prefix, snapshot)? else { return Ok(()) };
         reads.note_columns([(id, snapshot.committed().version(&id)?, part)], columns);

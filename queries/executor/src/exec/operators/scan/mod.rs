@@ -82,6 +82,7 @@ pub(crate) struct Source {
     /// path, because the optimiser chooses it after it has pruned the columns.
     columns_read: ColumnSet,
     recording: Recording,
+    has_filter: bool,
     pub(crate) access: CompiledAccess,
     /// Whether `access` specifies a complete unique key.
     is_key: bool,
@@ -217,7 +218,17 @@ impl Source {
         let columns_read = tracked.map_or(ColumnSet::ALL, |it| it.columns_read(recorded_columns));
 
         let relation = Arc::clone(relation);
-        Ok(Self { relation, columns, rows_only, tracked, columns_read, recording, access, is_key })
+        Ok(Self {
+            relation,
+            columns,
+            rows_only,
+            tracked,
+            columns_read,
+            recording,
+            has_filter: filter.is_some(),
+            access,
+            is_key,
+        })
     }
 
     /// Returns whether the access specifies a complete unique key.
@@ -239,7 +250,13 @@ impl Source {
         env: &Env<'_>,
     ) -> Result<Box<dyn RowScan>> {
         let (context, reserve) = (&env.statement.context, || env.statement.reservation());
-        self.note_access(access, env)?;
+        if self.has_filter || self.recording != Recording::Rows {
+            self.note_access(access, env)?;
+        } else {
+            // The scan records every row that it finds, which saves a lookup.
+            self.note_range(access, env)?;
+        }
+
         if let Some(previous) = previous {
             return previous.open(access);
         }
@@ -265,8 +282,14 @@ impl Source {
         Ok(std::mem::take(rest))
     }
 
-    /// Records a range that is read, if the transaction tracks individual rows.
+    /// Records a range that is read, and the row of its key, if the transaction tracks individual rows.
     pub(crate) fn note_access(&self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
+        self.note_range(access, env)?;
+        let Some((tracked, reads, snapshot)) = self.tracking(env) else { return Ok(()) };
+        tracked.note_tested_row(access, self.columns_read, snapshot, reads)
+    }
+
+    fn note_range(&self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
         let context = &env.statement.context;
         if let Some(reads) = &context.reads
             && context.tracked_snapshot(self.relation.instant()).is_none()
