@@ -23,8 +23,9 @@ const CACHED_BYTES_MAX: Threshold = Threshold::new(16 << 20, 256);
 /// The number of index entries that a scan reads in the time of one search.
 const LEGS_PER_SEARCH: Threshold = Threshold::new(if cfg!(test) { 1 } else { 64 }, 1);
 
-/// The numbers of searches after which a rotation is copied, unless that would cost more than they have.
-const FIRST_ATTEMPT_SEARCHES: Threshold = Threshold::new(8, 1);
+/// The numbers of searches after which a rotation is copied, unless that would cost more than they have. Between the
+/// two, each doubling of the searches starts another attempt.
+const FIRST_ATTEMPT_SEARCHES: Threshold = Threshold::new(2, 1);
 const LAST_ATTEMPT_SEARCHES: Threshold = Threshold::new(64, 2);
 
 /// The table and the rotation's id, with which each of its keys starts.
@@ -112,7 +113,8 @@ impl RotationCache {
             entry.searches = entry.searches.saturating_add(1);
             entry.searches
         };
-        if searches != FIRST_ATTEMPT_SEARCHES.get() && searches != LAST_ATTEMPT_SEARCHES.get() {
+        let attempts = FIRST_ATTEMPT_SEARCHES.get()..=LAST_ATTEMPT_SEARCHES.get();
+        if !attempts.contains(&searches) || !searches.is_power_of_two() {
             return Ok(None);
         }
 
