@@ -47,6 +47,7 @@ fn leg(number: u32) -> Leg {
         aircraft_type: Some("320".parse().expect("a type")),
         operating_carrier: None,
         revision: 1,
+        is_pinned: false,
     }
 }
 

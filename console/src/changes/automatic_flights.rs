@@ -52,6 +52,7 @@ impl Candidate {
             aircraft_type: self.aircraft_type.parse().ok(),
             operating_carrier: None,
             revision: 1,
+            is_pinned: false,
         })
     }
 }

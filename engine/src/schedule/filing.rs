@@ -169,6 +169,26 @@ impl FiledLegs {
 }
 
 impl Leg {
+    /// Returns the leg as a file would state it. Files have no revisions and no pins.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_filed(&self) -> Self {
+        Self { revision: 1, is_pinned: false, ..*self }
+    }
+
+    /// Returns whether two legs agree in their ids, and in all values that a file states.
+    #[doc(hidden)]
+    pub fn eq_as_filed(&self, other: &Self) -> bool {
+        self.with_filed_values(other) == *self
+    }
+
+    /// Returns the `filed` leg with the revision and the pin of this one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_filed_values(&self, filed: &Self) -> Self {
+        Self { revision: self.revision, is_pinned: self.is_pinned, ..*filed }
+    }
+
     /// Returns the leg with the carrier's change from `filed` to `file`. All other fields keep their values. The route and
     /// the times change as one unit.
     #[doc(hidden)]

@@ -263,6 +263,7 @@ impl Fields for LegIn<'_> {
             aircraft_type,
             operating_carrier,
             revision,
+            is_pinned,
         } = leg;
         let FlightId { carrier, number, suffix } = flight;
 
@@ -277,6 +278,9 @@ impl Fields for LegIn<'_> {
         map.serialize_entry("carrier", carrier.as_str())?;
         if !matches!(form, LegForm::History(_)) {
             map.serialize_entry("revision", revision)?;
+        }
+        if !matches!(form, LegForm::Run(_)) {
+            map.serialize_entry("is_pinned", is_pinned)?;
         }
         if let LegForm::Feed(_, related) = form {
             map.serialize_entry("filed_seats", &related.filed_seats)?;

@@ -85,11 +85,13 @@ pub struct Leg {
     pub operating_carrier: Option<Carrier>,
     /// The change counter for optimistic locking. It starts at 1 unless the INSERT specifies a value.
     pub revision: i64,
+    /// Whether a planner has decided the leg's airplane, so that planning procedures leave it there.
+    pub is_pinned: bool,
 }
 
 impl Leg {
     /// Returns the first leg of a scheduled passenger flight, with service type `J`, itinerary variation 1 and
-    /// revision 1. It has no aircraft type and no operating carrier.
+    /// revision 1. It has no aircraft type, no operating carrier and no pin.
     ///
     /// Both UTC offsets are 0. Unlike an INSERT, a command does not derive them from the airports' time zones.
     pub fn new(
@@ -111,6 +113,7 @@ impl Leg {
             aircraft_type: None,
             operating_carrier: None,
             revision: 1,
+            is_pinned: false,
         }
     }
 

@@ -3,6 +3,7 @@
 //! | Task | Use |
 //! | --- | --- |
 //! | Compare, copy or name fields | `LegField::ALL`, or `LegField::of` for some groups |
+//! | Compare a leg with its filing | `LegField::FILED`, or `Leg::eq_as_filed` |
 //! | Treat each group differently | A `match` on `FieldGroup` without a wildcard arm |
 //! | Keep the service type, aircraft type and operating carrier in a key | `LegService` |
 //! | Keep a list with its own order or wording | A compile-time check of its length against `LegField::ALL` |
@@ -62,7 +63,7 @@ leg_fields! {
             flight: FlightId { carrier: _, number: _, suffix: _ }, departure_airport: _, day_of_origin: _,
         },
         arrival_airport, block, departure_utc_offset_minutes, arrival_utc_offset_minutes, leg_sequence,
-        itinerary_variation, service_type, aircraft_type, operating_carrier, id: _, revision: _,
+        itinerary_variation, service_type, aircraft_type, operating_carrier, is_pinned, id: _, revision: _,
     },
     /// The flight.
     Flight {
@@ -95,9 +96,17 @@ leg_fields! {
         AircraftType("aircraft_type"): aircraft_type,
         OperatingCarrier("operating_carrier"): operating_carrier,
     }
+    /// The pin, which belongs to the leg's assignment. No filing has it.
+    Pin { IsPinned("is_pinned"): is_pinned, }
 }
 
 impl LegField {
+    /// The fields that a filing has: all but the pin.
+    pub const FILED: &[Self] = match Self::ALL {
+        [filed @ .., Self::IsPinned] => filed,
+        _ => panic!("the pin is the last field"),
+    };
+
     /// Returns the fields of some groups.
     pub fn of(groups: &'static [FieldGroup]) -> impl Iterator<Item = Self> {
         Self::ALL.iter().copied().filter(|it| groups.contains(&it.group()))
@@ -115,7 +124,7 @@ impl LegField {
 
     /// Returns the units in which an import merges a leg. The designator, route, times and offsets form one.
     pub fn import_units() -> impl Iterator<Item = &'static [Self]> {
-        Self::ALL
+        Self::FILED
             .chunk_by(|_, next| !matches!(next.group(), FieldGroup::Numbers | FieldGroup::Service))
     }
 }
@@ -131,7 +140,7 @@ pub struct LegService {
     pub operating_carrier: Option<Carrier>,
 }
 
-const _: () = assert!(LegField::ALL.len() == 15, "add the field to LegService, or to its users");
+const _: () = assert!(LegField::FILED.len() == 15, "add the field to LegService, or to its users");
 
 impl LegService {
     /// Returns the values of a leg.

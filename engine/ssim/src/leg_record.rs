@@ -350,6 +350,7 @@ fn template(key: Key, fields: &Fields) -> Leg {
         aircraft_type: fields.aircraft_type,
         operating_carrier: None,
         revision: 1,
+        is_pinned: false,
     }
 }
 

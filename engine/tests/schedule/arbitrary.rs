@@ -64,7 +64,7 @@ pub(crate) fn leg() -> impl Strategy<Value = Leg> {
     let revision = prop_oneof![Just(1), any::<i64>()];
     let numbers = (any::<i32>(), -720..840_i32, 1..20_i32, any::<i32>(), revision);
     let operating_carrier = option::of("[A-Z][A-Z0-9]");
-    let types = ("[A-Z]", aircraft_type(), operating_carrier);
+    let types = ("[A-Z]", aircraft_type(), operating_carrier, any::<bool>());
     (uuid(), designator, airport(), block(), numbers, types).prop_map(
         |(
             id,
@@ -72,7 +72,7 @@ pub(crate) fn leg() -> impl Strategy<Value = Leg> {
             arrival_airport,
             block,
             (departure_offset, arrival_offset, sequence, variation, revision),
-            (service, aircraft_type, operating_carrier),
+            (service, aircraft_type, operating_carrier, is_pinned),
         )| Leg {
             id: LegId(id),
             designator,
@@ -86,6 +86,7 @@ pub(crate) fn leg() -> impl Strategy<Value = Leg> {
             aircraft_type,
             operating_carrier: operating_carrier.map(|it| it.parse().unwrap()),
             revision,
+            is_pinned,
         },
     )
 }
@@ -257,6 +258,7 @@ pub(crate) fn small_leg() -> impl Strategy<Value = Leg> {
                 aircraft_type: None,
                 operating_carrier: None,
                 revision: 1,
+                is_pinned: false,
             }
         },
     )

@@ -44,6 +44,7 @@ fn leg() -> Leg {
         aircraft_type: Some("74H".parse().unwrap()),
         operating_carrier: Some("LX".parse().unwrap()),
         revision: 3,
+        is_pinned: true,
     }
 }
 
@@ -299,24 +300,28 @@ fn version_1_leg_is_upcast_with_defaults() {
             itinerary_variation: 1,
             operating_carrier: None,
             revision: 1,
+            is_pinned: false,
             ..leg()
         }))
     );
 }
 
 #[test]
-fn leg_without_operating_carrier_is_written_as_version_2() {
-    let own = || Box::new(Leg { operating_carrier: None, revision: 1, ..leg() });
-    for (name, event) in [
-        ("LegAdded", Event::LegAdded(own())),
-        ("LegRescheduled", Event::LegRescheduled(own())),
-        ("OpenLegScheduled", Event::OpenLegScheduled(own())),
-        ("OpenLegRescheduled", Event::OpenLegRescheduled(own())),
-    ] {
-        let mut payload = Vec::new();
-        let kind = Schedule::encode_event(&event, &mut payload);
-        let golden = std::fs::read_to_string(path(name, 2)).unwrap();
-        assert_eq!(kind.schema_version, 2, "{name}");
-        assert_eq!(hexadecimal(&payload), golden.lines().nth(1).unwrap(), "{name}");
+fn a_leg_is_written_in_the_oldest_version_that_can_hold_it() {
+    let unpinned = Leg { is_pinned: false, ..leg() };
+    let plain = Leg { operating_carrier: None, revision: 1, ..unpinned };
+    for (version, leg) in [(2, plain), (4, unpinned)] {
+        for (name, event) in [
+            ("LegAdded", Event::LegAdded(Box::new(leg))),
+            ("LegRescheduled", Event::LegRescheduled(Box::new(leg))),
+            ("OpenLegScheduled", Event::OpenLegScheduled(Box::new(leg))),
+            ("OpenLegRescheduled", Event::OpenLegRescheduled(Box::new(leg))),
+        ] {
+            let mut payload = Vec::new();
+            let kind = Schedule::encode_event(&event, &mut payload);
+            let golden = std::fs::read_to_string(path(name, version)).unwrap();
+            assert_eq!(kind.schema_version, version, "{name}");
+            assert_eq!(hexadecimal(&payload), golden.lines().nth(1).unwrap(), "{name}");
+        }
     }
 }

@@ -216,6 +216,7 @@ fn leg_of(id: LegId, args: &mut ArgumentConsumer) -> Fallible<Box<Leg>> {
         aircraft_type: aircraft_type(args)?.flatten(),
         operating_carrier: None,
         revision: args.take_key("revision").map_or(Ok(1), str::parse)?,
+        is_pinned: false,
     }))
 }
 

@@ -422,6 +422,7 @@ pub fn leg_of(leg: u8, flight: u8, day: u8, from: u8, to: u8, departure: u8, min
         aircraft_type: Some("32N".parse().unwrap()),
         operating_carrier: (leg % 4 == 3).then(|| "LX".parse().unwrap()),
         revision: 1,
+        is_pinned: false,
     }
 }
 
@@ -445,6 +446,7 @@ pub fn plain_leg(id: u128, flight: i64, day: i32, [from, to]: [&str; 2], times: 
         aircraft_type: None,
         operating_carrier: None,
         revision: 1,
+        is_pinned: false,
     }
 }
 

@@ -353,6 +353,7 @@ impl Workload {
             aircraft_type: random.chance(500).then(|| "320".parse().expect("an aircraft type")),
             operating_carrier: if hour % 8 == 0 { "LX".parse().ok() } else { None },
             revision: 1,
+            is_pinned: false,
         }
     }
 

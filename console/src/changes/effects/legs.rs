@@ -27,7 +27,7 @@ const LEGS: &str = "SELECT id, rotation_id AS rotation, carrier || flight_number
         departure_utc_offset AS offsets, arrival_utc_offset, operating_carrier AS others, leg_sequence, itinerary_variation,
         departure_time < now() AS has_departed
     FROM legs WHERE id = ANY ($1::uuid[])";
-const _: () = assert!(LegField::ALL.len() == 15, "add the field to LEGS and to Leg::others");
+const _: () = assert!(LegField::FILED.len() == 15, "add the field to LEGS and to Leg::others");
 
 const OF_ROTATIONS: &str = "SELECT id FROM legs WHERE rotation_id = ANY ($1::uuid[])";
 

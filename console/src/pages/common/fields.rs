@@ -29,6 +29,7 @@ pub(crate) const FIELDS: [(&str, &str); LegField::ALL.len() + 9] = [
     ("itinerary_variation", "variation"),
     ("departure_utc_offset", "UTC offset at departure"),
     ("arrival_utc_offset", "UTC offset at arrival"),
+    ("is_pinned", "pinned"),
     ("name", "name"),
     ("rotations", "rotations"),
     ("minimum_ground_time", "minimum ground time"),

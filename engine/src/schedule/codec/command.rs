@@ -296,6 +296,7 @@ mod tests {
             aircraft_type: "744".parse().ok(),
             operating_carrier: "LX".parse().ok(),
             revision: 1,
+            is_pinned: false,
         }
     }
 

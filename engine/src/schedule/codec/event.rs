@@ -4,7 +4,8 @@
 //! | Event | Encoding |
 //! | --- | --- |
 //! | Leg events, version 1 | No leg sequence or itinerary variation. Both are read as 1. |
-//! | Leg events, versions 2 to 4 | Version 2 adds those two fields, version 3 the operating carrier, and version 4 a revision other than 1. The writer uses the oldest version that can hold the leg. |
+//! | Leg events, versions 2 to 5 | Version 2 adds those two fields, version 3 the operating carrier, version 4 a revision other than 1, and version 5 the pin. The writer uses the oldest version that can hold the leg. |
+//! | `LegRedesignated`, `OpenLegRedesignated`, `ScenarioEntryStored` | Version 1 holds legs up to version 4, and version 2 a pinned leg. |
 //! | `RotationAssigned`, version 2 | The same bytes as version 1. The airplane keeps its other rotations. |
 //! | `AirportTimeZoneChanged` | Length and name of the zone. Length 0 means null. |
 //! | `MaintenancePeriodAdded`, `MaintenancePeriodChanged` | Id, three bytes of the airport or zeros, then start, end and revision as signed varints. A flag byte precedes the length and text of the description. |
@@ -24,7 +25,7 @@ use super::{
 use crate::domain::{DecodeError, EventKind};
 use crate::env::Timestamp;
 use crate::schedule::value::{LegId, PeriodId, RotationId};
-use crate::schedule::{Event, Filing, Leg, NewScenario, ScenarioEntry};
+use crate::schedule::{Event, Filing, Leg, NewScenario, RowState, ScenarioEntry};
 use crate::varint::{Reader, write_signed, write_unsigned};
 
 /// The description of a stored event type.
@@ -51,7 +52,7 @@ macro_rules! event_types {
         pub const EVENT_TYPES: &[EventType] =
             &[$(
                 EventType { number: $number, name: stringify!($name), schema_version: $version },
-                $(EventType { number: $second, name: stringify!($name), schema_version: $version },)?
+                $(EventType { number: $second, name: stringify!($name), schema_version: 1 },)?
             )*];
 
         fn kind_of(event: &Event) -> EventKind {
@@ -75,15 +76,15 @@ event_types! {
     RotationCreated = 32 version 1;
     RotationRenamed = 33 version 1;
     RotationRemoved = 34 version 1;
-    LegAdded = 35 version 4;
-    LegRescheduled = 36 version 4;
+    LegAdded = 35 version 5;
+    LegRescheduled = 36 version 5;
     LegRemoved = 37 version 1;
-    LegRedesignated = 38 version 1;
-    OpenLegScheduled = 48 version 4;
-    OpenLegRescheduled = 49 version 4;
+    LegRedesignated = 38 version 2;
+    OpenLegScheduled = 48 version 5;
+    OpenLegRescheduled = 49 version 5;
     OpenLegRemoved = 50 version 1;
     FlightFiled = 51 version 1;
-    OpenLegRedesignated = 52 version 1;
+    OpenLegRedesignated = 52 version 2;
     Revised = 64 version 1;
     KeyRecorded = 80 version 1;
     MaintenancePeriodAdded = 96 version 1;
@@ -93,7 +94,7 @@ event_types! {
     GroundTimeRuleChanged = 100 version 1;
     GroundTimeRuleRemoved = 101 version 1;
     ScenarioCreated = 112 version 1;
-    ScenarioEntryStored = 113 or FLEET_ENTRY_STORED version 1;
+    ScenarioEntryStored = 113 or FLEET_ENTRY_STORED version 2;
     ScenarioEntryRemoved = 114 or FLEET_ENTRY_REMOVED version 1;
     ScenarioMerged = 115 version 1;
     ScenarioDropped = 116 version 1;
@@ -127,8 +128,11 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
         Event::ScenarioEntryStored(entry) => {
             entry.encode(out);
             if entry.key.is_of_fleet() {
-                return EventKind { event_type: FLEET_ENTRY_STORED, ..kind_of(event) };
+                return EventKind { event_type: FLEET_ENTRY_STORED, schema_version: 1 };
             }
+            let mut rows = entry.before.iter().chain(&entry.after);
+            let has_pin = rows.any(|it| matches!(it, RowState::Leg(_, leg) if leg.is_pinned));
+            return EventKind { schema_version: 1 + u16::from(has_pin), ..kind_of(event) };
         }
         Event::ScenarioEntryRemoved(key) => {
             key.encode(out);
@@ -157,7 +161,10 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
             leg::encode(leg, out);
             return EventKind { schema_version: leg::version(leg), ..kind_of(event) };
         }
-        Event::LegRedesignated(leg) | Event::OpenLegRedesignated(leg) => leg::encode(leg, out),
+        Event::LegRedesignated(leg) | Event::OpenLegRedesignated(leg) => {
+            leg::encode(leg, out);
+            return EventKind { schema_version: 1 + u16::from(leg.is_pinned), ..kind_of(event) };
+        }
         Event::Revised { revision } => write_signed(*revision, out),
         Event::LegRemoved { id } | Event::OpenLegRemoved { id } => {
             out.extend_from_slice(id.0.as_bytes());
@@ -209,16 +216,16 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
         (32, 1) => Event::RotationCreated { name: read_name(&mut reader)? },
         (33, 1) => Event::RotationRenamed { name: read_name(&mut reader)? },
         (34, 1) => Event::RotationRemoved,
-        (35, version @ 1..=4) => Event::LegAdded(read_leg(version, &mut reader)?),
-        (36, version @ 1..=4) => Event::LegRescheduled(read_leg(version, &mut reader)?),
+        (35, version @ 1..=5) => Event::LegAdded(read_leg(version, &mut reader)?),
+        (36, version @ 1..=5) => Event::LegRescheduled(read_leg(version, &mut reader)?),
         (37, 1) => Event::LegRemoved { id: LegId(read_uuid(&mut reader)?) },
-        (38, 1) => Event::LegRedesignated(Box::new(leg::decode(&mut reader)?)),
+        (38, 1..=2) => Event::LegRedesignated(Box::new(leg::decode(&mut reader)?)),
 
-        (48, version @ 1..=4) => Event::OpenLegScheduled(read_leg(version, &mut reader)?),
-        (49, version @ 1..=4) => Event::OpenLegRescheduled(read_leg(version, &mut reader)?),
+        (48, version @ 1..=5) => Event::OpenLegScheduled(read_leg(version, &mut reader)?),
+        (49, version @ 1..=5) => Event::OpenLegRescheduled(read_leg(version, &mut reader)?),
         (50, 1) => Event::OpenLegRemoved { id: LegId(read_uuid(&mut reader)?) },
         (51, 1) => Event::FlightFiled(Filing::from_stored(reader.take(reader.remaining())?)?),
-        (52, 1) => Event::OpenLegRedesignated(Box::new(leg::decode(&mut reader)?)),
+        (52, 1..=2) => Event::OpenLegRedesignated(Box::new(leg::decode(&mut reader)?)),
 
         (64, 1) => Event::Revised { revision: reader.signed()? },
         (80, 1) => Event::KeyRecorded,
@@ -233,7 +240,7 @@ pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Eve
         }
 
         (112, 1) => return Ok(Event::ScenarioCreated(Box::new(NewScenario::decode(payload)?))),
-        (113 | FLEET_ENTRY_STORED, 1) => {
+        (113, 1..=2) | (FLEET_ENTRY_STORED, 1) => {
             return Ok(Event::ScenarioEntryStored(ScenarioEntry::decode(payload)?.into()));
         }
         (114 | FLEET_ENTRY_REMOVED, 1) => {
@@ -272,7 +279,7 @@ pub fn leg_of_event(kind: EventKind, payload: &[u8]) -> Option<LegId> {
     let at = match (kind.event_type, kind.schema_version) {
         (35 | 36 | 37 | 48 | 49 | 50, 1) => 0,
         // The id follows the flags byte.
-        (35 | 36 | 48 | 49, 2..=4) | (38 | 52, 1) => 1,
+        (35 | 36 | 48 | 49, 2..=5) | (38 | 52, 1..=2) => 1,
         _ => return None,
     };
     let id = payload.get(at..at + 16)?;

@@ -16,7 +16,6 @@ use std::sync::Arc;
 
 use super::leg;
 use crate::domain::DecodeError;
-use crate::schedule::Leg;
 use crate::schedule::filing::FiledLegs;
 use crate::schedule::value::DayOfOrigin;
 use crate::varint::{Reader, write_bytes, write_unsigned};
@@ -27,8 +26,7 @@ const SPAN_DAYS_MAX: usize = 1 << 16;
 pub(in crate::schedule) fn encode(legs: &[FiledLegs], out: &mut Vec<u8>) {
     write_unsigned(u64::try_from(legs.len()).expect("the count fits in u64"), out);
     for FiledLegs { leg, attributes, days } in legs {
-        // SSIM files have no revisions.
-        leg::encode(&Leg { revision: 1, ..*leg }, out);
+        leg::encode(&leg.as_filed(), out);
         let first = leg.designator.day_of_origin.0;
         assert!(
             days.first().is_some_and(|day| day.0 == first),
@@ -95,6 +93,7 @@ mod tests {
             aircraft_type: "744".parse().ok(),
             operating_carrier: None,
             revision: 1,
+            is_pinned: false,
         };
         let days = days.iter().copied().map(DayOfOrigin).collect();
         FiledLegs { leg, attributes: attributes.into(), days }

@@ -21,8 +21,10 @@ const SUFFIX: u8 = 2;
 const AIRCRAFT_TYPE: u8 = 4;
 /// Flag: an operating carrier is present (version 3 and later).
 const OPERATING_CARRIER: u8 = 8;
-/// Flag: a revision other than 1 is the last field (version 4).
+/// Flag: a revision other than 1 is the last field (version 4 and later).
 const REVISION: u8 = 16;
+/// Flag: the leg is pinned (version 5).
+const PINNED: u8 = 32;
 
 const MINUTE_MICROSECONDS: i64 = 60_000_000;
 const DAY_MINUTES: i64 = 1440;
@@ -55,12 +57,14 @@ fn upcast(leg: &LegV1) -> Leg {
         aircraft_type: leg.aircraft_type,
         operating_carrier: None,
         revision: 1,
+        is_pinned: false,
     }
 }
 
 /// Returns the schema version in which to write `leg`: the oldest version from 2 on that can represent it.
 pub(super) fn version(leg: &Leg) -> u16 {
     match leg {
+        Leg { is_pinned: true, .. } => 5,
         Leg { revision: 2.. | ..=0, .. } => 4,
         Leg { operating_carrier: Some(_), .. } => 3,
         _ => 2,
@@ -87,6 +91,9 @@ pub(super) fn encode(leg: &Leg, out: &mut Vec<u8>) {
     }
     if leg.revision != 1 {
         flags |= REVISION;
+    }
+    if leg.is_pinned {
+        flags |= PINNED;
     }
     out.push(flags);
 
@@ -130,10 +137,10 @@ pub(super) fn encode(leg: &Leg, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads a leg of version 2 to 4.
+/// Reads a leg of version 2 to 5.
 pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     let flags = reader.byte()?;
-    if flags & !(MINUTES | SUFFIX | AIRCRAFT_TYPE | OPERATING_CARRIER | REVISION) != 0 {
+    if flags & !(MINUTES | SUFFIX | AIRCRAFT_TYPE | OPERATING_CARRIER | REVISION | PINNED) != 0 {
         return Err(reader.error(format!("unknown flags {flags:#04x} of a leg")));
     }
 
@@ -172,6 +179,7 @@ pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
             None
         },
         revision: if flags & REVISION != 0 { reader.signed()? } else { 1 },
+        is_pinned: flags & PINNED != 0,
     })
 }
 

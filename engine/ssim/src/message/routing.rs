@@ -386,6 +386,7 @@ impl Router<'_> {
                 aircraft_type: None,
                 operating_carrier: None,
                 revision: 1,
+                is_pinned: false,
             };
             let mut planned = PlannedLeg {
                 leg,

@@ -130,7 +130,7 @@ impl<'a> MessageWriter<'a> {
         for (leg, attributes) in &versions.before {
             let day = days.entry(day_of(leg)).or_insert_with_key(empty);
             if let Some((now, is_changed)) = omitted.get_mut(&(day_of(leg), leg.id)) {
-                *is_changed = !now.leg.eq_ignoring_revision(leg);
+                *is_changed = !now.leg.eq_as_filed(leg);
             } else if SsimExportError::reason_for(leg).is_none() {
                 day.before.push(SentLeg::new(*leg, attributes));
             } else {

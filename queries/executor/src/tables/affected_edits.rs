@@ -221,7 +221,7 @@ fn restored_legs(
         let filed =
             filed_before.get(&filed_key(leg)).or_else(|| deleted.get(&leg.designator).copied());
         let now_filed = filed_after.get(&filed_key(leg));
-        if filed.is_some() && now_filed.is_some_and(|it| it.eq_ignoring_revision(leg)) {
+        if filed.is_some() && now_filed.is_some_and(|it| it.eq_as_filed(leg)) {
             edits.push(Edit {
                 id: leg.id,
                 outcome: EditOutcome::Overruled,
@@ -326,7 +326,7 @@ pub fn newly_filed_legs(change: &dyn Change, is_needed: &dyn Fn(&Leg) -> bool) -
 /// Returns whether only one of two legs exists, or whether they differ in more than the numbers that each export assigns.
 fn deviates(one: Option<&Leg>, other: Option<&Leg>) -> bool {
     let (Some(one), Some(other)) = (one, other) else { return one.is_some() != other.is_some() };
-    LegField::ALL.iter().any(|it| it.group() != FieldGroup::Numbers && it.differs(one, other))
+    LegField::FILED.iter().any(|it| it.group() != FieldGroup::Numbers && it.differs(one, other))
 }
 
 /// Returns the selected fields of the flight number, and the [`main_fields`].

@@ -29,10 +29,11 @@ pub(super) struct FiledLegsRelation {
     estimates: Arc<Estimates>,
 }
 
-/// Returns the columns of `legs` that a filing specifies: all except `rotation_id`, `version` and `revision`.
+/// Returns the columns of `legs` that a filing specifies: all except `rotation_id`, `version`, `revision` and
+/// `is_pinned`.
 fn columns() -> impl Iterator<Item = &'static Column<LegValue>> {
     let of_files = |(place, _): &(usize, _)| {
-        ![legs::ROTATION_ID, legs::VERSION, legs::REVISION].contains(place)
+        ![legs::ROTATION_ID, legs::VERSION, legs::REVISION, legs::IS_PINNED].contains(place)
     };
     legs::COLUMNS.iter().enumerate().filter(of_files).map(|(_, column)| column)
 }

@@ -14,7 +14,7 @@ use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::{Fields, Sharing, leg};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_values::Datum;
-use rotabase_values::PgType::{Date, Int4, Int8, Text, TimestampTz, Uuid};
+use rotabase_values::PgType::{Bool, Date, Int4, Int8, Text, TimestampTz, Uuid};
 use rotabase_values::error::{Result, SqlError, error};
 
 use super::Target;
@@ -35,7 +35,7 @@ pub(super) type LegValue = fn(&Leg, Option<RotationId>) -> Datum;
 /// It must also be valid in a dump for PostgreSQL.
 const UTC_OFFSET_DEFAULT: &str = "COALESCE(NULL::integer, 0)";
 
-pub(super) static COLUMNS: [Column<LegValue>; 19] = [
+pub(super) static COLUMNS: [Column<LegValue>; 20] = [
     Column {
         definition: defaulted("id", Uuid, super::NEW_ID, "")
             .once(super::IDENTITY)
@@ -204,6 +204,17 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         stored: |_, value, _| Ok(Datum::Int8(Fields::at(value, leg::REVISION).int8()?)),
         value: |leg, _| Datum::Int8(leg.revision),
     },
+    Column {
+        definition: defaulted(
+            "is_pinned",
+            Bool,
+            "false",
+            "Whether planning procedures must leave the leg on its airplane.",
+        )
+        .kept(ColumnKind::Bool),
+        stored: |_, value, _| Ok(Datum::Bool(Fields::at(value, leg::IS_PINNED).byte()? != 0)),
+        value: |leg, _| Datum::Bool(leg.is_pinned),
+    },
 ];
 
 /// The position of the `id` column.
@@ -232,6 +243,8 @@ pub const VERSION: usize = place(&COLUMNS, "version");
 pub const OPERATING_CARRIER: usize = place(&COLUMNS, "operating_carrier");
 
 pub(super) const REVISION: usize = place(&COLUMNS, "revision");
+/// The position of the `is_pinned` column.
+pub const IS_PINNED: usize = place(&COLUMNS, "is_pinned");
 
 fn code(value: &[u8], place: usize, width: usize) -> rows::Result<Datum> {
     Ok(Datum::text(Fields::at(value, place).code_text(width)?))
@@ -500,6 +513,10 @@ fn leg_of(row: &GivenRow<'_>, id: LegId) -> Result<Leg> {
             .parse_optional(OPERATING_CARRIER)?
             .filter(|it| *it != flight.carrier),
         revision: row.int8(REVISION, 1)?,
+        is_pinned: row.defaulted(IS_PINNED, false, |datum| match datum {
+            Datum::Bool(value) => Some(*value),
+            _ => None,
+        })?,
     })
 }
 

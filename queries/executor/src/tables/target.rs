@@ -116,7 +116,7 @@ static LEGS: TableDefinition = TableDefinition {
     column: |place| &legs::COLUMNS[place].definition,
     key_columns: 1,
     version_column: Some(legs::VERSION),
-    revision_column: Some(legs::COLUMNS.len() - 1),
+    revision_column: Some(legs::REVISION),
     aggregates: &[Rotation, Flight],
     lock_columns: &["id", "rotation_id", "carrier", "flight_number", "suffix"],
     references: &[(Rotation, "rotation_id")],

@@ -185,18 +185,18 @@ enum Difference {
     Times,
 }
 
-/// Classifies how two legs differ, ignoring the day of origin, the leg sequence and the itinerary variation.
+/// Classifies how two legs differ, ignoring the day of origin, the leg sequence, the itinerary variation and the pin.
 fn difference(one: &Leg, other: &Leg) -> Difference {
     let fields = LegField::ALL.iter().filter(|it| it.differs(one, other));
     let differences = fields.map(|it| match it.group() {
-        FieldGroup::Day | FieldGroup::Numbers => Difference::None,
+        FieldGroup::Day | FieldGroup::Numbers | FieldGroup::Pin => Difference::None,
         FieldGroup::Flight | FieldGroup::Offsets | FieldGroup::Service => Difference::Others,
         FieldGroup::Movement => Difference::Times,
     });
     differences.max().unwrap_or(Difference::None)
 }
 
-/// Returns whether two legs differ in more than their day of origin, leg sequence and itinerary variation.
+/// Returns whether two legs differ in more than their day of origin, leg sequence, itinerary variation and pin.
 pub(super) fn differs(one: &Leg, other: &Leg) -> bool {
     difference(one, other) != Difference::None
 }

@@ -42,8 +42,7 @@ impl Writes {
         let filed: FxHashMap<LegId, Leg> =
             runs.iter().flat_map(FiledLegs::dated).map(|leg| (leg.id, leg)).collect();
         let designators: FxHashSet<_> = filed.values().map(|leg| leg.designator).collect();
-        let is_edited =
-            |leg: &Leg| filed.get(&leg.id).is_none_or(|it| !it.eq_ignoring_revision(leg));
+        let is_edited = |leg: &Leg| filed.get(&leg.id).is_none_or(|it| !it.eq_as_filed(leg));
 
         for (_, change) in &merged.compared.changes {
             let (id, after, may_be_edited) = match change {

@@ -266,7 +266,7 @@ impl Merger<'_> {
         if let Some(now) = known.now {
             let mut leg = match self.base(&file.leg, known, day) {
                 Some(base) => now.leg.with_filed_change(&base, &file.leg),
-                None => Leg { revision: now.leg.revision, ..file.leg },
+                None => now.leg.with_filed_values(&file.leg),
             };
             if let Some(returned) = self.stored.returned.get(&id) {
                 leg = returned.with_missed_changes(leg, &file.leg);
@@ -388,9 +388,8 @@ impl Merger<'_> {
 
     /// Cancels a leg. `has_flight` is whether the file has other legs of its flight.
     fn cancel(&mut self, known: &KnownLeg<'_>, has_flight: bool) {
-        let is_planned = |row: &LegRow| {
-            row.owner.rotation().is_some() || !row.leg.eq_ignoring_revision(known.leg())
-        };
+        let is_planned =
+            |row: &LegRow| row.owner.rotation().is_some() || !row.leg.eq_as_filed(known.leg());
         if known.is_at_boundary && !has_flight && known.now.is_none_or(is_planned) {
             self.result.tally.warnings.push(&match known.now {
                 Some(_) => LegWarning::CancelledAtBoundary(*known.leg()),

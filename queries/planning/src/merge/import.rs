@@ -498,7 +498,7 @@ impl<'a> Import<'a> {
         // Leaving and returning take two edits.
         for now in stored.legs.iter().map(|row| &row.leg).filter(|it| it.revision > 2) {
             let day = now.designator.day_of_origin.0;
-            if !on_day(&stored.filed, day).iter().any(|it| it.leg.eq_ignoring_revision(now))
+            if !on_day(&stored.filed, day).iter().any(|it| it.leg.eq_as_filed(now))
                 && (day - 1..=day + 1).any(|it| !on_day(file, it).is_empty())
             {
                 edited.push(now);

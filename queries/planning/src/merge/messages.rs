@@ -293,7 +293,7 @@ impl MessageMerge<'_> {
                 let run = self.renumbered.run_of(&row.leg)?;
                 let filed = run.map(|it| (it.first_leg(), &it.attributes));
                 let attributes = ExportDefaults::default().resolve(&row.leg, filed);
-                schedule.add(Leg { revision: 1, ..row.leg }, attributes, None, None);
+                schedule.add(row.leg.as_filed(), attributes, None, None);
             }
             self.stored.insert(row.leg.id, row);
         }
@@ -424,7 +424,7 @@ impl MessageMerge<'_> {
     fn follow_decision(&self, decision: Decision, filed: &Leg, merge: &mut FlightMerge) {
         let Some(now) = self.stored.get(&filed.id) else { return merge.tally.kept_cancelled() };
         let result = match decision {
-            Decision::Accept => Leg { revision: now.leg.revision, ..*filed },
+            Decision::Accept => now.leg.with_filed_values(filed),
             Decision::Keep => now.leg,
         };
 

@@ -87,8 +87,8 @@ impl MergedFlight {
     pub(super) fn operate(&mut self, stored: Option<LegRow>, filed: Leg) {
         let record = self.remove_change(filed.id).unwrap_or_default();
         let change = match stored {
-            Some(row) if row.leg.eq_ignoring_revision(&filed) => return,
-            Some(row) => LegChange::Rescheduled(row, Leg { revision: row.leg.revision, ..filed }),
+            Some(row) if row.leg.eq_as_filed(&filed) => return,
+            Some(row) => LegChange::Rescheduled(row, row.leg.with_filed_values(&filed)),
             None => LegChange::Scheduled(filed),
         };
 

@@ -71,7 +71,9 @@ impl SheetLeg {
                 }
                 FieldGroup::Numbers => *field == LegField::ItineraryVariation,
                 FieldGroup::Service => *field != LegField::OperatingCarrier || own.0 == other.0,
-                FieldGroup::Flight | FieldGroup::Day | FieldGroup::Movement => false,
+                FieldGroup::Flight | FieldGroup::Day | FieldGroup::Movement | FieldGroup::Pin => {
+                    false
+                }
             };
             if is_repeated {
                 field.copy(leg, source);

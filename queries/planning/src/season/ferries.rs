@@ -147,6 +147,7 @@ impl<'f> FerryLegs<'f> {
             aircraft_type,
             operating_carrier: None,
             revision: 1,
+            is_pinned: false,
         };
         Ok(Leg { id: marked_id(&leg), ..leg })
     }

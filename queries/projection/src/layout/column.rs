@@ -18,6 +18,8 @@ pub const CODE_BYTES_MAX: usize = 4;
 /// The type and encoding of a column's values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ColumnKind {
+    /// A stored `boolean`.
+    Bool,
     /// `int4`.
     Int4,
     /// `int8`.
@@ -40,7 +42,7 @@ pub enum ColumnKind {
 /// The values of a column, one per row. The value stored for a null row is arbitrary.
 #[derive(Clone, Debug)]
 pub enum Values {
-    /// `int4`, `date`.
+    /// `int4`, `date`, and `boolean` as 0 or 1.
     Int4(Vec<i32>),
     /// `int8`, `timestamptz`.
     Int8(Vec<i64>),
@@ -125,7 +127,9 @@ impl Column {
     /// Creates an empty column with capacity for `rows` rows.
     pub fn with_capacity(kind: ColumnKind, rows: usize) -> Self {
         let values = match kind {
-            ColumnKind::Int4 | ColumnKind::Date => Values::Int4(Vec::with_capacity(rows)),
+            ColumnKind::Bool | ColumnKind::Int4 | ColumnKind::Date => {
+                Values::Int4(Vec::with_capacity(rows))
+            }
             ColumnKind::Int8 | ColumnKind::TimestampTz => Values::Int8(Vec::with_capacity(rows)),
             ColumnKind::Uuid => Values::Uuid(Vec::with_capacity(rows)),
             ColumnKind::Code => Values::Code(Vec::with_capacity(rows)),
@@ -176,6 +180,9 @@ impl Column {
             (Values::Int8(values), ColumnKind::Int8, Datum::Int8(value))
             | (Values::Int8(values), ColumnKind::TimestampTz, Datum::TimestampTz(value)) => {
                 values.push(*value);
+            }
+            (Values::Int4(values), ColumnKind::Bool, Datum::Bool(value)) => {
+                values.push(i32::from(*value))
             }
             (Values::Uuid(values), _, Datum::Uuid(value)) => values.push(value.as_u128()),
             (Values::Code(values), _, Datum::Text(text)) => match code(text) {
@@ -287,6 +294,7 @@ impl Column {
         }
         match (&self.values, self.kind) {
             (Values::Int4(values), ColumnKind::Date) => Datum::Date(values[row]),
+            (Values::Int4(values), ColumnKind::Bool) => Datum::Bool(values[row] != 0),
             (Values::Int4(values), _) => Datum::Int4(values[row]),
             (Values::Int8(values), ColumnKind::Int8) => Datum::Int8(values[row]),
             (Values::Int8(values), _) => Datum::TimestampTz(values[row]),

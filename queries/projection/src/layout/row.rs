@@ -580,7 +580,8 @@ pub mod leg {
     pub const AIRCRAFT_TYPE: usize = 80;
     pub const OPERATING_CARRIER: usize = 84;
     pub const REVISION: usize = 87;
-    pub(crate) const BYTES: usize = 95;
+    pub const IS_PINNED: usize = 95;
+    pub(crate) const BYTES: usize = 96;
 }
 
 /// Copies `field` into `row` at offset `at`.
@@ -622,6 +623,7 @@ impl LegRow {
         let operating_carrier = self.leg.operating_carrier.map_or([0; 3], |it| it.stored());
         put(row, leg::OPERATING_CARRIER, &operating_carrier);
         put(row, leg::REVISION, &int8_bytes(self.leg.revision));
+        row[leg::IS_PINNED] = u8::from(self.leg.is_pinned);
         out.extend_from_slice(row);
     }
 
@@ -648,6 +650,7 @@ impl LegRow {
             aircraft_type: fields.optional_code(4)?,
             operating_carrier: fields.optional_code(3)?,
             revision: fields.int8()?,
+            is_pinned: fields.byte()? != 0,
         };
         Ok(Self { leg, owner, claimed, rivals })
     }

@@ -15,6 +15,7 @@ impl Scalar {
     /// Converts a value. Returns `None` for null and for types that no packed column has.
     pub fn of(value: &Datum) -> Option<Self> {
         Some(match value {
+            Datum::Bool(value) => i32::from(*value).scalar(),
             Datum::Int2(value) => i64::from(*value).scalar(),
             Datum::Int4(value) | Datum::Date(value) => value.scalar(),
             Datum::Int8(value) | Datum::TimestampTz(value) => value.scalar(),

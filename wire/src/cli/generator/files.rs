@@ -139,5 +139,6 @@ fn ssim_leg(schedule: &Schedule, leg: &PlannedLeg) -> Option<Leg> {
         aircraft_type: leg.aircraft_type.parse().ok(),
         operating_carrier: None,
         revision: 1,
+        is_pinned: false,
     })
 }

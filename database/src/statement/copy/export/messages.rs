@@ -270,7 +270,7 @@ impl MessageExport {
         });
         let mut pairs = before.iter().zip(&after);
         if before.len() == after.len()
-            && pairs.all(|(old, new)| old.0.eq_ignoring_revision(&new.0) && old.1 == new.1)
+            && pairs.all(|(old, new)| old.0.eq_as_filed(&new.0) && old.1 == new.1)
         {
             return None;
         }

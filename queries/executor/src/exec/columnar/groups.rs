@@ -36,9 +36,11 @@ impl KeyShape {
         for (column, FlowColumn { kind, .. }) in columns {
             placed.push((*column, *kind, halves));
             halves += match kind {
-                ColumnKind::Int4 | ColumnKind::Date | ColumnKind::Code | ColumnKind::Dictionary => {
-                    1
-                }
+                ColumnKind::Bool
+                | ColumnKind::Int4
+                | ColumnKind::Date
+                | ColumnKind::Code
+                | ColumnKind::Dictionary => 1,
                 ColumnKind::Int8 | ColumnKind::TimestampTz => 2,
                 ColumnKind::Uuid => 4,
                 ColumnKind::Any => return None,
@@ -93,6 +95,7 @@ impl KeyShape {
             return Datum::Null;
         }
         match kind {
+            ColumnKind::Bool => Datum::Bool(half(at) != 0),
             ColumnKind::Int4 => Datum::Int4(half(at).cast_signed()),
             ColumnKind::Date => Datum::Date(half(at).cast_signed()),
             ColumnKind::Code => code_text(half(at)),

@@ -39,7 +39,7 @@ impl KeyColumn {
         let Expr::Column(column, _) = expression else { return None };
         let FlowColumn { kind, nullable } = *columns.get(*column)?;
         let bytes = match kind {
-            ColumnKind::Int4 | ColumnKind::Date | ColumnKind::Code => 4,
+            ColumnKind::Bool | ColumnKind::Int4 | ColumnKind::Date | ColumnKind::Code => 4,
             ColumnKind::Int8 | ColumnKind::TimestampTz => 8,
             ColumnKind::Uuid => 16,
             ColumnKind::Dictionary | ColumnKind::Any => return None,

@@ -1,5 +1,5 @@
 //! Recognises the conditions that a search of a packed table can evaluate: comparisons of a column with a value that
-//! does not depend on the row, lists, null tests, row comparisons, and any `AND` or `OR` of those.
+//! does not depend on the row, boolean columns, lists, null tests, row comparisons, and any `AND` or `OR` of those.
 
 use rotabase_projection::packed::{Predicate, Scalar, Test};
 use rotabase_values::Datum;
@@ -22,6 +22,8 @@ pub(crate) enum Term<V> {
     Compare(usize, Comparison, V),
     /// Equality with one of the values, or with an element of one that is an array.
     In(usize, Vec<V>),
+    /// A boolean column, or its negation.
+    Is(usize, bool),
     IsNull(usize),
     IsNotNull(usize),
     /// A disjunction of conjunctions.
@@ -74,6 +76,8 @@ impl<'e> Scope<'e, '_> {
             Expr::Case { branches, otherwise, .. } if branches.len() <= DEPTH_MAX => {
                 inner.row_comparison(branches, otherwise)?
             }
+            Expr::Column(..) => Term::Is(self.column(condition)?, true),
+            Expr::Not(input) => Term::Is(self.column(input)?, false),
             Expr::IsNull(input) => Term::IsNull(self.column(input)?),
             Expr::IsNotNull(input) => Term::IsNotNull(self.column(input)?),
             Expr::InList { input, items, negated: false } => {
@@ -182,6 +186,7 @@ impl Term<&Expr> {
             Self::In(column, values) => {
                 Term::In(*column, values.iter().map(|it| compile(it)).collect::<Result<_>>()?)
             }
+            Self::Is(column, value) => Term::Is(*column, *value),
             Self::IsNull(column) => Term::IsNull(*column),
             Self::IsNotNull(column) => Term::IsNotNull(*column),
             Self::Any(branches) => {
@@ -215,6 +220,7 @@ impl Term<Compiled> {
                 }
                 (column, Test::In(scalars))
             }
+            Self::Is(column, value) => (column, compared(Comparison::Equal, &Datum::Bool(*value))?),
             Self::IsNull(column) => (column, Test::IsNull),
             Self::IsNotNull(column) => (column, Test::IsNotNull),
             Self::Any(branches) => {

@@ -27,7 +27,8 @@ impl FieldFact {
             F::DepartureUtcOffset
             | F::ArrivalUtcOffset
             | F::LegSequence
-            | F::ItineraryVariation => None,
+            | F::ItineraryVariation
+            | F::IsPinned => None,
         }
     }
 }

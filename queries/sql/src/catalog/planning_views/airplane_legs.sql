@@ -1,7 +1,10 @@
-SELECT flown.registration, legs.*,
+SELECT flown.registration, legs.id, legs.rotation_id, carrier, flight_number, suffix, day_of_origin,
+       departure_airport, arrival_airport, legs.departure_time, legs.arrival_time, departure_utc_offset, arrival_utc_offset,
+       leg_sequence, itinerary_variation, service_type, aircraft_type, version, operating_carrier, revision,
        legs.departure_time AT TIME ZONE 'UTC' + departure_utc_offset * interval '1 minute' AS local_departure,
        legs.arrival_time AT TIME ZONE 'UTC' + arrival_utc_offset * interval '1 minute' AS local_arrival,
-       legs.departure_time - coalesce(before.arrival_time, earlier.previous_arrival) AS ground_time_before
+       legs.departure_time - coalesce(before.arrival_time, earlier.previous_arrival) AS ground_time_before,
+       is_pinned
 FROM legs
 LEFT JOIN LATERAL (
     SELECT other.arrival_time

@@ -128,7 +128,7 @@ impl IntegerStates {
                 ColumnKind::Code => code_text(u32::try_from(value).unwrap_or_default()),
                 ColumnKind::Int8 => Datum::Int8(value),
                 ColumnKind::TimestampTz => Datum::TimestampTz(value),
-                ColumnKind::Uuid | ColumnKind::Dictionary | ColumnKind::Any => {
+                ColumnKind::Bool | ColumnKind::Uuid | ColumnKind::Dictionary | ColumnKind::Any => {
                     return Err(SqlError::internal("column kind does not support min or max"));
                 }
             },

@@ -15,7 +15,11 @@ use crate::plan::{Plan, PlanNode, ScanAccess};
 
 /// Returns the representation of a type in a packed table.
 fn kind(ty: PgType) -> Option<ColumnKind> {
-    if ty == PgType::Text { Some(ColumnKind::Code) } else { fixed(ty) }
+    match ty {
+        PgType::Text => Some(ColumnKind::Code),
+        PgType::Bool => Some(ColumnKind::Bool),
+        _ => fixed(ty),
+    }
 }
 
 /// Returns the column kind for a fixed-width type, or `None` for other types.
