@@ -10,7 +10,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{Leg, RotationId};
 use rotabase_executor::exec::{Cancel, ExecContext, Reservation};
 use rotabase_executor::relation::{AccessPath, Column, PUBLIC, Relation, RelationSchema, RowScan};
-use rotabase_executor::tables::legs::VERSION;
+use rotabase_executor::tables::legs::{IS_PINNED, VERSION};
 use rotabase_projection::column::Piece;
 use rotabase_projection::key::table;
 use rotabase_projection::memory::Budget;
@@ -35,14 +35,15 @@ const LEGS_PER_ROW: u64 = 10;
 /// The position of the primary key among the indexes of `legs`.
 const BY_ID: usize = 0;
 
+/// The position of the column `reason`. Only `is_pinned` follows it, because later columns of `legs` are appended.
+const REASON: usize = IS_PINNED;
+
 /// Returns the relation over the table `legs`, and its alias in the schema `rotabase`, which no view can hide.
 pub fn unassigned_legs_relations(legs: &Arc<dyn Relation>) -> [Arc<dyn Relation>; 2] {
     let read_only = |column: &Column| Column { default: None, maintained: false, ..column.clone() };
     let mut columns: Vec<Column> = legs.schema().columns.iter().map(read_only).collect();
-    columns.push(Column {
-        comment: "Reason why no airplane of the current plan flies the leg.",
-        ..Column::required("reason", PgType::Text)
-    });
+    let comment = "Reason why no airplane of the current plan flies the leg.";
+    columns.insert(REASON, Column { comment, ..Column::required("reason", PgType::Text) });
 
     [(PUBLIC, 16980), ("rotabase", 16990)].map(|(schema, oid)| -> Arc<dyn Relation> {
         let schema = Arc::new(RelationSchema {
@@ -87,9 +88,13 @@ impl Relation for UnassignedLegs {
         let limits = Limits::new(&context.eval.cancel, reserve());
         let rotations = rotations_without_airplane(context)?;
 
+        let of_legs = columns.iter().filter(|it| **it != REASON);
+        let leg_columns: Vec<usize> = of_legs.map(|it| it - usize::from(*it > REASON)).collect();
+
         // The packed legs have neither versions nor reasons.
-        if self.legs.keeps_columns(columns)
+        if self.legs.keeps_columns(&leg_columns)
             && !columns.contains(&VERSION)
+            && !columns.contains(&REASON)
             && let Some(view) = self.legs.packed(context, usize::MAX)?
         {
             let sweep = Sweep::new(&view, &self.predicates(&rotations), true);
@@ -98,16 +103,15 @@ impl Relation for UnassignedLegs {
                 sweep,
                 view,
                 rows: Vec::new().into_iter(),
-                columns: columns.to_vec(),
+                columns: leg_columns,
                 cancel: limits.cancel().clone(),
             }));
         }
 
         let mut memory = limits.reservation();
         let legs = read_legs(context, &rotations, &mut memory)?;
-        let reason = self.column("reason");
         let mut reasons = Vec::new();
-        if columns.contains(&reason) && !legs.is_empty() {
+        if columns.contains(&REASON) && !legs.is_empty() {
             reasons = unassigned_reasons(&context.snapshot, &legs, &limits)?;
         }
 
@@ -116,8 +120,8 @@ impl Relation for UnassignedLegs {
             context: context.clone(),
             legs: legs.into_iter(),
             reasons: reasons.into_iter(),
-            leg_columns: columns.iter().copied().filter(|it| *it != reason).collect(),
-            reason_positions: (0..columns.len()).filter(|at| columns[*at] == reason).collect(),
+            leg_columns,
+            reason_positions: (0..columns.len()).filter(|at| columns[*at] == REASON).collect(),
             _memory: memory,
         }))
     }

@@ -76,4 +76,6 @@ pub use temporary::{
 };
 pub use topics::LOADING_HINT;
 pub use utility::*;
-pub use view_references::{pin_columns, pin_system_columns, reads_view, rename_view_in};
+pub use view_references::{
+    pin_built_in_columns, pin_columns, reads_view, rename_view_in, sees_new_column,
+};

@@ -6,14 +6,14 @@
 use std::ops::ControlFlow;
 
 use rotabase_values::error::{Result, SqlError};
-use sqlparser::ast::{AccessExpr, Expr, Ident, Visit, Visitor};
-use sqlparser::tokenizer::Span;
+use sqlparser::ast::{AccessExpr, Expr, Ident, TableFactor, Visit, Visitor};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC, quote};
 use crate::view_text::{Edit, Reference, ViewText, is_keyword};
 
 /// The alias that marks a pinned reference.
-const PINNED: &str = "*pinned*";
+pub(crate) const PINNED: &str = "*pinned*";
 
 /// Returns whether the query of a user-defined view reads the relation `name` of schema `public`, which need not exist.
 pub fn reads_view(catalog: &Catalog, query: &str, name: &str) -> bool {
@@ -45,12 +45,60 @@ pub fn pin_columns(
     pin(&text, (PUBLIC, name), references(catalog, &text, name), columns)
 }
 
-/// Like [`pin_columns`], for a relation of schema `pg_catalog`.
-pub fn pin_system_columns(query: &str, name: &str, columns: &[String]) -> Result<String> {
+/// Returns whether a query can change its meaning when one of its relations gains the last column `column`. That takes a
+/// wildcard, a natural join, a reference to a whole row, an alias for a join, or another column of that name.
+pub fn sees_new_column(query: &str, column: &str) -> bool {
+    let Ok(text) = ViewText::parse(query) else { return false };
+    let is_wildcard = |[before, star, after]: &[TokenWithSpan; 3]| {
+        star.token == Token::Mul
+            && (before.token == Token::Period
+                || after.token == Token::Comma
+                || is_keyword(after, "from"))
+    };
+    let is_sensitive = |it: &TokenWithSpan| matches!(&it.token, Token::Word(word) if ["table", "natural", column].contains(&&*word.value));
+
+    let names = text.references().into_iter().map(|it| it.alias.unwrap_or(it.name)).collect();
+    text.tokens.array_windows().any(is_wildcard)
+        || text.tokens.iter().any(is_sensitive)
+        || text.query.visit(&mut WholeRows(names)).is_break()
+}
+
+/// Stops at an alias for a join, or at an unqualified reference to one of these names of relations.
+struct WholeRows(Vec<String>);
+
+impl Visitor for WholeRows {
+    type Break = ();
+
+    fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
+        match expr {
+            Expr::Identifier(name) if self.0.contains(&name.value) => ControlFlow::Break(()),
+            _ => ControlFlow::Continue(()),
+        }
+    }
+
+    fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
+        match factor {
+            TableFactor::NestedJoin { alias: Some(_), .. } => ControlFlow::Break(()),
+            _ => ControlFlow::Continue(()),
+        }
+    }
+}
+
+/// Like [`pin_columns`], for a built-in relation that no view hides.
+pub fn pin_built_in_columns(
+    query: &str,
+    (schema, name): (&str, &str),
+    columns: &[String],
+) -> Result<String> {
     let text = ViewText::parse(query)?;
+    let is_searched = [PG_CATALOG, PUBLIC].contains(&schema);
     let mut references = text.references();
-    references.retain(|it| it.name == name && it.schema.as_ref().is_none_or(|it| it == PG_CATALOG));
-    pin(&text, (PG_CATALOG, name), references, columns)
+    references
+        .retain(|it| it.name == name && it.schema.as_ref().map_or(is_searched, |it| it == schema));
+    if references.is_empty() {
+        return Ok(query.to_owned());
+    }
+    pin(&text, (schema, name), references, columns)
 }
 
 fn pin(

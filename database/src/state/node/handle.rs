@@ -532,7 +532,7 @@ impl DatabaseState {
 
     /// Builds a catalog of the built-in relations and the views in `objects`.
     pub(crate) fn catalog_of(&self, objects: &Objects) -> Arc<Catalog> {
-        let views = objects.views.values().map(|view| Arc::new(view.to_view()));
+        let views = objects.views.values().map(|view| Arc::new(view.to_view(objects)));
         Arc::new(Catalog::clone(&self.base).with_views(views))
     }
 

@@ -4,10 +4,30 @@
 //! A view is stored as text, and names its columns by position. After a change to the columns of an input, its `*` would
 //! put other values under those names.
 
+use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::sql;
 
-/// The current version of the built-in relations' columns.
-pub(super) const RELATIONS_VERSION: u32 = 1;
+use super::Objects;
+
+/// The current version of the built-in relations' columns. Version 1 has reordered [`STATEMENTS`], and version 2 has added
+/// `is_pinned` to [`LEG_RELATIONS`].
+pub(super) const RELATIONS_VERSION: u32 = 2;
+
+/// The columns of `legs` before version 2.
+const LEG_COLUMNS: &str = "id rotation_id carrier flight_number suffix day_of_origin \
+    departure_airport arrival_airport departure_time arrival_time departure_utc_offset \
+    arrival_utc_offset leg_sequence itinerary_variation service_type aircraft_type version \
+    operating_carrier revision";
+
+/// The relations that have the columns of `legs`: the schema, the name, and the columns before and after them.
+const LEG_RELATIONS: [[&str; 4]; 6] = [
+    [PUBLIC, "legs", "", ""],
+    [PUBLIC, "open_legs", "", ""],
+    [PUBLIC, "airplane_legs", "registration", "local_departure local_arrival ground_time_before"],
+    [PUBLIC, "type_mismatches", "registration airplane_type", ""],
+    [PUBLIC, "unassigned_legs", "", "reason"],
+    ["rotabase", "unassigned_legs", "", "reason"],
+];
 
 const STATEMENTS: &str = "pg_stat_statements";
 
@@ -26,19 +46,26 @@ pub(super) fn is_first_version(version: &u32) -> bool {
     *version == 0
 }
 
-/// Returns a query with the meaning that `query` had in `version`.
-pub(super) fn upgraded(query: &str, version: u32) -> String {
+/// Returns a query with the meaning that `query` had in `version`, among the views of `objects`.
+pub(super) fn upgraded(query: &str, version: u32, objects: &Objects) -> String {
     let renamed = sql::with_current_event_name(query, !is_first_version(&version));
-    pinned(renamed.as_deref().unwrap_or(query), version)
+    let mut query = renamed.unwrap_or_else(|| query.to_owned());
+    if version < 2 && sql::sees_new_column(&query, "is_pinned") {
+        for [schema, name, before, after] in LEG_RELATIONS {
+            if schema != PUBLIC || !objects.views.contains_key(name) {
+                query = pinned(query, (schema, name), &format!("{before} {LEG_COLUMNS} {after}"));
+            }
+        }
+    }
+    if version < 1 && query.to_ascii_lowercase().contains(STATEMENTS) {
+        query = pinned(query, ("pg_catalog", STATEMENTS), STATEMENTS_COLUMNS);
+    }
+    query
 }
 
-/// Returns a query that reads the columns which the built-in relations had in `version`.
-fn pinned(query: &str, version: u32) -> String {
-    if version >= RELATIONS_VERSION || !query.to_ascii_lowercase().contains(STATEMENTS) {
-        return query.to_owned();
-    }
-
-    let columns: Vec<_> = STATEMENTS_COLUMNS.split(' ').map(str::to_owned).collect();
+/// Returns a query that reads only the listed `columns` of a relation.
+fn pinned(query: String, relation: (&str, &str), columns: &str) -> String {
+    let columns: Vec<_> = columns.split_whitespace().map(str::to_owned).collect();
     // The readers of an invalid query get its error.
-    sql::pin_system_columns(query, STATEMENTS, &columns).unwrap_or_else(|_| query.to_owned())
+    sql::pin_built_in_columns(&query, relation, &columns).unwrap_or(query)
 }

@@ -161,14 +161,14 @@ impl StoredView {
         }
     }
 
-    /// Converts the definition to the form that name resolution uses.
-    pub fn to_view(&self) -> View {
+    /// Converts the definition to the form that name resolution uses. The other views of `objects` can hide built-in ones.
+    pub fn to_view(&self, objects: &Objects) -> View {
         View {
             oid: self.oid,
             schema: self.schema.clone(),
             name: self.name.clone(),
             columns: self.columns.clone(),
-            query: former_columns::upgraded(&self.query, self.relations_version),
+            query: former_columns::upgraded(&self.query, self.relations_version, objects),
             owner: self.owner.clone(),
             built_in: None,
             comments: ViewComments {

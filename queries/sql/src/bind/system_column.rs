@@ -30,7 +30,7 @@ pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr
         "xmin" => {
             let columns = relation.schema().columns.iter().enumerate();
             let written = columns.filter(|(_, column)| !column.maintained);
-            let written = written.map(|(place, _)| at(place)).collect::<Option<_>>()?;
+            let written = written.filter_map(|(place, _)| at(place)).collect();
             Some(call(&XMIN, vec![Expr::Row(written)]))
         }
         name => {

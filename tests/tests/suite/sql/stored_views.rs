@@ -261,3 +261,88 @@ fn a_view_with_the_former_name_of_an_event_keeps_its_rows() {
         assert!(definition.contains("= 'OpenLegRemoved'"), "{definition}");
     }
 }
+
+/// The columns of `legs` in release 0.1.7.
+const FORMER_COLUMNS: &str = "id rotation_id carrier flight_number suffix day_of_origin departure_airport \
+    arrival_airport departure_time arrival_time departure_utc_offset arrival_utc_offset leg_sequence \
+    itinerary_variation service_type aircraft_type version operating_carrier revision";
+
+/// Views of 0.1.7: the name, the columns, the query, and a select list with its result. `*` among the columns is
+/// [`FORMER_COLUMNS`].
+const VIEWS_WITHOUT_PINS: [[&str; 5]; 12] = [
+    [
+        "gaps",
+        "* gap",
+        "SELECT l.*, arrival_time - departure_time AS gap FROM legs l",
+        "max(gap)",
+        "01:00:00",
+    ],
+    ["nested", "* gap n", "SELECT *, 7 FROM gaps", "max(n)", "7"],
+    [
+        "united",
+        "*",
+        "TABLE public.legs
+         UNION ALL SELECT id, rotation_id, carrier, 9, suffix, day_of_origin,
+             'A', 'B', now(), now(), 0, 0, 1, 1, 'J', NULL, 1, NULL, 1 FROM legs",
+        "sum(flight_number)",
+        "21",
+    ],
+    [
+        "flown",
+        "registration * local_departure local_arrival ground_time_before n",
+        "SELECT a.*, 7 FROM airplane_legs a",
+        "local_departure, n",
+        "2027-03-29 10:00:00|7",
+    ],
+    ["mistyped", "registration airplane_type * n", "SELECT *, 7 FROM type_mismatches", "n", "7"],
+    ["unflown", "* reason n", "SELECT *, 7 FROM unassigned_legs", "reason = 'true', n", "f|7"],
+    ["qualified", "* reason n", "SELECT *, 7 FROM rotabase.unassigned_legs", "n", "7"],
+    ["grouped", "* n", "SELECT l.*, count(*) FROM legs l, legs other GROUP BY l.id", "max(n)", "2"],
+    [
+        "whole",
+        "leg",
+        "SELECT to_jsonb(l) FROM legs FOR SYSTEM_TIME AS OF now() AS l",
+        "bool_or(leg ? 'is_pinned')",
+        "f",
+    ],
+    ["named", "n", "SELECT is_pinned FROM legs, (SELECT 7 AS is_pinned) own", "max(n)", "7"],
+    ["open_legs", "own", "SELECT 'hiding'", "own", "hiding"],
+    ["hidden", "own n", "SELECT *, 7 FROM open_legs", "own, n", "hiding|7"],
+];
+
+#[test]
+fn views_of_an_earlier_release_do_not_gain_the_pin() {
+    const PLAIN: &str = "SELECT count(*) * 2 FROM legs";
+    let directory = tempfile::tempdir().unwrap();
+    let [data, backup, restored] =
+        ["data", "backup", "restored"].map(|it| directory.path().join(it));
+    let mut server = Server::start_on(&data, &[]);
+    server.run(
+        "INSERT INTO rotations (name) VALUES ('R');
+         INSERT INTO airplanes (registration, aircraft_type, rotation_id) SELECT 'D-A', '321', id FROM rotations;
+         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+             departure_time, arrival_time, aircraft_type, is_pinned)
+         SELECT (SELECT id FROM rotations WHERE n = 1), 'LH', n, '2027-03-29', 'FRA', 'MUC',
+             '2027-03-29 08:00Z', '2027-03-29 09:00Z', '320', true FROM generate_series(1, 2) n;
+         CREATE ROLE anna;",
+    );
+    assert!(server.terminate().success());
+
+    let columns = VIEWS_WITHOUT_PINS.map(|[_, columns, ..]| columns.replace('*', FORMER_COLUMNS));
+    let views = VIEWS_WITHOUT_PINS.iter().zip(&columns).map(|(it, names)| (it[0], &**names, it[2]));
+    store_earlier_views(&data, &views.chain([("plain", "n", PLAIN)]).collect::<Vec<_>>());
+
+    let server = Server::start_on(&data, &[]);
+    server.run("ALTER VIEW nested RENAME TO renamed; ALTER VIEW renamed RENAME TO nested");
+    back_up(&server, &backup).expect_success();
+    restore(&backup, &restored, &[]).expect_success();
+    for server in [server, Server::start_on(&restored, &[])] {
+        for [name, _, _, list, expected] in VIEWS_WITHOUT_PINS {
+            assert_eq!(server.rows(&format!("SELECT {list} FROM {name}")), expected, "{name}");
+        }
+        assert!(server.rows("SELECT pg_get_viewdef('plain')").contains(PLAIN));
+
+        server.run("CREATE VIEW current AS SELECT *, 7 AS n FROM legs");
+        assert_eq!(server.rows("SELECT DISTINCT is_pinned, n FROM current"), "t|7");
+    }
+}

@@ -79,7 +79,9 @@ impl<'a> ViewEditor<'a> {
     /// Returns the column names of the view `old`. Fails with 42P16 unless the `new` columns begin with its columns.
     fn replaced_columns(&self, old: &StoredView, new: &[OutputColumn]) -> Result<Vec<String>> {
         // A broken view has no columns to preserve.
-        let Ok(columns) = self.columns_of(old.to_view()) else { return Ok(old.columns.clone()) };
+        let Ok(columns) = self.columns_of(old.to_view(self.objects)) else {
+            return Ok(old.columns.clone());
+        };
         sql::check_replacement(&columns, new).map_err(|error| {
             error.with_hint("Keep the view's columns, or drop the view and create it again.")
         })?;
@@ -188,7 +190,7 @@ impl<'a> ViewEditor<'a> {
 
     /// Returns a warning if the view `name` is a house rule that even its owner cannot check.
     fn unusable_rule(&self, name: &str) -> Option<SqlError> {
-        let view = Arc::new(self.objects.views.get(name)?.to_view());
+        let view = Arc::new(self.objects.views.get(name)?.to_view(self.objects));
         let rule = view.house_rule()?;
 
         let (catalog, settings) = self.environment.names_of(self.objects);
@@ -283,7 +285,8 @@ impl<'a> ViewEditor<'a> {
     /// Fails with 40001 if another session has dropped one of `inputs`, renamed it or changed its columns.
     fn check_unchanged(&self, inputs: &[Arc<View>]) -> Result<()> {
         let is_changed = |input: &&Arc<View>| {
-            let Some(now) = self.objects.views.get(&input.name).map(StoredView::to_view) else {
+            let Some(now) = self.objects.views.get(&input.name).map(|it| it.to_view(self.objects))
+            else {
                 return true;
             };
             let types = |view: &View| {

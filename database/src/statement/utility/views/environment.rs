@@ -32,7 +32,7 @@ impl ViewEnvironment {
 
     /// Returns the catalog of `objects`, and settings that resolve the literals of the `reg*` types in it.
     pub(super) fn names_of(&self, objects: &Objects) -> (Arc<Catalog>, Settings) {
-        let views = objects.views.values().map(|it| Arc::new(it.to_view()));
+        let views = objects.views.values().map(|it| Arc::new(it.to_view(objects)));
         let catalog = Arc::new(Catalog::clone(&self.built_in).with_views(views));
         let system = self.running.uncommitted(Arc::new(objects.clone()), Arc::clone(&catalog));
         (catalog, Settings { objects: system, ..self.settings.clone() })

@@ -27,6 +27,7 @@ use crate::catalog::house_rules::is_rule_breaches;
 use crate::catalog::{Entry, PUBLIC, View};
 use crate::parse::limits::too_complex;
 use crate::parse::rewrite::{MARK, ROWS_FROM};
+use crate::view_references::PINNED;
 use crate::view_text::ViewText;
 
 /// The maximum number of comma-separated items in a `FROM` clause.
@@ -415,8 +416,9 @@ impl Binder<'_> {
         } else {
             self.without_lateral(|binder| binder.bind_query(query, true))?
         };
-        let relation = NamedRelation::of_plan(alias.name.value.clone(), &plan)
+        let mut relation = NamedRelation::of_plan(alias.name.value.clone(), &plan)
             .with_fields(&self.last_columns.fields);
+        relation.relation = pinned_relation(&plan);
         self.finish(plan, relation, Some(alias))
     }
 
@@ -463,6 +465,16 @@ impl Binder<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns the relation whose leading columns a [pinned](crate::view_references) reference reads. The reference keeps that
+/// relation's primary key and system columns, on which the stored view may rely.
+fn pinned_relation(plan: &Plan) -> Option<Arc<dyn Relation>> {
+    let PlanNode::Project { input, expressions } = &plan.node else { return None };
+    let PlanNode::Scan { relation, alias: Some(alias), .. } = &input.node else { return None };
+    let mut columns = expressions.iter().enumerate();
+    let is_prefix = columns.all(|(at, it)| matches!(it, Expr::Column(column, _) if *column == at));
+    (&**alias == PINNED && is_prefix).then(|| Arc::clone(relation))
 }
 
 /// Returns a full scan of all columns of a relation, and the [`NamedRelation`] that brings those columns into scope.
