@@ -136,6 +136,7 @@ fn write_cell(
     match (number, time.and_then(|it| Some((ExcelDateTime::parse_from_str(text).ok()?, it)))) {
         (Some(number), _) => sheet.write_number(row, column, number),
         (_, Some((time, format))) => sheet.write_datetime_with_format(row, column, &time, format),
+        _ if *kind == Kind::Boolean => sheet.write_boolean(row, column, text == "t"),
         _ if *name == STAMP => sheet.write_string_with_format(row, column, text, &formats.stamp),
         _ => sheet.write_string_with_format(row, column, text, &formats.text),
     }?;

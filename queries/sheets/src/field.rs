@@ -18,7 +18,7 @@ use crate::values::days::{self, DAYS};
 use crate::values::durations::{BLOCK_TIMES, GROUND_TIMES};
 use crate::values::offsets::OFFSETS;
 use crate::values::times::{Moment, TIMES, has_dotted_clock, moment};
-use crate::values::{codes, is_digits, is_placeholder, whole_number};
+use crate::values::{boolean, codes, is_digits, is_placeholder, whole_number};
 use crate::words::Meaning;
 
 /// The approximate number of distinct values from which the content of a column is judged.
@@ -215,6 +215,7 @@ impl<'g> Field<'g> {
                 codes::is_unassigned(text) || codes::optional_registration(text).is_some()
             }
             Kind::AircraftType => codes::aircraft_type(text).is_some(),
+            Kind::Boolean => boolean(text).is_some(),
             Kind::Letter => matches!(text.as_bytes(), [letter] if letter.is_ascii_alphabetic()),
             Kind::Minutes => GROUND_TIMES.admits(text, calendar),
             Kind::BlockTime => BLOCK_TIMES.admits(text, calendar),

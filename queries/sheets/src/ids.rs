@@ -67,6 +67,7 @@ named_ids! {
         FlightNumber = "flight_number",
         FrequencyRate = "frequency_rate",
         Id = "id",
+        IsPinned = "is_pinned",
         ItineraryVariation = "itinerary_variation",
         LastArrival = "last_arrival",
         LegSequence = "leg_sequence",

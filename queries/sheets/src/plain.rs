@@ -21,7 +21,7 @@ use crate::suggestions::VALUES_MAX;
 use crate::tables::{Column, ColumnId, Kind, TableId, Usage};
 use crate::values::aircraft_types::iata_code;
 use crate::values::durations::GROUND_TIMES;
-use crate::values::{clock_text, codes, whole_number};
+use crate::values::{boolean, clock_text, codes, whole_number};
 use crate::{Budget, Known};
 
 pub(crate) const AIRPORT: &str = "an airport's IATA code, or an ICAO code that has one";
@@ -100,6 +100,7 @@ fn parse<'s>(
             codes::named_carrier(text).map(|it| code(&it))
         }),
         Kind::Airport => with(AIRPORT, &|text| codes::airport(text).map(|it| code(&it))),
+        Kind::Boolean => with("true or false", &|text| boolean(text).map(Datum::Bool)),
         Kind::Letter => with("one letter", &|text| {
             text.parse::<char>().ok().filter(char::is_ascii_alphabetic).map(|it| code(&it))
         }),

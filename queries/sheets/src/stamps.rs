@@ -213,14 +213,14 @@ pub struct Export {
 
 /// Returns whether a sheet of flights has a read-only column of an export, or all columns that describe its legs.
 pub(crate) fn has_export_headings(sheet: &Sheet<'_>) -> bool {
-    use ColumnId::{ExportStamp, Id, Revision, RotationId};
+    use ColumnId::{ExportStamp, Id, IsPinned, Revision, RotationId};
 
     let is_read_only = |field: &Field<'_>| {
         field.column().is_some_and(|it| it.usage == Usage::ReadOnly && it.title() == field.heading)
     };
     let mut exported = sheet.table.columns.iter().filter(|it| {
         matches!(it.usage, Usage::Required | Usage::Optional)
-            && !matches!(it.id, Id | RotationId | Revision | ExportStamp)
+            && !matches!(it.id, Id | RotationId | Revision | IsPinned | ExportStamp)
     });
     sheet.fields.iter().any(is_read_only) || exported.all(|it| sheet.has(it.id))
 }

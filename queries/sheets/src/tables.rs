@@ -31,6 +31,8 @@ pub enum Kind {
     Registration,
     /// An aircraft type's code.
     AircraftType,
+    /// True or false.
+    Boolean,
     /// One letter.
     Letter,
     /// A ground time. A number without a unit means minutes.
@@ -376,6 +378,7 @@ pub static TABLES: [Table; 9] = [
             define(ColumnId::RotationId, &["Rotation ID"], Id, Optional),
             REVISION,
             VERSION,
+            define(ColumnId::IsPinned, &["Pinned"], Kind::Boolean, Optional),
             Column { headings: &["Rotation", "Line of flying", "Rotation ID"], ..ROTATION },
             Column { usage: Interpreted, ..REGISTRATION },
             Column { usage: Interpreted, ..DEPARTURE_DAY },

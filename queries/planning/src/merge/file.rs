@@ -197,8 +197,8 @@ impl FileMerge<'_> {
             }
             self.unfiled.extend(self.import.unfiled_legs(flight, &merged)?);
         }
-        if !self.import.rotations.is_empty() {
-            merged.assign(&self.import.rotations, self.import.snapshot)?;
+        if !self.import.rotations.is_empty() || !self.import.pins.is_empty() {
+            merged.assign(self.import)?;
         }
         self.state.take(flight, merged, self.output)
     }

@@ -43,6 +43,8 @@ pub(super) struct Import<'a> {
     pub(super) without_operator: FxHashSet<FlightDesignator>,
     /// The rotations that the rows of a sheet name.
     pub(super) rotations: FxHashMap<(FlightId, Slot), RotationId>,
+    /// The rows of a sheet that pin their legs.
+    pub(super) pins: FxHashSet<(FlightId, Slot)>,
     /// For a sheet, returns the id that an unfiled sheet gives to a new leg.
     pub(super) edit_id: Option<fn(&FlightDesignator) -> LegId>,
     /// The flights that stay as they are, because the file has a bad row of each.
@@ -167,6 +169,7 @@ impl<'a> Import<'a> {
             other_flights: BTreeSet::new(),
             without_operator: FxHashSet::default(),
             rotations: FxHashMap::default(),
+            pins: FxHashSet::default(),
             edit_id: None,
             skipped: BTreeSet::new(),
             has_unreadable_flight: false,

@@ -1,16 +1,16 @@
 //! Changes single legs in the merge of a flight, as an answer or an assignment requires, and keeps its counts right.
 
-use rotabase_engine::schedule::{FilingLayer, FlightId, Leg, LegId, RotationId};
+use rotabase_engine::schedule::{FilingLayer, FlightId, Leg, LegId};
 use rotabase_projection::{LegRow, Snapshot};
 use rotabase_values::error::Result;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 
 use super::conflicts::Decision;
 use super::filed_runs::has_same_route;
 use super::filing::{self, FileLeg, on_day};
 use super::flight::{FlightMerge, LegChange};
-use super::import::MergedFlight;
-use super::known::{Slot, slot};
+use super::import::{Import, MergedFlight};
+use super::known::slot;
 
 fn decrement(count: &mut u64) {
     *count = count.saturating_sub(1);
@@ -155,19 +155,18 @@ impl MergedFlight {
         Ok(())
     }
 
-    /// Moves the listed legs to the `rotations` that their rows name.
-    pub(super) fn assign(
-        &mut self,
-        rotations: &FxHashMap<(FlightId, Slot), RotationId>,
-        snapshot: &Snapshot,
-    ) -> Result<()> {
+    /// Gives the legs of a sheet the rotations and the pins that their rows state.
+    pub(super) fn assign(&mut self, import: &Import<'_>) -> Result<()> {
         let FlightMerge { filed, changes, assigned, tally, .. } = &mut self.compared;
         let changed: FxHashSet<LegId> = changes.iter().map(|(_, it)| it.leg().id).collect();
+        let mut pinned = FxHashSet::default();
         for row in filed.iter().filter(|it| it.record > 0) {
-            let Some(&rotation) = rotations.get(&(row.leg.designator.flight, slot(&row.leg)))
-            else {
+            let key = (row.leg.designator.flight, slot(&row.leg));
+            let (rotation, pins) = (import.rotations.get(&key), import.pins.contains(&key));
+            if rotation.is_none() && !pins {
                 continue;
-            };
+            }
+
             let is_ad_hoc = |it: &&FileLeg| {
                 it.layer().is_effective() && it.leg.designator == row.leg.designator
             };
@@ -177,7 +176,8 @@ impl MergedFlight {
             };
 
             if !changed.contains(&own.leg.id) {
-                let stored = snapshot.leg(own.leg.id)?;
+                let stored = import.snapshot.leg(own.leg.id)?;
+                let stored = stored.filter(|it| rotation.is_some() || !it.leg.is_pinned);
                 let Some(stored) = stored.filter(|it| it.leg.has_flight_and_day_of(&own.leg))
                 else {
                     continue;
@@ -186,7 +186,14 @@ impl MergedFlight {
                 decrement(&mut tally.counts.same);
                 tally.counts.changed += 1;
             }
-            assigned.insert(own.leg.id, rotation);
+            assigned.extend(rotation.map(|it| (own.leg.id, *it)));
+            pinned.extend(pins.then_some(own.leg.id));
+        }
+
+        for (_, change) in changes {
+            if let LegChange::Scheduled(leg) | LegChange::Rescheduled(_, leg) = change {
+                leg.is_pinned |= pinned.contains(&leg.id);
+            }
         }
         Ok(())
     }

@@ -287,6 +287,11 @@ impl<'a> SheetMerge<'a> {
         self.import.rotations.insert((row.leg.designator.flight, slot(&row.leg)), rotation);
     }
 
+    /// Pins the leg of a row.
+    pub fn pin(&mut self, row: &SheetLeg) {
+        self.import.pins.insert((row.leg.designator.flight, slot(&row.leg)));
+    }
+
     /// Calls `visit` with the filed legs that each flight without rows has on the sheet's dates. It reads no leg, and
     /// expands no other day of a filing.
     fn visit_other_flights(

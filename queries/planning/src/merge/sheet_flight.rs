@@ -39,6 +39,8 @@ pub struct Assignment {
 pub struct SheetLeg {
     /// The values as read, with defaults for the others. The id has no meaning.
     pub leg: Leg,
+    /// Whether the row pins the leg. No row unpins one, just as none unassigns one.
+    pub is_pinned: bool,
     /// The line in the sheet, from 1.
     pub line: u64,
     /// The fields for which the sheet has no column.

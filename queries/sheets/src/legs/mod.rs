@@ -55,6 +55,7 @@ fn is_plain(column: &Column) -> bool {
                 | ColumnId::OperatingCarrier
                 | ColumnId::ItineraryVariation
                 | ColumnId::Revision
+                | ColumnId::IsPinned
         )
 }
 

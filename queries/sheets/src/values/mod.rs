@@ -23,6 +23,17 @@ pub(crate) fn whole_number(text: &str) -> &str {
     text.split_once(['.', ',']).filter(is_whole).map_or(text, |(whole, _)| whole)
 }
 
+/// Parses a truth value as PostgreSQL and spreadsheets write it, or a tick.
+pub(crate) fn boolean(text: &str) -> Option<bool> {
+    match whole_number(text).to_lowercase().as_str() {
+        "t" | "true" | "y" | "yes" | "1" | "x" | "✓" | "wahr" | "vrai" | "verdadero" => {
+            Some(true)
+        }
+        "f" | "false" | "n" | "no" | "0" | "falsch" | "faux" | "falso" => Some(false),
+        _ => None,
+    }
+}
+
 /// Parses up to nine digits.
 fn digits(text: &str) -> Option<i64> {
     text.parse().ok().filter(|_| is_digits(text) && text.len() <= 9)

@@ -34,9 +34,9 @@ const SCHEDULE: &str = "
     INSERT INTO rotations (name) VALUES ('Atlantic'), (NULL), ('Twin'), ('Twin');
     INSERT INTO airplane_rotations (registration, rotation_id) SELECT 'D-RBAA', id FROM rotations;
     INSERT INTO legs (rotation_id, carrier, flight_number, suffix, day_of_origin, departure_airport, arrival_airport,
-            departure_time, arrival_time, aircraft_type)
+            departure_time, arrival_time, aircraft_type, is_pinned)
         SELECT (SELECT id FROM rotations WHERE name = rotation), carrier, number, suffix, day::date, origin, destination,
-            std::timestamptz, sta::timestamptz, '320'
+            std::timestamptz, sta::timestamptz, '320', number = 2
         FROM (VALUES ('Atlantic', 'RB', 1, '', '2026-11-02', 'FRA', 'YYT', '2026-11-02 07:00Z', '2026-11-02 13:00Z'),
             ('Atlantic', 'RB', 2, 'A', '2026-11-02', 'YYT', 'FRA', '2026-11-02 23:55Z', '2026-11-03 05:00Z'),
             (NULL, 'RB', 1, '', '2026-11-09', 'FRA', 'YYT', '2026-11-09 07:00Z', '2026-11-09 13:00Z'),

@@ -77,14 +77,16 @@ impl<'v> Cells<'v> {
 }
 
 /// Assigns the new and the open legs of a filed sheet. A leg that has another rotation or airplane is a conflict.
+/// A row can also pin its leg, unless the leg stays on another airplane.
 pub(crate) fn assign_filed(
     legs: &[SheetLeg],
     merge: &mut SheetMerge<'_>,
     converter: &mut CopyConverter,
 ) -> Result<()> {
     let (mut assignments, mut stored) = (LegAssignments::default(), StoredRotations::default());
-    let mut wanted = Vec::new();
+    let (mut wanted, mut pinned) = (Vec::new(), Vec::new());
     for row in legs.iter().filter(|row| !merge.skips(row)) {
+        pinned.extend(row.is_pinned.then_some(row));
         let Some(Assignment { name, id, registration }) = row.assignment.as_deref() else {
             continue;
         };
@@ -105,6 +107,7 @@ pub(crate) fn assign_filed(
             let decision =
                 converter.output.conflicts.decide(ConflictKind::Reassigned, &names, day, cause)?;
             if decision != Some(Decision::Accept) {
+                pinned.pop_if(|_| row.is_pinned);
                 if current.is_some() {
                     continue;
                 }
@@ -122,6 +125,9 @@ pub(crate) fn assign_filed(
         if let Some(rotation) = rotation.filter(|it| Some(*it) != current) {
             merge.assign(row, rotation);
         }
+    }
+    for row in pinned {
+        merge.pin(row);
     }
     Ok(())
 }

@@ -143,7 +143,8 @@ fn read_legs(
         };
         let is_known = |at: usize| matches!(values[at], Value::Stated(_) | Value::Derived(_));
         legs.push(SheetLeg {
-            leg,
+            leg: leg.as_filed(),
+            is_pinned: leg.is_pinned,
             line,
             missing: Arc::clone(missing.get_or_insert_with(|| missing_fields(rows, &values))),
             derives_origin: rows.derives_origin(at),
@@ -188,7 +189,7 @@ fn leg_of(columns: &[Option<usize>], values: &[Value]) -> Result<Leg> {
         }
     }
     let inserted = command::insert(Target::Legs, &row, true, &mut Uuid::nil)?;
-    Ok(Leg { revision: 1, ..legs::read_leg(&inserted.row)?.0 })
+    Ok(legs::read_leg(&inserted.row)?.0)
 }
 
 /// Returns the fields for which a sheet has no column, judging by the `values` of any row.
@@ -197,5 +198,5 @@ fn missing_fields(rows: &Rows, values: &[Value]) -> Arc<[LegField]> {
         let at = rows.columns.iter().position(|it| it.name() == field.name());
         at.is_none_or(|at| matches!(values[at], Value::Derived(_) | Value::Absent))
     };
-    LegField::ALL.iter().copied().filter(is_missing).collect()
+    LegField::FILED.iter().copied().filter(is_missing).collect()
 }
