@@ -8,6 +8,7 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, error};
 
+use super::companions::drop_companions;
 use super::designators::{backdated_successors, vacated_designator};
 use super::earlier_changes::{keeping_shared, keeping_undecided};
 use super::filed_change::FiledChange;
@@ -203,8 +204,8 @@ fn too_large(scenario: &ScenarioRow, rows: &str, idle_deletions: usize) -> SqlEr
         .with_hint(hint)
 }
 
-/// Returns the events that drop an entry, or `None` if there is no such entry. Of a filing that is in conflict, only the
-/// days in conflict are dropped, together with the import's changes to their legs.
+/// Returns the events that drop an entry and its companions, or `None` if there is no such entry. Of a filing that is in
+/// conflict, only the days in conflict are dropped, together with the import's changes to their legs.
 pub fn drop_entry(
     plan: &Snapshot,
     scenario: &ScenarioRow,
@@ -218,7 +219,9 @@ pub fn drop_entry(
         && entry.is_listed()
         && vacated_designator(&entry).is_none()
     {
-        return Ok(Some(vec![Event::ScenarioEntryRemoved(key)]));
+        let find = |key| Ok(plan.scenario_entry(scenario.id(), key)?);
+        let companions = drop_companions(plan, &entry, &find)?;
+        return Ok(Some([(key, None)].into_iter().chain(companions).map(event).collect()));
     }
     let adoption::Adoption { entries, mut edits, ids } = adoption::entries(plan, scenario, limits)?;
     if let Some(RowKey::Leg(id)) = &mut parsed {
@@ -231,6 +234,11 @@ pub fn drop_entry(
         return Ok(None);
     };
     let (key, backdated) = (entry.key, backdated_successors(&entry, &entries));
+    let find = |key| {
+        let found = entries.binary_search_by_key(&key, |it| it.key);
+        Ok(found.ok().map(|at| entries[at].clone()))
+    };
+    edits.extend(drop_companions(plan, &entry, &find)?);
     edits.insert(key, None);
     if let RowKey::Filing(flight) = key {
         let now = plan.filing(flight)?;

@@ -53,9 +53,7 @@ impl FiledChange {
         };
 
         let imported = match self {
-            Self::Added(added) if leg.has_flight_and_day_of(added) => {
-                Leg { revision: leg.revision, ..*added }
-            }
+            Self::Added(added) if leg.has_flight_and_day_of(added) => leg.with_filed_values(added),
             Self::Changed { before, after }
                 if leg.has_flight_and_day_of(after) || leg.has_flight_and_day_of(before) =>
             {

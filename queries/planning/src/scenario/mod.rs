@@ -8,10 +8,11 @@
 //! comparison of fields and the commands with [`crate::undo`]. Unlike an undo, it accepts a field that already has its
 //! target value, merges a leg's route and times as one unit, and skips each entry that is in conflict.
 //!
-//! A filing merges by day and variation, or later files would treat merged values as edits. A deletion ignores rotation
-//! and variation, because repairs and files change them without changing the flight.
+//! A filing merges by day and variation, or later files would treat merged values as edits. A deletion ignores rotation,
+//! pin and variation, because planners, repairs and files change them without changing the flight.
 
 mod adoption;
+mod companions;
 mod conflict;
 mod constraints;
 mod deleted_imports;
@@ -42,7 +43,7 @@ pub use designators::backdated_entries;
 pub use edits::{Edits, Writes, check_size, drop_entry, record_edits};
 pub use exports::may_be_stale_export;
 use placements::is_placed;
-use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};
+use rotabase_engine::schedule::{Leg, RowKey, RowState, ScenarioEntry, ScenarioId};
 use rotabase_executor::tables::CommandRequest;
 use rotabase_projection::memory::Reservation;
 use rotabase_projection::{ScenarioRow, Snapshot};
@@ -141,13 +142,15 @@ fn merge_filing(entry: &ScenarioEntry, now: Option<&RowState>) -> (Option<RowSta
     (filing_row(filing), days)
 }
 
-/// Returns the one leg that results if both sides have added equal legs. It has the rotation that either side gave it.
+/// Returns the one leg that results if both sides have added equal legs. It has the rotation and the pin that either side
+/// gave it.
 fn added_twice(rows: [Option<&RowState>; 3]) -> Option<RowState> {
     let [Some(RowState::Leg(own, added)), None, Some(RowState::Leg(planned, leg))] = rows else {
         return None;
     };
     let fits = own.zip(*planned).is_none_or(|(own, planned)| own == planned);
-    (fits && is_equivalent(added, leg)).then(|| RowState::Leg(own.or(*planned), leg.clone()))
+    let merged = Leg { is_pinned: added.is_pinned || leg.is_pinned, ..**leg };
+    (fits && is_equivalent(added, leg)).then(|| RowState::Leg(own.or(*planned), Box::new(merged)))
 }
 
 /// Returns the result of applying an entry to the plan's row `now`, or the reason for a conflict.
@@ -184,9 +187,19 @@ fn target(
         if let Some(leg) = added_twice(rows) {
             return Ok(Some(leg));
         }
-        if let [State::Leg(None), State::Leg(Some(was)), State::Leg(Some(is))] = &mut states {
-            // Neither a repair nor a file that renumbers variations changes the flight that the scenario cancels.
-            (was.rotation, was.leg.itinerary_variation) = (is.rotation, is.leg.itinerary_variation);
+        match &mut states {
+            // No repair, pin or file that renumbers variations changes the flight that the scenario cancels.
+            [State::Leg(None), State::Leg(Some(was)), State::Leg(Some(is))] => {
+                (was.rotation, was.leg.is_pinned) = (is.rotation, is.leg.is_pinned);
+                was.leg.itinerary_variation = is.leg.itinerary_variation;
+            }
+            // A pin alone does not oppose the plan's cancellation.
+            [State::Leg(Some(own)), State::Leg(Some(was)), State::Leg(None)]
+                if own.rotation == was.rotation && own.leg.eq_as_filed(&was.leg) =>
+            {
+                return Ok(None);
+            }
+            _ => {}
         }
     }
     let state = undo::back(states.each_ref(), tolerance).map_err(explain)?;

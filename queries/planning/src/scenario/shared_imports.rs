@@ -200,7 +200,7 @@ impl SharedImports<'_> {
 impl SharedLeg {
     /// Returns whether the plan has edited an imported value, or the scenario has before the plan's import.
     fn deviates(&self) -> bool {
-        let is_same = if self.is_identical { Leg::eq_ignoring_revision } else { is_equivalent };
+        let is_same = if self.is_identical { Leg::eq_as_filed } else { is_equivalent };
         let [before, after, planned] = [&self.entry.before, &self.entry.after, &self.planned]
             .map(|row| self.change.shows_in(row.as_ref(), is_same));
         !(planned && (before || after))

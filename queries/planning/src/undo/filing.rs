@@ -34,9 +34,9 @@ fn filing_of(legs: FiledLegs) -> Filing {
     Filing::of_dated(legs.iter().map(|(leg, attributes)| (leg, attributes)))
 }
 
-/// Returns whether two legs differ at most in the values that an import derives or renumbers.
+/// Returns whether two legs differ at most in their pins, and in the values that an import derives or renumbers.
 pub(crate) fn is_equivalent(one: &Leg, other: &Leg) -> bool {
-    Leg { revision: other.revision, ..renumbered(one, other) } == *other
+    renumbered(one, other).eq_as_filed(other)
 }
 
 /// Returns `leg` with the id and the itinerary variation of `other`.
