@@ -28,11 +28,16 @@ const CURFEW_GAP_MAX: i64 = MINUTE;
 pub struct Restrictions {
     /// The rows of the view.
     pub closures: Vec<Closure>,
-    /// The legs that should stay on their airplane. An id has no effect unless its leg has one.
+    /// The legs that count as pinned in this call.
     pub keep: BTreeSet<LegId>,
 }
 
 impl Restrictions {
+    /// Returns whether a leg should stay on its airplane, if it has one.
+    pub fn keeps(&self, leg: &Leg) -> bool {
+        leg.is_pinned || self.keep.contains(&leg.id)
+    }
+
     /// Describes each closure that names an aircraft type or a registration, and matches no airplane.
     pub fn unmatched_closures(&self, snapshot: &Snapshot) -> Result<Vec<String>> {
         let describe = |closure: &Closure| {

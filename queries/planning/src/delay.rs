@@ -5,11 +5,11 @@
 //!
 //! Without propagation, only the later legs of the same flight wait. The flights that the airplane then misses become open.
 
-use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{
-    AggregateId, BlockTime, Command, Leg, LegId, Registration, RotationId, UtcTime,
+    AggregateId, AirportCode, BlockTime, Command, Leg, LegId, Registration, RotationId, UtcTime,
 };
 use rotabase_executor::tables::legs::move_leg;
 use rotabase_executor::tables::{CommandRequest, follow_clocks_of_leg};
@@ -19,7 +19,7 @@ use rotabase_values::error::{Result, SqlError, error};
 use rustc_hash::FxHashMap;
 
 use crate::check::ShortenedStop;
-use crate::ground::continues;
+use crate::ground::{GroundMinimums, continues};
 
 /// The number of a rotation's legs that are read at a time. Most delays end within them.
 const LEGS_AT_ONCE: usize = 32;
@@ -36,10 +36,12 @@ pub struct Delay {
 }
 
 /// The legs that a delay moves: the delayed leg, then the following legs in departure order.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Delayed {
     pub(super) legs: Vec<(LegRow, Leg)>,
-    opened: Vec<LegRow>,
+    opened: Vec<(LegRow, Leg)>,
+    /// The delayed legs after which the next leg waits for a ground time of zero.
+    without_ground_time: Vec<Leg>,
 }
 
 impl Delayed {
@@ -50,7 +52,7 @@ impl Delayed {
 
     /// Returns the legs that become open, in departure order.
     pub fn opened(&self) -> impl ExactSizeIterator<Item = &Leg> {
-        self.opened.iter().map(|row| &row.leg)
+        self.opened.iter().map(|(_, leg)| leg)
     }
 
     /// Returns the through stops that the delay makes impossible, or worse. It does not propagate to a leg that
@@ -69,10 +71,20 @@ impl Delayed {
         Ok(stops)
     }
 
+    /// Returns the airports at which the delay leaves a turn of zero minutes, because they lack a minimum ground time.
+    pub fn zero_turns(&self, snapshot: &Snapshot) -> Result<BTreeSet<AirportCode>> {
+        if self.without_ground_time.is_empty() {
+            return Ok(BTreeSet::new());
+        }
+        let (minimums, legs) = (GroundMinimums::read(snapshot)?, self.without_ground_time.iter());
+        let unset = legs.filter(|it| !minimums.is_set_at(it.arrival_airport, it.aircraft_type));
+        Ok(unset.map(|it| it.arrival_airport).collect())
+    }
+
     /// Returns the commands. They open legs first and then reschedule the last leg first, so that a delayed leg never
     /// overlaps a following leg that has yet to move.
     pub fn commands(&self) -> impl Iterator<Item = CommandRequest> {
-        let open = |row: &LegRow| move_leg(&row.leg, row.rotation(), &row.leg, None);
+        let open = |(row, leg): &(LegRow, Leg)| move_leg(&row.leg, row.rotation(), leg, None);
         self.opened.iter().flat_map(open).chain(self.legs.iter().rev().map(|(before, after)| {
             let (leg, expected) = (Box::new(*after), Some(Box::new(before.leg)));
             let (id, command) = match before.rotation() {
@@ -95,12 +107,12 @@ pub fn delay(snapshot: &Snapshot, delay: Delay, cancel: &Cancel) -> Result<Optio
     let mut push = Propagation { snapshot, time_zones, rotations, first_legs };
     if delay.by <= 0 {
         let leg = departing(&row.leg, departure, &push.time_zones)?;
-        return Ok(Some(Delayed { legs: vec![(row, leg)], opened: Vec::new() }));
+        return Ok(Some(Delayed { legs: vec![(row, leg)], ..Delayed::default() }));
     }
     if !delay.propagates {
         return push.run_within_flight(row, departure, cancel).map(Some);
     }
-    push.run(row.leg.id, departure, cancel).map(|legs| Some(Delayed { legs, opened: Vec::new() }))
+    push.run(row.leg.id, departure, cancel).map(Some)
 }
 
 /// Returns the leg moved to a new departure time, with the same block time.
@@ -111,6 +123,15 @@ pub(super) fn departing(leg: &Leg, departure: i64, time_zones: &TimeZones) -> Re
     let mut moved = Leg { block: block.ok_or_else(out_of_range)?, ..*leg };
     follow_clocks_of_leg(leg, &mut moved, time_zones)?;
     Ok(moved)
+}
+
+/// Returns whether a leg is pinned after a procedure has opened it or given it another airplane. A leg that is taken from
+/// an airplane loses its pin.
+pub(super) fn stays_pinned(snapshot: &Snapshot, row: &LegRow) -> Result<bool> {
+    match row.rotation() {
+        Some(rotation) if row.leg.is_pinned => Ok(snapshot.first_airplane_of(rotation)?.is_none()),
+        _ => Ok(row.leg.is_pinned),
+    }
 }
 
 fn out_of_range() -> SqlError {
@@ -137,8 +158,8 @@ struct CachedRotation {
 }
 
 impl Propagation<'_> {
-    fn run(&mut self, first: LegId, departure: i64, cancel: &Cancel) -> Result<Vec<(LegRow, Leg)>> {
-        let mut moved = Vec::new();
+    fn run(&mut self, first: LegId, departure: i64, cancel: &Cancel) -> Result<Delayed> {
+        let mut delayed = Delayed::default();
         // The legs to examine, each with its earliest allowed departure.
         let mut waiting: BTreeMap<Planned, i64> = BTreeMap::new();
         waiting.insert((UtcTime(i64::MIN), first), departure);
@@ -154,11 +175,14 @@ impl Propagation<'_> {
                     let earliest = leg.block.arrival().0.saturating_add(minimum);
                     let known = waiting.entry((next.departure, next.id)).or_insert(earliest);
                     *known = earliest.max(*known);
+                    if minimum == 0 && next.departure.0 <= earliest {
+                        delayed.without_ground_time.push(leg);
+                    }
                 }
             }
-            moved.push((row, leg));
+            delayed.legs.push((row, leg));
         }
-        Ok(moved)
+        Ok(delayed)
     }
 
     /// Delays a leg and the rest of its flight, and opens the following flights that depart before its new arrival.
@@ -169,13 +193,17 @@ impl Propagation<'_> {
         cancel: &Cancel,
     ) -> Result<Delayed> {
         let leg = departing(&first.leg, departure, &self.time_zones)?;
-        let mut delayed = Delayed { legs: vec![(first, leg)], opened: Vec::new() };
+        let mut delayed = Delayed { legs: vec![(first, leg)], ..Delayed::default() };
         let (mut arrival, mut waiting) = (leg.block.arrival(), BTreeMap::new());
         // Each changed leg, and whether it is part of the delayed flight.
         waiting.insert((first.leg.block.departure(), first.leg.id), (first, true));
         while let Some((_, (row, is_delayed))) = waiting.pop_first() {
             cancel.check()?;
-            delayed.opened.extend((!is_delayed).then_some(row));
+            if !is_delayed {
+                let is_pinned = stays_pinned(self.snapshot, &row)?;
+                delayed.opened.push((row, Leg { is_pinned, ..row.leg }));
+            }
+
             let Some(rotation) = row.rotation() else { continue };
             for (next, minimum) in self.successors(rotation, &row.leg)? {
                 let planned = (next.departure, next.id);
@@ -184,6 +212,9 @@ impl Propagation<'_> {
                 let (is_joined, ready) =
                     (continues(&row.leg, &next.leg), arrival.0.saturating_add(minimum));
                 if is_delayed && is_joined {
+                    if minimum == 0 && planned.0.0 <= ready {
+                        delayed.without_ground_time.push(row.leg);
+                    }
                     if planned.0.0 < ready {
                         let leg = departing(&next.leg, ready, &self.time_zones)?;
                         arrival = leg.block.arrival();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AggregateId, Leg, LegId};
+use rotabase_engine::schedule::{AggregateId, AirportCode, Leg, LegId};
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::{Cancel, Part, Reads};
 use rotabase_queries::planning::check::ShortenedStop;
@@ -60,7 +60,9 @@ pub(super) fn delay_leg(
         let commands: Vec<_> = delayed.commands().collect();
 
         let stops = delayed.impossible_stops(snapshot, &cancel)?;
-        let cautions = stop_caution(&stops).into_iter().chain(origin_cautions(&delayed));
+        let turns = turn_caution(&delayed.zero_turns(snapshot)?);
+        let cautions =
+            stop_caution(&stops).into_iter().chain(turns).chain(origin_cautions(&delayed));
         let notices = std::iter::once(outcome.into()).chain(cautions.map(TypedNotice::caution));
         Ok(Computation { notices: notices.collect(), ..commands.into() })
     }))
@@ -77,6 +79,19 @@ fn stop_caution(stops: &[ShortenedStop]) -> Option<SqlError> {
         .with_detail(lines.join("\n"))
         .with_hint("Call delay_leg for the flight's other leg at this stop too.");
     Some(caution)
+}
+
+/// Returns the caution about turns of zero minutes at these airports, if there are any.
+fn turn_caution(airports: &BTreeSet<AirportCode>) -> Option<SqlError> {
+    let codes: Vec<&str> = airports.iter().map(AirportCode::as_str).collect();
+    (!codes.is_empty()).then(|| {
+        error!(WARNING, "turns at {} now last zero minutes", codes.join(", "))
+            .with_detail("Neither the airplane nor the airport has a minimum ground time.")
+            .with_hint(
+                "Undo the delay, set minimum_ground_time in airports or airplanes, \
+                 and repeat the call.",
+            )
+    })
 }
 
 /// Returns the cautions about legs that the delay moves far from their days of origin.

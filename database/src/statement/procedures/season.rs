@@ -72,7 +72,7 @@ pub(super) fn plan_season(
 
         let former =
             report.former_airplanes.iter().map(|(at, it)| (legs.all()[*at], it.registration));
-        let taken: Vec<_> = former.filter(|(leg, _)| restrictions.keep.contains(&leg.id)).collect();
+        let taken: Vec<_> = former.filter(|(leg, _)| restrictions.keeps(leg)).collect();
         let mut cautions = cautions(snapshot, &restrictions, &taken)?;
         cautions.extend(ferry_cautions(&report));
         cautions.extend(ban_cautions(&report));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AggregateId, AirportCode, LegId, Registration, UtcTime};
+use rotabase_engine::schedule::{AggregateId, AirportCode, Registration, UtcTime};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, Snapshot};
 use rotabase_solver::{self as solver, Plan, Problem};
@@ -15,7 +15,7 @@ use super::fleet::{Fleet, RoutingWindow};
 use super::line::Line;
 use super::rerouting::{Destination, Placement};
 use crate::check::FlightLegs;
-use crate::closures::Closures;
+use crate::closures::{Closures, Restrictions};
 use crate::ground::{GroundMinimums, continues};
 
 #[derive(Clone)]
@@ -81,11 +81,11 @@ impl<'a> Model<'a> {
         }
     }
 
-    /// Marks the assigned flights that have one of the legs `keep`.
-    pub(super) fn keep(&mut self, keep: &BTreeSet<LegId>) {
+    /// Marks the assigned flights that have a leg to keep.
+    pub(super) fn keep(&mut self, restrictions: &Restrictions) {
         for (flight, rows) in self.problem.flights.iter_mut().zip(&self.rows) {
             flight.is_kept =
-                flight.owner.is_some() && rows.iter().any(|it| keep.contains(&it.leg.id));
+                flight.owner.is_some() && rows.iter().any(|it| restrictions.keeps(&it.leg));
         }
     }
 

@@ -228,7 +228,7 @@ fn reroute(
         let skipped = fleet.lines.iter().filter(|line| line.has_conflict);
         changes.skipped.extend(skipped.filter_map(Line::registration));
         let mut model = Model::of(fleet, window, &minimums, &closures);
-        model.keep(&restrictions.keep);
+        model.keep(restrictions);
         let plan = solve(&mut model)?;
         cancel.check()?;
         changes.assumed_positions.extend(plan.iter().flat_map(|it| model.assumed_positions(it)));
@@ -247,7 +247,7 @@ fn reroute(
         changes.delayed.extend((*delay > 0).then_some((row.leg, *delay)));
     }
     changes.left_open = fleets.open_legs - changes.assigned;
-    changes.add_restricted_legs(fleets, &placements, &closures, &restrictions.keep);
+    changes.add_restricted_legs(fleets, &placements, &closures, restrictions);
 
     for stop in shortened_stops(snapshot, &placements, cancel)? {
         depends_on.insert(stop.aggregate(snapshot)?);
@@ -256,14 +256,14 @@ fn reroute(
 }
 
 impl RoutingChanges {
-    /// Adds the taken legs of `keep`, and the breaches of bans. No leg moves to a banned airplane, so only one that
+    /// Adds the kept legs that are taken, and the breaches of bans. No leg moves to a banned airplane, so only one that
     /// stays can be a breach.
     fn add_restricted_legs(
         &mut self,
         fleets: &Fleets,
         placements: &[Placement],
         closures: &Closures,
-        keep: &BTreeSet<LegId>,
+        restrictions: &Restrictions,
     ) {
         let taken: BTreeSet<LegId> =
             placements.iter().filter(|it| it.leaves_airplane()).map(|it| it.row.leg.id).collect();
@@ -274,7 +274,7 @@ impl RoutingChanges {
                 let leg = &line.legs[at];
                 if !taken.contains(&leg.id) {
                     self.ban_breaches += usize::from(closures.breaches_ban(&airplane, leg));
-                } else if keep.contains(&leg.id) {
+                } else if restrictions.keeps(&line.rows[at].leg) {
                     self.taken_kept_legs.push((line.rows[at].leg, airplane.registration));
                 }
             }

@@ -17,7 +17,7 @@ use rotabase_values::error::{Result, SqlError};
 
 use super::line::Line;
 use crate::check::ShortenedStop;
-use crate::delay::departing;
+use crate::delay::{departing, stays_pinned};
 use crate::ground::GroundMinimums;
 use crate::new_turns::NewTurns;
 
@@ -144,11 +144,15 @@ impl Rerouting {
         let (mut starts, mut names) = (BTreeMap::new(), BTreeSet::new());
         for placement @ Placement { row, destination, delay } in &placements {
             cancel.check()?;
-            let leg = &match delay {
+            let mut leg = match delay {
                 0 => row.leg,
                 _ => departing(&row.leg, placement.departure(), &time_zones)?,
             };
-            let from = row.rotation();
+            if placement.leaves_airplane() {
+                leg.is_pinned = stays_pinned(snapshot, row)?;
+            }
+
+            let (leg, from) = (&leg, row.rotation());
             let to = match destination {
                 Destination::SameRotation => from,
                 Destination::Open => None,

@@ -13,6 +13,7 @@ use rotabase_projection::{AirplaneRow, LegRow, MaintenanceProblem, ShortTurn, Sn
 use rotabase_solver::OPEN_LEG_COST;
 use rotabase_values::datetime::{HOUR, MINUTE};
 use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::wording::counted;
 use uuid::Uuid;
 
 use super::candidates::{CheckedLine, Exchange};
@@ -61,9 +62,20 @@ impl Suggestion {
         });
         costs.sum()
     }
+
+    /// Returns the number of pinned legs that the fix moves or opens.
+    fn pinned_legs(&self) -> usize {
+        let moved = self.changes.iter().filter(|(_, it)| !matches!(it, LegChange::Delay(_)));
+        moved.filter(|(row, _)| row.leg.is_pinned).count()
+    }
+
+    fn rank(&self) -> (bool, i64) {
+        (self.pinned_legs() > 0, self.cost())
+    }
 }
 
-/// Returns the fixes in the order of their cost. Fails with P0002 if there is no such violation.
+/// Returns the fixes in the order of their cost, but those that move a pinned leg last.
+/// Fails with P0002 if there is no such violation.
 pub(super) fn suggest(
     snapshot: &Snapshot,
     wanted: &Wanted<'_>,
@@ -102,7 +114,11 @@ pub(super) fn suggest(
 
     fixes.extend(search.delay(&row, &violations)?);
     fixes.extend(search.opening()?);
-    fixes.sort_shared_by_key(Suggestion::cost);
+    fixes.sort_shared_by_key(Suggestion::rank);
+    for fix in fixes.iter_mut().filter(|it| it.pinned_legs() > 0) {
+        let legs = counted(fix.pinned_legs(), "pinned leg", "pinned legs");
+        fix.description = format!("{} (moves {legs})", fix.description);
+    }
     Ok(fixes)
 }
 
@@ -178,7 +194,7 @@ impl Search<'_> {
         }
         let mut fixes = Vec::new();
         for mut candidates in [swaps, reassignments] {
-            candidates.sort_shared_by_key(Suggestion::cost);
+            candidates.sort_shared_by_key(Suggestion::rank);
             let verified = candidates
                 .into_iter()
                 .filter_map(|it| self.first_verified([Ok(it)].into_iter()).transpose());

@@ -77,7 +77,7 @@ impl Holdings {
         holdings
     }
 
-    /// Keeps the legs that the caller has named and that now have an airplane. An automatic flight among them becomes
+    /// Keeps the pinned and the named legs that now have an airplane. An automatic flight among them becomes
     /// an ordinary one. Returns whether any leg was not kept on that airplane before.
     pub(super) fn keep_named_legs(&mut self, selection: &Selection<'_>) -> bool {
         let (routes, mut has_new) = (self.routes(), false);

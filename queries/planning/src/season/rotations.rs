@@ -110,7 +110,7 @@ impl<'c> Commands<'c> {
                     .or_default()
                     .push(RotationLeg::of(rotation, &planned.leg));
                 match planned.index {
-                    Some(at) => self.move_to(at, Some(rotation)),
+                    Some(at) => self.move_to(at, Some(rotation), planned.kept_in.is_some()),
                     None => self.rerouting.commands.push(add_leg(&planned.leg, Some(rotation))),
                 }
             }
@@ -211,7 +211,7 @@ impl<'c> Commands<'c> {
     /// Makes legs open, unless they already are.
     pub(super) fn open(&mut self, legs: impl Iterator<Item = usize>) {
         for leg in legs.filter(|leg| self.legs.rotations[*leg].is_some()) {
-            self.move_to(leg, None);
+            self.move_to(leg, None, false);
         }
     }
 
@@ -299,9 +299,12 @@ impl<'c> Commands<'c> {
         Ok(())
     }
 
-    fn move_to(&mut self, at: usize, rotation: Option<RotationId>) {
+    /// Moves a leg, which loses its pin if it is taken from an airplane.
+    fn move_to(&mut self, at: usize, rotation: Option<RotationId>, keeps_airplane: bool) {
         let leg = &self.legs.all()[at];
-        let [removal, addition] = move_leg(leg, self.legs.rotations[at], leg, rotation);
+        let is_pinned = leg.is_pinned && (keeps_airplane || !self.legs.has_airplane(at));
+        let moved = Leg { is_pinned, ..*leg };
+        let [removal, addition] = move_leg(leg, self.legs.rotations[at], &moved, rotation);
         self.take_out(at, removal);
         self.rerouting.commands.push(addition);
     }

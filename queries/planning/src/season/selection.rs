@@ -61,7 +61,7 @@ pub struct SeasonLegs {
     pub(super) block_times: BlockTimes,
     pub(super) clocks: Clocks,
     pub(super) closures: Closures,
-    /// The indexes of the legs that the caller wants to keep on their airplane, in ascending order.
+    /// The indexes of the legs that are pinned or named in `keep`, in ascending order.
     pub(super) keep: Vec<usize>,
     _memory: Reservation,
 }
@@ -126,7 +126,7 @@ impl SeasonLegs {
         Ok(Self {
             window: window.clone(),
             options,
-            keep: (0..legs.len()).filter(|at| restrictions.keep.contains(&legs[*at].id)).collect(),
+            keep: (0..legs.len()).filter(|at| restrictions.keeps(&legs[*at])).collect(),
             legs,
             rotations,
             assigned,

@@ -7,6 +7,7 @@ mod flight_series;
 mod house_rules;
 mod long_assignments;
 mod main_workflow;
+mod pinned_by_upgrade;
 mod planning_procedures;
 pub(super) mod routing;
 mod scenario_selection;
@@ -16,7 +17,8 @@ mod verdicts;
 mod whole_job;
 
 super::transcripts! {
-    closures, ferry_times, fixes_and_repairs, house_rules, kept_legs, maintenance, missing_facts, planning_procedures, planning_views,
+    closures, ferry_times, fixes_and_repairs, house_rules, kept_legs, maintenance, missing_facts, pins,
+    planning_procedures, planning_views,
     scenario_merges, scenario_moves, scenarios, season, season_options, unassigned_legs, undo, undo_combinations,
     violations, waves,
 }
