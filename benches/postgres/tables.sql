@@ -58,5 +58,6 @@ create table legs (
   aircraft_type text,
   version bigint not null default 1,
   operating_carrier text,
-  revision bigint not null default 1
+  revision bigint not null default 1,
+  is_pinned boolean not null default false
 ) with (fillfactor = 90);

@@ -108,7 +108,7 @@ public class Jdbc {
         try (ResultSet rows = data.getColumns(null, "public", "legs", "%")) {
             while (rows.next()) columns++;
         }
-        check(columns == 19, columns + " columns");
+        check(columns == 20, columns + " columns");
         try (ResultSet rows = data.getPrimaryKeys(null, "public", "legs")) {
             check(rows.next() && rows.getString("COLUMN_NAME").equals("id"), "primary key");
         }

@@ -16,4 +16,5 @@ CREATE TABLE legs (
     departure_time timestamptz NOT NULL, arrival_time timestamptz NOT NULL, departure_utc_offset int4 NOT NULL DEFAULT COALESCE(NULL::integer, 0),
     arrival_utc_offset int4 NOT NULL DEFAULT COALESCE(NULL::integer, 0), leg_sequence int4 NOT NULL DEFAULT 1,
     itinerary_variation int4 NOT NULL DEFAULT 1, service_type text NOT NULL DEFAULT 'J', aircraft_type text,
-    version int8 NOT NULL DEFAULT 1, operating_carrier text, revision int8 NOT NULL DEFAULT 1, CHECK (arrival_time > departure_time));
+    version int8 NOT NULL DEFAULT 1, operating_carrier text, revision int8 NOT NULL DEFAULT 1,
+    is_pinned boolean NOT NULL DEFAULT false, CHECK (arrival_time > departure_time));

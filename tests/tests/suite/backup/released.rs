@@ -102,9 +102,10 @@ fn assert_airport_codes_are_kept(released: &str, current: &str) {
 fn without_leg_defaults(csv: &str) -> String {
     let defaults =
         [("revision\"\": 1", "arrival_time"), ("operating_carrier\"\": null", "arrival_utc")];
-    defaults.iter().fold(csv.to_owned(), |csv, (default, next)| {
-        csv.replace(&format!("{default}, \"\"{next}"), next)
-    })
+    let csv = csv.replace("\"\"is_pinned\"\": false, ", "");
+    defaults
+        .iter()
+        .fold(csv, |csv, (default, next)| csv.replace(&format!("{default}, \"\"{next}"), next))
 }
 
 /// Removes a scenario's entries of airplanes, assignments and periods, which releases before 0.2 stored by airplane.
@@ -171,7 +172,7 @@ pub(super) async fn feed_after(server: &Server, position: &str) -> Result<Vec<St
     }
 }
 
-/// Removes the related values of legs, which releases before 0.2 lacked, and the rows that only those cause.
+/// Removes the pins and the related values of legs, which releases before 0.2 lacked, and the rows that only those cause.
 fn without_related_values(rows: Vec<String>) -> Vec<String> {
     let without = |row: &str, key: &str, end: &str| {
         let mut parts = row.split(key);
@@ -181,6 +182,7 @@ fn without_related_values(rows: Vec<String>) -> Vec<String> {
 
     let mut kept: Vec<String> = Vec::new();
     for row in rows {
+        let row = row.replace("\"is_pinned\": false, ", "");
         let row = without(&without(&row, "\"filed_seats\": ", ", "), "\"registrations\": ", "], ");
         let is_needed = match row.split('\t').collect::<Vec<_>>()[..] {
             ["commit", ..] => kept.last().is_some_and(|last| !last.starts_with("commit")),

@@ -28,7 +28,7 @@ const PLAN: &str = r"
         departure_time, arrival_time, departure_utc_offset)
       SELECT id, 'RB', 1, '2027-03-01', 'FRA', 'CGN', '2027-03-01 08:00Z', '2027-03-01 09:00Z', 0
       FROM (SELECT id FROM rotations WHERE name = 'twin' UNION ALL SELECT NULL) r;
-    UPDATE legs SET operating_carrier = 'XY' WHERE rotation_id IS NULL;
+    UPDATE legs SET operating_carrier = 'XY', is_pinned = true WHERE rotation_id IS NULL;
     UPDATE airports SET minimum_ground_time = '30 minutes';";
 
 /// Runs `pg_dump` or `pg_restore`.

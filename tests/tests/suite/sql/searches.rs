@@ -8,16 +8,18 @@ use rotabase_tests::server::Server;
 const FILL: &str = "
     INSERT INTO rotations (id, name) SELECT md5(n::text)::uuid, 'R' || n FROM generate_series(0, 79) AS n;
     INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
-        departure_time, arrival_time, aircraft_type)
+        departure_time, arrival_time, aircraft_type, is_pinned)
     SELECT md5('leg' || n)::uuid, CASE WHEN n % 100 < 80 THEN md5((n % 100)::text)::uuid END,
         (ARRAY['LH', 'A3'])[n % 2 + 1], n % 100 + 1, date '2026-01-01' + n / 100,
         (ARRAY['FRA', 'HAM', 'CPH'])[n % 3 + 1], (ARRAY['MUC', 'ZRH', 'VIE', 'OSL', 'LHR'])[n / 3 % 5 + 1],
-        off, off + interval '1 hour' * (n % 5 + 1), (ARRAY[NULL, '320', '32N'])[n / 7 % 3 + 1]
+        off, off + interval '1 hour' * (n % 5 + 1), (ARRAY[NULL, '320', '32N'])[n / 7 % 3 + 1], n % 11 = 0
     FROM (SELECT n, timestamptz '2026-01-01 00:00Z' + interval '1 day' * (n / 100) + interval '10 minutes' * (n % 50) AS off
           FROM generate_series(0, 5999) AS n) AS flown";
 
-const CONDITIONS: [&str; 16] = [
+const CONDITIONS: [&str; 18] = [
     "true",
+    "is_pinned AND day_of_origin < '2026-01-20'",
+    "(NOT is_pinned AND flight_number = 3) OR is_pinned > false",
     "departure_time >= '2026-01-20 03:00Z' AND departure_time < '2026-01-22'",
     "arrival_airport = 'ZRH' AND arrival_time BETWEEN '2026-01-05' AND '2026-01-09'",
     "departure_airport = 'FRA' AND departure_time > '2026-02-20'",
@@ -36,7 +38,9 @@ const CONDITIONS: [&str; 16] = [
 ];
 
 /// Queries in which `$` is replaced by the selected legs.
-const QUERIES: [&str; 7] = [
+const QUERIES: [&str; 9] = [
+    "SELECT id FROM $ ORDER BY is_pinned DESC, id LIMIT 30",
+    "SELECT is_pinned, count(DISTINCT is_pinned), bool_or(is_pinned) FROM $ GROUP BY 1 ORDER BY 1",
     "SELECT * FROM $ ORDER BY id LIMIT 300",
     "SELECT id, departure_time FROM $ ORDER BY departure_time, id LIMIT 25 OFFSET 10",
     "SELECT id, version FROM $ ORDER BY arrival_time DESC, id DESC LIMIT 7",
