@@ -71,10 +71,10 @@ impl BasicFlights<'_> {
     }
 
     fn is_withdrawn(&self, date: FlightDate) -> bool {
-        let MergeOptions { coverage, overwrite, is_wiped, .. } = self.options;
+        let MergeOptions { coverage, overwrite, replace, is_wiped, .. } = self.options;
         self.options.withdrawn_days.contains(&date.day)
             || (*overwrite && self.is_specified(date))
-            || (*is_wiped && (self.is_stated(date) || coverage.has_date(date)))
+            || (*is_wiped && (self.is_stated(date) || (*replace && coverage.has_date(date))))
     }
 
     fn is_repeated(&self, date: FlightDate) -> bool {

@@ -490,13 +490,17 @@ impl FlightCase<'_, '_> {
     /// Decides about the rows whose legs an unfiled sheet has added, and a planner has deleted or changed since.
     fn deleted_unfiled_legs(&mut self) -> Result<()> {
         let Import { snapshot, cancel, edit_id, .. } = *self.import;
-        let Some(edit_id) = edit_id.filter(|_| !self.import.is_wiped(self.flight)) else {
-            return Ok(());
-        };
+        let Some(edit_id) = edit_id else { return Ok(()) };
+        let is_wiped = self.import.is_wiped(self.flight);
         let mut former = BTreeMap::new();
         for new in self.merged.scheduled() {
             let id = edit_id(&new.designator);
-            if snapshot.has_leg_history(id)? && !self.claimed.contains_key(&id) {
+            let is_known = if is_wiped {
+                snapshot.leg(id)?.is_some()
+            } else {
+                snapshot.has_leg_history(id)?
+            };
+            if is_known && !self.claimed.contains_key(&id) {
                 former.insert(id, *new);
             }
         }

@@ -20,11 +20,11 @@ use super::attributes::FiledAttributes;
 use super::coverage::{Coverage, Period, dates_of, flight_dates};
 use super::file::BadRows;
 use super::filing::{self, FileLeg, on_day};
-use super::flight::{FlightMerge, LegChange, compare, free_id};
+use super::flight::{FlightMerge, LegChange, compare, free_id, is_elsewhere};
 use super::known::{Slot, StoredFlight, movement, slot};
 use super::moves::{self, Move};
 use super::options::{FileOptions, MergeOptions};
-use super::wiped::has_legs;
+use super::wiped::is_wiped;
 use crate::filing_history::never_filed;
 use crate::missed_changes::{ReturnedLeg, returned_legs};
 use crate::season::is_automatic;
@@ -136,20 +136,23 @@ impl<'a> Import<'a> {
                 .entry(flight.carrier)
                 .or_insert_with(|| Coverage { utc, ..Coverage::default() });
         }
-        Ok(Self { records, ..Self::covering(snapshot, cancel, options, coverages)? })
+        let listed: Vec<FlightId> = records.keys().copied().collect();
+        Ok(Self { records, ..Self::covering(snapshot, cancel, options, coverages, &listed)? })
     }
 
-    /// Prepares an import that has no flights yet.
+    /// Prepares the import of the flights `listed`, which it does not have yet.
     pub(super) fn covering(
         snapshot: &'a Snapshot,
         cancel: &'a Cancel,
         options: FileOptions,
         coverages: BTreeMap<Carrier, Coverage>,
+        listed: &[FlightId],
     ) -> Result<Self> {
         let FileOptions { overwrite, replace } = options;
         let mut carriers = BTreeMap::new();
         for (carrier, coverage) in coverages {
-            let is_wiped = !has_legs(snapshot, cancel, carrier, &coverage)?;
+            let is_wiped =
+                is_wiped(snapshot, cancel, (carrier, &coverage), listed.iter().copied())?;
             let options = MergeOptions {
                 overwrite,
                 replace,
@@ -241,7 +244,7 @@ impl<'a> Import<'a> {
         self.carriers[&flight.carrier].overwrite
     }
 
-    /// Returns whether the flight's carrier has no stored leg on the file's dates.
+    /// Returns whether all legs of the flight's carrier on the file's dates have been deleted.
     pub(super) fn is_wiped(&self, flight: FlightId) -> bool {
         self.carriers[&flight.carrier].is_wiped
     }
@@ -390,18 +393,15 @@ impl<'a> Import<'a> {
         stored.returned = self.returned(flight, &stored, &file)?;
         moves::refile_returned(&mut stored);
 
+        // A part ends only the deletions of its own flights.
         if options.is_wiped {
             let coverage = &options.coverage;
             for (FileLeg { leg, .. }, date) in stored.filed.iter().zip(dates_of(&stored.filed)) {
-                let is_covered = coverage.periods.is_empty()
-                    || coverage.is_complete_on(date)
-                    || coverage.partial_sheet.is_some_and(|it| it.includes(date))
-                    || (coverage.includes(date)
-                        && !coverage.is_partial_on(date)
-                        && !on_day(&file, date.day).is_empty());
-                if is_covered
-                    && stored.moved.get(&leg.id).is_none_or(|it| it.carrier() != flight.carrier)
-                {
+                let mut near = (date.day - 1..=date.day + 1).flat_map(|day| on_day(&file, day));
+                let is_listed = (options.replace && coverage.is_complete_on(date))
+                    || near.any(|it| it.day() == date.day || !is_elsewhere(&it.leg, leg));
+                let is_covered = coverage.periods.is_empty() || coverage.has_date(date);
+                if is_listed && is_covered && !stored.moved.contains_key(&leg.id) {
                     stored.released.insert(leg.id);
                 }
             }

@@ -260,9 +260,9 @@ impl MessageMerge<'_> {
         for day in filed.chunk_by(|one, next| one.day() == next.day()) {
             let is_effective = |it: &&FileLeg| FilingLayer::split(&it.attributes).0.is_effective();
             let ids: Vec<LegId> = day.iter().filter(is_effective).map(|it| it.leg.id).collect();
-            let is_deleted = !ids.is_empty() && !ids.iter().any(|id| by_id.contains_key(id));
-            if is_deleted
-                && wiped.is_some_and(|(first, last)| (*first..=*last).contains(&day[0].day()))
+            if wiped.is_some_and(|(first, last)| (*first..=*last).contains(&day[0].day()))
+                && !ids.is_empty()
+                && self.snapshot.legs(&ids)?.iter().all(Option::is_none)
             {
                 continue;
             }

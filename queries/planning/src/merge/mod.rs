@@ -18,7 +18,7 @@
 //! - A renumbered leg counts as a deletion and an entry, so that a file can reuse its number.
 //! - A cancelled flight leaves the filing, so a leg that stays is a planner's. A derived id that no filing has ever
 //!   contained counts as imported, because it comes from a dump or an old release.
-//! - In a period without any legs, deleted legs load again, because programs start afresh with DELETE.
+//! - In a period without any legs, a file's deleted legs load again, because programs start afresh with DELETE.
 
 mod ad_hoc;
 mod attributes;

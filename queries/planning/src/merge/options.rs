@@ -23,7 +23,7 @@ pub(super) struct MergeOptions {
     pub(super) overwrite: bool,
     /// Whether legs from earlier files that this one lacks are cancelled.
     pub(super) replace: bool,
-    /// Whether the carrier has no stored legs in the file's periods, so that its deleted legs load again.
+    /// Whether all legs of the carrier in the file's periods have been deleted, so that the file's legs load again.
     pub(super) is_wiped: bool,
     /// The days of origin whose ASMs `ACCEPT` ends.
     pub(super) withdrawn_days: BTreeSet<i32>,

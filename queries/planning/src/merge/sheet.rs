@@ -81,8 +81,6 @@ pub struct SheetMerge<'a> {
     rotations: FxHashMap<(FlightId, Slot), RotationId>,
     /// The slots of the rows that match no leg, unless their carrier has no leg on the sheet's dates.
     new_slots: FxHashSet<Slot>,
-    /// The carriers without a leg on the sheet's dates, whose deleted legs it loads again.
-    reloaded: BTreeSet<Carrier>,
     /// The warnings about the values that rows take from stored legs.
     inherited: LegWarnings,
     /// The facts that a caller checks before it merges the sheet.
@@ -109,11 +107,12 @@ impl<'a> SheetMerge<'a> {
             ..Coverage::default()
         };
         let flights = || sheet.legs.chunk_by(|one, next| one.leg.flight() == next.leg.flight());
-        let carriers: BTreeSet<Carrier> = flights().map(|it| it[0].leg.carrier()).collect();
+        let listed: Vec<FlightId> = flights().map(|it| it[0].leg.designator.flight).collect();
+        let carriers: BTreeSet<Carrier> = listed.iter().map(|it| it.carrier).collect();
         let coverages = carriers.iter().map(|it| (*it, coverage.clone())).collect();
 
         let options = FileOptions { overwrite, replace: sheet.period.is_some() };
-        let mut import = Import::covering(snapshot, cancel, options, coverages)?;
+        let mut import = Import::covering(snapshot, cancel, options, coverages, &listed)?;
         import.edit_id = Some(sheet.edit_id);
         import.skip(&sheet.bad_rows)?;
         let mut this = Self {
@@ -125,7 +124,6 @@ impl<'a> SheetMerge<'a> {
             first_date: i32::MAX,
             rotations: FxHashMap::default(),
             new_slots: FxHashSet::default(),
-            reloaded: BTreeSet::new(),
             inherited: LegWarnings::default(),
             survey: SheetSurvey::default(),
         };
@@ -259,9 +257,6 @@ impl<'a> SheetMerge<'a> {
                 }
             };
             sources.insert(row.record, source);
-            if is_wiped && own.is_some() {
-                self.reloaded.insert(flight.carrier);
-            }
         }
         Ok(sources)
     }
@@ -321,14 +316,12 @@ impl<'a> SheetMerge<'a> {
         Ok(())
     }
 
-    /// Returns the flights without rows that have a new leg's slot. After a deletion of all legs, it also returns those
-    /// that another part may load again.
+    /// Returns the flights without rows that have a new leg's slot.
     fn concerned_flights(&self) -> Result<BTreeSet<FlightId>> {
         let mut flights = BTreeSet::new();
-        if !self.new_slots.is_empty() || !self.reloaded.is_empty() {
+        if !self.new_slots.is_empty() {
             self.visit_other_flights(&mut |flight, legs| {
-                let is_reloaded = self.reloaded.contains(&flight.carrier);
-                if legs.iter().any(|it| is_reloaded || self.new_slots.contains(&slot(it))) {
+                if legs.iter().any(|it| self.new_slots.contains(&slot(it))) {
                     flights.insert(flight);
                 }
                 Ok(())

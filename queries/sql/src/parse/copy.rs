@@ -246,7 +246,7 @@ fn sheet_option(
         "on_ambiguity" => {
             load.assumes_answers.replace(is_first(cursor, name, ["warn", "stop"])?).is_some()
         }
-        "baseline" => load.baseline.replace(period(cursor)?).is_some(),
+        "baseline" => load.baseline.replace(period(cursor).unwrap_or_default()).is_some(),
         _ => return Err(unrecognised(name, position)),
     })
 }

@@ -153,8 +153,8 @@ fn second_import_of_a_timetable_does_not_drop_a_reverted_or_repeated_edit() {
     for (old, new) in [("07:00", "06:50"), ("320", "321"), ("1234567", "12345..")] {
         assert_eq!(with(old, new).status, 200);
         assert_rejected(&with(old, old), "40001", "RB100 has changed");
-        assert_eq!(load(&client, "overwrite=true", &[&headings, &out, &back]).status, 200);
         assert_rejected(&upload(&client, "", &workbook), "40001", "leg RB100/");
+        assert_eq!(load(&client, "overwrite=true", &[&headings, &out, &back]).status, 200);
     }
     assert_eq!([with("100", "200").status, with("100", "200").status], [200; 2]);
     assert_rejected(&with("100", "300"), "40001", "RB100 has changed");

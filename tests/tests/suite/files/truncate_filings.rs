@@ -75,6 +75,10 @@ fn an_import_reports_if_most_of_its_legs_stay_deleted() {
     let server = Server::start();
     import_both(&server);
     server.run("DELETE FROM legs");
+    import_both(&server);
+    assert_eq!(server.run(COUNTS), "28|28\n");
+
+    server.run("DELETE FROM legs WHERE day_of_origin > '2026-11-08'");
     let notices = import_both(&server);
     assert!(
         notices.contains("NOTICE:  the import did not restore 14 of the file's 21"),

@@ -272,7 +272,7 @@ async fn an_undo_of_a_delete_races_with_an_insert() {
 }
 
 #[tokio::test]
-async fn an_ssim_load_picks_another_id_for_a_renumbered_leg() {
+async fn an_ssim_load_never_doubles_a_renumbered_leg() {
     let record = ssim::Record {
         flight: 10,
         variation: 1,
@@ -289,9 +289,9 @@ async fn an_ssim_load_picks_another_id_for_a_renumbered_leg() {
     for (change, options, expected) in [
         // The leg gets its number back, so it keeps its id.
         ("flight_number = 11 WHERE day_of_origin = '2026-11-03'", "(OVERWRITE)", &["RB10|3"][..]),
-        ("carrier = 'XY'", "(OVERWRITE)", &["RB10|3", "XY10|3"]),
-        // The carrier has no leg left, so the file counts as its first one.
-        ("carrier = 'XY'", "", &["RB10|3", "XY10|3"]),
+        ("carrier = 'XY'", "(OVERWRITE)", &["RB10|3"]),
+        // The carrier has no leg left, but none is deleted.
+        ("carrier = 'XY'", "", &["XY10|3"]),
     ] {
         talk.copy("COPY ssim FROM STDIN", &file).await.unwrap();
         talk.run(&format!("UPDATE legs SET {change}")).await;

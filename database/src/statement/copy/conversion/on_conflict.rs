@@ -86,7 +86,6 @@ impl ExistingRows {
             self.kept += 1;
             return Ok(None);
         }
-        self.refuse_overtaken(&old, given)?;
         let mut new = old.clone();
         for ((value, new), given) in inserted.row.into_iter().zip(&mut new).zip(given) {
             if given.is_some() {
@@ -112,12 +111,16 @@ impl ExistingRows {
         }
         let time_zones = self.exec.snapshot.time_zones()?;
         follow_clocks(self.target, &old, &mut new, &[], &time_zones)?;
+        let is_changed = new.iter().zip(&old).any(|(new, old)| !compare::any(new, old).is_eq());
+        if is_changed {
+            self.refuse_overtaken(&old, given)?;
+        }
+
         // The commands also write the columns that the input lacks, so the row must not change meanwhile. A leg's command
         // carries the leg as it was read, and COMMIT checks the rows of a transaction.
         let is_versioned = !self.in_transaction && self.target != Target::Legs;
         let version = is_versioned.then(|| read_version(self.target, &old, &self.exec.snapshot));
         let change = command::update(self.target, &old, &new, version.transpose()?)?;
-        let is_changed = new.iter().zip(&old).any(|(new, old)| !compare::any(new, old).is_eq());
         *if is_changed { &mut self.changed } else { &mut self.kept } += 1;
         Ok(Some(change))
     }
