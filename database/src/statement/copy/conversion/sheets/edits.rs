@@ -1,12 +1,13 @@
 //! Finds the leg that a row of a planner's edits denotes, if the row has no id and its designator does not suffice.
 //!
-//! A row that moves a leg from 23:50 to 00:10 has the next day's designator. A row with the filed values of an edited
-//! or deleted leg may come from the carrier's unchanged file, and so is a conflict.
+//! A row that moves a leg from 23:50 to 00:10 has the next day's designator. A row that would revert an edit or
+//! restore a deleted leg may come from the carrier's file, and so is a conflict.
 
 use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{
-    AirportCode, Carrier, DayOfOrigin, FlightDesignator, FlightId, Leg, LegId,
+    AirportCode, Carrier, DayOfOrigin, FieldGroup, FiledLegs, FlightDesignator, FlightId, Leg,
+    LegField, LegId,
 };
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::planning::merge::{ConflictKind, Conflicts, Decision};
@@ -31,7 +32,8 @@ pub(super) enum Denoted {
     Own,
     /// The leg with that designator on another day of origin.
     Day(DayOfOrigin),
-    Leg(LegId),
+    /// The leg with an id, which gets this day of origin.
+    Leg(LegId, DayOfOrigin),
     /// `KEEP` skips the row.
     None,
 }
@@ -67,7 +69,7 @@ impl<'r> EditedLegs<'r> {
         // An export has exact checks of its own.
         if !rows.is_edit
             && !conflicts.are_ignored()
-            && let Some(denoted) = self.reverted(row, &own, conflicts)?
+            && let Some(denoted) = self.reverted(row, &own, time, conflicts)?
         {
             return Ok(denoted);
         }
@@ -100,67 +102,91 @@ impl<'r> EditedLegs<'r> {
         )
     }
 
-    /// Decides about a row that has the filed values of an edited or deleted leg, or the former number of a leg.
+    /// Decides about a row that would revert an edit or a deletion of a filed leg.
     fn reverted(
         &mut self,
         row: &SheetRow<'_>,
         own: &FlightDesignator,
+        time: i64,
         conflicts: &mut Conflicts,
     ) -> Result<Option<Denoted>> {
-        let has_values = |leg: &Leg| has_values_of(self.rows, row.at, leg, false);
-        let stored = self.snapshot.legs_by_designator(own)?;
-        if stored.iter().any(|it| has_values(&it.leg)) {
+        let has_values = |leg: &Leg| has_values_of(self.rows, row.at, leg, LegField::planned());
+        if self.snapshot.legs_by_designator(own)?.iter().any(|it| has_values(&it.leg)) {
             return Ok(None);
         }
-        let runs = self.snapshot.filing(own.flight)?.effective_legs();
-        let runs =
-            runs.map_err(|error| SqlError::internal(format!("malformed filing: {error}")))?;
-        let runs = runs.iter().filter(|it| it.days.binary_search(&own.day_of_origin).is_ok());
-        let on_day =
-            |run: &Leg| run.days_later(own.day_of_origin.0 - run.designator.day_of_origin.0);
-        let legs: Vec<Leg> = runs.filter_map(|it| on_day(&it.leg)).collect();
-        let Some(filed) = legs.iter().copied().find(has_values) else {
-            return match legs.iter().find(|it| it.designator == *own && stored.is_empty()) {
-                Some(filed) => self.renumbered(row, filed, conflicts),
-                None => Ok(None),
-            };
+        let Some(filed) = self.filed_leg(row, own, time)? else { return Ok(None) };
+
+        // A planner's leg can have taken the place of the filed one.
+        let in_place = self.snapshot.legs_by_designator(&filed.designator)?;
+        let now = match in_place.iter().find(|it| it.leg.id == filed.id).or(in_place.first()) {
+            Some(row) => Some(row.leg),
+            None => self.snapshot.leg(filed.id)?.map(|row| row.leg),
+        };
+        let (needs_answer, effect) = match &now {
+            None => (self.has_legs(own.flight.carrier)?, "restores the deleted leg"),
+            Some(now)
+                if self.reverts(row, &filed, now)
+                    || (in_place.is_empty() && has_values(&filed)) =>
+            {
+                (self.action != CopyConflict::Ignore, "has filed values of the edited leg")
+            }
+            Some(now) if in_place.is_empty() => return self.moved(row, &filed, now, conflicts),
+            Some(_) => return Ok(None),
         };
 
-        let is_stored = self.snapshot.leg(filed.id)?.is_some();
-        let needs_no_answer = if is_stored {
-            self.action == CopyConflict::Ignore
-        } else {
-            !self.has_legs(own.flight.carrier)?
-        };
-        let cause = || {
-            let state = if is_stored { "edited" } else { "deleted" };
-            format!(
-                "Line {} has the filed values of {}, which is {state}.",
-                row.line,
-                filed.label()
-            )
-        };
-        let is_applied = needs_no_answer
-            || conflicts.decide(
-                ConflictKind::Reverted,
-                &[filed.flight()],
-                own.day_of_origin.0,
-                cause,
-            )? == Some(Decision::Accept);
-        Ok(Some(if is_applied { Denoted::Leg(filed.id) } else { Denoted::None }))
+        let day = filed.designator.day_of_origin;
+        let cause = || format!("Line {} {effect} {}.", row.line, filed.label());
+        let is_applied = !needs_answer
+            || conflicts.decide(ConflictKind::Reverted, &[filed.flight()], day.0, cause)?
+                == Some(Decision::Accept);
+        let id = now.map_or(filed.id, |it| it.id);
+        Ok(Some(if is_applied { Denoted::Leg(id, day) } else { Denoted::None }))
     }
 
-    /// Decides about a row that would add a `filed` leg again, although that leg still operates under another number.
-    fn renumbered(
+    /// Returns the filed leg of a row's flight and airport that departs closest to it, on its day or in its night.
+    fn filed_leg(
+        &self,
+        row: &SheetRow<'_>,
+        own: &FlightDesignator,
+        time: i64,
+    ) -> Result<Option<Leg>> {
+        let runs = self.snapshot.filing(own.flight)?.effective_legs();
+        let mut runs =
+            runs.map_err(|error| SqlError::internal(format!("malformed filing: {error}")))?;
+        let margin = u32::from(self.rows.derives_origin(row.at));
+        for run in &mut runs {
+            run.days.retain(|day| day.0.abs_diff(own.day_of_origin.0) <= margin);
+        }
+
+        let distance = |leg: &Leg| (leg.block.departure().0 - time).abs();
+        let legs = runs.iter().flat_map(FiledLegs::dated).filter(|it| {
+            it.designator.departure_airport == own.departure_airport
+                && (it.designator == *own || distance(it) <= SUSPECT_MAX)
+        });
+        Ok(legs.min_by_key(distance))
+    }
+
+    /// Returns whether a row gives a leg its `filed` movement or another filed value back.
+    fn reverts(&self, row: &SheetRow<'_>, filed: &Leg, now: &Leg) -> bool {
+        let has_movement =
+            |leg| has_values_of(self.rows, row.at, leg, LegField::of(&[FieldGroup::Movement]));
+        let has_value = |leg, field| has_values_of(self.rows, row.at, leg, [field]);
+        (has_movement(filed) && !has_movement(now))
+            || LegField::of(&[FieldGroup::Service])
+                .any(|it| has_value(filed, it) && !has_value(now, it))
+    }
+
+    /// Decides about a row that would add a `filed` leg again, although that leg `now` has another number or day.
+    fn moved(
         &mut self,
         row: &SheetRow<'_>,
         filed: &Leg,
+        now: &Leg,
         conflicts: &mut Conflicts,
     ) -> Result<Option<Denoted>> {
-        let Some(now) = self.snapshot.leg(filed.id)?.map(|it| it.leg) else { return Ok(None) };
         let destination = row.text(self.rows.position(ColumnId::ArrivalAirport));
         if self.action != CopyConflict::Update
-            || now.flight() == filed.flight()
+            || now.has_flight_and_day_of(filed)
             || destination != Some(now.arrival_airport.as_str())
             || self.has_row_within(&now.designator, now.block.departure().0, SUSPECT_MAX)
         {
@@ -173,7 +199,7 @@ impl<'r> EditedLegs<'r> {
         let (names, day) = ([filed.flight(), now.flight()], filed.designator.day_of_origin.0);
         let decision = conflicts.decide(ConflictKind::Moved, &names, day, cause)?;
         Ok(Some(match decision {
-            Some(Decision::Accept) => Denoted::Leg(filed.id),
+            Some(Decision::Accept) => Denoted::Leg(filed.id, filed.designator.day_of_origin),
             Some(Decision::Keep) | None => Denoted::None,
         }))
     }

@@ -53,18 +53,24 @@ impl SheetRow<'_> {
     }
 }
 
-/// Returns whether the row at `at` states no other values than a stored leg has.
-pub(super) fn has_values_of(rows: &Rows, at: usize, leg: &Leg, checks_offsets: bool) -> bool {
+/// Returns whether the row at `at` states no other values in some `fields` than a leg has.
+pub(super) fn has_values_of(
+    rows: &Rows,
+    at: usize,
+    leg: &Leg,
+    fields: impl IntoIterator<Item = LegField>,
+) -> bool {
     let mut values = Vec::new();
     rows.read(at, &mut values);
-    Target::Legs.columns().iter().zip(&legs::leg_row(leg, None)).all(|(name, stored)| {
-        let at = rows.columns.iter().position(|it| it.name() == *name);
-        let is_planned = LegField::planned().any(|it| it.name() == *name);
-        let is_offset = LegField::of(&[FieldGroup::Offsets]).any(|it| it.name() == *name);
-        let is_compared = is_planned || (is_offset && checks_offsets);
-        match at.filter(|_| is_compared).map(|at| &values[at]) {
-            Some(Value::Stated(value)) => compare::any(value, stored).is_eq(),
-            Some(Value::Empty) if is_planned => stored.is_null(),
+    let stored = legs::leg_row(leg, None);
+    fields.into_iter().all(|field| {
+        let own = rows.columns.iter().position(|it| it.name() == field.name());
+        let column = Target::Legs.columns().iter().position(|it| *it == field.name());
+        match own.zip(column).map(|(own, column)| (&values[own], &stored[column])) {
+            Some((Value::Stated(value), stored)) => compare::any(value, stored).is_eq(),
+            Some((Value::Empty, stored)) if field.group() != FieldGroup::Offsets => {
+                stored.is_null()
+            }
             _ => true,
         }
     })

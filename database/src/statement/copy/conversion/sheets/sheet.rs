@@ -221,7 +221,10 @@ impl SheetInput {
                 .transpose()?
             {
                 Some(Denoted::Day(day)) => values[day_column] = Some(Datum::Date(day.0)),
-                Some(Denoted::Leg(id)) => values[legs::ID] = Some(Datum::Uuid(id.0)),
+                Some(Denoted::Leg(id, day)) => {
+                    values[legs::ID] = Some(Datum::Uuid(id.0));
+                    values[day_column] = Some(Datum::Date(day.0));
+                }
                 Some(Denoted::None) => return Ok(false),
                 Some(Denoted::Own) | None => {}
             }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{FlightDesignator, FlightId, Leg};
+use rotabase_engine::schedule::{FieldGroup, FlightDesignator, FlightId, Leg, LegField};
 use rotabase_queries::error::{Remedy, Result, error};
 use rotabase_queries::planning::merge::FlightList;
 use rotabase_queries::projection::LegRow;
@@ -167,10 +167,10 @@ impl<'r> Timetable<'r> {
 
     /// Returns whether the file has a stored leg as it is.
     fn is_in_file(&self, leg: &Leg, versions: &Versions) -> bool {
-        versions
-            .in_file
-            .iter()
-            .any(|(at, _)| has_values_of(self.rows, *at, leg, self.checks_offsets()))
+        versions.in_file.iter().any(|(at, _)| {
+            let offsets = LegField::of(&[FieldGroup::Offsets]).filter(|_| self.checks_offsets());
+            has_values_of(self.rows, *at, leg, LegField::planned().chain(offsets))
+        })
     }
 
     /// Refuses a series if one of its legs is stored neither as it was exported nor as the file has it.
