@@ -107,7 +107,7 @@ def test_text_and_files_keep_their_letters_on_a_latin1_connection(db, checkout):
             (io.StringIO(text), "LATIN1"),
             (pandas.DataFrame({"Rotation": ["Zürich"]}), None),
             ("rotations.csv", None),
-            (io.BytesIO(text.encode("latin1")), None),
+            (io.BytesIO(text.encode("latin1")), "LATIN1"),
         ]:
             with connection.transaction(force_rollback=True):
                 db.load(source, connection=connection, encoding=encoding)

@@ -3,9 +3,6 @@
 /** The number of leading bytes that are checked for an unsupported file type. */
 export const HEAD_BYTES = 4096;
 
-/** The maximum number of bytes scanned for carriers and the encoding. */
-const SCANNED_BYTES_MAX = 64 << 20;
-
 /**
  * The magic numbers of unsupported file types, each with advice for the user.
  * @type {[number[], string][]}
@@ -32,22 +29,7 @@ export function objection(bytes) {
             [0x50, 0x4b],
             [0xd0, 0xcf],
         ].some(startsWith);
-    return advice ?? (isBinary ? 'This is not a text file or a workbook. Choose an SSIM, Excel or CSV file.' : '');
-}
-
-/**
- * Detects the carriers of an SSIM file and the encoding of a CSV file, for the import request.
- * @param {File} file
- */
-export async function factsOf(file) {
-    const bytes = await file.slice(0, SCANNED_BYTES_MAX).arrayBuffer();
-    try {
-        const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: file.size > SCANNED_BYTES_MAX });
-        const isWholeSchedule = file.size <= SCANNED_BYTES_MAX && /^1AIRLINE.*[\r\n]/.test(text);
-        const carriers = isWholeSchedule ? [...text.matchAll(/^[23].([A-Z0-9]{2,3})/gm)].map(it => it[1]) : [];
-        return { carriers: [...new Set(carriers)].join(','), encoding: '' };
-    } catch {
-        // Spreadsheets export Windows-1252. The server ignores this for a file with a byte order mark.
-        return { carriers: '', encoding: 'WIN1252' };
-    }
+    const binary =
+        'This is not a text file or a workbook. Choose an SSIM, Excel or CSV file. If it is in UTF-16, save it as UTF-8.';
+    return advice ?? (isBinary ? binary : '');
 }

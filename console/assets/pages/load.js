@@ -3,7 +3,7 @@
 import { isEdited, listTimeZones, register } from './airports.js';
 import { Choices, VERSION_FIELDS } from './choices.js';
 import { Decisions } from './conflicts.js';
-import { HEAD_BYTES, factsOf, objection } from './file-type.js';
+import { HEAD_BYTES, objection } from './file-type.js';
 import { BASE, countAgain, part, savedPart } from './parts.js';
 import { KEY_FIELD, UnknownOutcome, newKey } from './resend.js';
 
@@ -101,7 +101,6 @@ class ImportForm {
         this.outcome.toggleAttribute('inert', true);
         try {
             const query = queryOf(fields, {
-                ...(await factsOf(file)),
                 ...this.decisions.parameters(),
                 layout: JSON.stringify(this.choices.layout()),
                 preview: String(isPreview),
@@ -348,7 +347,7 @@ function queryOf(fields, more) {
     const type = text('type');
     const query = new URLSearchParams(FORMATS.includes(type) ? { format: type } : { format: 'csv', table: type });
     for (const name of ['update_rows', 'overwrite', 'revert', 'skip']) query.set(name, String(fields.has(name)));
-    const names = ['note', 'horizon', 'sent_on', 'seen', 'time_mode', 'date_order', 'carrier', 'date'];
+    const names = ['note', 'encoding', 'horizon', 'sent_on', 'seen', 'time_mode', 'date_order', 'carrier', 'date'];
     for (const name of [...names, ...VERSION_FIELDS]) if (text(name)) query.set(name, text(name));
     for (const [name, value] of Object.entries(more)) if (value) query.set(name, value);
     return query;

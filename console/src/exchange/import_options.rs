@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::types::Encoding;
 use rotabase_sheets::csv::DELIMITERS;
 use rotabase_sheets::layout::{column_key, sheet_key};
 use rotabase_sheets::tables::Table;
@@ -10,9 +11,6 @@ use rotabase_sheets::{Answer, ColumnLayout, DateOrder, Format, Layout};
 use serde::Deserialize;
 
 use super::parameters::{date_literal, literal, malformed, parse_time_mode};
-
-/// The values of the parameter `encoding`. Any other means UTF-8.
-const ENCODINGS: [&str; 3] = ["WIN1250", "WIN1251", "WIN1252"];
 
 /// The query parameters of an import.
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -25,6 +23,7 @@ pub(crate) struct ImportOptions {
     table: Option<String>,
     /// The delimiter of a CSV file. By default, it is recognised from the headings.
     delimiter: String,
+    /// The value of the option `ENCODING`. Defaults to UTF-8.
     encoding: String,
     /// Whether to roll the import back.
     pub(crate) preview: bool,
@@ -106,12 +105,13 @@ impl ImportOptions {
             .with_hint("To file the previous version, use partial=true&keep=all."));
         }
         let stated = self.stated_format()?;
-        let format = stated.unwrap_or_else(|| Format::of(head));
-        let is_text = matches!(format, Format::Csv | Format::Messages);
-        let encoding = ENCODINGS.into_iter().find(|it| *it == self.encoding).unwrap_or("UTF8");
+        let encoding = if self.encoding.is_empty() { "UTF8" } else { &self.encoding };
+        // COPY rejects an unknown encoding.
+        let format = stated
+            .unwrap_or_else(|| Format::of(head, Encoding::find(encoding).unwrap_or_default()));
         let mut options = vec![
             stated.map(|it| format!("FORMAT {}", it.name())),
-            is_text.then(|| format!("ENCODING '{encoding}'")),
+            text("ENCODING", encoding),
             date_literal("horizon", &self.horizon)?.map(|date| format!("HORIZON {date}")),
             flag(self.skip, "ON_ERROR ignore"),
             text("ACCEPT", &self.accept),

@@ -10,7 +10,7 @@ use super::record::{RECORD_BYTES, Record, is_control};
 /// The longest line in bytes, including trailing blanks. A character can take four bytes.
 pub(super) const LINE_BYTES_MAX: usize = 4096;
 
-/// The mark that some editors write at the start of a UTF-8 file.
+/// The mark that some editors write at the start of a UTF-8 file. Concatenated files have several.
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// The end-of-file mark of DOS (Ctrl+Z).
@@ -109,15 +109,8 @@ fn is_free(record_type: u8, byte: usize) -> bool {
     }
 }
 
-/// Decodes a line and strips byte order marks and end-of-file marks.
+/// Returns a line of UTF-8 without byte order marks and end-of-file marks.
 fn unmarked(mut line: &[u8], findings: &mut Findings) -> Result<String, Fault> {
-    if line.starts_with(b"\xff\xfe") || line.starts_with(b"\xfe\xff") {
-        return Err(Fault::new(1, "E101", "the file is in UTF-16; save it as ANSI or UTF-8"));
-    }
-    if let Some(at) = memchr::memchr(0, line) {
-        let text = "a zero byte: the file may be in UTF-16; save it as ANSI or UTF-8";
-        return Err(Fault::new(at + 1, "E101", text));
-    }
     while let Some(rest) = line.strip_prefix(BYTE_ORDER_MARK) {
         let fault = Fault::new(1, "E101", "a byte order mark");
         findings.allow(fault, "byte order marks are ignored")?;
@@ -133,10 +126,11 @@ fn unmarked(mut line: &[u8], findings: &mut Findings) -> Result<String, Fault> {
             line = rest.trim_ascii_end();
         }
     }
-    // Decode invalid UTF-8 as Latin-1, whose bytes equal the first 256 code points.
     let text = std::str::from_utf8(line)
-        .map_or_else(|_| line.iter().map(|byte| char::from(*byte)).collect(), str::to_owned);
-    let Some(at) = text.chars().position(|it| it == NO_BREAK_SPACE) else { return Ok(text) };
+        .map_err(|error| Fault::new(error.valid_up_to() + 1, "E101", "a byte that is not UTF-8"))?;
+    let Some(at) = text.chars().position(|it| it == NO_BREAK_SPACE) else {
+        return Ok(text.to_owned());
+    };
     let fault = Fault::new(at + 1, "E101", "a no-break space");
     findings.allow(fault, "no-break spaces are read as blanks")?;
     Ok(text.replace(NO_BREAK_SPACE, " "))

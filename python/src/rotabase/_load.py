@@ -7,7 +7,7 @@ from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ._connection import forward_warning, is_warning, text_of, warn
-from ._source import Source, chunks, detect_utf8, open_source
+from ._source import Source, chunks, open_source
 
 if TYPE_CHECKING:
     import psycopg
@@ -47,11 +47,8 @@ def load(connection: psycopg.Connection[Any], source: Source, options: dict[str,
     with connection.cursor() as cursor, ExitStack() as stack:
         file = stack.enter_context(contents)
 
-        # The server assumes the connection's encoding, but text is sent as UTF-8, and most files have it too.
-        is_utf8 = isinstance(file.read(0), str)
-        if not is_utf8 and "encoding" not in options and connection.info.encoding != "utf-8":
-            file, is_utf8 = stack.enter_context(detect_utf8(file))
-        if is_utf8:
+        # The server would assume the connection's encoding. Text is always sent as UTF-8.
+        if isinstance(file.read(0), str) or "encoding" not in options:
             options["encoding"] = "UTF8"
 
         with suppress(ValueError):  # A connection from elsewhere lacks this handler.

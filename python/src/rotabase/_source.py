@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import codecs
 import io
 import os
-import tempfile
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Protocol, TypeAlias, runtime_checkable
 
 CHUNK_BYTES = 1 << 20
@@ -49,23 +47,6 @@ def open_source(source: Source) -> tuple[str, AbstractContextManager[Readable]]:
 def chunks(file: Readable) -> Iterator[bytes]:
     while chunk := file.read(CHUNK_BYTES):
         yield chunk.encode() if isinstance(chunk, str) else chunk
-
-
-@contextmanager
-def detect_utf8(file: Readable) -> Iterator[tuple[Readable, bool]]:
-    """Yields a copy of a file, which may be a pipe, and whether all of it is valid UTF-8."""
-    with tempfile.SpooledTemporaryFile(CHUNK_BYTES) as copy:
-        for chunk in chunks(file):
-            copy.write(chunk)
-
-        copy.seek(0)
-        try:
-            is_utf8 = all(codecs.iterdecode(chunks(copy), "utf-8"))
-        except UnicodeDecodeError:
-            is_utf8 = False
-
-        copy.seek(0)
-        yield copy, is_utf8
 
 
 def csv_of_pandas(source: PandasFrame) -> str:

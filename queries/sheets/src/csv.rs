@@ -1,4 +1,4 @@
-//! Splits CSV records as COPY and spreadsheets write them, in any encoding that is a superset of ASCII.
+//! Splits CSV records as COPY and spreadsheets write them.
 
 use rotabase_values::error::Result;
 

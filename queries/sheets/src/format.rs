@@ -1,6 +1,9 @@
 //! Recognises the type of a file from its first bytes.
 
+use std::io::Read as _;
+
 use rotabase_ssim::is_schedule_message;
+use rotabase_values::{Encoding, TextFile};
 
 /// The number of leading bytes from which a file's type and delimiter are recognised.
 pub const HEAD_BYTES: usize = 64 << 10;
@@ -23,15 +26,16 @@ pub enum Format {
 
 impl Format {
     /// Recognises the file that begins with `head`. Any input of no other type counts as a CSV file.
-    pub fn of(head: &[u8]) -> Self {
+    pub fn of(head: &[u8], encoding: Encoding) -> Self {
         if head.starts_with(ZIP_MAGIC) || head.starts_with(COMPOUND_FILE_MAGIC) {
             return Self::Workbook;
         }
-        // Only ASCII characters matter here, so this reads UTF-16 too.
-        let ascii = head.iter().take(HEAD_BYTES).copied().filter(|byte| (1..0x80).contains(byte));
+        // The text before invalid bytes decides. The import reports them.
+        let mut text = Vec::new();
+        let _ = TextFile::new(&head[..head.len().min(HEAD_BYTES)], encoding).read_to_end(&mut text);
         // A teletype envelope can precede the line with a message's kind, and separate it by a control character.
-        let text: Vec<u8> =
-            ascii.map(|byte| if byte < b' ' && byte != b'\t' { b'\n' } else { byte }).collect();
+        text.iter_mut().filter(|byte| **byte < b' ' && **byte != b'\t').for_each(|it| *it = b'\n');
+
         let first = text.trim_ascii_start().split(|byte| *byte == b'\n').next().unwrap_or_default();
         let is_delimited =
             first.iter().filter(|byte| crate::csv::DELIMITERS.contains(byte)).count() > 1;

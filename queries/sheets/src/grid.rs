@@ -170,7 +170,7 @@ impl Grid {
             .filter(|it| !it.1.is_empty())
     }
 
-    /// Reads a CSV file in UTF-8, at least up to the line `last`. Invalid bytes become replacement characters.
+    /// Reads a CSV file in UTF-8, at least up to the line `last`.
     pub(crate) fn of_csv(
         input: &mut dyn Read,
         (delimiter, layout): (Option<u8>, &Layout),
@@ -185,11 +185,6 @@ impl Grid {
             read.map_err(|error| SqlError::from_file_error("could not read the file", &error))
         };
         read(&mut chunk)?;
-        if chunk.contains(&0) {
-            return Err(
-                crate::unrecognised().with_detail("The file is neither text nor a workbook.")
-            );
-        }
         let delimiter = delimiter.unwrap_or_else(|| best_delimiter(&chunk, layout));
         let (mut rows, mut parser, mut bytes) =
             (CsvRows::default(), Parser::new(delimiter, LINE_BYTES_MAX), 0);

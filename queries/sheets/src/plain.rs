@@ -120,11 +120,7 @@ fn parse<'s>(
 
 /// Reads text as it is written. Only a rotation's own name keeps its spaces.
 fn names<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'s, Datum> {
-    const EXPECTED: &str = "valid text. Save the file as UTF-8, or specify its ENCODING";
-    let is_valid =
-        |text: &&str| sheet.name.is_some() || !text.contains(char::REPLACEMENT_CHARACTER);
-    let mut parsed =
-        sheet.parse(column.id, EXPECTED, |text| Some(text).filter(is_valid).map(Datum::text));
+    let mut parsed = sheet.parse(column.id, "text", |text| Some(Datum::text(text)));
     for (datum, value) in
         parsed.values.iter_mut().zip(parsed.field.iter().flat_map(|it| &it.values))
     {

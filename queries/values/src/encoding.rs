@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use encoding_rs::{
     BIG5, DecoderResult, EUC_JP, EUC_KR, EncoderResult, GB18030, GBK, IBM866, ISO_8859_2,
     ISO_8859_3, ISO_8859_4, ISO_8859_5, ISO_8859_6, ISO_8859_7, ISO_8859_8, ISO_8859_10,
-    ISO_8859_13, ISO_8859_14, ISO_8859_15, ISO_8859_16, KOI8_R, KOI8_U, SHIFT_JIS, WINDOWS_874,
-    WINDOWS_1250, WINDOWS_1251, WINDOWS_1252, WINDOWS_1253, WINDOWS_1254, WINDOWS_1255,
-    WINDOWS_1256, WINDOWS_1257, WINDOWS_1258,
+    ISO_8859_13, ISO_8859_14, ISO_8859_15, ISO_8859_16, KOI8_R, KOI8_U, SHIFT_JIS, UTF_8,
+    WINDOWS_874, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252, WINDOWS_1253, WINDOWS_1254,
+    WINDOWS_1255, WINDOWS_1256, WINDOWS_1257, WINDOWS_1258,
 };
 
 use crate::error::{Result, SqlError, SqlState, error};
@@ -197,18 +197,27 @@ impl Encoding {
             return Ok(Cow::Borrowed(text));
         }
         let mut text = String::new();
-        let mut decoder = self.decoder();
-        decoder.decode(bytes, true, &mut text)?;
+        self.decoder().decode(bytes, true, &mut text)?;
         Ok(Cow::Owned(text))
     }
 
-    /// Returns an incremental decoder for input that arrives in chunks.
-    pub fn decoder(self) -> Decoder {
+    fn decoder(self) -> Decoder {
         let table = match self.form() {
-            Table(table) | WithControls(table) => Some(table.new_decoder_without_bom_handling()),
-            Utf8 | Latin1 | Unknown => None,
+            Utf8 => Some(UTF_8),
+            Table(table) | WithControls(table) => Some(table),
+            Latin1 | Unknown => None,
         };
-        Decoder { encoding: self, table }
+        Decoder { encoding: self, table: table.map(|it| it.new_decoder_without_bom_handling()) }
+    }
+
+    /// Returns the decoder for a file that begins with `head`. A byte order mark overrides this encoding.
+    pub(crate) fn file_decoder(self, head: &[u8]) -> Decoder {
+        match encoding_rs::Encoding::for_bom(head) {
+            Some((marked, _)) => {
+                Decoder { encoding: Self::UTF8, table: Some(marked.new_decoder_with_bom_removal()) }
+            }
+            None => self.decoder(),
+        }
     }
 
     /// Appends `text` to `out` in this encoding. Fails with 22P05 if a character is not representable.
@@ -283,7 +292,7 @@ fn hexadecimal(bytes: &[u8]) -> String {
 }
 
 /// Converts chunked input to UTF-8. A chunk may end in the middle of a character.
-pub struct Decoder {
+pub(crate) struct Decoder {
     encoding: Encoding,
     table: Option<encoding_rs::Decoder>,
 }
@@ -295,14 +304,11 @@ impl std::fmt::Debug for Decoder {
 }
 
 impl Decoder {
-    /// Decodes a chunk and appends it to `text`. `is_last` marks the final chunk. Fails with 22021 on invalid bytes.
-    pub fn decode(&mut self, bytes: &[u8], is_last: bool, text: &mut String) -> Result<()> {
+    /// Decodes a chunk and appends it to `text`. No chunk may follow the last one. Fails with 22021 on invalid bytes.
+    pub(crate) fn decode(&mut self, bytes: &[u8], is_last: bool, text: &mut String) -> Result<()> {
         let Some(table) = &mut self.table else {
-            match self.encoding.form() {
-                Latin1 => text.extend(bytes.iter().map(|byte| char::from(*byte))),
-                Unknown => return Err(self.encoding.not_convertible()),
-                _ => text.push_str(&self.encoding.decode(bytes)?),
-            }
+            self.encoding.check_convertible()?;
+            text.extend(bytes.iter().map(|byte| char::from(*byte)));
             return Ok(());
         };
         if let WithControls(of) = self.encoding.form() {
@@ -318,7 +324,7 @@ impl Decoder {
             text.reserve(room.unwrap_or(rest.len()).max(16));
             let (result, read) = table.decode_to_string_without_replacement(rest, text, is_last);
             match result {
-                DecoderResult::InputEmpty => break,
+                DecoderResult::InputEmpty => return Ok(()),
                 DecoderResult::OutputFull => rest = &rest[read..],
                 DecoderResult::Malformed(length, after) => {
                     let end = read.saturating_sub(usize::from(after));
@@ -327,15 +333,15 @@ impl Decoder {
                 }
             }
         }
-        if is_last {
-            // A finished `encoding_rs` decoder must not be reused.
-            *table = table.encoding().new_decoder_without_bom_handling();
-        }
-        Ok(())
     }
 
-    fn malformed(&self, bytes: &[u8]) -> SqlError {
-        let (name, bytes) = (self.encoding.name(), hexadecimal(bytes));
+    pub(crate) fn is_utf16(&self) -> bool {
+        self.encoding.is_utf8() && self.table.as_ref().is_some_and(|it| it.encoding() != UTF_8)
+    }
+
+    pub(crate) fn malformed(&self, bytes: &[u8]) -> SqlError {
+        let name = if self.is_utf16() { "UTF16" } else { self.encoding.name() };
+        let bytes = hexadecimal(bytes);
         let message = format!("invalid byte sequence for encoding \"{name}\": {bytes}");
         SqlError::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message)
     }

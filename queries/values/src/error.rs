@@ -178,6 +178,8 @@ remedies! {
     SetHorizon = "file_horizon",
     /// Specify `SENT_ON`.
     SetSentOn = "file_sent_on",
+    /// Specify or correct `ENCODING`.
+    SetEncoding = "file_encoding",
     /// Import the file as SSIM.
     ReadAsSsim = "file_is_ssim",
     /// Import the file as SSM or ASM messages.
@@ -261,8 +263,11 @@ impl SqlError {
     }
 
     /// Converts an I/O error on a statement's file, prefixing the message with `what`. A full disk or quota gives
-    /// 53100, and anything else 58030.
+    /// 53100, and anything else 58030. An error of [`TextFile`](crate::TextFile) stays as it is.
     pub fn from_file_error(what: &str, error: &io::Error) -> Self {
+        if let Some(error) = error.get_ref().and_then(|it| it.downcast_ref::<Self>()) {
+            return error.clone();
+        }
         let message = format!("{what}: {error}");
         match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::disk_full(message),

@@ -3,6 +3,7 @@
 use std::io::{Cursor, Read as _, Write as _};
 
 use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::types::Encoding;
 use rotabase_sheets::{DateOrder, Format, Input, Options, Report, Stored, TimeMode};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
@@ -75,7 +76,7 @@ pub(crate) fn check(input: &[u8]) {
     let [options, content @ ..] = input else { return };
     let parts = parts(content);
     let file = if parts.len() > 1 { zip(&parts).unwrap_or_default() } else { content.to_vec() };
-    let mut report = Report::new(Format::of(&file));
+    let mut report = Report::new(Format::of(&file, Encoding::UTF8));
     let mut file = Cursor::new(file);
     let input = if report.format == Format::Workbook {
         Input::Workbook(&mut file)

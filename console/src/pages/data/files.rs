@@ -66,6 +66,26 @@ async fn body(request: &AuthenticatedRequest, host: &str, headers: &HeaderMap) -
     })
 }
 
+/// The encodings that the form offers, with their names in `COPY`. The first is the default.
+const ENCODINGS: [(&str, &str); 16] = [
+    ("UTF8", "Unicode (UTF-8)"),
+    ("WIN1252", "Western (Windows-1252)"),
+    ("WIN1250", "Central European (Windows-1250)"),
+    ("LATIN2", "Central European (ISO 8859-2)"),
+    ("WIN1257", "Baltic (Windows-1257)"),
+    ("WIN1251", "Cyrillic (Windows-1251)"),
+    ("WIN1253", "Greek (Windows-1253)"),
+    ("WIN1254", "Turkish (Windows-1254)"),
+    ("WIN1255", "Hebrew (Windows-1255)"),
+    ("WIN1256", "Arabic (Windows-1256)"),
+    ("WIN874", "Thai (Windows-874)"),
+    ("WIN1258", "Vietnamese (Windows-1258)"),
+    ("GB18030", "Simplified Chinese (GB18030)"),
+    ("BIG5", "Traditional Chinese (Big5)"),
+    ("SJIS", "Japanese (Shift JIS)"),
+    ("UHC", "Korean (Windows-949)"),
+];
+
 fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: bool) -> Html {
     html! {
         form #load action=(request.link("/data/load")) {
@@ -84,6 +104,9 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         option value="messages" { "SSM or ASM messages" }
                         option value="xlsx" { "Workbook" }
                         @for table in &TABLES { option value=(table.name) { (table.title) " (CSV)" } }
+                    } }
+                    label { span { "Encoding" } select name="encoding" {
+                        @for (name, title) in ENCODINGS { option value=(name) { (title) } }
                     } }
                     label data-answer {
                         span { "Period of the complete schedule" }

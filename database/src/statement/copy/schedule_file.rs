@@ -3,7 +3,7 @@
 //! An SSIM file and messages are one part each, which stays spooled. The crate `rotabase_sheets` reads a CSV file or a workbook
 //! into typed rows, with one part for each sheet ([`SheetInput`]). The flights share one part, unless they are a planner's edits.
 
-use std::io::Read as _;
+use std::io::Read;
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
@@ -13,7 +13,7 @@ use rotabase_queries::projection::Count;
 use rotabase_queries::sql::{
     CopyConflict, CopyFrom, CopyOptions, CopyTarget, LOADING_HINT, ScheduleLoad,
 };
-use rotabase_queries::types::datetime;
+use rotabase_queries::types::{Encoding, TextFile, datetime};
 use rotabase_sheets::tables::{TABLES, TableId};
 use rotabase_sheets::{
     DateOrder, Discarded, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored,
@@ -22,7 +22,6 @@ use rotabase_sheets::{
 
 use super::conversion::sheets::sheet::SheetInput;
 use super::conversion::sheets::{complete, workbook};
-use super::formats::encoding::utf8;
 use super::formats::spool::{Spooled, disk_error};
 use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges};
 use super::storing::sheet_lookup::SheetLookup;
@@ -49,10 +48,14 @@ pub(super) async fn read(
     entry: Arc<Entry>,
     statement: &running::StatementGuard,
 ) -> Result<CompleteCopy> {
-    let head = head_of(&spooled)?;
-    let format = load.format.as_deref().and_then(Format::find).unwrap_or_else(|| Format::of(&head));
+    let encoding = encoding_of(context, &copy.options);
+    let recognised = Format::of(&head_of(spooled.reader()?)?, encoding);
+    let format = load.format.as_deref().and_then(Format::find).unwrap_or(recognised);
     context.import_report = Some(Report::new(format));
-    if Format::of(&head) == Format::Workbook && !is_binary(load) {
+    if recognised != Format::Workbook {
+        // Invalid bytes can hide the file's type, so their error precedes those about its options.
+        head_of(TextFile::new(spooled.reader()?, encoding))?;
+    } else if !is_binary(load) {
         return Err(error!(BAD_COPY_FILE_FORMAT, "the file is a workbook")
             .with_hint("Omit FORMAT, or use FORMAT xlsx."));
     }
@@ -84,10 +87,14 @@ pub(super) async fn read(
     Ok(CompleteCopy { parts, notices, entry })
 }
 
-fn head_of(spooled: &Spooled) -> Result<Vec<u8>> {
+fn encoding_of(context: &StatementContext, options: &CopyOptions) -> Encoding {
+    options.encoding.unwrap_or(context.settings.shared().encoding)
+}
+
+fn head_of(input: impl Read) -> Result<Vec<u8>> {
     let mut head = Vec::new();
     let limit = u64::try_from(HEAD_BYTES).unwrap_or(u64::MAX);
-    spooled.reader()?.take(limit).read_to_end(&mut head).map_err(|error| disk_error(&error))?;
+    input.take(limit).read_to_end(&mut head).map_err(|error| disk_error(&error))?;
     Ok(head)
 }
 
@@ -97,12 +104,12 @@ pub(super) fn with_file_type(error: SqlError, part: &CopyPart) -> SqlError {
     if !error.state.0.starts_with("22") {
         return error;
     }
-    let Ok(head) = head_of(spooled) else { return error };
+    let Ok(head) = spooled.reader().and_then(head_of) else { return error };
 
     // A long row that begins with a digit resembles a record of SSIM, but has delimiters.
     let mut first_line = head.iter().take_while(|byte| **byte != b'\n');
     let has_fields = first_line.any(|byte| *byte == part.copy.options.delimiter);
-    let format = Format::of(&head);
+    let format = Format::of(&head, part.copy.options.encoding.unwrap_or_default());
     let is_foreign = match (format, &part.copy.target) {
         (Format::Csv, CopyTarget::Ssim | CopyTarget::Messages)
         | (Format::Messages, CopyTarget::Ssim)
@@ -207,7 +214,7 @@ async fn read_sheets(
     let copy = &with_default_update(context, copy);
     wait_until_latest(context, statement).await?;
     let (snapshot, cancel) = (newest_snapshot(context)?, statement.cancel());
-    let encoding = copy.options.encoding.unwrap_or(context.settings.shared().encoding);
+    let encoding = encoding_of(context, &copy.options);
     // Tail assignments raise an airplane's revision. If a new fleet began at the exported revisions, it would count as changed
     // since the export.
     let is_new_fleet = format == Format::Workbook && snapshot.count(Count::Airplanes)? == 0;
@@ -232,7 +239,7 @@ async fn read_sheets(
                 &mut report,
             ),
             _ => rotabase_sheets::read(
-                Input::Csv(&mut utf8(Box::new(reader), encoding)?),
+                Input::Csv(&mut TextFile::new(reader, encoding)),
                 &options,
                 stored,
                 &mut meter,

@@ -94,9 +94,7 @@ fn positions_count_characters() {
         good.0[12].splice(49..49 + 7, text.iter().copied());
         good.file()
     };
-    for text in
-        ["Z\u{fc}rich ".as_bytes(), b"Z\xfcrich ", "\u{4e2d}\u{6587} \u{20ac}   ".as_bytes()]
-    {
+    for text in ["Z\u{fc}rich ".as_bytes(), "\u{4e2d}\u{6587} \u{20ac}   ".as_bytes()] {
         assert_same(
             &accents(text),
             &["E101 2 6/37"].map(|it| if text[0] == b'Z' { it } else { "E101 2 6/36" }),
@@ -108,11 +106,7 @@ fn positions_count_characters() {
     );
     assert_eq!(fault(|good| drop(good.0[13].splice(37..38, "\u{c4}".bytes()))), "14/38 E101");
     assert_eq!(fault(|good| good.0[13][99] = b'\t'), "14/100 E101");
-    let utf_16: Vec<u8> = Good::new().file().iter().flat_map(|byte| [*byte, 0]).collect();
-    let refused = samples::load(&[b"\xff\xfe", utf_16.as_slice()].concat()).unwrap_err();
-    assert!(refused.errors[0].text.contains("UTF-16"), "{refused}");
-    let refused = samples::load(&utf_16).unwrap_err();
-    assert!(refused.errors[0].text.contains("UTF-16"), "{refused}");
+    assert_eq!(fault(|good| good.0[5][35] = 0xfc), "6/36 E101");
 }
 
 #[test]

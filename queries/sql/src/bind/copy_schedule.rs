@@ -30,13 +30,14 @@ fn check_options(
     from: bool,
     options: &CopyOptions,
 ) -> (bool, &'static str) {
-    let mut valid = CopyOptions::default();
+    let mut valid =
+        CopyOptions { encoding: options.encoding.filter(|_| from), ..CopyOptions::default() };
     let hint = match (format, from) {
         (ScheduleFormat::Ssim, true) => {
             valid.ssim.clone_from(&options.ssim);
             valid.answers.clone_from(&options.answers);
             valid.messages.skips_errors = options.messages.skips_errors;
-            "Valid options are HORIZON, REPLACE, PARTIAL, ACCEPT, KEEP, OVERWRITE, STRICT and ON_ERROR."
+            "Valid options are HORIZON, REPLACE, PARTIAL, ACCEPT, KEEP, OVERWRITE, STRICT, ENCODING and ON_ERROR."
         }
         (ScheduleFormat::Ssim, false) => {
             valid.messages.utc = options.messages.utc;
@@ -48,7 +49,7 @@ fn check_options(
             valid.messages.sent_on.clone_from(&options.messages.sent_on);
             valid.messages.skips_errors = options.messages.skips_errors;
             valid.answers.clone_from(&options.answers);
-            "Valid options are SENT_ON, HORIZON, ACCEPT, KEEP and ON_ERROR."
+            "Valid options are SENT_ON, HORIZON, ACCEPT, KEEP, ENCODING and ON_ERROR."
         }
         (ScheduleFormat::Messages, false) => {
             valid.messages =

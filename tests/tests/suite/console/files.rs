@@ -276,6 +276,18 @@ fn headings_of_the_table_pages_are_accepted() {
 }
 
 #[test]
+fn routes_take_every_encoding_of_copy_and_guess_none() {
+    let (server, client) = empty();
+    let file = b"Rotation\n\xa3\xf3d\xbc\n";
+    for (query, state) in [("", "22021"), ("encoding=klingon", "22023")] {
+        let answer = upload(&client, query, file);
+        assert!(answer.body.contains(state), "{}", answer.body);
+    }
+    upload(&client, "encoding=iso-8859-2", file);
+    assert_eq!(asked(&server, "SELECT name FROM rotations"), "Łódź");
+}
+
+#[test]
 fn csv_errors_keep_the_line_numbers_of_the_file() {
     let (server, client) = empty();
     let utf16 = |text: &str| -> Vec<u8> {

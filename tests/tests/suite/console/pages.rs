@@ -86,8 +86,10 @@ fn import_rejects_invalid_files_and_accepts_spreadsheet_csv() {
     browser.wait_for_text("not a text file");
     choose("cut.ssim", b"1AIRLINE STANDARD SCHEDULE DATA SET     1\n");
     browser.wait_for_text("there is no carrier record");
-    // A single-byte encoding and semicolons, as a German spreadsheet program writes them.
-    choose("rotations.csv", b"Name\r\n\xC4thiopien 1\r\n");
+    // A single-byte encoding and semicolons, as a Polish spreadsheet program writes them.
+    choose("rotations.csv", b"Name\r\n\xA3\xF3d\x9F 1\r\n");
+    browser.wait_for_text("Select the file's encoding");
+    browser.click("[name=encoding] [value=WIN1250]");
     browser.wait_for_text("1 new");
     browser.press("Import");
     browser.wait_for_text("The file was imported");
@@ -96,7 +98,7 @@ fn import_rejects_invalid_files_and_accepts_spreadsheet_csv() {
     browser.press("Import");
     browser.wait_for_text("The file was imported");
     let stored = "SELECT (SELECT string_agg(name, ' ') FROM rotations), (SELECT string_agg(code, ' ' ORDER BY code) FROM airports)";
-    assert_eq!(asked(&server, stored), "Äthiopien 1|ADD FRA");
+    assert_eq!(asked(&server, stored), "Łódź 1|ADD FRA");
 }
 
 #[test]

@@ -185,8 +185,10 @@ fn long_input_reports_errors_and_warnings_in_line_order() {
     let lines: Vec<_> = lines.filter_map(|it| it.split([',', ':', '\n']).next()).collect();
     assert_eq!(lines, ["700", "701", "3000", "700"], "{error}");
 
-    let warning = copy(&[(300, "11/02/2026"), (2000, "11.02.2026"), (3000, "11.02.2026")]);
-    assert!(warning.contains("date \"11/02/2026\" in line 300 was read as"), "{warning}");
-    assert!(warning.contains("This applies to 3 values."), "{warning}");
+    let error = copy(&[(300, "11/02/2026"), (3000, "11.02.2026")]);
+    assert!(error.contains("date \"11/02/2026\" is ambiguous"), "{error}");
+    assert!(error.contains("line 300") && error.contains("line 3000"), "{error}");
+
+    copy(&[(300, "11/13/2026")]);
     assert_eq!(server.rows("SELECT count(*) FROM legs").trim(), "3000");
 }

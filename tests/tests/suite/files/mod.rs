@@ -2,6 +2,7 @@
 
 mod check;
 mod copy;
+mod encodings;
 mod file_faults;
 mod known_airports;
 pub(super) mod messages;

@@ -1,5 +1,7 @@
 //! Creates the views of `--rules`, and reads the breaches of the house rules among them.
 
+use std::fs::File;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use rotabase_database::internal::HouseRule;
@@ -7,6 +9,7 @@ use rotabase_database::internal::session::Session;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::plan::rule_boundary::name_rule;
 use rotabase_queries::sql::{self, ParsedStatement};
+use rotabase_queries::types::{Encoding, TextFile};
 use serde::Serialize;
 
 use super::findings::rows;
@@ -39,10 +42,10 @@ pub(super) struct BreachSeries {
 
 impl RulesFile {
     /// Reads and parses the file. Fails if it has other statements.
-    pub(super) fn read(path: &Path) -> std::result::Result<Self, CliError> {
-        let text = std::fs::read_to_string(path)
+    pub(super) fn read(path: &Path, encoding: Encoding) -> std::result::Result<Self, CliError> {
+        let text = File::open(path)
+            .and_then(|file| io::read_to_string(TextFile::new(file, encoding)))
             .map_err(|error| CliError::io(format!("read {}", path.display()), error))?;
-        let text = text.trim_start_matches('\u{feff}').to_owned();
 
         let mut file = Self { path: path.to_owned(), text, statements: Vec::new() };
         file.statements = sql::parse(&file.text).map_err(|error| file.locate(error, 0))?;

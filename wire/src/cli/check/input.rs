@@ -11,6 +11,7 @@ use rotabase_database::internal::session::check::ImportTrace;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::types::functions::quote_literal;
+use rotabase_queries::types::{Encoding, TextFile};
 use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Format, HEAD_BYTES, Input, Layout, Options, Question, Report};
 
@@ -56,7 +57,7 @@ pub(super) struct ReadArguments {
     /// The delimiter of CSV files. By default, it is recognised from the headings.
     #[arg(long, value_name = "CHARACTER")]
     delimiter: Option<String>,
-    /// The encoding of CSV files without a byte order mark, such as WIN1252.
+    /// The encoding of text files without a byte order mark, such as WIN1252 [default: UTF8].
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
 }
@@ -77,9 +78,14 @@ impl ReadArguments {
             ("horizon", &self.horizon, all),
             ("sent-on", &self.sent_on, &[Format::Messages]),
             ("delimiter", &self.delimiter, &[Format::Csv]),
-            ("encoding", &self.encoding, &[Format::Csv]),
+            ("encoding", &self.encoding, all),
         ];
         flags.into_iter().filter_map(|(flag, value, types)| Some((flag, value.as_deref()?, types)))
+    }
+
+    /// Returns the encoding of text files. `COPY` rejects an unknown name.
+    pub(super) fn encoding(&self) -> Encoding {
+        self.encoding.as_deref().and_then(Encoding::find).unwrap_or_default()
     }
 
     /// Returns a warning for each flag that has no effect on `files`.
@@ -144,8 +150,8 @@ pub(super) struct InputFile {
 }
 
 impl InputFile {
-    fn open(path: &Path, format: Option<Format>) -> Self {
-        let (content, found, error) = match open_with_format(path) {
+    fn open(path: &Path, format: Option<Format>, encoding: Encoding) -> Self {
+        let (content, found, error) = match open_with_format(path, encoding) {
             Ok((content, found)) => (Some(content), found, None),
             Err(error) => (None, Format::Csv, Some(read_error(error))),
         };
@@ -219,7 +225,7 @@ impl InputFile {
         let delimiter = arguments.delimiter.as_ref().and_then(|it| it.bytes().next());
         let options = Options { delimiter, layout: self.layout.clone(), ..Options::default() };
         let input = if self.format == Format::Csv {
-            Input::Csv(&mut content)
+            Input::Csv(&mut TextFile::new(content, arguments.encoding()))
         } else {
             Input::Workbook(&mut content)
         };
@@ -237,7 +243,7 @@ pub(super) fn open_all(
     paths.dedup_by(|one, other| one.0 == other.0);
     let format = arguments.format.as_deref().and_then(Format::find);
     let mut files: Vec<InputFile> =
-        paths.iter().map(|(_, it)| InputFile::open(it, format)).collect();
+        paths.iter().map(|(_, it)| InputFile::open(it, format, arguments.encoding())).collect();
     for value in &arguments.layout {
         apply_layout(value, &mut files)?;
     }
@@ -268,7 +274,7 @@ fn resolved(path: &Path) -> PathBuf {
 }
 
 /// Opens a file and recognises its type. A pipe is copied to an anonymous file, because it is read more than once.
-fn open_with_format(path: &Path) -> io::Result<(File, Format)> {
+fn open_with_format(path: &Path, encoding: Encoding) -> io::Result<(File, Format)> {
     let mut content = File::open(path)?;
     if !content.metadata()?.is_file() {
         let mut pipe = std::mem::replace(&mut content, tempfile::tempfile()?);
@@ -277,7 +283,7 @@ fn open_with_format(path: &Path) -> io::Result<(File, Format)> {
     }
     let mut head = Vec::new();
     (&content).take(u64::try_from(HEAD_BYTES).unwrap_or(u64::MAX)).read_to_end(&mut head)?;
-    Ok((content, Format::of(&head)))
+    Ok((content, Format::of(&head, encoding)))
 }
 
 pub(super) fn read_error(error: io::Error) -> SqlError {

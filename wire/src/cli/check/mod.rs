@@ -134,7 +134,8 @@ impl Check {
         // This can block on a pipe, so it runs while signals still end the process and nothing needs removal.
         self.files = input::open_all(&arguments.files, &arguments.read)?;
         self.warnings = arguments.read.unused_flags(&self.files);
-        self.rules_file = arguments.rules.as_deref().map(RulesFile::read).transpose()?;
+        let read_rules = |path| RulesFile::read(path, arguments.read.encoding());
+        self.rules_file = arguments.rules.as_deref().map(read_rules).transpose()?;
         let runtime = runtime::new()?;
         let stop = runtime.block_on(async { stop_signal_or_hangup() })?;
         let random = Arc::new(SystemRandom::new());

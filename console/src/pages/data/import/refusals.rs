@@ -52,6 +52,7 @@ pub(super) fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlErro
         Some(Remedy::SetLayout) => "Select the file type above, or the columns below.",
         Some(Remedy::SetHorizon) => "Enter the last day of operation under \"Horizon\".",
         Some(Remedy::SetSentOn) => "Enter the date of the messages under \"Sent on\".",
+        Some(Remedy::SetEncoding) => "Select the file's encoding above, or save the file as UTF-8.",
         Some(Remedy::ReadAsSsim) => "Select the file type \"Schedule (SSIM)\".",
         Some(Remedy::ReadAsMessages) => "Select the file type \"SSM or ASM messages\".",
         Some(Remedy::WithdrawAdHoc) => {

@@ -1,5 +1,4 @@
-//! Warnings and notices about valid but suspicious input: ground times without a unit, ambiguous dates and unregistered
-//! airports.
+//! Warnings and notices about valid but suspicious input: ground times without a unit, and unregistered airports.
 
 use std::collections::BTreeSet;
 
@@ -22,46 +21,11 @@ const MINUTE: i64 = 60_000_000;
 
 /// Returns whether a minimum ground time is positive but below one minute. This suggests minutes written without a
 /// unit, which are parsed as seconds.
-pub(crate) fn is_suspicious(ground_time: &Datum) -> bool {
+fn is_suspicious(ground_time: &Datum) -> bool {
     let Datum::Interval(Interval { months: 0, days: 0, microseconds }) = ground_time else {
         return false;
     };
     (1..MINUTE).contains(microseconds)
-}
-
-/// Returns whether a date has a different meaning in day-month order than in month-day order.
-pub(crate) fn is_ambiguous_date(written: &str) -> bool {
-    let mut parts = written.trim_start().split(['.', '/', '-']).map(str::parse::<u8>);
-    let (Some(Ok(month)), Some(Ok(day))) = (parts.next(), parts.next()) else { return false };
-    month != day && (1..=12).contains(&month) && (1..=12).contains(&day)
-}
-
-/// Counts suspicious values of one kind, for a single warning.
-#[derive(Debug, Default)]
-pub(crate) struct SuspiciousValues {
-    rows: u64,
-    /// The line, the input text and the parsed value of the first occurrence.
-    first: Option<(u64, String, String)>,
-}
-
-impl SuspiciousValues {
-    /// Records a suspicious value.
-    pub(crate) fn note(&mut self, line: u64, written: &str, read: &Datum, ty: PgType) {
-        self.rows += 1;
-        self.first.get_or_insert_with(|| (line, written.to_owned(), sqlstate::text_of(read, ty)));
-    }
-
-    /// Adds the values of later lines.
-    pub(crate) fn append(&mut self, later: Self) {
-        self.rows += later.rows;
-        self.first = self.first.take().or(later.first);
-    }
-
-    /// Returns the warning if any value was recorded. `what` names the kind of value.
-    pub(crate) fn notice(&self, what: &str, hint: &str) -> Option<Notice> {
-        let (line, written, read) = self.first.as_ref()?;
-        Some(read_as(&format!("{what} \"{written}\" in line {line}"), read, self.rows, hint))
-    }
 }
 
 /// The hint for a ground time without a unit.
@@ -84,17 +48,12 @@ pub(crate) fn ground_times_given<'a>(
     });
     let mut doubtful = given.filter(is_suspicious);
     let first = doubtful.next()?;
-    let more = u64::try_from(doubtful.count()).unwrap_or(u64::MAX);
+    let more = doubtful.count();
     let read = sqlstate::text_of(&first, PgType::Interval);
-    Some(read_as("minimum ground time", &read, more.saturating_add(1), MINUTES_HINT))
-}
-
-fn read_as(what: &str, read: &str, rows: u64, hint: &str) -> Notice {
-    let mut error = error!(WARNING, "{what} was read as {read}").with_hint(hint);
-    if rows > 1 {
-        error.detail = Some(format!("This applies to {rows} values."));
-    }
-    Notice { severity: Severity::Warning, error }
+    let mut error =
+        error!(WARNING, "minimum ground time was read as {read}").with_hint(MINUTES_HINT);
+    error.detail = (more > 0).then(|| format!("This applies to {} values.", more + 1));
+    Some(Notice { severity: Severity::Warning, error })
 }
 
 /// The airports of the maintenance periods that a statement writes.

@@ -1,6 +1,5 @@
 //! The state that all conversions of COPY input share.
 
-use std::cell::RefCell;
 use std::sync::Arc;
 
 use rotabase_engine::env::{Clock, Random};
@@ -10,7 +9,7 @@ use rotabase_queries::exec::{Cancel, Evaluator, ExecContext, Part};
 use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
-use rotabase_queries::types::{Datum, PgType};
+use rotabase_queries::types::Datum;
 use rotabase_raft::Request;
 use rotabase_sheets::Counts;
 use tokio::sync::mpsc;
@@ -21,8 +20,6 @@ use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::statement::copy::commands::chunk::Chunk;
 use crate::statement::copy::commands::sink::CommandSink;
-use crate::statement::copy::commands::warnings::SuspiciousValues;
-use crate::statement::copy::formats::record::Record;
 use crate::statement::read::exec_context;
 use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
@@ -52,8 +49,6 @@ pub(crate) struct CopyConverter {
     filter: Option<(Evaluator, Vec<Datum>)>,
     /// The context for looking up existing rows, if the statement has `ON_CONFLICT`, and whether it runs in a transaction.
     pub(crate) existing: Option<(ExecContext, bool)>,
-    /// Ambiguous dates that were read month first.
-    pub(super) dates: RefCell<SuspiciousValues>,
     pub(super) cancel: Cancel,
 }
 
@@ -99,7 +94,6 @@ impl CopyConverter {
             random: Arc::clone(&shared.config.random),
             filter,
             existing: existing.map(|exec| (exec, context.transaction.open().is_some())),
-            dates: RefCell::default(),
             cancel: statement.cancel(),
         })
     }
@@ -138,11 +132,6 @@ impl CopyConverter {
             None => located(error, table, line),
         };
         self.output.fault(error, line);
-    }
-
-    /// Decodes the field at index `at` as a value of type `ty`.
-    pub(crate) fn value(&self, record: &Record, at: usize, ty: PgType) -> Result<Datum> {
-        self.fields.value(record, at, ty, &mut self.dates.borrow_mut())
     }
 
     /// Returns whether a row passes the WHERE clause, if there is one. Omitted columns take their defaults; generated

@@ -7,7 +7,7 @@ use rotabase_engine::schedule::DayOfOrigin;
 use rotabase_queries::error::{Result, SqlState, invalid};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyTarget, LEG_ROTATIONS_COLUMNS, SsimLoad};
-use rotabase_queries::types::{Datum, Encoding, PgType};
+use rotabase_queries::types::{Datum, PgType, TextFile};
 use rotabase_sheets::Counts;
 use rotabase_ssim::{MessageOptions, SsimOptions};
 
@@ -17,7 +17,6 @@ use super::pipeline;
 use super::sheets::assignments::assign_filed;
 use super::table::{RowDecoder, TableRecords};
 use crate::state::node::copy_progress::Entry;
-use crate::statement::copy::formats::encoding::utf8;
 use crate::statement::copy::formats::header::{InputHead, InputShape};
 use crate::statement::copy::formats::parser::RecordParser;
 use crate::statement::copy::formats::record::Record;
@@ -44,6 +43,7 @@ impl CopyConverter {
         let rows = match self.copy.target.clone() {
             CopyTarget::Ssim => {
                 let options = self.load_options()?;
+                let reader = Box::new(self.text(reader));
                 let Self { snapshot, output, cancel, .. } = &mut self;
                 ssim_merge::load(reader, &options, snapshot, output, entry, cancel)?
             }
@@ -80,13 +80,6 @@ impl CopyConverter {
             }
         };
         entry.rows(rows);
-        let dates = self.dates.take().notice(
-            "date",
-            "Write dates as 2026-11-02, or SET DateStyle = 'ISO, DMY' to read the day first.",
-        );
-        if let Some(notice) = dates {
-            self.notice(notice);
-        }
         self.finish(Counts::stored(rows, 0, 0))
     }
 
@@ -133,11 +126,8 @@ impl CopyConverter {
             horizon: self.date_option(self.copy.options.ssim.horizon.as_deref())?,
         };
         let skips_errors = self.copy.options.messages.skips_errors == Some(true);
-        let messages = ssim_merge::read_messages(
-            utf8(reader, self.copy.options.encoding.unwrap_or(Encoding::UTF8))?,
-            options,
-            skips_errors,
-        )?;
+        let messages =
+            ssim_merge::read_messages(Box::new(self.text(reader)), options, skips_errors)?;
         if let Some(trace) = &mut self.output.trace {
             trace.note_time_modes(
                 messages.instructions.iter().map(rotabase_ssim::Instruction::is_in_utc),
@@ -152,7 +142,11 @@ impl CopyConverter {
         )
     }
 
-    /// Detects the encoding and determines the columns from the first line.
+    fn text(&self, reader: Input) -> TextFile<Input> {
+        TextFile::new(reader, self.copy.options.encoding.unwrap_or(self.fields.settings.encoding))
+    }
+
+    /// Decodes text, and determines the columns from the first line.
     fn begin(
         &self,
         mut reader: Input,
@@ -163,8 +157,7 @@ impl CopyConverter {
         let options = &self.copy.options;
         let mut beginning = InputHead::default();
         if options.format != CopyFormat::Binary {
-            let encoding = options.encoding.unwrap_or(self.fields.settings.encoding);
-            reader = utf8(reader, encoding).map_err(located)?;
+            reader = Box::new(self.text(reader).of_copy(table));
             let mut head = Vec::new();
             let limit = u64::try_from(READ_BYTES).unwrap_or(u64::MAX);
             let read = (&mut reader).take(limit).read_to_end(&mut head);

@@ -395,7 +395,7 @@ fn typed(
     ty: PgType,
 ) -> Result<Datum> {
     let at = index.filter(|at| record.field(*at).is_some()).ok_or_else(|| missing(column))?;
-    converter.value(record, at, ty).map_err(|mut error| {
+    converter.fields.value(record, at, ty).map_err(|mut error| {
         error.column = Some(column.to_owned());
         error
     })

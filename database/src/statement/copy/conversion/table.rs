@@ -11,7 +11,6 @@ use rotabase_queries::types::{Datum, PgType};
 use super::converter::CopyConverter;
 use super::fields::FieldDecoder;
 use super::table_rows::{InputRow, TableRows};
-use crate::statement::copy::commands::warnings::{self, MINUTES_HINT, SuspiciousValues};
 use crate::statement::copy::formats::header::InputShape;
 use crate::statement::copy::formats::record::Record;
 
@@ -23,19 +22,12 @@ pub(super) struct RowDecoder {
     fields: FieldDecoder,
 }
 
-/// The values of one record.
-pub(super) struct DecodedRow {
-    /// The value of each of the table's columns, or `None` for its default.
-    row: Vec<Option<Datum>>,
-    ambiguous_dates: SuspiciousValues,
-}
+/// The value of each of the table's columns in one record, or `None` for its default.
+type DecodedRow = Vec<Option<Datum>>;
 
 /// The state of a COPY into one table while its records are read.
 pub(super) struct TableRecords<'d> {
     decoder: &'d RowDecoder,
-    /// The index of the minimum ground time column, if the table has one.
-    ground_time: Option<usize>,
-    ground_times: SuspiciousValues,
     rows: TableRows,
 }
 
@@ -103,12 +95,11 @@ impl RowDecoder {
     }
 
     pub(super) fn decode(&self, record: &Record) -> Result<DecodedRow> {
-        let mut ambiguous_dates = SuspiciousValues::default();
         let mut row = vec![None; self.target.columns().len()];
         for (at, field) in self.layout.iter().enumerate() {
             // The input's values for generated columns are ignored.
             let value = if self.target.insertable(field.column) {
-                value(&self.fields, record, at, field, &mut ambiguous_dates)
+                value(&self.fields, record, at, field)
             } else {
                 self.check_maintained(record, at, field).map(|()| None)
             };
@@ -117,7 +108,7 @@ impl RowDecoder {
                 error
             })?;
         }
-        Ok(DecodedRow { row, ambiguous_dates })
+        Ok(row)
     }
 
     /// Returns the columns of a row whose cells were empty and select the default.
@@ -146,13 +137,7 @@ impl<'d> TableRecords<'d> {
         decoder: &'d RowDecoder,
         converter: &mut CopyConverter,
     ) -> Result<Self> {
-        let target = decoder.target;
-        Ok(Self {
-            decoder,
-            ground_time: target.columns().iter().position(|it| *it == "minimum_ground_time"),
-            ground_times: SuspiciousValues::default(),
-            rows: TableRows::new(table, target, converter, false)?,
-        })
+        Ok(Self { decoder, rows: TableRows::new(table, decoder.target, converter, false)? })
     }
 
     /// Converts a record into commands. Returns `false` if the WHERE clause or
@@ -161,48 +146,23 @@ impl<'d> TableRecords<'d> {
         &mut self,
         converter: &mut CopyConverter,
         record: &Record,
-        DecodedRow { row, ambiguous_dates }: DecodedRow,
+        row: DecodedRow,
     ) -> Result<bool> {
-        converter.dates.get_mut().append(ambiguous_dates);
-
         // Skip a row that a spreadsheet has cleared, even if every column has a default.
         if record.is_blank() && self.decoder.defaulted(&row).next().is_some() {
             return Ok(false);
         }
-        let ground_time = self.ground_time.map(|column| (column, row[column].clone()));
         let defaulted: Vec<usize> = if self.rows.has_existing() {
             self.decoder.defaulted(&row).collect()
         } else {
             Vec::new()
         };
-        let is_copied = self.rows.put(
-            converter,
-            record.line,
-            InputRow { values: row, defaulted: &defaulted, derived: &[] },
-        )?;
-        if let Some((column, read)) = ground_time.filter(|_| is_copied) {
-            self.check_ground_time(record, column, read.as_ref());
-        }
-        Ok(is_copied)
-    }
-
-    fn check_ground_time(&mut self, record: &Record, column: usize, read: Option<&Datum>) {
-        let Some(read) = read.filter(|it| warnings::is_suspicious(it)) else { return };
-        let at = self.decoder.layout.iter().position(|field| field.column == column);
-        // Warn only about text without a unit. A value with an explicit unit is intentional, and a binary value is
-        // unambiguous.
-        if let Some(Ok(Some(written))) = at.map(|at| record.text(at))
-            && !written.contains(char::is_alphabetic)
-        {
-            self.ground_times.note(record.line, written, read, PgType::Interval);
-        }
+        let row = InputRow { values: row, defaulted: &defaulted, derived: &[] };
+        self.rows.put(converter, record.line, row)
     }
 
     /// Sends the deferred commands and queues the notices, after the last record.
     pub(super) fn finish(self, converter: &mut CopyConverter) -> Result<()> {
-        if let Some(notice) = self.ground_times.notice("minimum ground time", MINUTES_HINT) {
-            converter.notice(notice);
-        }
         self.rows.finish(converter).map(drop)
     }
 }
@@ -220,7 +180,6 @@ fn value(
     record: &Record,
     at: usize,
     field: &Field,
-    dates: &mut SuspiciousValues,
 ) -> Result<Option<Datum>> {
     let (null, cell) = (decoder.null.as_bytes(), record.field(at));
     let value = match (field.if_empty, cell.unwrap_or(null).is_empty()) {
@@ -228,7 +187,7 @@ fn value(
         (EmptyCell::Null, true) => Datum::Null,
         _ if field.force_not_null && cell.is_none() => decoder.parse(field.ty, &decoder.null)?,
         _ if field.force_null && cell == Some(null) => Datum::Null,
-        _ => decoder.value(record, at, field.ty, dates)?,
+        _ => decoder.value(record, at, field.ty)?,
     };
     Ok(Some(value))
 }

@@ -1,16 +1,15 @@
 //! The entry point of the fuzz target for COPY's formats (`tests/fuzz/`).
 
-use std::io::{Cursor, Read as _};
+use std::io::Read as _;
 use std::sync::Arc;
 
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Batch;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyOptions};
-use rotabase_queries::types::{Datum, Encoding, PgType};
+use rotabase_queries::types::{Datum, PgType, TextFile};
 
 use super::encoder::Encoder;
-use super::encoding::utf8;
 use super::header::InputHead;
 use super::parser::RecordParser;
 use super::record::Record;
@@ -22,11 +21,11 @@ type Row = Vec<Option<String>>;
 pub fn check_copy_input(input: &[u8], options: &CopyOptions, chunk_bytes: usize) {
     let mut input = input.to_vec();
     if options.format != CopyFormat::Binary {
-        let source = Box::new(Cursor::new(std::mem::take(&mut input)));
-        let Ok(mut reader) = utf8(source, options.encoding.unwrap_or(Encoding::UTF8)) else {
+        let bytes = std::mem::take(&mut input);
+        let mut text = TextFile::new(bytes.as_slice(), options.encoding.unwrap_or_default());
+        if text.read_to_end(&mut input).is_err() {
             return;
-        };
-        reader.read_to_end(&mut input).expect("the input is in memory");
+        }
         let _ = InputHead::of(&input, options);
     }
     let rows = parse(&input, options, usize::MAX).ok();

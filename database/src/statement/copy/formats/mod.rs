@@ -2,7 +2,6 @@
 
 mod binary;
 pub(crate) mod encoder;
-pub(super) mod encoding;
 pub(crate) mod field;
 #[cfg(any(fuzzing, clippy))]
 pub(crate) mod fuzzing;

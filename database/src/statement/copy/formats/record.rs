@@ -1,7 +1,7 @@
 //! An incremental parser for COPY's text and CSV formats, and the [`Record`] type that it shares with the binary
 //! parser.
 
-use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
+use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::sql::{CopyFormat, CopyOptions};
 
 /// The maximum size of one record. A longer record is rejected instead of buffered.
@@ -69,7 +69,7 @@ impl Record {
         self.bytes.iter().all(u8::is_ascii_whitespace)
     }
 
-    /// Returns a field as text. Fails with 22021 if it is not valid UTF-8 or contains a zero byte.
+    /// Returns a field as text. Fails with 22021 if its escapes yield invalid UTF-8 or a zero byte.
     pub(crate) fn text(&self, at: usize) -> Result<Option<&str>> {
         let Some(bytes) = self.field(at) else { return Ok(None) };
         if bytes.contains(&0) {
@@ -79,10 +79,10 @@ impl Record {
             Ok(text) => Ok(Some(text)),
             Err(error) => {
                 let byte = bytes[error.valid_up_to()];
-                let message = format!("invalid byte sequence for encoding \"UTF8\": 0x{byte:02x}");
-                Err(SqlError::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message).with_hint(
-                    "Spreadsheets often save CSV files in WIN1252: add ENCODING 'WIN1252'.",
-                ))
+                bail!(
+                    CHARACTER_NOT_IN_REPERTOIRE,
+                    "invalid byte sequence for encoding \"UTF8\": 0x{byte:02x}"
+                )
             }
         }
     }

@@ -15,13 +15,12 @@ use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::datetime::interval;
 use rotabase_queries::types::text::ReadContext;
 use rotabase_queries::types::typmod::IntervalFields;
-use rotabase_queries::types::{Datum, PgType};
+use rotabase_queries::types::{Datum, PgType, TextFile};
 
 use crate::state::blocking::blocking_for;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::running;
 use crate::statement::copy::conversion::converter::located;
-use crate::statement::copy::formats::encoding::utf8;
 use crate::statement::copy::formats::field::{read_binary, read_text};
 use crate::statement::copy::formats::header::{InputHead, InputShape};
 use crate::statement::copy::formats::parser::RecordParser;
@@ -136,7 +135,8 @@ impl TemporaryInput {
         let options = &self.bound.copy.options;
         let mut reader: Box<dyn std::io::Read + Send> = self.spooled.reader()?;
         if options.format != CopyFormat::Binary {
-            reader = utf8(reader, options.encoding.unwrap_or(exec.eval.settings.encoding))?;
+            let encoding = options.encoding.unwrap_or(exec.eval.settings.encoding);
+            reader = Box::new(TextFile::new(reader, encoding).of_copy(table));
         }
         let (mut parser, mut buffer) = (RecordParser::new(options), vec![0; READ_BYTES]);
         let mut take =

@@ -1,5 +1,6 @@
 //! Tests of `rotabase check`.
 
+mod encodings;
 #[cfg(target_os = "linux")]
 mod exit;
 mod faults;
