@@ -193,12 +193,9 @@ impl ExportOptions {
         }
 
         let source = if self.format == "ssm" { "schedule_messages" } else { "ssim" };
-        let options = if options.is_empty() {
-            String::new()
-        } else {
-            format!(" WITH ({})", options.join(", "))
-        };
-        Ok(format!("COPY {source} TO STDOUT{options}{}", self.where_clause("legs")?))
+        options.push("ENCODING 'UTF8'".to_owned());
+        let options = options.join(", ");
+        Ok(format!("COPY {source} TO STDOUT WITH ({options}){}", self.where_clause("legs")?))
     }
 
     fn table(&self) -> Result<Option<&'static Table>> {

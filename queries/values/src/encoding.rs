@@ -207,7 +207,8 @@ impl Encoding {
             Table(table) | WithControls(table) => Some(table),
             Latin1 | Unknown => None,
         };
-        Decoder { encoding: self, table: table.map(|it| it.new_decoder_without_bom_handling()) }
+        let table = table.map(encoding_rs::Encoding::new_decoder_without_bom_handling);
+        Decoder { encoding: self, table }
     }
 
     /// Returns the decoder for a file that begins with `head`. A byte order mark overrides this encoding.

@@ -30,8 +30,7 @@ fn check_options(
     from: bool,
     options: &CopyOptions,
 ) -> (bool, &'static str) {
-    let mut valid =
-        CopyOptions { encoding: options.encoding.filter(|_| from), ..CopyOptions::default() };
+    let mut valid = CopyOptions { encoding: options.encoding, ..CopyOptions::default() };
     let hint = match (format, from) {
         (ScheduleFormat::Ssim, true) => {
             valid.ssim.clone_from(&options.ssim);
@@ -42,7 +41,7 @@ fn check_options(
         (ScheduleFormat::Ssim, false) => {
             valid.messages.utc = options.messages.utc;
             valid.export.clone_from(&options.export);
-            "Valid options are TIME_MODE, CONFIGURATIONS, TERMINALS, STATUS and E_TICKETING."
+            "Valid options are TIME_MODE, CONFIGURATIONS, TERMINALS, STATUS, ENCODING and E_TICKETING."
         }
         (ScheduleFormat::Messages, true) => {
             valid.ssim.horizon.clone_from(&options.ssim.horizon);
@@ -56,7 +55,7 @@ fn check_options(
                 MessageCopy { sent_on: None, skips_errors: None, ..options.messages.clone() };
             valid.export.configurations.clone_from(&options.export.configurations);
             valid.export.terminals.clone_from(&options.export.terminals);
-            "Valid options are SINCE, UNTIL, ASM_UNTIL, TIME_MODE, CONFIGURATIONS and TERMINALS."
+            "Valid options are SINCE, UNTIL, ASM_UNTIL, TIME_MODE, CONFIGURATIONS, TERMINALS and ENCODING."
         }
     };
     (valid == *options, hint)

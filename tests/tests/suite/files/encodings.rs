@@ -1,5 +1,6 @@
 //! Tests that every text format of COPY is decoded in the same way.
 
+use futures::TryStreamExt as _;
 use rotabase_tests::client::copy;
 use rotabase_tests::server::Server;
 
@@ -62,4 +63,24 @@ async fn the_mark_precedes_the_option_and_the_encoding_of_the_client() {
             }
         }
     }
+}
+
+#[tokio::test]
+async fn an_ssim_export_has_the_encoding_that_its_import_expects() {
+    let server = Server::start();
+    let client = server.connect().await;
+    let segment = format!("{:28}AB127FRAMUC/Zürich Air\n5 RB", "4 RB  1000101J");
+    let file = FILES[0].1.replace("5 RB", &segment);
+    copy(&client, "COPY ssim FROM STDIN", file.as_bytes()).await.unwrap();
+
+    client.batch_execute("SET client_encoding = 'LATIN1'").await.unwrap();
+    for (options, name) in [("", &b"Z\xfcrich"[..]), ("(ENCODING 'UTF8')", "Zürich".as_bytes())] {
+        let lines = client.copy_out(&format!("COPY ssim TO STDOUT {options}")).await.unwrap();
+        let export = lines.try_collect::<Vec<_>>().await.unwrap().concat();
+        assert!(export.windows(name.len()).any(|it| it == name), "{options}");
+        copy(&client, &format!("COPY ssim FROM STDIN {options}"), &export).await.unwrap();
+    }
+
+    let error = client.batch_execute("COPY ssim TO STDOUT (ENCODING 'WIN1251')").await.unwrap_err();
+    assert_eq!(error.as_db_error().unwrap().code().code(), "22P05");
 }

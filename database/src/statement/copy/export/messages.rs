@@ -54,7 +54,7 @@ pub(super) async fn copy_messages_out(
     use AggregateKind::{Airport, Flight, Rotation};
     context.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
     let defaults = parse_defaults(&options.export)?;
-    let options = &options.messages;
+    let (encoding, options) = (options.encoding, &options.messages);
 
     let settings = context.settings.shared();
     let read = text::ReadContext { settings: &settings, now: context.now() };
@@ -104,7 +104,7 @@ pub(super) async fn copy_messages_out(
         defaults,
         cause: context.cause.clone(),
     };
-    export(context, "schedule_messages", statement, move |spool, entry| {
+    export(context, "schedule_messages", encoding, statement, move |spool, entry| {
         messages.write(spool, entry)
     })
     .await

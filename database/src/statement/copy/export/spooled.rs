@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use rotabase_queries::error::Result;
+use rotabase_queries::types::Encoding;
 use rotabase_raft::offload;
 use rotabase_sheets::Seekable;
 
@@ -15,7 +16,7 @@ use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execut
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{ChangedFlight, Listed};
 use crate::state::session::running;
-use crate::statement::copy::formats::spool::{Spool, disk_error};
+use crate::statement::copy::formats::spool::{Spool, Spooled, disk_error};
 use crate::transaction::StatementContext;
 
 /// The size at which a chunk of output ends with its current line.
@@ -32,13 +33,18 @@ pub(super) struct Written {
 pub(super) async fn export(
     context: &mut StatementContext,
     source: &'static str,
+    encoding: Option<Encoding>,
     statement: running::StatementGuard,
     write: impl FnOnce(&mut Spool, &Entry) -> Result<Written> + Send + 'static,
 ) -> Result<Execution> {
     let shared = context.database.shared();
     let entry = shared.copies.begin(context.settings.shared().backend_pid, source, "COPY TO");
-    let mut spool = Spool::sparing(shared.spill_reserve.clone());
-    let work = move || Ok((write(&mut spool, &entry)?, spool.complete()?.reader()?, entry));
+    let encoding = encoding.unwrap_or(context.settings.shared().encoding);
+    let [mut spool, encoded] = [(); 2].map(|()| Spool::sparing(shared.spill_reserve.clone()));
+    let work = move || {
+        let written = write(&mut spool, &entry)?;
+        Ok((written, encode(spool.complete()?, encoding, encoded)?.reader()?, entry))
+    };
     let (mut written, reader, entry) = blocking_for(&statement, work).await?;
 
     let level = context.settings.message_level();
@@ -46,6 +52,22 @@ pub(super) async fn export(
     let lines = BufReader::new(reader);
     let source = SpooledExport { lines, written, statement, _entry: entry };
     Ok(Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) }))
+}
+
+/// Converts `text` from UTF-8, so that a character that `encoding` lacks fails the export before its first line.
+fn encode(text: Spooled, encoding: Encoding, mut out: Spool) -> Result<Spooled> {
+    if encoding.is_utf8() {
+        return Ok(text);
+    }
+    let (mut lines, mut line, mut bytes) =
+        (BufReader::new(text.reader()?), String::new(), Vec::new());
+    while lines.read_line(&mut line).map_err(|it| disk_error(&it))? > 0 {
+        encoding.encode(&line, &mut bytes)?;
+        out.write(&bytes)?;
+        line.clear();
+        bytes.clear();
+    }
+    out.complete()
 }
 
 struct SpooledExport {

@@ -62,7 +62,7 @@ pub(crate) async fn copy_ssim_out(
     let cause = context.cause.clone();
     let created = UtcTime(context.now());
     let condition = condition.cloned();
-    export(context, "ssim", statement, move |spool, entry| {
+    export(context, "ssim", options.encoding, statement, move |spool, entry| {
         let writer = SsimWriter::new(created).with_options(carrier_options);
         let mut writer = if utc { writer.in_utc() } else { writer };
         let exported = || exported_flights(&legs, selection.clone(), &exec);

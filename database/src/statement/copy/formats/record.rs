@@ -458,6 +458,8 @@ fn octal_digit(byte: u8) -> Option<u8> {
 
 #[cfg(test)]
 mod tests {
+    use rotabase_queries::error::SqlState;
+
     use super::*;
 
     fn read(format: &Format, input: &str, cut: usize) -> Vec<Vec<Option<String>>> {
