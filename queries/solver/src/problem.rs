@@ -9,6 +9,10 @@ pub const VIOLATION_COST: i64 = 10_000;
 /// The cost of a leg without an airplane.
 pub const OPEN_LEG_COST: i64 = 100;
 
+/// The further cost of giving a leg to an airplane of another type. Seats and crews then differ, so up to twenty moves
+/// within the type are better.
+const SUBSTITUTION_COST: i64 = 20;
+
 /// The reward for flying a leg's onward leg next.
 pub(crate) const LINK_REWARD: i64 = 4;
 
@@ -62,6 +66,8 @@ pub struct Flight {
     pub is_kept: bool,
     /// The departure of a leg that continues the flight but is not among `legs`. No delay may pass it.
     pub continues_at: Option<i64>,
+    /// The number of the aircraft type of each leg that has one. It is empty unless the fleet has several types.
+    pub aircraft_types: Vec<usize>,
 }
 
 /// A time in which an airplane cannot fly.
@@ -78,6 +84,8 @@ pub struct Period {
 /// An airplane with the legs around the window, which cannot change.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Airplane {
+    /// The number of its type, as in [`Flight::aircraft_types`].
+    pub aircraft_type: usize,
     /// Its minimum ground time.
     pub minimum: i64,
     /// The minimum ground time of its type at each airport. Missing entries are zero.
@@ -149,7 +157,14 @@ impl Leg {
 impl Flight {
     /// Returns a flight that no airplane has.
     pub fn open(legs: Vec<Leg>) -> Self {
-        Self { legs, owner: None, is_pinned: false, is_kept: false, continues_at: None }
+        Self {
+            legs,
+            owner: None,
+            is_pinned: false,
+            is_kept: false,
+            continues_at: None,
+            aircraft_types: Vec::new(),
+        }
     }
 
     pub(crate) fn first(&self) -> &Leg {
@@ -167,6 +182,15 @@ impl Flight {
     /// Returns the cost of giving the flight to an airplane, without that of delays and violations.
     pub(crate) fn move_cost(&self, airplane: usize) -> i64 {
         i64::from(self.owner.is_some_and(|owner| owner != airplane)) * count(self.legs.len())
+    }
+
+    /// Like [`Self::move_cost`], with the cost of the legs whose type a new airplane lacks.
+    pub(crate) fn assignment_cost(&self, index: usize, airplane: &Airplane) -> i64 {
+        if self.owner == Some(index) {
+            return 0;
+        }
+        let substituted = self.aircraft_types.iter().filter(|it| **it != airplane.aircraft_type);
+        self.move_cost(index) + SUBSTITUTION_COST * count(substituted.count())
     }
 }
 

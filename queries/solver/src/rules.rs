@@ -272,7 +272,7 @@ impl<'p> Rules<'p> {
         }
 
         let tolerates_overlap = self.airplane.is_tolerant && is_own;
-        let mut cost = flight.move_cost(self.index);
+        let mut cost = flight.assignment_cost(self.index, self.airplane);
         cost -= self.objective.unpinned * i64::from(self.pinned[at]);
         let (mut first, mut last) = (None, None);
         for leg in &flight.legs {

@@ -242,7 +242,7 @@ fn cost(problem: &Problem, rules: &[Rules<'_>], plan: &Plan) -> i64 {
         None => objective.open_cost(flight),
         Some(Assignment { airplane, delays }) => {
             let delays = delays.iter().map(|delay| objective.options.delay_cost(*delay));
-            flight.move_cost(*airplane) + delays.sum::<i64>()
+            flight.assignment_cost(*airplane, &problem.airplanes[*airplane]) + delays.sum::<i64>()
         }
     };
     let mut cost = problem.flights.iter().zip(plan).map(flight_cost).sum();

@@ -203,6 +203,7 @@ fn outcome(legs: &[Leg], options: SeasonOptions, report: &SeasonReport) -> Seaso
     SeasonOutcome {
         assigned: count(report.assigned),
         left: count(report.left.values().map(Vec::len).sum()),
+        pinned_legs: count(report.pinned_legs),
         rotations: count(report.rotations),
         left_by_reason: left_by_reason.collect(),
         // A line break in a name must not split its line in the notice.

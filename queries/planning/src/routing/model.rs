@@ -59,16 +59,22 @@ impl<'a> Model<'a> {
             airplane.before = line.rows[..line.inside.start].last().map(&mut leg);
             airplane.after = line.rows.get(line.inside.end).map(&mut leg);
         }
+        // A type outside the pool gets a number that no airplane has.
+        let pool = window.aircraft_types.as_ref().filter(|_| window.is_pooled());
+        let type_number = |ty| Some(pool?.iter().position(|it| *it == ty).unwrap_or(usize::MAX));
         for (rows, owner, is_pinned) in flights.iter().copied() {
-            let legs = rows.iter().map(&mut leg).collect();
-            problem.flights.push(solver::Flight { owner, is_pinned, ..solver::Flight::open(legs) });
+            let open = solver::Flight::open(rows.iter().map(&mut leg).collect());
+            let types = rows.iter().filter_map(|it| type_number(it.leg.aircraft_type?));
+            let aircraft_types = types.collect();
+            problem.flights.push(solver::Flight { owner, is_pinned, aircraft_types, ..open });
         }
         let airports = numbers.codes;
         for (airplane, (_, line)) in problem.airplanes.iter_mut().zip(&lines) {
             let Some(row) = line.airplane else { continue };
             airplane.banned = closures.banned(&row, &airports);
             airplane.curfews = closures.curfews(row.aircraft_type, &airports);
-            if window.is_pooled() {
+            if let Some(number) = row.aircraft_type.and_then(type_number) {
+                airplane.aircraft_type = number;
                 airplane.type_minimums =
                     airports.iter().map(|it| minimums.at(*it, row.aircraft_type)).collect();
             }
@@ -125,7 +131,11 @@ impl<'a> Model<'a> {
             };
             let (mut head, mut rows) = (flight.clone(), *rows);
             if let Some(stop) = flight.legs.windows(2).position(breaks_down) {
-                let rest = solver::Flight { legs: head.legs.split_off(stop + 1), ..head };
+                let typed = rows[..=stop].iter().filter(|it| it.leg.aircraft_type.is_some());
+                let typed = typed.count().min(head.aircraft_types.len());
+                let (legs, aircraft_types) =
+                    (head.legs.split_off(stop + 1), head.aircraft_types.split_off(typed));
+                let rest = solver::Flight { legs, aircraft_types, ..head };
                 head.continues_at = Some(rest.legs[0].departure);
                 parts.push((rest, &rows[stop + 1..]));
                 rows = &rows[..=stop];
@@ -166,6 +176,18 @@ impl<'a> Model<'a> {
         }
         depends_on.extend(changed.into_iter().flat_map(|at| self.lines[at].1.aggregates()));
         placements
+    }
+
+    /// Counts the pinned legs that stay on their airplane, if a plan leaves legs open.
+    pub(super) fn pinned_legs(&self, plan: &Plan) -> usize {
+        if plan.iter().all(Option::is_some) {
+            return 0;
+        }
+        let flights = self.problem.flights.iter().zip(plan).zip(&self.rows);
+        let staying = flights.filter(|((flight, assignment), _)| {
+            assignment.as_ref().is_some_and(|it| flight.owner == Some(it.airplane))
+        });
+        staying.flat_map(|(_, rows)| *rows).filter(|it| it.leg.is_pinned).count()
     }
 
     /// Returns the airplanes without a known position to which a plan gives legs, each with its first departure airport.

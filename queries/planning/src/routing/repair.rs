@@ -56,6 +56,8 @@ pub struct RoutingChanges {
     /// The number of open legs in the window that stay open, without those in `opened`. A repair with a scope does not
     /// count them.
     pub left_open: usize,
+    /// The number of pinned legs in the window that stay on their airplane, in the fleets that leave legs open.
+    pub pinned_legs: usize,
     /// The airplanes that stay unchanged because their rotations conflict.
     pub skipped: Vec<Registration>,
     /// The airplanes without a known position that get legs, and the airports at which they must start.
@@ -231,6 +233,7 @@ fn reroute(
         model.keep(restrictions);
         let plan = solve(&mut model)?;
         cancel.check()?;
+        changes.pinned_legs += plan.as_ref().map_or(0, |it| model.pinned_legs(it));
         changes.assumed_positions.extend(plan.iter().flat_map(|it| model.assumed_positions(it)));
         placements.extend(plan.iter().flat_map(|plan| model.placements(plan, &mut depends_on)));
     }

@@ -26,7 +26,7 @@ use rotabase_projection::{AirplaneRow, Snapshot};
 use rotabase_values::error::Result;
 
 pub(crate) use self::automatic::POSITIONING;
-pub use self::automatic::is_automatic;
+pub use self::automatic::{FUNCTIONS, is_automatic};
 pub use self::parked::Parked;
 pub use self::reasons::{reason, unassigned_reasons};
 use self::remaining::Planned;

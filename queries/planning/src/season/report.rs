@@ -27,6 +27,8 @@ pub struct SeasonReport {
     pub assigned: usize,
     /// The legs that get none, in departure order.
     pub left: BTreeMap<Shortage, Vec<usize>>,
+    /// The number of pinned legs in the window that stay on their airplane, in the fleets that leave legs.
+    pub pinned_legs: usize,
     /// The number of new rotations.
     pub rotations: usize,
     /// The names of the rotations without an airplane that lose legs.
@@ -116,6 +118,7 @@ impl SeasonReport {
         };
 
         report.add_changes(selection, plan);
+        report.add_pinned_legs(selection, plan);
         report.add_unflown_ferries(legs, plan);
         report.add_banned_fleets(selection, airplanes);
         for route in &plan.routes {
@@ -169,6 +172,17 @@ impl SeasonReport {
         }
         self.added_ferries
             .sort_shared_by_key(|it| (!it.is_estimated, it.leg.block.departure(), it.registration));
+    }
+
+    fn add_pinned_legs(&mut self, selection: &Selection<'_>, plan: &Plan) {
+        let season = selection.legs;
+        let left = self.left.values().flatten();
+        let types: BTreeSet<_> = left.map(|at| season.all()[*at].aircraft_type).collect();
+        let routes = plan.routes.iter().filter(|it| types.contains(&it.airplane.aircraft_type));
+        let kept = routes.flat_map(|it| &it.legs).filter(|it| it.kept_in.is_some());
+        let pinned =
+            kept.filter(|it| it.leg.is_pinned && season.window.includes_departure(&it.leg));
+        self.pinned_legs = pinned.count();
     }
 
     fn add_unflown_ferries(&mut self, legs: &[Leg], plan: &Plan) {

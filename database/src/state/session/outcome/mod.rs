@@ -181,6 +181,8 @@ pub struct RepairOutcome {
     pub assigned: u64,
     /// The number of legs that were open and stay open.
     pub still_open: u64,
+    /// The number of pinned legs in the window that stay on their airplane, in the fleets that leave legs without one.
+    pub pinned_legs: u64,
     /// Whether `max_delay` was positive.
     pub allows_delays: bool,
     /// Whether `max_delay` was below its limit.
@@ -273,6 +275,8 @@ pub struct FitOutcome {
     pub moved: u64,
     /// The number of legs in the window that stay open.
     pub still_open: u64,
+    /// The number of pinned legs in the window that stay on their airplane, in the fleets that leave legs without one.
+    pub pinned_legs: u64,
     /// The airplanes that stay unchanged because their rotations overlap or are shared.
     pub skipped_airplanes: Vec<String>,
     /// The requested aircraft types that no airplane has.

@@ -3,7 +3,9 @@
 use rotabase_queries::types::wording::counted_plain;
 use serde::Serialize;
 
-use super::text::{POSITION_HINT, breaches_line, link_line, skipped_line, unknown_type_line};
+use super::text::{
+    PINS_HINT, POSITION_HINT, breaches_line, link_line, pins_line, skipped_line, unknown_type_line,
+};
 use super::{AssumedPosition, Links, Listed};
 
 /// The result of `plan_season`.
@@ -13,6 +15,8 @@ pub struct SeasonOutcome {
     pub assigned: u64,
     /// The number of selected legs that got none.
     pub left: u64,
+    /// The number of pinned legs in the window that stay on their airplane, in the fleets that leave legs without one.
+    pub pinned_legs: u64,
     /// The number of new rotations.
     pub rotations: u64,
     /// The left legs for each reason that occurs.
@@ -200,6 +204,7 @@ impl SeasonOutcome {
             lines.push(format!("{reason}: {}", counted_plain(legs.count, "leg", "legs")));
             lines.extend(indented(flights.lines(leg_line)));
         }
+        lines.extend(pins_line(self.pinned_legs));
         lines.extend(section("legs that lost their airplane", &self.opened, leg_line));
         lines.extend(section("added ferry flights", &self.added_ferries, ferry_line));
         lines.extend(section("deleted ferry flights", &self.deleted_ferries, leg_line));
@@ -245,6 +250,7 @@ impl SeasonOutcome {
                 "To let the call move assigned legs, \
                  pass replan => true and a future from_time.",
             ),
+            (self.pinned_legs > 0 && self.replan).then_some(PINS_HINT),
             (self.remedies.ferries && !self.allows_ferries)
                 .then_some("To let the call add ferry flights, pass ferry_cost => 40."),
             (self.missed_checks.count > 0 && self.replan && self.allows_ferries).then_some(

@@ -18,6 +18,9 @@ const SEASON_HINT: &str =
 pub(super) const POSITION_HINT: &str =
     "To record the position of a spare airplane, give it a past maintenance period at its airport.";
 
+pub(super) const PINS_HINT: &str =
+    "Without the pins, more legs may fly. To release a leg, set its is_pinned to false.";
+
 /// A number in the message of a notice, with the words that follow it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Figure {
@@ -205,6 +208,7 @@ impl Outcome {
                 let mut lines =
                     fleet_lines(&it.unknown_types, &it.skipped_airplanes, &it.assumed_positions);
                 lines.extend(breaches_line(it.ban_breaches));
+                lines.extend(pins_line(it.pinned_legs));
                 lines
             }
             Self::Import(it) => {
@@ -274,6 +278,11 @@ pub(super) fn breaches_line(count: u64) -> Option<String> {
     (count > 0).then(|| format!("{breaches} in the window"))
 }
 
+pub(super) fn pins_line(count: u64) -> Option<String> {
+    let legs = counted(count, "pinned leg", "pinned legs");
+    (count > 0).then(|| format!("{legs} in the window, in fleets that leave legs unassigned"))
+}
+
 pub(super) fn skipped_line(registration: &str) -> String {
     format!("skipped: airplane {registration} has overlapping or shared rotations")
 }
@@ -314,6 +323,7 @@ fn repair_hint(it: &RepairOutcome) -> Option<String> {
     };
     let hints = [
         (it.opened.count > 0 && it.can_raise_max_delay).then_some(delay),
+        (it.pinned_legs > 0).then_some(PINS_HINT),
         it.lower_ferry_cost_keeps_legs.then_some(
             "With a ferry flight, fewer legs would lose their airplane: try a lower ferry_cost, \
              such as 500.",
@@ -359,6 +369,7 @@ fn repair_lines(it: &RepairOutcome) -> Vec<String> {
         (it.still_open > 0)
             .then(|| format!("still open: {}", counted(it.still_open, "leg", "legs"))),
     );
+    lines.extend(pins_line(it.pinned_legs));
     lines
 }
 

@@ -44,6 +44,7 @@ static TABLES: &[&FunctionTable] = &[
     &rotabase_executor::tables::FUNCTIONS,
     &rotabase_planning::FUNCTIONS,
     &rotabase_planning::ferry_time::FUNCTIONS,
+    &rotabase_planning::season::FUNCTIONS,
     &lookup::TABLE,
     &properties::TABLE,
     &scenario_changes::TABLE,
