@@ -65,8 +65,9 @@ fn an_administrator_edits_closures_and_all_users_see_them_with_their_breaches() 
 
 #[test]
 #[ignore = "slow"]
-fn the_browser_asks_before_it_bans_the_whole_fleet() {
+fn the_browser_asks_before_it_bans_the_whole_fleet_or_deletes_a_closure() {
     let (server, _) = shuttle();
+    asked(&server, "UPDATE legs SET rotation_id = NULL WHERE day_of_origin > '2026-11-05'");
     let browser = enter(&server);
     open_page(&server, &browser, PATH);
     browser.fill("[name=airport]", "muc");
@@ -75,11 +76,58 @@ fn the_browser_asks_before_it_bans_the_whole_fleet() {
     assert_eq!(asked(&server, "SELECT to_regclass('planning_closures')"), "");
     browser.press("Ban all aircraft");
     browser.wait_for_text("Ban of all aircraft");
+    assert_eq!(asked(&server, "SELECT count(*) FROM breaches_of('closures')"), "28");
 
     browser.fill("[name=airport]", "FRA");
     browser.fill("[name=aircraft_type]", "359");
     browser.press("Add");
     browser.wait_for_text("Ban of type 359");
+
+    browser.press("Edit or delete");
+    browser.press("Delete");
+    browser.wait_for_text("Delete this closure? This cannot be undone.");
+    assert_eq!(asked(&server, "SELECT count(*) FROM planning_closures"), "2");
+    browser.press("Delete closure");
+    server.wait_for_output(ROWS, "MUC||||");
+}
+
+#[test]
+fn a_ban_of_a_type_or_the_fleet_reports_the_open_legs_that_need_an_airplane() {
+    let (server, admin) = shuttle();
+    asked(
+        &server,
+        "UPDATE legs SET rotation_id = NULL WHERE flight_number = 100; DELETE FROM airplane_rotations;
+        UPDATE legs SET aircraft_type = 'BUS' WHERE day_of_origin = '2026-11-02';
+        UPDATE legs SET operating_carrier = 'LH' WHERE day_of_origin = '2026-11-03';
+        UPDATE legs SET aircraft_type = NULL WHERE day_of_origin = '2026-11-04'",
+    );
+    add(&admin, "airport=MUC&registration=D-AAAA");
+    add(&admin, "airport=MUC&aircraft_type=359");
+    assert_eq!(asked(&server, BREACHES), "");
+    add(&admin, "airport=MUC&aircraft_type=320");
+    assert_eq!(asked(&server, BREACHES), "type 320 is banned from MUC|22");
+    add(&admin, "airport=MUC");
+    assert_eq!(
+        asked(&server, BREACHES),
+        "the fleet is banned from MUC|2\ntype 320 is banned from MUC|22"
+    );
+}
+
+#[test]
+fn repeating_a_rejected_edit_adds_no_second_closure() {
+    let (server, admin) = shuttle();
+    add(&admin, "airport=FRA&closes=23:00&opens=05:00");
+    let stale = edit(&admin);
+    submit(&admin, &edit(&admin), "Save", "opens=06:00");
+    let refused = submit(&admin, &stale, "Save", "opens=07:00");
+    submit(&admin, &refused.shows(&["has changed", "FRA 23:00 06:00"]), "Save", "");
+    assert_eq!(asked(&server, ROWS), "FRA|23:00:00|07:00:00||");
+
+    let stale = edit(&admin);
+    submit(&admin, &edit(&admin), "Save", "aircraft_type=320");
+    let refused = submit(&admin, &stale, "Save", "opens=08:00");
+    let form = refused.shows(&["Your input was: FRA 23:00 08:00"]).submission("Add", "").1;
+    assert!(!form.contains("FRA"), "{form}");
 }
 
 #[test]

@@ -140,19 +140,27 @@ struct Table<'t> {
 }
 
 impl Table<'_> {
-    /// Renders the rows, of which the one with the key `edit` is a form. `entered` is the input of a rejected form. If
-    /// another user has deleted its row, the form for a new row gets it.
+    /// Returns the row with a key. If another user has changed its hours, returns the only row with its subject.
+    fn find(&self, key: &str) -> Option<&Closure> {
+        let rows = self.closures.rows.iter();
+        let alike: Vec<_> = rows.filter(|it| key.starts_with(&it.subject())).collect();
+        alike.iter().copied().find(|it| alike.len() == 1 || it.key() == key)
+    }
+
+    /// Renders the rows, of which the one with the key `edit` is a form. `entered` is the input of a rejected form. That
+    /// of an edit must not reach the form for a new row, which would add a second closure.
     fn render(&self, edit: &str, entered: Option<Closure>) -> Html {
         let rows = &self.closures.rows;
-        let edited = rows.iter().find(|it| self.may_edit && it.key() == edit);
-        let (changed, new) = if edited.is_some() { (entered, None) } else { (None, entered) };
+        let edited = self.find(edit).filter(|_| self.may_edit);
+        let (changed, new) = if edit.is_empty() { (None, entered) } else { (entered, None) };
         let table = html! {
             table.rows.data {
                 thead { tr { @for [_, title, _] in COLUMNS { th { (title) } } th { "Effect" } (listing::unseen_heading("Actions")) } }
                 tbody {
                     @if self.may_edit && edited.is_none() { (self.form(&new.unwrap_or_default(), "")) }
                     @for row in rows.iter().take(ROWS_MAX) {
-                        @if Some(row) == edited { (self.form(changed.as_ref().unwrap_or(row), edit)) } @else { (self.row(row)) }
+                        @if Some(row) != edited || row.key() != edit { (self.row(row)) }
+                        @if Some(row) == edited { (self.form(changed.as_ref().unwrap_or(row), &row.key())) }
                     }
                 }
             }
@@ -162,6 +170,9 @@ impl Table<'_> {
         types.sort_unstable();
         types.dedup();
         html! {
+            @if let (Some(changed), None) = (&changed, edited) {
+                p.notice { "Another user has changed or deleted this closure. Your input was: " b { (cells(changed).join(" ")) } }
+            }
             @if !self.closures.is_editable {
                 p.notice {
                     "The view planning_closures was written in SQL, so this page only shows it."

@@ -38,9 +38,14 @@ pub(super) struct Closure {
 }
 
 impl Closure {
-    /// Returns the value that identifies the row in an address.
+    /// Returns the value that identifies the row in an address. It begins with the row's [subject](Self::subject).
     pub(super) fn key(&self) -> String {
-        checksum(self)
+        self.subject() + &checksum(self)
+    }
+
+    /// Returns a checksum of everything but the hours of a curfew.
+    pub(super) fn subject(&self) -> String {
+        checksum(&(&self.airport, self.is_curfew(), &self.aircraft_type, &self.registration))
     }
 
     pub(super) fn is_curfew(&self) -> bool {
