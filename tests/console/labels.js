@@ -1,5 +1,6 @@
 // Tests of the board's markers and labels, of dates in Find, and of the tables of "Plan season".
 
+import { widthOf } from '../board/bar.js';
 import { drawLegs } from '../board/draw.js';
 import { readDay } from '../board/find.js';
 import { Findings } from '../board/findings.js';
@@ -8,7 +9,7 @@ import { tracksOn } from '../board/lines.js';
 import { SvgContext } from '../board/svg.js';
 import { LIGHT, look } from '../board/theme.js';
 import { DAY, HOUR, daysName, isoDay } from '../board/time.js';
-import { paginate } from '../board/timetable.js';
+import { paginate, paintersOf } from '../board/timetable.js';
 import { brokenLinksOf, hoursOf } from '../plan/dialogs/season-preview.js';
 import { same } from './server.js';
 
@@ -172,7 +173,28 @@ function hoursShowTheRangeAndTheOutliersOfEachType() {
     );
 }
 
+/** Checks that each heading of a station's sheet ends before the next begins, with one to seven days on a page. */
+function checkHeadings() {
+    const names = ['Aircraft', 'Arrival', 'From', 'STA', 'Ground', 'STD', 'Departure', 'To'];
+    const fields = ['D-RBAA', 'RB1', 'FRA', '08:00', '0:45', '08:45', 'RB2', 'MUC'];
+    for (const count of [1, 3, 7]) {
+        const days = Array.from({ length: count }, (_, at) => at);
+        const cells = days.map(() => [{ fields, colours: LIGHT.passenger, mark: null }]);
+        const timetable = { days, columns: names.map(name => ({ name })), rows: [{ title: 'FRA', note: '', cells }] };
+        const context = new SvgContext(1600, 1000);
+        let end = 0;
+        context.fillText = (text, x) => {
+            if (!names.includes(text)) return;
+            same(x >= end, true, `${text} with ${count} days`);
+            end = x + widthOf(text, context.font);
+        };
+        paintersOf(timetable, { top: 0, width: 1600, height: 1000 })[0](context);
+        same(end > 0, true, 'the headings are drawn');
+    }
+}
+
 export function run() {
+    checkHeadings();
     overlapIsMarkedOnEveryDay();
     weekShowsStations();
     tileIncludesTheDistantLegOfAMismatch();

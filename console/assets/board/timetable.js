@@ -32,6 +32,10 @@ const PITCH = 1.2;
 const INDENT = 1;
 const GAP = 0.4;
 
+/** The largest font of the column headings, and their largest size relative to the entries. */
+const HEADING_MAX = 11;
+const HEADING_SCALE = 0.7;
+
 /** The space around the entries of a row, in lines. */
 const PADDING = 0.5;
 
@@ -216,7 +220,7 @@ function typeset({ columns, rows }, dayWidth) {
         const [start, largest] = [end, fontOf(column, FONT_MAX)];
         const width = entries.reduce(
             (most, it) => Math.max(most, widthOf(it.fields[at] ?? '', largest)),
-            widthOf(column.name, largest) / 2,
+            widthOf(column.name, largest) * HEADING_SCALE,
         );
         if (width) end += width / FONT_MAX + GAP;
         return start;
@@ -246,6 +250,7 @@ function write(context, text, ofFont, x, y, colour = LIGHT.text) {
 function drawRows(context, days, rows, type, { top, width, height }) {
     const { size, dayWidth, columns } = type;
     const paper = onPaper();
+    const heading = font(paper, false, Math.min(HEADING_MAX, size * HEADING_SCALE));
     for (const [at, day] of days.entries()) {
         const x = TITLES + at * dayWidth;
         context.fillStyle = LIGHT.weekend;
@@ -253,8 +258,7 @@ function drawRows(context, days, rows, type, { top, width, height }) {
         context.fillStyle = LIGHT.quiet;
         context.fillRect(x, top, 1, height);
         write(context, dayName(day), font(paper, true, 18), x + INDENT * size, top + 14);
-        for (const column of columns)
-            write(context, column.name, font(paper, false, 11), x + column.x, top + 36, LIGHT.quiet);
+        for (const column of columns) write(context, column.name, heading, x + column.x, top + 36, LIGHT.quiet);
     }
     const line = (height - HEADER) / rows.reduce((sum, it) => sum + linesOf(it), 0);
     const pitch = Math.min(line, 2 * PITCH * size);

@@ -11,6 +11,7 @@ use rotabase_database::internal::session::{
     Cause, CopyStep, Session, SessionApi as _, TypedNotice,
 };
 use rotabase_queries::error::SqlError;
+use rotabase_queries::sql::parse;
 use rotabase_queries::types::PgType;
 use rotabase_sheets::csv::Parser;
 use rotabase_sheets::stamps::{STAMP, STAMPED};
@@ -540,17 +541,19 @@ pub(crate) async fn csv(
     let columns = request.work(settings.clone(), move |session| {
         Box::pin(async move {
             let statement = session.prepare(&described, &[]).await?;
-            Ok(statement.columns.clone())
+            // The text can have semicolons and comments around its only statement.
+            let query = parse(&described)?.first().map_or_default(|it| it.text().to_owned());
+            Ok((query, statement.columns.clone()))
         })
     });
-    let columns = columns.await?.value;
+    let (query, columns) = columns.await?.value;
     let is_text = |ty| {
         use PgType::{Bpchar, Char, Name, Text, Unknown, Varchar};
         matches!(ty, Text | Varchar | Bpchar | Char | Name | Unknown)
     };
     let texts: Vec<bool> =
         columns.as_deref().unwrap_or_default().iter().map(|it| is_text(it.ty)).collect();
-    let sql = format!("COPY ({query}\n) TO STDOUT WITH (FORMAT csv, HEADER, ENCODING 'UTF8')");
+    let sql = format!("COPY ({query}) TO STDOUT WITH (FORMAT csv, HEADER, ENCODING 'UTF8')");
     let chunks = request.copy_out(settings, sql).await?.into_data_stream();
     let (mut parser, mut is_heading) = (Parser::new(b',', usize::MAX), true);
     Ok(Body::from_stream(chunks.map(move |chunk| -> std::result::Result<Vec<u8>, axum::Error> {

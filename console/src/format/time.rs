@@ -64,6 +64,19 @@ pub(crate) fn day(at: &str) -> String {
     civil(at).map_or_else(|| at.to_owned(), |[year, ..]| format!("{} {year}", weekday(at)))
 }
 
+/// Converts a text that begins with a date as [`day`] formats it to one that begins with the ISO date. The weekday is
+/// optional, but must be right.
+pub(crate) fn with_iso_day(text: &str) -> Option<String> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let (weekday, words) = words.split_at(words.iter().position(|it| it.parse::<u8>().is_ok())?);
+    let [date, month, year, rest @ ..] = words else { return None };
+    let month = MONTHS.iter().position(|it| it.eq_ignore_ascii_case(month))? + 1;
+    let iso = format!("{year}-{month:02}-{date:0>2} {}", rest.join(" "));
+
+    let shown = civil(&iso).map(|_| day(&iso))?;
+    weekday.iter().all(|it| it.eq_ignore_ascii_case(&shown[..3])).then_some(iso)
+}
+
 /// Formats a date as `Tue 22 Dec`, for a context that shows the year.
 pub(crate) fn weekday(at: &str) -> String {
     let Some([year, month, day]) = civil(at) else { return at.to_owned() };

@@ -89,8 +89,9 @@ pub(crate) async fn log_in(
     State(console): State<Arc<ConsoleState>>,
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
-    Form(claim): Form<LoginForm>,
+    Form(mut claim): Form<LoginForm>,
 ) -> Response {
+    claim.user = claim.user.trim().to_owned();
     let is_page = accepts_html(&headers);
     let answer = if is_page {
         let start_page = console.start_page.read().clone();

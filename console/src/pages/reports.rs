@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::common::{Reader, layout, listing};
 use crate::error::{Result, SqlResult};
 use crate::exchange::reports::{REPORTS, Report, SEASON_FLEET, Selection};
-use crate::format::{counted, or_blank, time};
+use crate::format::{Address, counted, or_blank, time};
 use crate::sessions::{AuthenticatedRequest, FromRow, Row, TextRow};
 
 /// The query parameters besides the selection.
@@ -28,10 +28,16 @@ pub(super) async fn page(
 ) -> Response {
     let response = async {
         let selection = with_station(&request, selection).await?;
+        selection.report()?;
+        if let Err(refusal) = selection.query() {
+            let body = body(&request, &selection, 0, &layout::error(&refusal)).await;
+            return Ok(layout::rejection(&request, "/reports", "Reports", &refusal, body).await);
+        }
         if view.format == "xlsx" {
             return selection.download(&request).await;
         }
-        let body = body(&request, &selection, view.page).await;
+        let rows = rows(&request, &selection, view.page).await?;
+        let body = body(&request, &selection, view.page, &rows).await;
         Ok(layout::answer(&request, "/reports", "Reports", html! {}, body).await)
     };
     layout::or_error(&request, "/reports", "Reports", response.await).await
@@ -50,17 +56,32 @@ async fn with_station(
     Ok(selection)
 }
 
-async fn body(request: &AuthenticatedRequest, selection: &Selection, page: usize) -> Result<Html> {
-    let (report, Selection { from, to, station, .. }) = (selection.report()?, selection);
+fn address(request: &AuthenticatedRequest, selection: &Selection) -> Address {
+    let Selection { report, from, to, station } = selection;
+    let fields = [("report", report.as_str()), ("from", from), ("to", to), ("station", station)];
+    request.link("/reports").and(fields)
+}
+
+/// Renders one page of the report.
+async fn rows(request: &AuthenticatedRequest, selection: &Selection, page: usize) -> Result<Html> {
     let rows: Vec<TextRow> = request
         .query(format!("{} {}", selection.query()?, listing::limit(page)), Vec::new())
         .await?;
-    let address = request.link("/reports").and([
-        ("report", report.name),
-        ("from", from),
-        ("to", to),
-        ("station", station),
-    ]);
+    Ok(html! {
+        @if rows.is_empty() { p.empty.box { "The report has no rows." } } @else { (table(selection.report()?, &rows[..rows.len().min(listing::ROWS)])) }
+        (listing::pages(&address(request, selection), page, rows.len()))
+    })
+}
+
+/// Renders the tabs and the form above `content`, which has the rows or the error of the selection.
+async fn body(
+    request: &AuthenticatedRequest,
+    selection: &Selection,
+    page: usize,
+    content: &Html,
+) -> Result<Html> {
+    let (report, Selection { from, to, station, .. }) = (selection.report()?, selection);
+    let address = address(request, selection);
     let has_season = report.name == SEASON_FLEET.name && page == 0;
 
     Ok(html! {
@@ -83,8 +104,7 @@ async fn body(request: &AuthenticatedRequest, selection: &Selection, page: usize
                 button.main type="submit" { "Show" }
                 button type="submit" name="format" value="xlsx" { "Download for Excel" }
             }
-            @if rows.is_empty() { p.empty.box { "The report has no rows." } } @else { (table(report, &rows[..rows.len().min(listing::ROWS)])) }
-            (listing::pages(&address, page, rows.len()))
+            (content)
         }
     })
 }

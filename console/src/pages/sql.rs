@@ -207,10 +207,9 @@ async fn plan(request: &AuthenticatedRequest, sql: String) -> Result<Given> {
 
 /// Returns the rows of a query as a CSV download.
 async fn csv(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Response> {
-    let query = asked.sql.trim().trim_end_matches(';');
     let mut settings = settings(request, asked);
     settings.insert("statement_timeout".to_owned(), "0".to_owned());
-    let rows = export::csv(request, settings, query);
+    let rows = export::csv(request, settings, &asked.sql);
     let rows = rows.await.map_err(|mut refusal: HttpError| {
         // The position refers to the COPY statement, not to the user's text.
         refusal.error.position = None;

@@ -241,17 +241,18 @@ pub(super) fn given(kind: Kind, text: &str) -> SqlResult<Option<String>> {
     Ok(match text.trim() {
         "" => None,
         text if kind == Kind::Minutes => Some(format!("{} microseconds", parse_ground_time(text)?)),
-        text if kind == Kind::Time => Some(checked_time(text)?.to_owned()),
+        text if kind == Kind::Time => Some(checked_time(text)?),
         text => Some(text.to_owned()),
     })
 }
 
-/// Requires an ISO date with a time of day. SQL would read `05/04/2027` as a day in May, and end a period before its
-/// last day if that has no time.
-fn checked_time(text: &str) -> SqlResult<&str> {
-    let has_date_and_time = time::day_number(text).is_some() && text.contains(':');
+/// Requires a time of day after an ISO date, or after a date as the table shows it. SQL would read `05/04/2027` as a day
+/// in May, and end a period before its last day if that has no time.
+fn checked_time(text: &str) -> SqlResult<String> {
+    let iso = time::with_iso_day(text).unwrap_or_else(|| text.to_owned());
+    let has_date_and_time = time::day_number(&iso).is_some() && iso.contains(':');
     if has_date_and_time || matches!(text, "infinity" | "-infinity") {
-        return Ok(text);
+        return Ok(iso);
     }
     Err(error!(INVALID_DATETIME_FORMAT, "\"{text}\" is not a valid date and time")
         .with_hint("Enter a time such as 2027-04-05 22:00."))

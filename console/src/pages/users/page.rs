@@ -6,6 +6,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use maud::{Html, html};
 use rotabase_database::internal::session::Backend as _;
+use rotabase_queries::error::error;
 use serde::Deserialize;
 
 use super::accounts::{self, Change, PASSWORD_LENGTH_MIN, PassedViews, User};
@@ -41,6 +42,11 @@ pub(super) struct Fields {
     page: usize,
     /// The version of the user that the form first showed.
     seen: Option<String>,
+    /// The new name, if the administrator has confirmed that its namesake is another person.
+    confirmed: String,
+    /// An existing user whose name differs from the new one only in case.
+    #[serde(skip)]
+    namesake: Option<String>,
 }
 
 pub(super) async fn show(Reader(request): Reader, Query(fields): Query<Fields>) -> Response {
@@ -54,7 +60,7 @@ pub(super) async fn submit(
     headers: HeaderMap,
     Form(mut fields): Form<Fields>,
 ) -> Response {
-    match execute(&request, &headers, &fields).await {
+    match execute(&request, &headers, &mut fields).await {
         Ok(message) => {
             let next = Fields { page: fields.page, ..Fields::default() };
             let body = body(&request, &next, message).await;
@@ -74,13 +80,35 @@ fn require_administrator(request: &AuthenticatedRequest) -> Result<()> {
     request.is_administrator().then_some(()).ok_or_else(refusal)
 }
 
+/// Fails if a new name differs from a user's only in case, unless the administrator has confirmed it.
+async fn check_namesake(request: &AuthenticatedRequest, fields: &mut Fields) -> Result<()> {
+    const NAMESAKE: &str =
+        "SELECT rolname FROM pg_roles WHERE rolcanlogin AND lower(rolname) = lower($1)
+        AND NOT EXISTS (SELECT 1 FROM pg_roles WHERE rolname::text = $1)";
+    let name = fields.name.trim();
+    fields.namesake = request.within(None).first(NAMESAKE, &[name]).await?;
+    match &fields.namesake {
+        Some(other) if fields.confirmed != name => {
+            let error = error!(
+                DUPLICATE_OBJECT,
+                "The user {other} already exists. Is {name} another person?"
+            );
+            Err(error.with_hint("If so, confirm that in the form, and add the user again.").into())
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Runs a command and returns its confirmation.
 async fn execute(
     request: &AuthenticatedRequest,
     headers: &HeaderMap,
-    fields: &Fields,
+    fields: &mut Fields,
 ) -> Result<Html> {
     require_administrator(request)?;
+    if fields.command == Command::Add {
+        check_namesake(request, fields).await?;
+    }
     let name = if fields.command == Command::Add { fields.name.trim() } else { &fields.name };
     let level = fields.level.ok_or_else(|| HttpError::malformed("Choose an access level."));
     let random = token(request.console.random.as_ref());
@@ -215,6 +243,9 @@ fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>
             "Add user",
             html! {
                 label { "User name" input name="name" value=(fields.name) required autofocus autocomplete="off" autocapitalize="none" spellcheck="false"; }
+                @if let Some(other) = &fields.namesake {
+                    label.switch { input type="checkbox" name="confirmed" value=(fields.name.trim()); " Add a second user beside " (other) }
+                }
                 (levels(fields.level.or(Some(Level::Viewer))))
                 (password)
             },

@@ -7,7 +7,7 @@ use rotabase_queries::error::error;
 use serde::Deserialize;
 
 use super::findings::{self, Filter, Occurrence};
-use crate::changes::{Confirmation, DayFix, Outcome, SeriesFix};
+use crate::changes::{Confirmation, DayFix, Outcome, SeriesFix, stale};
 use crate::error::{HttpError, Result};
 use crate::format::{counted, grouped, time};
 use crate::pages::common::{Reader, Submitted, Times, layout, listing};
@@ -54,8 +54,16 @@ async fn respond(
     let method = METHODS.into_iter().find(|it| it.0 == by && !filter.series.is_empty());
     let (_, _, actions) = method
         .ok_or_else(|| HttpError::malformed("the address names no series or no kind of fix"))?;
-    let series = findings::series(request, filter, times, false).await?.pop();
-    let series = series.ok_or_else(|| HttpError::not_found("the series has no violations"))?;
+    let back = filter.address(request).with("series", "");
+    let Some(series) = findings::series(request, filter, times, false).await?.pop() else {
+        if confirmation.is_some() {
+            return Err(stale("the series").into());
+        }
+        // The browser's Back button leads here after a save.
+        let resolved = html! { p.empty.box { "The series has no violations any more. " a href=(back) { "Show all violations" } } };
+        let body = html! { main.page { (layout::title(TITLE, "", &html! {})) (resolved) } };
+        return Ok(layout::page(request, "/violations", TITLE, html! {}, body).await);
+    };
     if series.count > VIOLATIONS_MAX {
         let error = error!(
             PROGRAM_LIMIT_EXCEEDED,
@@ -69,7 +77,7 @@ async fn respond(
     // A series that lies wholly in the past is being studied, so all of it can change.
     let departed = days.iter().position(|it| it.is_upcoming).unwrap_or(0);
     days.drain(..departed);
-    let (kind, back) = (&series.pattern.kind, filter.address(request).with("series", ""));
+    let kind = &series.pattern.kind;
     let fix = SeriesFix {
         kind: kind.clone(),
         legs: days.iter().map(|it| it.leg.clone()).collect(),

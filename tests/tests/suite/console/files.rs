@@ -310,3 +310,17 @@ fn csv_errors_keep_the_line_numbers_of_the_file() {
     }
     assert_eq!(asked(&server, "SELECT count(*) FROM airports"), "0");
 }
+
+#[test]
+fn the_csv_of_a_query_ignores_the_semicolons_and_comments_around_it() {
+    let (_server, client) = super::empty();
+    for (sql, csv) in [
+        ("select 1 a; -- done", "a 1"),
+        ("/* ; */ ; select ';--' a /* ; */;;", "a \";--\""),
+        ("select 1 a -- done", "a 1"),
+    ] {
+        let answer = client.submit_form("/sql", &format!("give=csv&sql={sql}")).0;
+        assert_eq!(answer.body.split_whitespace().collect::<Vec<_>>().join(" "), csv);
+    }
+    client.submit_form("/sql", "give=csv&sql=select 1; select 2").shows(&["42601"]);
+}

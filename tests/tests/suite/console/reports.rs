@@ -29,9 +29,11 @@ fn reports_count_hours_aircraft_and_movements() {
         ])
         .lacks("RB200");
     client.open("/reports?report=station&station=%27").shows(&["The report has no rows."]);
-    client
-        .open("/reports?from=2026-11-04&to=2026-11-03")
-        .shows(&["the period ends before it begins"]);
+    for format in ["", "xlsx"] {
+        let page = client.open(&format!("/reports?from=2026-11-04&to=2026-11-03&format={format}"));
+        let form = page.shows(&["the period ends before it begins"]).submission("Show", "").1;
+        assert!(form.contains("from=2026-11-04") && form.contains("to=2026-11-03"), "{form}");
+    }
     client.open("/reports?report=other").shows(&["there is no report"]);
 }
 

@@ -115,6 +115,7 @@ fn a_weekly_short_turn_is_one_row_with_one_fix() {
     let second = confirm(first.confirmation()).shows(&["Nothing was saved"]);
     assert_eq!(asked(&server, STATE), "4|0");
     confirm(second.confirmation()).shows(&["Saved: RB2 retimed"]);
+    assert_eq!(client.open(&path).shows(&["The series has no violations any more."]).0.status, 200);
     assert_eq!(asked(&server, STATE), "0|1");
     let departures = "SELECT string_agg(to_char(departure_time, 'MI'), ' ' ORDER BY departure_time) FROM legs WHERE flight_number = 2";
     assert_eq!(asked(&server, departures), "15 25 15 25");

@@ -65,6 +65,21 @@ fn each_level_has_its_privileges_and_navigation() {
 }
 
 #[test]
+fn a_login_ignores_spaces_and_a_namesake_needs_a_confirmation() {
+    const VERAS: &str = "SELECT count(*) FROM pg_roles WHERE lower(rolname) = 'vera'";
+    let (server, admin) = empty();
+    let page = admin.submit_form("/users", "name=vera&level=Viewer");
+    let vera = Client::log_in(&server, "+vera+", &password(&page)).unwrap();
+    assert_eq!(vera.value("SELECT current_user"), "vera");
+
+    for form in ["name=Vera+&level=Viewer", "name=Vera&level=Viewer&confirmed=VERA"] {
+        admin.submit_form("/users", form).shows(&["Is Vera another person?", "beside vera"]);
+    }
+    assert_eq!(asked(&server, VERAS), "1");
+    admin.submit_form("/users", "name=Vera&level=Viewer&confirmed=Vera").shows(&["Added Vera."]);
+}
+
+#[test]
 fn roles_made_in_sql_show_their_effective_access_and_can_be_changed() {
     let (server, admin) = empty();
     asked(
