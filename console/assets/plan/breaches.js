@@ -5,7 +5,7 @@ import { dayName } from '../board/time.js';
 
 /** @typedef {{ rule: string, flight: string, message: string, first_day: string, count: number }} BreachSeries */
 /** @typedef {{ count: number, series: BreachSeries[] }} BreachList */
-/** @typedef {{ added: BreachList, ended: BreachList, unchecked: { rule: string, reason: string }[] }} BreachChanges */
+/** @typedef {{ added: BreachList, ended: BreachList, total: number, unchecked: { rule: string, reason: string }[] }} BreachChanges */
 
 /** The maximum number of flights that are named for each rule. */
 const NAMED_MAX = 3;

@@ -14,7 +14,7 @@ use super::house_rules::{
     Breach, RuleCheck, SHORT_BUDGET, UncheckedRule, check, check_all, next_deadline,
 };
 use crate::error::Result;
-use crate::format::blank_if_none;
+use crate::format::{blank_if_none, time};
 use crate::sessions::{AuthenticatedRequest, settings};
 
 /// The maximum number of flights that a comparison lists for each rule and direction.
@@ -37,6 +37,9 @@ pub(crate) struct BreachSeries {
     pub(crate) first_day: Option<String>,
     #[serde(serialize_with = "blank_if_none")]
     pub(crate) last_day: Option<String>,
+    /// The weekdays of the breaches, with Monday as the lowest bit.
+    #[serde(skip)]
+    pub(crate) weekdays: u8,
     pub(crate) count: usize,
 }
 
@@ -51,8 +54,9 @@ impl BreachSeries {
         groups.values().filter_map(|group| Self::of(rule, group)).collect()
     }
 
-    fn of(rule: &str, breaches: &[&Breach]) -> Option<Self> {
+    pub(crate) fn of(rule: &str, breaches: &[&Breach]) -> Option<Self> {
         let first = breaches.iter().min_by_key(|it| (&it.day, &it.message))?;
+        let days = breaches.iter().filter_map(|it| it.day.as_deref());
         Some(Self {
             rule: rule.to_owned(),
             flight: first.flight.clone(),
@@ -61,6 +65,7 @@ impl BreachSeries {
             has_other_messages: breaches.iter().any(|it| it.message != first.message),
             first_day: first.day.clone(),
             last_day: breaches.iter().map(|it| &it.day).max()?.clone(),
+            weekdays: days.fold(0, |all, day| all | time::weekday_bit(day)),
             count: breaches.len(),
         })
     }
@@ -100,6 +105,8 @@ impl BreachList {
 pub(crate) struct BreachChanges {
     pub(crate) added: BreachList,
     pub(crate) ended: BreachList,
+    /// The number of breaches of the compared rules afterwards, including the added ones.
+    pub(crate) total: usize,
     /// The names of the rules that were compared.
     pub(crate) checked: Vec<String>,
     pub(crate) unchecked: Vec<UncheckedRule>,
@@ -154,6 +161,7 @@ impl BreachChanges {
             return;
         }
 
+        self.total += after.breaches.len();
         self.checked.push(after.rule.name.clone());
         offload::run_if_large(before.breaches.len() + after.breaches.len(), || {
             self.added.add_surplus(after, &before.breaches);

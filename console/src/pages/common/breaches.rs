@@ -9,6 +9,9 @@ use crate::changes::{BreachChanges, BreachList, BreachSeries};
 use crate::format::{grouped, or_blank, time};
 use crate::sessions::AuthenticatedRequest;
 
+/// The page that lists all breaches.
+pub(crate) const PATH: &str = "/violations/rules";
+
 /// Renders the new and the ended breaches, and the rules that were not checked.
 pub(crate) fn changes(changes: &BreachChanges) -> Html {
     html! {
@@ -47,8 +50,17 @@ fn row(request: Option<&AuthenticatedRequest>, series: &BreachSeries) -> Html {
                 @else { (or_blank(&series.flight)) }
             }
             td { (or_blank(&series.message)) @if series.has_other_messages { div.quiet { "and other messages" } } }
-            td.tight { @if let (Some(first), Some(last)) = (&series.first_day, &series.last_day) { (time::period(first, last)) } }
-            td.number { (grouped(series.count)) }
+            td.tight {
+                @if let (Some(first), Some(last)) = (&series.first_day, &series.last_day) {
+                    (time::period(first, last))
+                    @if first != last { div.mono.quiet title="Days of operation" { (time::days_of_operation(series.weekdays)) } }
+                }
+            }
+            td.number {
+                @if let (Some(request), Some(flight), 2..) = (request, &series.flight, series.count) {
+                    a href=(request.link(PATH).and([("rule", &series.rule), ("flight", flight)])) title="List each day" { (grouped(series.count)) }
+                } @else { (grouped(series.count)) }
+            }
         }
     }
 }

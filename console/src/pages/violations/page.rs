@@ -50,7 +50,7 @@ async fn body(
     if total == 0 {
         return Ok(html! {
             main.page {
-                (layout::title("Violations", "", &html! {}))
+                (layout::title("Violations", or_blank(&rules.headline), &html! {}))
                 (saved)
                 @if request.has_no_legs().await? { p.empty.box { (layout::empty_schedule(request).await) } }
                 @else {
@@ -76,6 +76,7 @@ async fn body(
         }
         _ => counted(total, "violation"),
     };
+    let subtitle = subtitle + &rules.headline.as_ref().map_or_default(|it| format!(", {it}"));
     let buttons =
         html! { (times.switch(&filter.address(request))) (plan_season_button(request).await) };
     Ok(html! {

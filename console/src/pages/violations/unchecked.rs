@@ -107,7 +107,7 @@ pub(super) async fn status(
         }
         @if !items.is_empty() {
             div.notice.unchecked {
-                p { b { @if !is_clean || !reported.is_empty() { "Parts" } @else { "No violations found, but parts" } " of the schedule have not been checked." } }
+                p { b { @if !is_clean || !reported.is_empty() || rule_warning.is_some() { "Parts" } @else { "No violations found, but parts" } " of the schedule have not been checked." } }
                 ul { @for item in &items { li { (item) } } }
             }
         } @else if rule_warning.is_some() {
