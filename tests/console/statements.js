@@ -1,7 +1,7 @@
 // What planners want, as statements: each is tried in the database, and moves what it has to.
 
 import { change, same } from './server.js';
-import { asText, changeDate, moveFrom, newId, newRotation, place, push, retimeFrom, swap } from '../plan/statements.js';
+import { asText, assignRotation, changeDate, moveFrom, newId, newRotation, pin, place, push, retimeFrom, swap } from '../plan/statements.js';
 import { DAY, MINUTE, isoTime } from '../board/time.js';
 
 const [ONE, TWO, NEXT] = [newId(), newId(), newId()];
@@ -65,6 +65,21 @@ export async function run() {
         if (answer.outdated !== null) throw new Error(`${name}: statement ${answer.outdated - SCHEDULE.length} found other rows`);
         const after = answer.results.at(-1).rows.flat();
         same(after.filter((it, at) => it !== before[at]).sort(), [...expected].sort(), name);
+    }
+    const pinned = { sql: `SELECT string_agg(flight_number || '/' || extract(day FROM departure_time), ' ' ORDER BY departure_time)
+        FROM legs WHERE carrier = 'QQ' AND is_pinned` };
+    const onTwo = it => ({ ...to(it, 0, TWO), line: { registration: 'Q-TWO' } });
+    for (const [name, statements, expected] of [
+        ['a retiming', place([to(A, 10), to(F, 20)]), '1/31'],
+        ['a move', place([onTwo(OPEN), to(F, 10), to(A, 0, null)]), '9/31'],
+        ['no aircraft', [...newRotation(made, '', null), ...place([{ ...to(A, 0, made), line: { registration: null } }])], null],
+        ['from here', moveFrom({ leg: C, registration: 'Q-ONE', later: [NEXT] }, TWO, 'Q-TWO'), '1/31 1/1 1/2 7/3'],
+        ['a swap', swap({ leg: D, registration: 'Q-ONE', later: [NEXT] }, { leg: F, registration: 'Q-TWO', later: [] }), '1/31 6/1 1/2 7/3'],
+        ['a rotation', assignRotation(NEXT, ['Q-ONE'], 'Q-TWO'), '1/31 7/3'],
+        ['an unassigned rotation', assignRotation(ONE, ['Q-ONE'], null), null],
+    ]) {
+        const answer = await change({ preview: true, statements: [...SCHEDULE, ...pin([A], true), ...statements, pinned] });
+        same(answer.results.at(-1).rows, [[expected]], `the pins after ${name}`);
     }
     const dated = await change({ preview: true, statements: [...SCHEDULE, ...changeDate([B], 1), { sql: `SELECT day_of_origin FROM legs WHERE id = '${B.id}'` }] });
     same(dated.results.at(-1).rows, [['2026-11-01']], 'the date');

@@ -70,6 +70,12 @@ export class Board extends EventTarget {
      */
     keys = new Map();
     /**
+     * Holds the first shortcut that is pressed while Find is selecting a leg, and is null at other times. Later keys
+     * would be meant for the dialog of that shortcut.
+     * @type {(() => void)[]|null}
+     */
+    deferredKeys = null;
+    /**
      * Additional commands for the views menu.
      * @type {{ name: string, title: string, run: () => void }[]}
      */

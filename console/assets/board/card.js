@@ -74,6 +74,7 @@ export class Card {
             ['Aircraft type', leg.type || 'None'],
             ['Service type', serviceOf(leg)],
             ['Aircraft', leg.rotation === null ? poolStatusOf(leg) : line?.registration ?? 'None'],
+            ['Pinned', leg.isPinned ? 'Planning keeps its aircraft' : null],
             ['Reason', isUnassigned ? make('span', { class: 'unassigned-reason' }) : null],
             ['Rotation', leg.rotation === null ? null : rotation?.name ?? 'Unnamed'],
             ['Inbound turn', before && this.#stay(before)],
@@ -126,9 +127,10 @@ export class Card {
             list.append(make('li', {}, go));
         }
         if (sorted.length > NAMED_MAX) list.append(make('li', { class: 'quiet' }, `and ${sorted.length - NAMED_MAX} more`));
+        const pinned = legs.filter(leg => leg.isPinned).length;
         return [
             make('header', {}, make('h2', {}, `${legs.length.toLocaleString('en')} legs`), make('p', { class: 'quiet' }, days)),
-            make('p', {}, `Block time ${blockOf(legs)}`),
+            make('p', {}, `Block time ${blockOf(legs)}${pinned ? ` · ${pinned.toLocaleString('en')} pinned` : ''}`),
             list,
         ];
     }

@@ -135,7 +135,7 @@ export function drawLegs(context, part, content, y, height, look) {
             written = Math.max(written, violationEnd(violation, at, before, row, look));
             onTop.push(() => drawViolation(context, violation, at, before, y, row, look));
         }
-        if (leg.isShared || hasWarning(leg, content.type)) onTop.push(() => drawCorners(context, leg, content.type, x, y + row.top, width, look));
+        if (leg.isShared || leg.isPinned || hasWarning(leg, content.type)) onTop.push(() => drawCorners(context, leg, content.type, x, y + row.top, width, look));
     }
     for (const draw of onTop) draw();
 }
@@ -330,15 +330,16 @@ export const isThrough = (leg, next) => leg.number === next.number && leg.carrie
     && leg.suffix === next.suffix && leg.day === next.day && leg.to === next.from;
 
 /**
- * Draws the markers in the corners of a bar, clear of its text: a warning on the left, and a duplicate flight
- * number on the right.
+ * Draws the markers in the corners of a bar, clear of its text: a warning on the left, and a pin and a duplicate
+ * flight number on the right.
  * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {string|null|undefined} type the aircraft's type
  * @param {number} x @param {number} y @param {number} width @param {Look} look
  */
 export function drawCorners(context, leg, type, x, y, width, look) {
     if (hasWarning(leg, type)) drawMark(context, 'type', x + 1, y + 2 * look.em, (width < 12 ? 7 : 10) * look.em, look);
-    if (!leg.isShared) return;
     const size = 6 * look.em;
+    if (leg.isPinned) drawMark(context, 'pin', x + width - Math.min(width / 2, leg.isShared ? 2 * size + 1 : size - 3), y + 2 * look.em, MARKER * look.em, look);
+    if (!leg.isShared) return;
     context.fillStyle = look.theme.ground;
     context.fillRect(x + width - size - 1, y - 2, size + 3, size);
     drawMark(context, 'designator', x + width - size / 2, y + size / 2 - 2, size, look);

@@ -9,7 +9,7 @@ import { make } from './page.js';
 import { DAY, dateOf, dayName, dayOf, isoDay } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
-/** @typedef {{ name: string, note: string, run: () => void }} Hit */
+/** @typedef {{ name: string, note: string, run: () => unknown }} Hit */
 
 /** The delay between the last keystroke and the search, in milliseconds. */
 const RESTS_FOR = 150;
@@ -73,18 +73,32 @@ export function attachFind(board) {
             const item = make('li', { role: 'option', id: `found-${index}`, 'aria-selected': String(index === at) }, make('b', {}, hit.name), ` ${hit.note}`);
             item.addEventListener('pointerdown', event => {
                 event.preventDefault();
-                take(hit);
+                void take(async () => hit);
             });
             return item;
         }), ...remark ? [make('li', { role: 'option', 'aria-disabled': 'true', class: 'quiet' }, remark)] : []);
         if (hits.length) input.setAttribute('aria-activedescendant', `found-${at}`);
         else input.removeAttribute('aria-activedescendant');
     };
-    /** @param {Hit|undefined} hit */
-    const take = hit => {
-        if (!hit) return;
-        hit.run();
+    /**
+     * Goes to a match. A shortcut that is pressed meanwhile waits, because it is meant for the leg that is found.
+     * @param {() => Promise<Hit|undefined>} choose
+     */
+    const take = async choose => {
+        /** @type {(() => void)[]} */
+        const keys = board.deferredKeys = [];
         board.surface.focus();
+        try {
+            const hit = await choose();
+            if (!hit) {
+                input.focus();
+                return show();
+            }
+            await hit.run();
+        } finally {
+            if (board.deferredKeys === keys) board.deferredKeys = null;
+        }
+        keys[0]?.();
     };
     const read = async () => {
         asking.abort();
@@ -104,12 +118,14 @@ export function attachFind(board) {
         clearTimeout(timer);
         timer = setTimeout(read, RESTS_FOR);
     });
-    input.addEventListener('keydown', async event => {
+    input.addEventListener('keydown', event => {
         if (event.key === 'Enter') {
             clearTimeout(timer);
-            // Searching again would discard the match that the arrow keys have chosen.
-            if (!event.isComposing && at === 0) await read();
-            take(hits[at]);
+            void take(async () => {
+                // Searching again would discard the match that the arrow keys have chosen.
+                if (!event.isComposing && at === 0) await read();
+                return hits[at];
+            });
         } else if (event.key === 'Escape') {
             input.value = '';
             board.surface.focus();
@@ -259,7 +275,11 @@ function hit(board, [id, rotation, seconds, carrier, number, suffix, from, to, d
     return {
         name: `${carrier}${number}${suffix} ${from}–${to}`,
         note: dayName(Date.parse(day ?? '') / 86400e3, true) + (rotation ? '' : operator ? `, operated by ${operator}` : isSurface({ service: service ?? '', type: type ?? '' }) ? ', surface transport' : ', unassigned'),
-        run: () => void board.show({ leg: id ?? null, rotation: rotation ?? null, time }),
+        run: async () => {
+            await board.show({ leg: id ?? null, rotation: rotation ?? null, time });
+            // The board cannot show every leg, and the previous one must not seem to be the match.
+            if (!board.picked.has(id ?? '')) board.pick([]);
+        },
     };
 }
 

@@ -23,7 +23,7 @@ WHERE $2 IN (leg_id, other_leg_id)`;
 const FIELDS = {
     departure_time: 'STD', arrival_time: 'STA', rotation_id: 'Rotation', aircraft_type: 'Aircraft type',
     service_type: 'Service type', departure_airport: 'From', arrival_airport: 'To', day_of_origin: 'Day of origin',
-    carrier: 'Carrier', flight_number: 'Flight number', suffix: 'Suffix',
+    carrier: 'Carrier', flight_number: 'Flight number', suffix: 'Suffix', is_pinned: 'Pinned',
 };
 
 /** @param {string} sql @param {string[]} parameters */
@@ -132,6 +132,7 @@ export class History {
         /** @param {unknown} it */
         const text = it => {
             if (it === null || it === undefined || it === '') return 'none';
+            if (typeof it === 'boolean') return it ? 'yes' : 'no';
             if (name === 'rotation_id') return this.board.schedule.rotations.get(String(it))?.name ?? 'another rotation';
             const [, day, time] = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d))?/.exec(String(it)) ?? [];
             if (!day) return String(it);

@@ -147,6 +147,8 @@ export function attachKeys(board) {
         if (!uses.length) return;
         event.preventDefault();
         board.surface.focus({ preventScroll: true });
-        for (const { run } of uses) if (run() !== false) return;
+        const press = () => void uses.some(({ run }) => run() !== false);
+        if (!board.deferredKeys) press();
+        else if (!board.deferredKeys.length) board.deferredKeys.push(press);
     });
 }

@@ -274,6 +274,8 @@ export class BoardLayout {
         const marks = [];
         /** @type {{ kind: string, leg: string }[]} */
         const warnings = [];
+        /** @type {string[]} */
+        const pins = [];
         const open = this.visiblePool.filter(it => it.departure < to && it.arrival > from);
         const legs = [...lines.flatMap(({ line }) => board.legsOf(line, from, to)), ...open].flatMap(leg => {
             const place = this.place(leg);
@@ -282,11 +284,12 @@ export class BoardLayout {
             for (const { kind } of board.store.after(leg)) {
                 marks.push({ kind, leg: leg.id, x: x + place.width, y: y + place.height });
             }
+            if (leg.isPinned) pins.push(leg.id);
             if (leg.isShared) marks.push({ kind: 'designator', leg: leg.id, x: x + place.width, y });
             if (isMismatch(leg, board.lineOf(leg)?.type)) warnings.push({ kind: 'type', leg: leg.id });
             if (breaches.has(leg.id)) warnings.push({ kind: 'breach', leg: leg.id });
             return [{ id: leg.id, x, y, width: place.width, height: place.height }];
         });
-        return { from, to, lines: lines.map(({ line, y }) => ({ id: line.id, y: frame.y + y })), legs, marks, warnings };
+        return { from, to, lines: lines.map(({ line, y }) => ({ id: line.id, y: frame.y + y })), legs, marks, warnings, pins };
     }
 }

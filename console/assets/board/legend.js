@@ -26,7 +26,8 @@ export function legendOf(board) {
         title: 'Violation',
     }));
     const name = board.schedule.hasHouseRules ? 'Type mismatch or house rule' : 'Type mismatch';
-    return { colours, marks: [...marks, { kind: 'type', name, title: 'A warning, not a violation' }] };
+    const pin = { kind: 'pin', name: 'Pinned', title: 'Planning keeps the leg on its aircraft' };
+    return { colours, marks: [...marks, { kind: 'type', name, title: 'A warning, not a violation' }, pin] };
 }
 
 /** @param {string} kind */

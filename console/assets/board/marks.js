@@ -60,7 +60,7 @@ export function worst(kinds) {
 }
 
 /**
- * Draws a marker centred on a point. `kind` is a kind of violation, or `type` for a warning.
+ * Draws a marker centred on a point. `kind` is a kind of violation, `type` for a warning, or `pin`.
  * @param {CanvasRenderingContext2D} context @param {string} kind @param {number} x @param {number} y
  * @param {number} size @param {Look} look
  */
@@ -76,6 +76,14 @@ export function drawMark(context, kind, x, y, size, look) {
         context.lineTo(x - half - 0.5, y + half);
         context.closePath();
         context.fill();
+    } else if (kind === 'pin') {
+        // The head, the collar and the needle of a pushpin, as shares of the size. An outline sets it off from dark bars.
+        for (const [fill, margin] of /** @type {const} */ ([[look.theme.ground, 1], [colour, 0]])) {
+            context.fillStyle = fill;
+            for (const [wide, top, high] of [[0.5, 0, 0.4], [0.85, 0.4, 0.25], [0.15, 0.65, 0.35]]) {
+                context.fillRect(x - wide * half - margin, y - half + top * size - margin, wide * size + 2 * margin, high * size + 2 * margin);
+            }
+        }
     } else if (kind === 'type') {
         context.moveTo(x, y - half);
         context.lineTo(x + half, y);

@@ -6,7 +6,7 @@ import { DAY, MINUTE } from './time.js';
 /**
  * @typedef {{ id: string, rotation: string|null, carrier: string, number: number, suffix: string, service: string,
  *    type: string, from: string, to: string, day: number, departure: number, arrival: number, departureOffset: number,
- *    arrivalOffset: number, isShared: boolean }} Leg
+ *    arrivalOffset: number, isShared: boolean, isPinned?: boolean }} Leg
  *    Timestamps are microseconds since 1970, `day` is days since 1970, and offsets are minutes. isShared: another leg
  *    has the same designator.
  * @typedef {{ kind: string, rotation: string|null, leg: string, other: string|null, detail: string|null,
@@ -77,6 +77,7 @@ class Block {
         this.arrivalOffset = new Int16Array(buffer, next(2), this.count);
         this.suffix = new Uint8Array(buffer, next(1), this.count);
         this.service = new Uint8Array(buffer, next(1), this.count);
+        this.pinned = new Uint8Array(buffer, next(1), this.count);
         this.order = this.#sorted();
         this.shared = new Set(this.head.violations.filter(it => it[0] === 'designator').map(it => it[2]));
     }
@@ -131,6 +132,7 @@ class Block {
             departureOffset: this.departureOffset[row] ?? 0,
             arrivalOffset: this.arrivalOffset[row] ?? 0,
             isShared: this.shared.has(id),
+            isPinned: this.pinned[row] === 1,
         };
         this.#made[row] = leg;
         return leg;

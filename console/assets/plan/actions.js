@@ -1,10 +1,13 @@
 // The editing actions, which the keyboard, the leg's card, the context menu and links all run.
 
+import { flightOf } from '../board/bar.js';
 import { DAY } from '../board/time.js';
 import { Hand, wholeFlights } from './hand.js';
 import { withDialogs } from './lazy.js';
 import { report } from './messages.js';
+import { pin } from './statements.js';
 import { roundTrip } from './trips.js';
+import { counted } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./rules.js').Leg} Leg */
@@ -16,7 +19,7 @@ import { roundTrip } from './trips.js';
  *    period?: import('./dialogs/series.js').Period|null, maintenance?: import('../board/periods.js').Period, asks?: boolean,
  *    legs?: Leg[], isSeries?: boolean }} Context
  */
-/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'season'|'maintenance'|'ground'|'trip'|'back'|'release'} Name */
+/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'season'|'maintenance'|'ground'|'trip'|'back'|'release'|'pin'|'unpin'} Name */
 /** @typedef {{ label: string, key: string, hint: string, isAllowed: () => boolean, run: (context?: Context) => void }} Action */
 /** @typedef {Record<Name, Action>} Actions */
 
@@ -77,6 +80,26 @@ function unassign(changes, legs) {
     const hand = new Hand(changes.board, whole, first);
     hand.aim(0, null);
     void changes.make(hand.change);
+}
+
+/**
+ * Returns the legs that can get a pin because they have an aircraft, or those that can lose it.
+ * @param {Board} board @param {Leg[]} legs @param {boolean} isPinned the new value
+ */
+export const pinnable = (board, legs, isPinned) =>
+    legs.filter(leg => (isPinned ? !leg.isPinned && board.lineOf(leg)?.registration : leg.isPinned));
+
+/** @param {import('./changes.js').Changes} changes @param {Leg[]} selected @param {boolean} isPinned */
+function setPins(changes, selected, isPinned) {
+    const { board } = changes;
+    // A pinned leg holds its whole through flight.
+    const legs = pinnable(board, wholeFlights(board, selected), isPinned);
+    if (!legs.length)
+        return board.say(
+            isPinned ? 'Only unpinned legs with an aircraft can be pinned.' : 'No selected leg is pinned.',
+        );
+    const title = `${legs.length === 1 ? flightOf(legs[0]) : counted(legs.length, 'leg')} ${isPinned ? 'pinned' : 'unpinned'}`;
+    void changes.make({ title, statements: pin(legs, isPinned), moves: [], facts: () => [] });
 }
 
 /** @param {Board} board */
@@ -161,6 +184,12 @@ export function makeActions(changes, hold, access) {
             (dialogs, legs) => dialogs.openSwap(board, changes, legs),
         ),
         unassign: action(['Unassign', 'O', 'Move to the unassigned legs'], true, (_, legs) => unassign(changes, legs)),
+        pin: action(['Pin', 'Shift+P', 'Keep the legs on their aircraft in every plan'], true, (_, legs) =>
+            setPins(changes, legs, true),
+        ),
+        unpin: action(['Unpin', 'Shift+U', 'Let planning move the legs'], true, (_, legs) =>
+            setPins(changes, legs, false),
+        ),
         assign: action(
             ['Assign rotation', 'R', 'Assign a whole rotation to an aircraft', 'assign'],
             false,

@@ -10,6 +10,7 @@ import { closureWarning } from './breaches.js';
 import { hasWarnings, outcomeOf } from './effects.js';
 import { withDialogs } from './lazy.js';
 import { report } from './messages.js';
+import { legsLeft } from './outcomes.js';
 import { PreviewLayer } from './preview-layer.js';
 import { subject } from './rules.js';
 import { newId, place, push } from './statements.js';
@@ -90,6 +91,17 @@ export class Changes {
     }
 
     /**
+     * Runs statements without committing them, and returns the number of legs that their calls leave unassigned.
+     * @param {import('./statements.js').Statement[]} statements
+     * @param {AbortSignal} signal
+     */
+    async legsLeftBy(statements, signal) {
+        /** @type {Answer} */
+        const answer = await this.board.remote.json('change', { statements, preview: true }, signal);
+        return answer.outdated === null ? legsLeft(answer.notices) : Infinity;
+    }
+
+    /**
      * Submits a change. Resolves to true once it is saved.
      * @param {Change} change
      * @param {string} [key] the idempotency key that identifies a retry
@@ -148,9 +160,9 @@ export class Changes {
      * @returns {Promise<Answer|null>}
      */
     async #send(change, key) {
-        const { title, statements, previewed, isByHand } = change;
+        const { title, statements, previewed } = change;
         const note = [change.note, this.reason].filter(Boolean).join(': ');
-        const body = { key, title, statements, previewed, by_hand: isByHand, effects: true, ...(note && !change.reverts ? { note } : {}),
+        const body = { key, title, statements, previewed, effects: true, ...(note && !change.reverts ? { note } : {}),
             ...(SCENARIO && change.reverts ? { reverts: change.reverts.id } : {}) };
         for (let hasConflict = false; ; hasConflict = true) {
             const answer = await this.#post(title, body).catch(error => error.sqlstate === SQLSTATE.conflict ? null : Promise.reject(error));
@@ -273,8 +285,8 @@ export class Changes {
             const leg = this.board.leg(move.leg.id);
             return leg ? [{ ...move, leg }] : [];
         });
-        const { title, prelude = [], actions = [], isByHand = false } = change;
-        return this.make({ title, prelude, actions, moves, isByHand, statements: [...prelude, ...place(moves)] });
+        const { title, prelude = [], actions = [] } = change;
+        return this.make({ title, prelude, actions, moves, statements: [...prelude, ...place(moves)] });
     }
 }
 

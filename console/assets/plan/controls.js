@@ -2,7 +2,7 @@
 
 import { contextMenu } from '../board/menu.js';
 import { button, make } from '../board/page.js';
-import { mismatchesOf, pickedLegs } from './actions.js';
+import { mismatchesOf, pickedLegs, pinnable } from './actions.js';
 import { withDialogs } from './lazy.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
@@ -42,13 +42,16 @@ export function attachCard(board, actions, access) {
     more.setAttribute('aria-haspopup', 'menu');
     const ferries = make('div', { class: 'ferries' });
     board.parts.commands.append(edit, retime, move, swap, more);
-    board.panelActions.append(ferries);
+    const [pin, unpin] = [actions.pin, actions.unpin].map(buttonOf);
+    board.panelActions.append(make('div', { class: 'pins' }, pin, unpin), ferries);
     let shown = '';
     follow(board, ['pick', 'legs', 'lines', 'findings'], () => {
         const legs = pickedLegs(board);
         board.parts.commands.hidden = access.refusal !== '';
         move.hidden = new Set(legs.flatMap(leg => board.lineOf(leg) ?? [])).size === 2;
         swap.hidden = !move.hidden;
+        pin.hidden = !actions.pin.isAllowed() || !pinnable(board, legs, true).length;
+        unpin.hidden = !actions.unpin.isAllowed() || !pinnable(board, legs, false).length;
         const mismatches =
             legs[0] && legs.length === 1 && actions.ferry.isAllowed() ? mismatchesOf(board, legs[0]) : [];
         // Replacing a button between the press and the release would lose the click.

@@ -37,7 +37,7 @@ export const moved = ({ leg, departure, arrival, rotation }) => ({ ...leg, depar
  * @param {Line} line
  * @returns {import('./rules.js').Minimums}
  */
-const minimumsOf = (board, line) => ({
+export const minimumsOf = (board, line) => ({
     airport: (to, type = '') => airportMinimum(board.schedule, { to, type }),
     airplane: line.registration === null ? null : board.airplanes.get(line.registration)?.minutes ?? 0,
 });

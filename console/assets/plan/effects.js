@@ -4,7 +4,7 @@ import { counted } from './words.js';
 
 /**
  * The exact numbers of changed objects. Violations are counted by kind. `digest` covers the values of the changed rows.
- * @typedef {{ legs: Record<'total'|'added'|'cancelled'|'retimed'|'reassigned'|'moved'|'edited'|'mismatched', number>,
+ * @typedef {{ legs: Record<'total'|'added'|'cancelled'|'retimed'|'reassigned'|'moved'|'edited'|'mismatched'|'pinned'|'unpinned'|'released', number>,
  *    rotations: Record<'added'|'deleted'|'renamed'|'assigned'|'unassigned', number>,
  *    violations: { new: Record<string, number>, resolved: Record<string, number> },
  *    airplanes: number, airports: number, periods: number, digest: string }} Counts
@@ -64,7 +64,8 @@ export const sumOf = counts => Object.values(counts).reduce((sum, count) => sum 
  * Returns whether a change affects anything.
  * @param {Counts} counts
  */
-export const isChange = ({ legs, rotations, airplanes, airports, periods }) => legs.total + sumOf(rotations) + airplanes + airports + periods > 0;
+export const isChange = ({ legs, rotations, airplanes, airports, periods }) =>
+    legs.total + legs.pinned + legs.unpinned + sumOf(rotations) + airplanes + airports + periods > 0;
 
 /**
  * Describes a type mismatch, which is a warning and not a violation.

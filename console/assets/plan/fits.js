@@ -3,7 +3,7 @@
 import { AROUND, OPEN, weekOf, weekStart } from '../board/store.js';
 import { isoTime } from '../board/time.js';
 import { readLegs } from './dialogs/stored.js';
-import { instant, quoted } from './statements.js';
+import { HAS_CLOSURES, instant, quoted } from './statements.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('../board/board.js').Line} Line */
@@ -73,6 +73,18 @@ export async function readDistant(board, hand, lines) {
 }
 
 /**
+ * Returns the lines whose aircraft no row of `planning_closures` bans from the legs' stations.
+ * @param {Board} board @param {Hand} hand @param {readonly Line[]} lines
+ */
+async function withoutBanned(board, hand, lines) {
+    const sql = `SELECT upper(trim(aircraft_type)), upper(trim(registration)) FROM public.planning_closures
+        WHERE closes IS NULL AND upper(trim(airport)) = ANY ($1::text[])`;
+    const stations = [...new Set(hand.legs.flatMap(leg => [leg.from, leg.to]))];
+    const bans = (await board.remote.rows(HAS_CLOSURES)).length ? await board.remote.rows(sql, [stations]) : [];
+    return lines.filter(line => !bans.some(([type, name]) => (type ?? line.type) === line.type && (name ?? line.registration) === line.registration));
+}
+
+/**
  * Returns the aircraft of the legs' type that can operate them without a violation (`fitting`), and those that are
  * available but would have a ground time or continuity violation (`free`).
  * @param {Board} board
@@ -82,7 +94,8 @@ export async function readDistant(board, hand, lines) {
 export async function fittingLines(board, hand, lines) {
     const { type } = hand.held;
     const own = hand.from.get(hand.held.id)?.id;
-    const candidates = lines.filter(it => it.registration !== null && it.id !== own && (!type || !it.type || it.type === type));
+    const fleet = lines.filter(it => it.registration !== null && it.id !== own && (!type || !it.type || it.type === type));
+    const candidates = await withoutBanned(board, hand, fleet);
     const wanted = around(candidates, hand);
     const unread = missing(board, wanted).filter(id => id !== OPEN).slice(0, READ_MAX);
     const [from, to] = [isoTime(weekStart(wanted.first)), isoTime(weekStart(wanted.last + 1))];

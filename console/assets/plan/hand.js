@@ -15,6 +15,10 @@ import { newId, newRotation, place } from './statements.js';
 /** @typedef {import('./changes.js').Answer} Answer */
 /** @typedef {import('./draft.js').Evaluation} Evaluation */
 /**
+ * Other statements for a change. `hint` offers them, given the number of further legs that they would assign.
+ * @typedef {{ statements: Statement[], hint: (legs: number) => (Node|string)[] }} Alternative
+ */
+/**
  * A change to submit. `moves` are drawn as pending until it is saved, and `prelude` holds the first statements, which
  * create the rotations that the moves need. `expected` holds the violations shown while dragging, and `previewed` the
  * counts and the digest of a preview. `onOutdated` runs if the change is not saved because it no longer matches its preview.
@@ -22,7 +26,7 @@ import { newId, newRotation, place } from './statements.js';
  * `onRefused` returns true if it has handled an error.
  * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
  * `subject` names the change in a dialog's progress, as in `the plan`.
- * `isByHand` means that the planner has chosen the aircraft of the moved legs, which later planning then keeps.
+ * `alternatives` are previewed if the change leaves legs unassigned.
  * `note` is stored before the planner's reason. With `shownFrom`, a preview opens at the first changed flights after that time.
  * `facts` replaces the server's description of the change.
  * `warning` must be visible before a dialog saves the change. `period` is a maintenance period for its preview to draw.
@@ -31,7 +35,7 @@ import { newId, newRotation, place } from './statements.js';
  *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, warning?: string,
  *    facts?: (effects: import('./effects.js').Effects, answer: Answer) => import('./effects.js').Effects['facts'],
  *    note?: string, shownFrom?: number,
- *    isByHand?: boolean, subject?: string, period?: import('../board/periods.js').Period|null, actions?: { name: string, run: (answer: Answer) => void }[] }} Change
+ *    alternatives?: Alternative[], subject?: string, period?: import('../board/periods.js').Period|null, actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**
  * How well the moved legs fit on a line.
@@ -222,8 +226,7 @@ export class Hand {
             const name = first ? `${flightOf(first)} ${first.from} ${isoDay(first.day)}` : '';
             return newRotation(id, name, line?.registration ?? null);
         });
-        const isByHand = moves.some(it => it.rotation !== null && it.rotation !== it.leg.rotation);
-        return { title: this.title, statements: [...prelude, ...place(moves)], prelude, moves, isByHand };
+        return { title: this.title, statements: [...prelude, ...place(moves)], prelude, moves };
     }
 }
 

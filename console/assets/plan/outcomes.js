@@ -48,13 +48,14 @@
  *            assumed_positions: Listed<Record<'registration'|'airport', string>>,
  *            airplanes: { registration: string, aircraft_type: string|null, legs: number, block_minutes: number }[] },
  *    assign: { unassigned: Listed<{ name: string, reason: string }> },
- *    repair: Record<'moved'|'delay_minutes'|'ban_breaches', number> & Record<'opened'|'remaining', Listed<string>>
+ *    fit: { still_open: number },
+ *    repair: Record<'moved'|'delay_minutes'|'ban_breaches'|'still_open', number> & Record<'opened'|'remaining', Listed<string>>
  *        & { delayed: Listed<unknown>, ferry_flights: Listed<FerryFlight>, unreachable: Listed<Unreachable>,
  *            idle_airplanes: Listed<IdleAirplane>, can_raise_max_delay: boolean } & FleetNotes }} Outcomes
  */
 /**
  * `figures` has the numbers and words of the message of an outcome.
- * @typedef {{ severity: string, needs_review?: boolean, message: string, detail: string|null, constraint?: string, outcome?: { kind: string },
+ * @typedef {{ severity: string, needs_review?: boolean, message: string, detail: string|null, outcome?: { kind: string },
  *    figures?: { field: string, count: number, label: string }[] }} Notice
  */
 
@@ -67,6 +68,17 @@
  */
 export const outcomesOf = (notices, kind) =>
     notices.flatMap(it => (it.outcome?.kind === kind ? [/** @type {any} */ (it.outcome)] : []));
+
+/**
+ * Returns the number of legs that the calls of a change leave unassigned in their windows.
+ * @param {readonly Notice[]} notices
+ */
+export const legsLeft = notices =>
+    [
+        ...outcomesOf(notices, 'season').map(it => it.left),
+        ...outcomesOf(notices, 'repair').map(it => it.opened.count + it.still_open),
+        ...outcomesOf(notices, 'fit').map(it => it.still_open),
+    ].reduce((sum, count) => sum + count, 0);
 
 /**
  * Returns a line for each item of a list, followed by one with the number of omitted items.

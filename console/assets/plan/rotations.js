@@ -58,7 +58,6 @@ export const assignment = (board, { id, name }, registration) => ({
     title: `${name ? `Rotation ${name}` : 'Unnamed rotation'} ${registration ? `assigned to ${registration}` : 'unassigned'}`,
     statements: assignRotation(id, aircraftOf(board, id), registration),
     moves: [],
-    isByHand: registration !== null,
 });
 
 export class RotationDrag {

@@ -1,5 +1,6 @@
 // Summarises a planned season in terms of aircraft and flights. The generated rotations are of no interest to a planner.
 
+import { breaches as marked } from '../board/marks.js';
 import { duration } from '../board/time.js';
 import { isChange, sumOf } from './effects.js';
 import { outcomesOf } from './outcomes.js';
@@ -30,6 +31,9 @@ export function seasonFacts({ counts, departed, assigned, hand_built }, { notice
         const otherNew = sumOf(counts.violations.new) - Math.min(missed, newInPeriod);
         const remaining = season.remaining_violations;
         const violation = missed ? 'other violation' : 'violation';
+        // A save runs no house rule.
+        const hasBreaches = (breaches?.total ?? marked.size) > 0;
+        const oldBreaches = breaches ? breaches.total - breaches.added.count : 0;
 
         return [
             ...loss(season.grounded_legs.count, 'earlier leg overlaps maintenance', 'earlier legs overlap maintenance'),
@@ -40,16 +44,18 @@ export function seasonFacts({ counts, departed, assigned, hand_built }, { notice
             ...loss(season.left, `leg stays ${left}`, `legs stay ${left}`),
             ...fact(assigned, 'leg assigned', 'legs assigned'),
             ...fact(season.moved, 'leg changes aircraft', 'legs change aircraft'),
+            ...fact(counts.legs.unpinned, 'leg unpinned', 'legs unpinned'),
             ...fact(season.taken_from_other_types, 'leg taken from another type', 'legs taken from another type'),
             ...fact(season.added_ferries.count, `ferry flight ${added}`, `ferry flights ${added}`),
             ...fact(season.deleted_ferries.count, 'ferry flight removed', 'ferry flights removed'),
             ...loss(breaches?.added.count ?? 0, 'new breach of a house rule', 'new breaches of house rules'),
+            ...loss(oldBreaches, 'breach of a house rule remains', 'breaches of house rules remain'),
             ...loss(breaches?.unchecked.length ?? 0, 'house rule not checked', 'house rules not checked'),
             ...loss(missed, 'check is missed', 'checks are missed'),
             ...fact(sumOf(counts.violations.resolved), 'violation resolved', 'violations resolved'),
             ...loss(otherNew, 'new violation', 'new violations'),
             ...loss(remaining - missed, `${violation} remains in the period`, `${violation}s remain in the period`),
-            ...(remaining ? [] : [{ text: 'no violation in the period', is_loss: false }]),
+            ...(remaining || hasBreaches ? [] : [{ text: 'no violation in the period', is_loss: false }]),
         ];
     });
 }

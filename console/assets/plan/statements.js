@@ -6,13 +6,16 @@ import { MINUTE, isoTime } from '../board/time.js';
 
 /** @typedef {import('./rules.js').Leg} Leg */
 /**
- * A statement and the number of rows that it must match. `plans` is the window of a call that has the argument `keep`,
- * which its form adds. `keeps` has the ids of the legs that the change itself assigns by hand.
- * @typedef {{ sql: string, rows?: number, plans?: { from: number, to: number }, keeps?: string[] }} Statement
+ * The legs that a planning procedure may move: those of a period, and of some aircraft types or else all.
+ * @typedef {{ from: number, to: number, types: string[] }} Window
  */
 /**
- * A leg as the user saw it, with its new times and rotation.
- * @typedef {{ leg: Leg, departure: number, arrival: number, rotation: string|null }} Move
+ * A statement and the number of rows that it must match. A call that plans legs has its window in `plans`.
+ * @typedef {{ sql: string, rows?: number, plans?: Window }} Statement
+ */
+/**
+ * A leg as the user saw it, with its new times and rotation. `line` is the line of a new rotation.
+ * @typedef {{ leg: Leg, departure: number, arrival: number, rotation: string|null, line?: { registration: string|null }|null }} Move
  */
 
 /** Planning a large season can take longer than the console's usual statement timeout. */
@@ -22,6 +25,8 @@ export const LONGER_TIMEOUT = { sql: "SET LOCAL statement_timeout = '10min'" };
  * The cost of a ferry flight, where an unassigned leg costs 100. With different costs, "Plan season" would reverse a repair.
  */
 export const FERRY_COST = 40;
+
+export const HAS_CLOSURES = `SELECT 1 FROM pg_views WHERE schemaname = 'public' AND viewname = 'planning_closures'`;
 
 /** @param {string} value */
 export const quoted = value => `'${value.replaceAll("'", "''")}'`;
@@ -70,14 +75,66 @@ const IS_AS_SEEN = `id = seen.leg AND rotation_id IS NOT DISTINCT FROM seen.rota
     AND departure_time = seen.departure AND arrival_time = seen.arrival`;
 
 /**
+ * Returns the pin of the legs that a planner gives to an aircraft, or to none. An automatic ferry flight gets no pin,
+ * because it served the checks of its former aircraft.
+ * @param {string|null|undefined} registration
+ */
+const pinOn = registration => (registration ? 'NOT is_automatic_ferry(legs)' : 'false');
+
+/**
+ * Returns the pin of a leg after its move.
+ * @param {Move} move
+ */
+function pinAfter({ leg, departure, rotation, line }) {
+    if (rotation === leg.rotation) return 'is_pinned';
+    const registration = rotation && line?.registration;
+    // Only an unedited positioning flight can be automatic.
+    return registration && (leg.service !== 'P' || departure !== leg.departure) ? 'true' : pinOn(registration);
+}
+
+/**
+ * Returns the statement that pins or unpins legs.
+ * @param {readonly Leg[]} legs
+ * @param {boolean} isPinned
+ * @returns {Statement[]}
+ */
+export const pin = (legs, isPinned) => [
+    { sql: `UPDATE legs SET is_pinned = ${isPinned}\n  FROM ${seen(legs)}\n  WHERE ${IS_AS_SEEN}`, rows: legs.length },
+];
+
+/**
+ * Returns the statement that sets the pins of rotations that a planner gives to an aircraft, or to none.
+ * @param {readonly string[]} rotations
+ * @param {string|null} registration
+ * @returns {Statement}
+ */
+const pinRotations = (rotations, registration) =>
+    ({ sql: `UPDATE legs SET is_pinned = ${pinOn(registration)} WHERE rotation_id IN (${rotations.map(quoted).join(', ')})` });
+
+/**
  * Returns the assignments of the columns that a move changes.
  * @param {Move} move
  */
-export const assignmentsOf = ({ leg, departure, arrival, rotation }) => [
-    ...rotation === leg.rotation ? [] : [`rotation_id = ${idOrNull(rotation)}`],
-    ...departure === leg.departure ? [] : [`departure_time = ${instant(departure)}`],
-    ...arrival === leg.arrival ? [] : [`arrival_time = ${instant(arrival)}`],
-];
+export function assignmentsOf(move) {
+    const { leg, departure, arrival, rotation } = move;
+    return [
+        ...rotation === leg.rotation ? [] : [`rotation_id = ${idOrNull(rotation)}`, `is_pinned = ${pinAfter(move)}`],
+        ...departure === leg.departure ? [] : [`departure_time = ${instant(departure)}`],
+        ...arrival === leg.arrival ? [] : [`arrival_time = ${instant(arrival)}`],
+    ];
+}
+
+/**
+ * Returns the assignment of the pins of several moves, unless all keep their rotations.
+ * @param {readonly Move[]} moves
+ */
+function pinsOf(moves) {
+    const groups = [...Map.groupBy(moves, pinAfter)].sort((a, b) => b[1].length - a[1].length);
+    const [[usual], ...others] = groups;
+    const cases = others.map(([value, own]) => `WHEN id IN (${own.map(it => quoted(it.leg.id)).join(', ')}) THEN ${value}`);
+    if (!cases.length) return usual === 'is_pinned' ? [] : [`is_pinned = ${usual}`];
+    return [`is_pinned = CASE ${cases.join(' ')} ELSE ${usual} END`];
+}
 
 /**
  * Returns the statements that apply the moves.
@@ -107,7 +164,7 @@ function together(moves) {
     const staysThere = moves.every(it => it.rotation === it.leg.rotation);
     if (!hasShift || !(staysThere || moves.every(it => it.rotation === first.rotation))) return null;
     const set = [];
-    if (!staysThere) set.push(`rotation_id = ${idOrNull(first.rotation)}`);
+    if (!staysThere) set.push(`rotation_id = ${idOrNull(first.rotation)}`, ...pinsOf(moves));
     if (shift) {
         set.push(`departure_time = departure_time + ${interval(shift)}`, `arrival_time = arrival_time + ${interval(shift)}`);
     }
@@ -127,7 +184,8 @@ function each(moves) {
         const types = ['uuid', 'uuid', 'timestamptz', 'timestamptz', 'uuid', 'timestamptz', 'timestamptz'];
         return `(${values.map((value, column) => (at ? value : `${value}::${types[column]}`)).join(', ')})`;
     });
-    const sql = `UPDATE legs SET rotation_id = to_rotation, departure_time = to_departure, arrival_time = to_arrival
+    const set = ['rotation_id = to_rotation', 'departure_time = to_departure', 'arrival_time = to_arrival', ...pinsOf(moves)];
+    const sql = `UPDATE legs SET ${set.join(', ')}
   FROM (VALUES\n    ${rows.join(',\n    ')})
     AS seen (leg, rotation, departure, arrival, to_rotation, to_departure, to_arrival)\n  WHERE ${IS_AS_SEEN}`;
     return { sql, rows: moves.length };
@@ -156,9 +214,9 @@ export function newRotation(id, name, registration) {
  */
 export function assignRotation(rotation, current, registration) {
     const removed = { sql: `DELETE FROM airplane_rotations WHERE rotation_id = ${quoted(rotation)}`, rows: current.length };
-    if (registration === null) return [removed];
+    if (registration === null) return [removed, pinRotations([rotation], null)];
     const sql = `INSERT INTO airplane_rotations (registration, rotation_id) VALUES (${quoted(registration)}, ${quoted(rotation)})`;
-    return [removed, { sql, rows: 1 }];
+    return [removed, { sql, rows: 1 }, pinRotations([rotation], registration)];
 }
 
 /**
@@ -174,7 +232,8 @@ export function assignRotation(rotation, current, registration) {
  */
 export function swap(one, two) {
     const [first, second] = [one.leg.rotation ?? '', two.leg.rotation ?? ''].map(quoted);
-    const legs = `UPDATE legs SET rotation_id = CASE rotation_id WHEN ${first} THEN ${second}::uuid ELSE ${first} END
+    const legs = `UPDATE legs SET rotation_id = CASE rotation_id WHEN ${first} THEN ${second}::uuid ELSE ${first} END,
+    is_pinned = CASE rotation_id WHEN ${first} THEN ${pinOn(two.registration)} ELSE ${pinOn(one.registration)} END
   WHERE rotation_id = ${first} AND departure_time >= ${instant(one.leg.departure)}
     OR rotation_id = ${second} AND departure_time >= ${instant(two.leg.departure)}`;
     return [hold(one.leg), hold(two.leg), { sql: legs }, ...handOver(one, two.registration), ...handOver(two, one.registration)];
@@ -193,9 +252,10 @@ function handOver(from, registration) {
         sql: `DELETE FROM airplane_rotations WHERE registration = ${quoted(from.registration)} AND rotation_id IN (${ids})`,
         rows: from.later.length,
     };
-    if (registration === null) return [gone];
+    const pins = pinRotations(from.later, registration);
+    if (registration === null) return [gone, pins];
     const rows = from.later.map(id => `(${quoted(registration)}, ${quoted(id)})`).join(', ');
-    return [gone, { sql: `INSERT INTO airplane_rotations (registration, rotation_id) VALUES ${rows}`, rows: from.later.length }];
+    return [gone, { sql: `INSERT INTO airplane_rotations (registration, rotation_id) VALUES ${rows}`, rows: from.later.length }, pins];
 }
 
 /**
@@ -217,7 +277,7 @@ export const hold = leg => ({ sql: `SELECT id FROM legs WHERE ${asSeen(leg)}${SC
 export const moveFrom = (from, rotation, registration) => [
     hold(from.leg),
     {
-        sql: `UPDATE legs SET rotation_id = ${quoted(rotation)}
+        sql: `UPDATE legs SET rotation_id = ${quoted(rotation)}, is_pinned = ${pinOn(registration)}
   WHERE rotation_id = ${idOrNull(from.leg.rotation)} AND departure_time >= ${instant(from.leg.departure)}`,
     },
     ...handOver(from, registration),

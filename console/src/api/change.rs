@@ -15,7 +15,7 @@ use super::parameter::Parameter;
 use super::sql::{notice, result};
 use crate::changes::{
     Applied, BEGIN_SNAPSHOT, BreachChanges, Counts, Detail, Effects, Ending, Transaction,
-    describe_save, mark_by_hand, preview_or_save, record_failure,
+    describe_save, preview_or_save, record_failure,
 };
 use crate::error::{Result, SqlResult};
 use crate::format::{checksum, minutes};
@@ -32,7 +32,6 @@ const LOCK_TIMEOUT: &str = "5s";
 
 /// The request body: the statements of a change, and the violations to report.
 #[derive(Clone, Debug, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "the fields of a JSON object")]
 pub(crate) struct ChangeRequest {
     statements: Vec<ChangeStatement>,
     /// The step of the scenario to revert before the statements.
@@ -46,9 +45,6 @@ pub(crate) struct ChangeRequest {
     /// Whether a preview with effects omits the house rules, as that of a drag does.
     #[serde(default)]
     skips_house_rules: bool,
-    /// Whether the planner has chosen the aircraft of the legs that the statements move.
-    #[serde(default)]
-    by_hand: bool,
     /// A UTC timestamp. The effects include the changed legs nearest to it, for the board to draw.
     drawn_around: Option<String>,
     /// The counts and the digest of the preview. If the statements now have others, the transaction is rolled back.
@@ -181,9 +177,6 @@ async fn attempt(
     let mut settings = settings();
     settings.insert("lock_timeout".to_owned(), LOCK_TIMEOUT.to_owned());
     settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
-    if change.by_hand {
-        mark_by_hand(&mut settings);
-    }
     let (seen, statements) = (change.previewed.as_ref().map(checksum), change.statements.len());
     let transaction =
         Transaction { begin: Some(BEGIN_SNAPSHOT), settings, is_preview: change.preview, seen };

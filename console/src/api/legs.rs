@@ -44,7 +44,7 @@ const LEGS_MAX: usize = 200_000;
 const OPEN: u16 = u16::MAX;
 
 /// The columns of `/api/legs` in order, each with its width in bytes.
-pub(crate) const LEG_COLUMNS: [(&str, usize); 14] = [
+pub(crate) const LEG_COLUMNS: [(&str, usize); 15] = [
     ("id", 16),
     // Minutes since 1970 if the head has `in_minutes` set. Otherwise microseconds as 8-byte floats. They must be exact,
     // because the board's edits identify a leg by the values that it read.
@@ -64,6 +64,7 @@ pub(crate) const LEG_COLUMNS: [(&str, usize); 14] = [
     // ASCII, 0 for none.
     ("suffix", 1),
     ("service", 1),
+    ("pinned", 1),
 ];
 
 /// The indexes of the departure and arrival columns.
@@ -102,7 +103,7 @@ macro_rules! leg_columns {
         "SELECT id, departure_time, arrival_time, day_of_origin, rotation_id, carrier, \
              flight_number, departure_airport,
          arrival_airport, aircraft_type, departure_utc_offset, arrival_utc_offset, suffix, \
-             service_type FROM legs "
+             service_type, is_pinned FROM legs "
     };
 }
 
@@ -360,6 +361,7 @@ fn put_leg(
             ("suffix" | "service", Datum::Text(text)) => {
                 columns.put(column, &[text.as_bytes().first().copied().unwrap_or(0)]);
             }
+            (_, Datum::Bool(value)) => columns.put(column, &[u8::from(*value)]),
             (_, code) => columns.put(column, &codes.place(code).to_le_bytes()),
         }
     }
@@ -400,8 +402,8 @@ mod tests {
     }
 
     #[test]
-    fn a_leg_takes_46_bytes() {
-        assert_eq!(LEG_COLUMNS.iter().map(|(_, bytes)| bytes).sum::<usize>(), 46);
+    fn a_leg_takes_47_bytes() {
+        assert_eq!(LEG_COLUMNS.iter().map(|(_, bytes)| bytes).sum::<usize>(), 47);
     }
 
     #[test]

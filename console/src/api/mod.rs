@@ -1,7 +1,6 @@
 //! The routes that scripts call: those under `/api/`, and the assets.
 
 mod breaches;
-mod by_hand;
 mod cancellation;
 mod change;
 mod legs;
@@ -40,7 +39,6 @@ pub(crate) fn router(log_in: MethodRouter<Arc<ConsoleState>>) -> Router<Arc<Cons
         .route("/api/legs", post(legs::answer))
         .route("/api/days", post(legs::handle_days))
         .route("/api/breaches", post(breaches::answer))
-        .route("/api/by-hand", get(by_hand::answer))
         .route("/api/series", post(series::answer))
         .route("/api/unassigned", get(unassigned::answer))
         .route("/api/cancellation", get(cancellation::answer))

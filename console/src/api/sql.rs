@@ -83,9 +83,6 @@ pub(crate) fn notice(typed @ TypedNotice { notice, outcome, .. }: &TypedNotice) 
     if let Some(outcome) = outcome {
         (fields["outcome"], fields["figures"]) = (json!(outcome), json!(outcome.figures()));
     }
-    if let Some(constraint) = &notice.error.constraint {
-        fields["constraint"] = json!(constraint);
-    }
     if typed.needs_review() {
         fields["needs_review"] = json!(true);
     }

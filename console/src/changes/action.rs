@@ -9,7 +9,7 @@ use super::breaches::BreachChanges;
 use super::effects::series::ViolationSeries;
 use super::effects::summary::{Departed, Fact};
 use super::effects::{Detail, Effects};
-use super::save::{Applied, BEGIN_SNAPSHOT, Ending, Transaction, mark_by_hand, preview_or_save};
+use super::save::{Applied, BEGIN_SNAPSHOT, Ending, Transaction, preview_or_save};
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
 use crate::sessions::{
@@ -31,8 +31,6 @@ pub(crate) struct Action {
     pub(crate) assignments: Option<Sql>,
     /// Whether the preview has a summary.
     pub(crate) is_summarised: bool,
-    /// Whether the user has chosen the aircraft of the legs that the statements move.
-    pub(crate) is_by_hand: bool,
 }
 
 /// The registration of an airplane, and the name of its rotation.
@@ -95,10 +93,7 @@ impl Action {
         request: &AuthenticatedRequest,
         confirmation: Option<Confirmation>,
     ) -> Result<Outcome> {
-        let mut transaction = transaction(confirmation.as_ref());
-        if self.is_by_hand {
-            mark_by_hand(&mut transaction.settings);
-        }
+        let transaction = transaction(confirmation.as_ref());
         let result =
             preview_or_save(request, transaction, |session| Box::pin(self.observe(session)));
         let SessionResult { value, notices: mut warnings, .. } = result.await?;

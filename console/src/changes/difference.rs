@@ -60,6 +60,18 @@ impl Difference {
     pub(crate) fn differs(&self, field: &str) -> bool {
         self.before[field] != self.after[field]
     }
+
+    /// Returns the new value of a leg's pin, if the leg gains or loses it and stays in its rotation.
+    pub(crate) fn new_pin(&self) -> Option<bool> {
+        let [before, after] = [&self.before, &self.after].map(|leg| leg["is_pinned"] == true);
+        let stays = !self.before.is_null() && !self.after.is_null() && !self.differs("rotation_id");
+        (stays && before != after).then_some(after)
+    }
+
+    /// Returns whether a leg differs in a field other than its rotation and its pin.
+    pub(crate) fn is_edited_leg(&self) -> bool {
+        LegField::FILED.iter().any(|it| self.differs(it.name()))
+    }
 }
 
 /// Gives entries the form of the histories, in which each airplane has its own periods and lists its rotations. It lists only
@@ -233,9 +245,10 @@ pub(crate) fn leg_verbs(leg: &Difference) -> Vec<String> {
         };
         verbs.push(verb.to_owned());
     }
-    if verbs.is_empty() {
+    if verbs.is_empty() && (leg.new_pin().is_none() || leg.is_edited_leg()) {
         verbs.push("edited".to_owned());
     }
+    verbs.extend(leg.new_pin().map(|it| if it { "pinned" } else { "unpinned" }.to_owned()));
     verbs
 }
 

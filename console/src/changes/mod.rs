@@ -2,9 +2,7 @@
 
 mod action;
 mod aircraft;
-mod automatic_flights;
 mod breaches;
-mod by_hand;
 mod difference;
 mod disconnect;
 mod effects;
@@ -18,7 +16,6 @@ pub(crate) mod search;
 
 pub(crate) use action::{Action, Confirmation, Outcome, Precondition, Preview, stale, stale_row};
 pub(crate) use breaches::{BreachChanges, BreachList, BreachSeries};
-pub(crate) use by_hand::AssignedByHand;
 pub(crate) use difference::{
     Difference, by_airplane, field_verbs, flight, given_name, leg_verbs, other_name, phrases,
     registrations, text,
@@ -31,6 +28,4 @@ pub(crate) use effects::{Detail, Effects};
 pub(crate) use fixes::{DayFix, FIXES, SeriesFix};
 pub(crate) use history::{CHANGES, ChangeRow, Extent, IMPORT_NOTE, LEGS_MAX};
 pub(crate) use overruled::{Authors, EditBase, Overruled, overruled_by_transaction};
-pub(crate) use save::{
-    Applied, BEGIN_SNAPSHOT, Ending, Transaction, mark_by_hand, preview_or_save,
-};
+pub(crate) use save::{Applied, BEGIN_SNAPSHOT, Ending, Transaction, preview_or_save};

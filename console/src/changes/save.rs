@@ -11,7 +11,6 @@ use rotabase_queries::error::error;
 use rotabase_queries::planning::scenario::replay::Replay;
 
 use super::breaches::BreachChanges;
-use super::by_hand::{self, Moves};
 use super::disconnect::{record_failure, while_connected};
 use crate::error::{Result, SqlResult};
 use crate::sessions::{
@@ -68,11 +67,6 @@ pub(crate) enum Ending {
     Saved(Option<String>),
 }
 
-/// Marks the settings of a [`Transaction`] as those of a move, a swap or an assignment by hand.
-pub(crate) fn mark_by_hand(settings: &mut Settings) {
-    settings.insert(CORRELATION.to_owned(), by_hand::PREFIX.to_owned());
-}
-
 /// Calls `apply` in the transaction, and then commits it or rolls it back.
 pub(crate) async fn preview_or_save<T: Send + 'static>(
     request: &AuthenticatedRequest,
@@ -82,8 +76,7 @@ pub(crate) async fn preview_or_save<T: Send + 'static>(
     let begin = begin.or((is_preview || seen.is_some()).then_some(BEGIN_SNAPSHOT));
     // A resent change finds its step under the key.
     let key = request.key().filter(|_| request.scenario.is_some());
-    let id = key.map_or_else(|| token(request.console.random.as_ref()), str::to_owned);
-    let correlation = settings.remove(CORRELATION).unwrap_or_default() + &id;
+    let correlation = key.map_or_else(|| token(request.console.random.as_ref()), str::to_owned);
     settings.insert(CORRELATION.to_owned(), correlation.clone());
 
     let settings = if is_preview { settings } else { request.keyed(settings) };
@@ -143,11 +136,6 @@ async fn commit(
     let mut replaced = session.replaced_entries();
     replaced.extend(session.replaced_deletions(rows.as_deref().unwrap_or_default())?);
 
-    let (id, by_hand) = match (correlation.strip_prefix(by_hand::PREFIX), &rows) {
-        (Some(id), Some(rows)) => (id, Moves::of_rows(rows).assignments(session, None).await?),
-        _ => (correlation.as_str(), Vec::new()),
-    };
-
     let mut has_events = false;
     if session.transaction_status() != b'I' {
         has_events = session.changed_rows(0).await?.is_none();
@@ -177,8 +165,8 @@ async fn commit(
         return Ok(None);
     }
     let role = request.login.role.clone();
-    request.console.steps.add(Step { id: id.to_owned(), role, scenario, rows, replaced, by_hand });
-    Ok(Some(id.to_owned()))
+    request.console.steps.add(Step { id: correlation.clone(), role, scenario, rows, replaced });
+    Ok(Some(correlation))
 }
 
 /// Returns the id of the latest change with this correlation id, and whether it did more than record its idempotency

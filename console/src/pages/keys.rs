@@ -45,6 +45,7 @@ const BOARD: [(&str, Keys); 3] = [
             (&["M"], "assign to aircraft"),
             (&["X"], "swap aircraft from this leg"),
             (&["O", "Shift O"], "unassign the legs, their series"),
+            (&["Shift P", "Shift U"], "pin, unpin the legs"),
             (&["R"], "assign rotation to aircraft"),
             (&["Y"], "insert ferry flight"),
             (&["B"], "plan season"),

@@ -1,7 +1,7 @@
 //! Keeps the rows that the latest transactions in scenarios changed, so that they can be undone. A scenario has no
 //! history. These *steps* are in memory, and belong to the role that made them.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -9,9 +9,6 @@ use rotabase_engine::schedule::ScenarioEntry;
 
 /// The maximum number of rows in all steps, which take about 40 MB. The oldest steps are discarded first.
 pub(crate) const ROWS_MAX: usize = 100_000;
-
-/// The id of a leg, and the registration of its airplane.
-pub(crate) type Assignment = (String, String);
 
 /// The latest steps of all roles, oldest first.
 #[derive(Default)]
@@ -25,13 +22,11 @@ pub(crate) struct Step {
     pub(crate) rows: Vec<ScenarioEntry>,
     /// The entries in conflict and the deletions of imported rows that the step replaced.
     pub(crate) replaced: Vec<ScenarioEntry>,
-    /// The assignments that the planner has made by hand.
-    pub(crate) by_hand: Vec<Assignment>,
 }
 
 impl Step {
     fn size(&self) -> usize {
-        self.rows.len() + self.replaced.len() + self.by_hand.len()
+        self.rows.len() + self.replaced.len()
     }
 }
 
@@ -49,13 +44,6 @@ impl Steps {
     pub(crate) fn find(&self, role: &str, scenario: &str, id: &str) -> Option<Arc<Step>> {
         let steps = self.0.lock();
         steps.iter().find(|it| it.id == id && it.role == role && it.scenario == scenario).cloned()
-    }
-
-    /// Returns the assignments that any role has made by hand in a scenario.
-    pub(crate) fn by_hand(&self, scenario: &str) -> BTreeSet<Assignment> {
-        let steps = self.0.lock();
-        let own = steps.iter().filter(|it| it.scenario == scenario);
-        own.flat_map(|it| it.by_hand.iter().cloned()).collect()
     }
 
     /// Discards the steps of a scenario that was merged or dropped.

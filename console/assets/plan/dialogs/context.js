@@ -1,7 +1,7 @@
 // The context menu of a leg, a maintenance period, a row header, a gap between legs or the empty board.
 
 import { contextMenu } from '../../board/menu.js';
-import { mismatchesAround, mismatchesOf, pickedLegs } from '../actions.js';
+import { mismatchesAround, mismatchesOf, pickedLegs, pinnable } from '../actions.js';
 import { rotationFor } from '../hand.js';
 import { periodAt, periodChange } from '../periods.js';
 import { rotationInView } from '../rotations.js';
@@ -53,6 +53,9 @@ export function forLegs(board, actions) {
                 ? [item(actions.assign), item(actions.unassign, {}, actions.unassign.label), item(actions.release)]
                 : []),
         ],
+        [actions.pin, actions.unpin]
+            .filter(it => pinnable(board, legs, it === actions.pin).length)
+            .map(it => item(it, {}, it.label)),
         legs[0] && board.lineOf(legs[0])?.registration ? [item(actions.ground)] : [],
         [cancel],
     ];

@@ -12,6 +12,7 @@ import { dateInput, field, readDay, selectInput, tick } from './fields.js';
 import { Form } from './form.js';
 import { LegFields, flightKey, routeName, selectionName } from './leg.js';
 import { placeOn } from './lines.js';
+import { MinimumFields } from './minimum-fields.js';
 import { Overlaps } from './overlaps.js';
 import { fitting } from './repair.js';
 import { ReturnFlight } from './return-flight.js';
@@ -258,7 +259,7 @@ export function openCreate(board, changes, start) {
     if (start.isSeries) scope.choose('series');
     const fields = new LegFields(board, start.leg, () => readDay((scope.isSeries ? scope.from : date).value) ?? day);
     scope.onConvert = days => fields.convert(days);
-    const [target, back] = [new Target(board, start.line), new ReturnFlight()];
+    const [target, back, minimums] = [new Target(board, start.line), new ReturnFlight(), new MinimumFields(board)];
     fields.elements.at(-1)?.append(target.element);
     const delay = tick(`Delay ${next ? flightOf(next) : ''} as far as needed, and propagate the delay`, true, {
         name: 'delay',
@@ -268,10 +269,11 @@ export function openCreate(board, changes, start) {
         board,
         changes,
         start.title,
-        [...fields.elements, ...optional, ...scope.elements, fields.hint, target.overlaps.element],
+        [...fields.elements, minimums.element, ...optional, ...scope.elements, fields.hint, target.overlaps.element],
         async () => {
             const values = fields.read();
             if (typeof values === 'string') return values;
+            const { statements: airports, atDestination } = minimums.read(values);
             const period = scope.isSeries ? await scope.period() : (readDay(date.value) ?? 'Enter the date.');
             if (typeof period === 'string') return period;
             // A copy under the same flight number keeps its place in a through flight, and its operator.
@@ -293,10 +295,10 @@ export function openCreate(board, changes, start) {
                 rotation,
             }));
             if (legs.some(leg => leg.arrival <= leg.departure)) return fields.reversed;
-            const returns = back.of(legs, fields.stations, minimumTurn(board, line, values));
+            const returns = back.of(legs, fields.stations, Math.max(atDestination, minimumTurn(board, line, values)));
             if (typeof returns === 'string') return returns;
             delay.input.disabled = rotation === null;
-            const ready = (legs[0]?.arrival ?? 0) + minimumGroundTime(board, line, values);
+            const ready = (legs[0]?.arrival ?? 0) + Math.max(atDestination, minimumGroundTime(board, line, values));
             const isDelayed = next && rotation !== null && delay.input.checked && ready > next.departure;
             const delays = isDelayed ? push(next, Math.ceil((ready - next.departure) / MINUTE)) : [];
             const inserts = await target.insert(
@@ -306,6 +308,7 @@ export function openCreate(board, changes, start) {
             if (typeof inserts === 'string') return inserts;
             const days = typeof period === 'number' ? ` on ${dayName(period)}` : `, ${periodName(period)}`;
             return addition(board, `${routeName(values)}${returns.length ? ' and its return' : ''} added${days}`, [
+                ...airports,
                 ...delays,
                 ...inserts,
             ]);

@@ -6,7 +6,7 @@ import { allLines } from '../../board/lines.js';
 import { look } from '../../board/theme.js';
 import { MINUTE, clock, dayName, dayOf, duration } from '../../board/time.js';
 import { report } from '../messages.js';
-import { hold, instant, quoted } from '../statements.js';
+import { HAS_CLOSURES, hold, instant, quoted } from '../statements.js';
 import { addition, minimumGroundTime, openCreate } from './create.js';
 import { openEdit } from './edit.js';
 import { routeName } from './leg.js';
@@ -31,8 +31,6 @@ const BLOCK_TIME = `SELECT extract(epoch FROM ferry_time)::float8, NOT EXISTS (S
 /** Selects the lowest flight number from 9001 that a carrier does not use on a day. */
 const FREE_NUMBER = `SELECT min(number) FROM generate_series(9001, 9999) number WHERE number NOT IN (
     SELECT flight_number FROM legs WHERE carrier = $1 AND flight_number > 9000 AND day_of_origin = date '1970-01-01' + $2::int)`;
-
-const HAS_CLOSURES = `SELECT 1 FROM pg_views WHERE schemaname = 'public' AND viewname = 'planning_closures'`;
 
 /**
  * Selects the closures that a flight breaks, each with its hours and the seconds until it opens. A ban has neither, and
@@ -189,6 +187,12 @@ export async function openFerry(board, changes, flight) {
 }
 
 /**
+ * The legs after which a ferry flight is being inserted. A second request would fail, and hide the first one's outcome.
+ * @type {Set<string>}
+ */
+const inserting = new Set();
+
+/**
  * Inserts a ferry flight after a leg. If the flight does not fit, opens the form, which offers to delay the next leg.
  * A closure opens the form too.
  * @param {Board} board
@@ -197,6 +201,8 @@ export async function openFerry(board, changes, flight) {
  * @param {boolean} asks whether to open the form in any case
  */
 export async function insertFerry(board, changes, id, asks) {
+    if (inserting.has(id)) return;
+    inserting.add(id);
     try {
         const [violation] = await board.remote.rows('SELECT next_leg_id FROM continuity_violations WHERE leg_id = $1', [
             id,
@@ -243,5 +249,7 @@ export async function insertFerry(board, changes, id, asks) {
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         board.fail(error);
+    } finally {
+        inserting.delete(id);
     }
 }

@@ -6,10 +6,11 @@ import { ApiError, CANCELLED } from '../../board/fetch.js';
 import { button, make } from '../../board/page.js';
 import { mayBeSaved } from '../changes.js';
 import { isChange } from '../effects.js';
+import { legsLeft } from '../outcomes.js';
 import { asText, newId } from '../statements.js';
 import { worded } from '../words.js';
 import { showBeside } from './dialog.js';
-import { KeptLegs } from './kept.js';
+import { PinnedLegs, releasedBy } from './pins.js';
 import { breachesOf, changesOf, factsOf, warningsOf } from './preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
@@ -24,7 +25,7 @@ import { breachesOf, changesOf, factsOf, warningsOf } from './preview.js';
  * returns controls that help after an error. A long change also needs its preview first. It shows its progress while it is
  * saved, and can be cancelled until it commits.
  * @typedef {{ save?: string, isDestructive?: boolean, isLong?: boolean, hints?: (answer: Answer) => Node[],
- *    details?: (effects: Effects, answer: Answer, reversed: import('./kept.js').ReversedLeg[]) => Node[],
+ *    details?: (effects: Effects, answer: Answer) => Node[],
  *    hasOwnWarnings?: boolean, isComputed?: boolean, refusals?: Record<string, string>, remedies?: (error: ApiError) => Node[] }} Options
  */
 
@@ -73,7 +74,7 @@ export class Form {
     #preview = make('section', { class: 'preview', 'aria-label': 'Preview' }, this.#summary, this.#details);
     #saving = make('p', { class: 'saving', hidden: '' });
     #sql = make('pre', { tabindex: '0' });
-    #kept;
+    #pins;
 
     /**
      * @param {Board} board
@@ -89,7 +90,7 @@ export class Form {
         this.title = title;
         this.read = read;
         this.options = options;
-        this.#kept = new KeptLegs(board);
+        this.#pins = new PinnedLegs(board);
         this.save = make(
             'button',
             { type: 'submit', class: options.isDestructive ? 'main danger' : 'main' },
@@ -106,7 +107,7 @@ export class Form {
         this.form = make(
             'form',
             { novalidate: '' },
-            make('div', { class: 'body' }, this.#notice, ...fields, this.#kept.element, this.#preview, statements),
+            make('div', { class: 'body' }, this.#notice, ...fields, this.#pins.element, this.#preview, statements),
             this.#saving,
             buttons,
         );
@@ -200,21 +201,19 @@ export class Form {
         }, TICKS_EVERY);
         try {
             const entered = await this.read();
-            const change = typeof entered === 'string' ? entered : await this.#kept.applyTo(entered, signal);
+            const change = typeof entered === 'string' ? entered : await this.#pins.applyTo(entered, signal);
             if (signal.aborted) return;
             this.#sql.textContent = typeof change === 'string' ? '' : asText(change.statements);
             if (typeof change === 'string') return this.#show('prompt', change);
             subject = change.subject ?? subject;
-            const statements = this.#kept.withCheck(change);
-            const answer = await this.changes.preview({ ...change, statements }, signal, true);
+            const answer = await this.changes.preview(change, signal, true);
             if (signal.aborted) return;
             const { effects } = answer;
             if (!effects) return this.#previewAgain(attempt);
             if (isChange(effects.counts)) this.#previewed = { ...change, previewed: effects.counts };
             this.#key = newId();
-            const reversed = this.#kept.reversedBy(answer);
-            const details = this.options.details?.(effects, answer, reversed.legs) ?? changesOf(this.board, effects);
-            const warnings = reversed.notices
+            const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
+            const warnings = answer.notices
                 .filter(it => it.needs_review)
                 .map(it => make('p', { class: 'notice' }, `${worded(it.message)}. ${it.detail?.split('\n')[0] ?? ''}`));
             if (change.warning) warnings.unshift(make('p', { class: 'notice' }, change.warning));
@@ -222,17 +221,14 @@ export class Form {
             const limit = this.changes.layer.limitOf(effects);
             if (limit) details.push(make('p', { class: 'quiet' }, limit));
             const findings = this.options.hasOwnWarnings ? [] : [...warningsOf(effects), ...breachesOf(answer)];
-            const facts = [...reversed.facts, ...(change.facts?.(effects, answer) ?? effects.facts)];
+            const released = releasedBy(change, effects);
+            const facts = [...released, ...(change.facts?.(effects, answer) ?? effects.facts)];
             const hints = this.options.hints?.(answer) ?? [];
-            this.#show(
-                '',
-                factsOf({ facts }),
-                [...hints, ...reversed.details, ...warnings, ...findings, ...details],
-                drawn,
-            );
+            this.#show('', factsOf({ facts }), [...hints, ...warnings, ...findings, ...details], drawn);
+            void this.#offerAlternatives(change, legsLeft(answer.notices), signal);
             // The user must see cancellations, new breaches and unchecked rules before confirming them.
             const mayBreach = answer.breaches?.added.count || answer.breaches?.unchecked.length;
-            const needsReview = change.warning || counts.legs.cancelled || mayBreach || reversed.facts.length;
+            const needsReview = change.warning || counts.legs.cancelled || mayBreach || released.length;
             if (this.#isWanted && !needsReview) this.#submit();
         } catch (error) {
             if (signal.aborted) return;
@@ -250,6 +246,19 @@ export class Form {
                 this.#isWanted = false;
                 this.#rest = setTimeout(() => void this.#run(), RETRIES_AFTER);
             }
+        }
+    }
+
+    /**
+     * Previews the alternatives of a change that leaves legs unassigned, and offers those with which more would fly.
+     * @param {Change} change @param {number} left @param {AbortSignal} signal
+     */
+    async #offerAlternatives({ alternatives = [] }, left, signal) {
+        for (const { statements, hint } of left ? alternatives : []) {
+            // An alternative that fails, such as one that is too large, is no help.
+            const fewer = left - (await this.changes.legsLeftBy(statements, signal).catch(() => left));
+            if (signal.aborted) return;
+            if (fewer > 0) this.#details.prepend(make('p', { class: 'hint' }, ...hint(fewer)));
         }
     }
 
@@ -322,6 +331,7 @@ export class Form {
                 : `Nothing was saved: ${error.message}`;
             return false;
         };
+        this.#asking.abort();
         this.#setSaving(true);
         if (this.options.isLong) this.#showSaving(change);
         const onCommitted = (/** @type {Answer} */ answer) => this.close(answer.change);

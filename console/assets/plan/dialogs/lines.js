@@ -5,9 +5,11 @@ import { allLines } from '../../board/lines.js';
 import { button, make } from '../../board/page.js';
 import { look } from '../../board/theme.js';
 import { dayName, isoDay } from '../../board/time.js';
+import { minimumsOf } from '../draft.js';
 import { fittingLines } from '../fits.js';
 import { Hand, laterRotations, nameOf, rotationFor, wholeFlights } from '../hand.js';
 import { report } from '../messages.js';
+import { difference, violationsOf } from '../rules.js';
 import { instant, moveFrom, newId, newRotation, place, quoted, swap } from '../statements.js';
 import { nameOfLeg } from '../words.js';
 import { dateInput, field, readDay, textInput, tick } from './fields.js';
@@ -54,6 +56,7 @@ export function placeOn(line, moves) {
     return {
         moves: moves.map(it => ({
             ...it,
+            line,
             rotation: line && (it.rotation ?? rotationFor(line, it.departure)?.id ?? created),
         })),
         /** @param {readonly { leg: Leg, rotation: string|null }[]} stored */
@@ -85,11 +88,9 @@ async function seriesOn(scope, overlaps, line) {
     );
     const placed = await overlaps.resolve(moves);
     if (typeof placed === 'string') return placed;
-    const keeps = placed.moves.filter(it => it.rotation).map(it => it.leg.id);
-    const after = placed.after.map(it => ('plans' in it ? { ...it, keeps } : it));
-    const statements = [...creation(placed.moves), ...place(placed.moves), ...after];
+    const statements = [...creation(placed.moves), ...place(placed.moves), ...placed.after];
     const title = `${selectionName(selection.selected)} assigned to ${nameOf(line)}${selection.days}`;
-    return statements.length ? { title, statements, moves: [], isByHand: true } : 'No leg would change its aircraft.';
+    return statements.length ? { title, statements, moves: [] } : 'No leg would change its aircraft.';
 }
 
 /**
@@ -172,10 +173,10 @@ function fromHere(board, leg, line) {
     const from = board.lineOf(leg)?.registration ?? null;
     const title = `${flightOf(leg)} on ${dayName(shownDay(leg))} and following legs assigned to ${nameOf(line)}`;
     const statements = moveFrom({ leg, registration: from, later }, target.id, line.registration);
-    return { title, statements, moves: [], isByHand: true };
+    return { title, statements, moves: [] };
 }
 
-/** @typedef {{ leg: Leg, later: string[] }} Side The first swapped leg of an aircraft, and its later rotations. */
+/** @typedef {{ line: Line, leg: Leg, later: string[] }} Side The first swapped leg of an aircraft, and its later rotations. */
 
 /**
  * Returns the condition for the legs of a side.
@@ -185,22 +186,39 @@ const legsFrom = ({ leg, later }) =>
     `rotation_id IN (${[leg.rotation ?? '', ...later].map(quoted).join(', ')}) AND departure_time >= ${instant(leg.departure)}`;
 
 /**
- * Returns the first day on which both aircraft end at the same station, in time for each other's next leg, or null.
+ * Returns the first last day of a swap that causes no violation, or else the fewest. Returns null if the aircraft end no
+ * day at the same station, or if swapping all later legs causes fewer violations.
  * @param {Board} board @param {Side[]} sides
  */
-async function firstCommonEnd(board, sides) {
+async function proposedEnd(board, sides) {
     const legs = await Promise.all(sides.map(it => readLegs(board, legsFrom(it))));
+    /** @param {Leg[][]} flown the legs of both aircraft */
+    const violations = flown =>
+        sides.flatMap(({ line, leg }, at) => {
+            const periods = line.periods.filter(it => it.end > leg.departure);
+            const chain = { registration: line.registration, rotations: [{ id: '', legs: flown[at] }], periods };
+            return violationsOf(chain, minimumsOf(board, line));
+        });
+    const current = violations(legs);
+    /** @param {Leg[][]} flown */
+    const countNew = flown => difference(current, violations(flown)).appeared.length;
+
     const start = Math.max(...sides.map(it => shownDay(it.leg)));
     const days = [...new Set(legs.flat().map(it => shownDay(it)))].filter(it => it >= start).sort((a, b) => a - b);
-    const common = days.find(day => {
+    let [best, limit] = [/** @type {number|null} */ (null), countNew(legs.toReversed()) + 1];
+    for (const day of days) {
         const [one, two] = legs.map(own => {
             const flights = new Set(own.filter(leg => shownDay(leg) <= day).map(flightKey));
-            const at = own.map(leg => flights.has(flightKey(leg))).lastIndexOf(true);
-            return { station: own[at]?.to, arrival: own[at]?.arrival, next: own[at + 1]?.departure ?? Infinity };
+            const end = own.findLastIndex(leg => flights.has(flightKey(leg))) + 1;
+            return { swapped: own.slice(0, end), later: own.slice(end) };
         });
-        return one.station === two.station && one.arrival <= two.next && two.arrival <= one.next;
-    });
-    return common ?? null;
+        if (one.swapped.at(-1)?.to !== two.swapped.at(-1)?.to) continue;
+
+        const count = countNew([two.swapped.concat(one.later), one.swapped.concat(two.later)]);
+        if (!count) return day;
+        if (count < limit) [best, limit] = [day, count];
+    }
+    return best;
 }
 
 /**
@@ -244,16 +262,15 @@ export function openSwap(board, changes, legs) {
         field(
             'Last day (optional)',
             until,
-            `The aircraft return to their own legs after the flights that start on this ${look.isLocal ? 'local' : 'UTC'} date. Without one, all later legs are swapped. The first day on which both end at one station is proposed, if there is one.`,
+            `The aircraft return to their own legs after the flights that start on this ${look.isLocal ? 'local' : 'UTC'} date. Without one, all later legs are swapped. The first day that causes no violation is proposed, if there is one.`,
         ),
     ];
     return new Form(board, changes, 'Swap aircraft', fields, async () => {
-        const common = isProposing ? await firstCommonEnd(board, [one, two]) : null;
+        const common = isProposing ? await proposedEnd(board, [one, two]) : null;
         if (isProposing && common !== null) until.value = isoDay(common);
         isProposing = false;
 
-        if (!until.value && !until.validity.badInput)
-            return { title, statements: swap(one, two), moves: [], isByHand: true };
+        if (!until.value && !until.validity.badInput) return { title, statements: swap(one, two), moves: [] };
         const last = readDay(until.value);
         if (last === null) return 'Complete the last day, or clear it.';
         if (last < Math.max(shownDay(one.leg), shownDay(two.leg))) return 'The swap ends before it starts.';
@@ -272,9 +289,9 @@ export function openSwap(board, changes, legs) {
             moves.push(
                 ...read
                     .filter(leg => flights.has(flightKey(leg)))
-                    .map(leg => ({ ...leg, leg, rotation: rotationAt(leg.departure) })),
+                    .map(leg => ({ ...leg, leg, line: other.line, rotation: rotationAt(leg.departure) })),
             );
         }
-        return { title: `${title} to ${dayName(last)}`, statements: place(moves), moves: [], isByHand: true };
+        return { title: `${title} to ${dayName(last)}`, statements: place(moves), moves: [] };
     }).open();
 }

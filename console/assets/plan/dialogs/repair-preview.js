@@ -86,18 +86,12 @@ function unreachableText({ registration, to, due, is_check }) {
 }
 
 /**
- * Suggests the options of the form that may leave fewer legs unassigned.
+ * Suggests a longer delay if legs become unassigned.
  * @param {Answer} answer
- * @param {boolean} hasMoreTypes whether the form can include a further aircraft type
  */
-export function repairHints({ notices }, hasMoreTypes) {
-    const outcome = outcomesOf(notices, 'repair').find(it => it.opened.count);
-    if (!outcome) return [];
-
-    const hints = [];
-    if (hasMoreTypes) hints.push('Aircraft of another type may fly the unassigned legs. Select it above.');
-    if (outcome.can_raise_max_delay) hints.push('A longer delay may leave fewer legs unassigned.');
-    return hints.map(text => make('p', { class: 'hint' }, text));
+export function repairHints({ notices }) {
+    const mayHelp = outcomesOf(notices, 'repair').some(it => it.opened.count && it.can_raise_max_delay);
+    return mayHelp ? [make('p', { class: 'hint' }, 'A longer delay may leave fewer legs unassigned.')] : [];
 }
 
 /**

@@ -37,9 +37,13 @@ const windowStart = (from, isPast) => (isPast ? instant(from) : `greatest(${inst
 
 /**
  * Returns the part of a window whose legs can change, by the same rule.
- * @param {number} from @param {number} to @param {boolean} isPast
+ * @param {number} from @param {number} to @param {boolean} isPast @param {string[]} types
  */
-const plannedPart = (from, to, isPast) => ({ from: isPast ? from : Math.max(from, Date.now() * 1000), to });
+const plannedPart = (from, to, isPast, types) => ({
+    from: isPast ? from : Math.max(from, Date.now() * 1000),
+    to,
+    types,
+});
 
 /**
  * Returns the statements that fit unassigned legs onto aircraft. They change only the days around these legs.
@@ -56,19 +60,19 @@ export function fitting(moves) {
         else periods.push({ from, to, isPast: departure < Date.now() * 1000 });
     }
     const [type, ...others] = new Set(moves.map(it => it.leg.type));
-    const types = type && !others.length ? `, ARRAY[${quoted(type)}]` : '';
+    const types = type && !others.length ? [type] : [];
     return [
         LONGER_TIMEOUT,
         ...periods.map(({ from, to, isPast }) => ({
-            sql: `CALL fit_open_legs(${windowStart(from, isPast)}, ${instant(to)}${types})`,
-            plans: plannedPart(from, to, isPast),
+            sql: `CALL fit_open_legs(${windowStart(from, isPast)}, ${instant(to)}${types.length ? `, ARRAY[${quoted(type)}]` : ''})`,
+            plans: plannedPart(from, to, isPast, types),
         })),
     ];
 }
 
 /**
- * Creates a checkbox for each aircraft type. `read` hides that of an aircraft's own type, and returns the argument of
- * the repair and whether a further type can be selected.
+ * Creates a checkbox for each aircraft type. `read` hides that of an aircraft's own type, and returns that type with
+ * the selected ones, and all types that can be selected.
  * @param {Board} board
  */
 function typeChoices({ airplanes }) {
@@ -81,11 +85,15 @@ function typeChoices({ airplanes }) {
         for (const { input, label } of ticks) label.hidden = !own || input.value === own;
         const others = ticks.filter(it => !it.label.hidden);
         const chosen = others.filter(it => it.input.checked).map(it => it.input.value);
-        const argument = own && chosen.length ? `, aircraft_types => ARRAY[${[own, ...chosen].map(quoted)}]` : '';
-        return { argument, hasMore: chosen.length < others.length };
+        return own ? { chosen: [own, ...chosen], all: types } : { chosen: [], all: [] };
     };
     return { element: make('div', {}, ...ticks.map(it => it.label)), read };
 }
+
+/** @param {number} legs */
+const typeHint = legs => [
+    `Aircraft of another type may fly the unassigned legs. Select it above, and up to ${counted(legs, 'more leg')} would fly.`,
+];
 
 /**
  * Shows the aircraft without legs in view until the next form closes.
@@ -128,7 +136,6 @@ export function openOutOfService(board, changes, leg, context) {
         field('Repair until', days, 'By then, all aircraft are back on their own legs.'),
     );
     const types = typeChoices(board);
-    let hasMoreTypes = false;
     /** @type {FerryFlight|null} */
     let ferry = null;
     /** @param {FerryFlight} chosen */
@@ -151,18 +158,20 @@ export function openOutOfService(board, changes, leg, context) {
             const from = airport && !isPast ? start - DAY : start;
             const to = end + Number(days.value) * DAY;
             const window = `${windowStart(from, isPast)}, ${instant(to)}`;
-            const { argument, hasMore } = types.read(registration);
-            hasMoreTypes = hasMore;
-            const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}${argument}`;
-            const call = {
-                sql: `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope})`,
-                plans: plannedPart(from, to, isPast),
+            const { chosen, all } = types.read(registration);
+            const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}`;
+            /** @param {string[]} fleet */
+            const statementsFor = fleet => {
+                const pool = fleet.length > 1 ? `, aircraft_types => ARRAY[${fleet.map(quoted)}]` : '';
+                const sql = `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope}${pool})`;
+                const plans = plannedPart(from, to, isPast, fleet);
+                return [LONGER_TIMEOUT, ...periodChange(null, entered).statements, { sql, plans }];
             };
-            const statements = [LONGER_TIMEOUT, ...periodChange(null, entered).statements, call];
             const onSaved = () => void (ferry && openFerry(board, changes, ferry));
             return {
                 title: `${registration} out of service, ${periodTimes(entered)}`,
-                statements,
+                statements: statementsFor(chosen),
+                alternatives: chosen.length < all.length ? [{ statements: statementsFor(all), hint: typeHint }] : [],
                 moves: [],
                 period: entered,
                 onSaved,
@@ -170,7 +179,7 @@ export function openOutOfService(board, changes, leg, context) {
         },
         {
             isComputed: true,
-            hints: answer => repairHints(answer, hasMoreTypes),
+            hints: repairHints,
             details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd),
         },
     );

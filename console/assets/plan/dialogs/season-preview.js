@@ -11,7 +11,6 @@ import { bansOf, breachesOf, legSection, table, warningsOf } from './preview.js'
 /** @typedef {import('../outcomes.js').SeasonLeg} SeasonLeg */
 /** @typedef {import('../effects.js').Effects} Effects */
 /** @typedef {import('../../board/board.js').Board} Board */
-/** @typedef {import('./kept.js').ReversedLeg} ReversedLeg */
 
 /** The maximum number of reasons in a table, and of the names listed for one reason. */
 const REASONS_MAX = 100;
@@ -117,15 +116,9 @@ function groundedLegsOf({ grounded_legs: { items, count } }) {
     ];
 }
 
-/** @param {Season} season @param {ReversedLeg[]} reversed */
-function lostLegsOf({ opened }, reversed) {
-    const shown = reversed.filter(it => !it.aircraft);
-    const items = opened.items.filter(
-        leg => !shown.some(it => it.flight === leg.flight && it.departure === Date.parse(leg.departure) * 1000),
-    );
-    const count = Math.max(items.length, opened.count - shown.length);
-
-    const title = `${shown.length ? 'Other legs' : 'Legs'} that lose their aircraft`;
+/** @param {Season} season */
+function lostLegsOf({ opened: { items, count } }) {
+    const title = 'Legs that lose their aircraft';
     return count
         ? [make('h3', { class: 'warned' }, title), table(title, legHeadings(), items.map(legCells), count)]
         : [];
@@ -154,15 +147,11 @@ function leftLegsOf({ left, left_by_reason, replan, allows_ferries }) {
 
 /**
  * Lists the first legs that change aircraft.
- * @param {Board} board @param {Effects} effects @param {Season} season @param {ReversedLeg[]} reversed
+ * @param {Board} board @param {Effects} effects @param {Season} season
  */
-function movedLegsOf(board, effects, season, reversed) {
-    const shown = new Set(reversed.filter(it => it.aircraft).map(it => it.id));
-    const legs = effects.moved.filter(it => !shown.has(it.id));
-    const count = Math.max(legs.length, season.moved - shown.size);
-
-    const title = `${shown.size ? 'Other legs' : 'Legs'} that change aircraft`;
-    return folded(title, legSection(board, title, legs, count).slice(1));
+function movedLegsOf(board, { moved }, season) {
+    const title = 'Legs that change aircraft';
+    return folded(title, legSection(board, title, moved, Math.max(moved.length, season.moved)).slice(1));
 }
 
 /** @param {Season} season */
@@ -277,22 +266,21 @@ export function brokenLinksOf({ broken_links: { count, series } }) {
  * @param {Board} board
  * @param {Effects} effects
  * @param {import('../changes.js').Answer} answer
- * @param {ReversedLeg[]} reversed the legs that the form has already listed
  * @param {Node[]} offer the controls that follow the rotations, if some without an aircraft would be dissolved
  */
-export function seasonPreview(board, effects, answer, reversed, offer) {
+export function seasonPreview(board, effects, answer, offer) {
     const unplaced = outcomesOf(answer.notices, 'assign')
         .flatMap(it => it.unassigned.items)
         .map(it => ({ ...it, count: 1 }));
 
     return outcomesOf(answer.notices, 'season').flatMap(season => [
         ...groundedLegsOf(season),
-        ...lostLegsOf(season, reversed),
+        ...lostLegsOf(season),
         ...rotationsOf(effects, season, offer),
         ...reasonsOf('Rotations that cannot be assigned whole', ['#Count', 'Rotations'], unplaced),
         ...season.unknown_types.map(it => make('p', { class: 'notice' }, `The fleet has no aircraft of type ${it}.`)),
         ...leftLegsOf(season),
-        ...movedLegsOf(board, effects, season, reversed),
+        ...movedLegsOf(board, effects, season),
         ...ferriesOf(season),
         ...bansOf(season),
         ...breachesOf(answer),

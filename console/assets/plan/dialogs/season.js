@@ -3,12 +3,12 @@
 import { BASE } from '../../board/early.js';
 import { airportMinimum } from '../../board/lines.js';
 import { button, make } from '../../board/page.js';
-import { duration } from '../../board/time.js';
 import { report } from '../messages.js';
 import { seasonFacts } from '../season-facts.js';
 import { FERRY_COST, LONGER_TIMEOUT, instant, quoted } from '../statements.js';
-import { field, fieldRow, selectInput, textInput, tick } from './fields.js';
+import { field, fieldRow, textInput, tick } from './fields.js';
 import { Form } from './form.js';
+import { minimumInput } from './minimum-fields.js';
 import { SeasonPeriod, proposedPeriod, readEarliestStart } from './season-period.js';
 import { seasonPreview } from './season-preview.js';
 
@@ -30,9 +30,6 @@ const STATIONS = `SELECT DISTINCT coalesce(aircraft_type, ''), arrival_airport F
 
 /** The most stations without a minimum ground time that the form names. */
 const STATIONS_NAMED = 10;
-
-/** The minimum ground times that the form offers, in minutes. */
-const MINIMUMS = [15, 20, 25, 30, 35, 40, 45, 60, 90, 120];
 
 /**
  * Creates the choices for `replan` and `ferry_cost`. `read` returns the selected arguments.
@@ -90,8 +87,7 @@ function minimumOffer({ schedule, airplanes }, stations) {
         .filter(it => !schedule.rules.has(`${it.to} ${it.type}`) && !airportMinimum(schedule, it))
         .filter(({ type }) => !fleet.length || fleet.some(it => (it.type ?? '') === type && !it.minutes));
 
-    const choices = MINIMUMS.map(it => /** @type {const} */ ([String(it), duration(it)]));
-    const select = selectInput('minimum', [['', 'None'], ...choices], '');
+    const select = minimumInput('minimum');
     const text = make('p');
     const element = make(
         'div',
@@ -171,7 +167,10 @@ function openForm(board, changes, period, minimum) {
             ...(placeholders.input.checked ? [{ sql: PLACEHOLDER_FLEET }] : []),
             ...minimum.read(codes),
             ...(whole.input.checked ? [{ sql: 'CALL assign_open_rotations()' }] : []),
-            { sql: `CALL plan_season(${callArguments.join(', ')})`, plans: { from: span.from, to: span.to } },
+            {
+                sql: `CALL plan_season(${callArguments.join(', ')})`,
+                plans: { from: span.from, to: span.to, types: codes },
+            },
         ];
         return {
             title: TITLE,
@@ -195,12 +194,11 @@ function openForm(board, changes, period, minimum) {
     new Form(board, changes, 'Plan season', fields, read, {
         isLong: true,
         hasOwnWarnings: true,
-        details: (effects, answer, reversed) =>
+        details: (effects, answer) =>
             seasonPreview(
                 board,
                 effects,
                 answer,
-                reversed,
                 whole.input.checked ? [] : [make('p', {}, 'Rotations without an aircraft are dissolved. ', offer)],
             ),
     }).open();

@@ -35,6 +35,11 @@ pub(super) struct LegCounts {
     pub(super) moved: usize,
     /// The legs with other changed columns.
     pub(super) edited: usize,
+    /// The legs that keep their aircraft, and gain or lose their pin. A pin alone does not count in `total`.
+    pub(super) pinned: usize,
+    pub(super) unpinned: usize,
+    /// The pinned legs that leave their aircraft.
+    pub(super) released: usize,
     /// The legs with a new type mismatch.
     pub(super) mismatched: usize,
     /// The added or reassigned legs that end up without a rotation.

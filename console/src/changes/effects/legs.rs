@@ -25,9 +25,9 @@ const LEGS: &str = "SELECT id, rotation_id AS rotation, carrier || flight_number
         carrier AS flight_parts, flight_number, suffix, day_of_origin AS day, departure_airport AS from, arrival_airport AS to,
         departure_time AS departure, arrival_time AS arrival, aircraft_type, service_type,
         departure_utc_offset AS offsets, arrival_utc_offset, operating_carrier AS others, leg_sequence, itinerary_variation,
-        departure_time < now() AS has_departed
+        departure_time < now() AS has_departed, is_pinned
     FROM legs WHERE id = ANY ($1::uuid[])";
-const _: () = assert!(LegField::FILED.len() == 15, "add the field to LEGS and to Leg::others");
+const _: () = assert!(LegField::ALL.len() == 16, "add the field to LEGS and to Leg::others");
 
 const OF_ROTATIONS: &str = "SELECT id FROM legs WHERE rotation_id = ANY ($1::uuid[])";
 
@@ -57,6 +57,7 @@ struct Leg {
     #[serde(skip_deserializing)]
     aircraft: Vec<Aircraft>,
     has_departed: bool,
+    is_pinned: bool,
 }
 
 impl Leg {
@@ -331,6 +332,12 @@ impl LegChanges {
             }
         }
         self.counts.open += usize::from(after.rotation.is_none() && before.rotation.is_some());
+        if is_reassigned {
+            self.counts.released += usize::from(before.is_pinned && !before.aircraft.is_empty());
+        } else {
+            self.counts.pinned += usize::from(after.is_pinned && !before.is_pinned);
+            self.counts.unpinned += usize::from(before.is_pinned && !after.is_pinned);
+        }
         self.counts.retimed += usize::from(is_retimed);
         self.counts.reassigned += usize::from(is_reassigned);
         self.counts.moved += usize::from(is_moved);

@@ -180,6 +180,8 @@ fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
         (moved, "leg", if moved == 1 { "changes rotation" } else { "change rotation" }),
         (edited, "leg", "edited"),
         (if is_total_evident { 0 } else { legs.total }, "leg", "in total"),
+        (legs.pinned, "leg", "pinned"),
+        (legs.unpinned, "leg", "unpinned"),
     ]));
     [lost, kept]
 }

@@ -64,6 +64,7 @@ impl<'r> RowFormat<'r> {
     /// Formats one of the [`FIELDS`].
     pub(crate) fn value(&self, row: &Value, field: &str, rotations: &RotationLabels) -> String {
         match (field, text(row, field)) {
+            ("is_pinned", _) => if row[field] == true { "yes" } else { "no" }.to_owned(),
             _ if row[field].is_number() => row[field].to_string(),
             (_, "") => "none".to_owned(),
             ("rotation_id", id) => {

@@ -47,8 +47,10 @@ pub(super) async fn page(
 }
 
 /// Returns the action that makes the selected airplane the rotation's only one. `is_assigned` is whether the rotation
-/// has an airplane now.
-fn assignment(asked: &PageParams, is_assigned: bool) -> Action {
+/// has an airplane now, and `may_pin` whether the role can update legs.
+fn assignment(asked: &PageParams, is_assigned: bool, may_pin: bool) -> Action {
+    const PIN: &str = "UPDATE legs SET is_pinned = NOT is_automatic_ferry(legs) WHERE rotation_id = $1::uuid
+        AND NOT EXISTS (SELECT 1 FROM airplane_rotations WHERE rotation_id = $1::uuid AND registration = $2)";
     const RELEASE: &str =
         "DELETE FROM airplane_rotations WHERE rotation_id = $1::uuid AND registration <> $2";
     const ASSIGN: &str = "INSERT INTO airplane_rotations (rotation_id, registration) VALUES ($1::uuid, $2) ON CONFLICT DO NOTHING";
@@ -60,13 +62,11 @@ fn assignment(asked: &PageParams, is_assigned: bool) -> Action {
         WHERE rotation_id = $1::uuid AND registration <> $2 ORDER BY 1";
     let with_keys = |sql: &str| (sql.to_owned(), bound(&[&asked.key, &asked.registration]));
     // A first assignment must not require the DELETE privilege.
-    let statements =
-        is_assigned.then_some(RELEASE).into_iter().chain([ASSIGN]).map(with_keys).collect();
+    let statements = [may_pin.then_some(PIN), is_assigned.then_some(RELEASE), Some(ASSIGN)];
     Action {
-        statements,
+        statements: statements.into_iter().flatten().map(with_keys).collect(),
         counts: COUNTS.map(with_keys).into(),
         assignments: Some(with_keys(RELEASED)),
-        is_by_hand: true,
         ..Action::default()
     }
 }
@@ -89,7 +89,8 @@ async fn respond(
         find_row(request, table, &asked.key).await?;
     let mut outcome = html! {};
     if !asked.registration.is_empty() {
-        outcome = match assignment(asked, aircraft.is_some()).run(request, confirmation).await? {
+        let action = assignment(asked, aircraft.is_some(), request.rights("legs").await?.update);
+        outcome = match action.run(request, confirmation).await? {
             Outcome::Saved(change) => {
                 return Ok(request.link(LIST).with("saved", change).redirect());
             }

@@ -31,34 +31,44 @@ pub(super) async fn page(
 }
 
 /// Returns the action for a form of the table. Its queries read the assignment, its legs and its type mismatches.
-fn assignment(table: &Table, fields: &Fields) -> Result<Action> {
+/// `may_pin` is whether the role can update legs.
+fn assignment(table: &Table, fields: &Fields, may_pin: bool) -> Result<Action> {
+    const PIN: &str = "UPDATE legs SET is_pinned = NOT is_automatic_ferry(legs)
+        WHERE rotation_id = ANY (ARRAY(SELECT id FROM rotations WHERE name = $1))";
+    const UNPIN: &str = "UPDATE legs SET is_pinned = false WHERE rotation_id = $2::uuid AND is_pinned
+        AND NOT EXISTS (SELECT 1 FROM airplane_rotations WHERE rotation_id = $2::uuid AND registration <> $1)";
     const QUERIES: [&str; 3] = [
         "SELECT registration, rotation FROM airplane_rotations",
         "SELECT sum(legs) FROM airplane_rotations JOIN rotations ON id = rotation_id",
         "SELECT count(*) FROM type_mismatches",
     ];
     let text = |name: &str| fields.get(name).map_or("", String::as_str);
-    let (action, condition, parameters) = match text("do") {
+    let (mut action, pins, condition, parameters) = match text("do") {
         "insert" => {
             let entered =
                 [given(Kind::Key, text("registration"))?, given(Kind::Key, text("rotation"))?];
             let condition = "registration = upper($1) AND rotation_id IN (SELECT id FROM rotations WHERE name = $2)";
-            (Action::of(table.insert, entered.to_vec()), condition, entered.to_vec())
+            let pins = (PIN.to_owned(), entered[1..].to_vec());
+            (Action::of(table.insert, entered.to_vec()), pins, condition, entered.to_vec())
         }
         "delete" => {
             let (registration, rotation) = text("key").split_once(' ').unwrap_or_default();
             let condition = "registration = $1 AND rotation_id = $2::uuid";
             (
                 Action::of(table.delete, bound(&[text("key"), "0"])),
+                (UNPIN.to_owned(), bound(&[registration, rotation])),
                 condition,
                 bound(&[registration, rotation]),
             )
         }
         other => return Err(HttpError::malformed(format!("unknown row action \"{other}\""))),
     };
+    if may_pin {
+        action.statements.insert(0, pins);
+    }
     let [assignments, counts @ ..] =
         QUERIES.map(|sql| (format!("{sql} WHERE {condition}"), parameters.clone()));
-    Ok(Action { counts: counts.into(), assignments: Some(assignments), is_by_hand: true, ..action })
+    Ok(Action { counts: counts.into(), assignments: Some(assignments), ..action })
 }
 
 async fn run(
@@ -67,7 +77,8 @@ async fn run(
     fields: &Fields,
     confirmation: Option<Confirmation>,
 ) -> Result<Response> {
-    let preview = match assignment(table, fields)?.run(request, confirmation).await? {
+    let action = assignment(table, fields, request.rights("legs").await?.update)?;
+    let preview = match action.run(request, confirmation).await? {
         Outcome::Saved(change) => return Ok(request.link(LIST).with("saved", change).redirect()),
         Outcome::Previewed(preview) => preview,
     };

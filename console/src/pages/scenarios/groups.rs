@@ -104,6 +104,19 @@ impl Names {
             rotations: owners.into_iter().flatten().map(|it| (it.id, it.rotation)).collect(),
         }
     }
+
+    /// Returns the reason for a conflict. The database can name a deleted rotation only by its id.
+    fn reason(&self, row: &Difference, conflict: String) -> String {
+        let rotation = match row.table {
+            "airplane_rotations" => Some(row.key.as_str()),
+            "legs" => row.after["rotation_id"].as_str().filter(|_| row.differs("rotation_id")),
+            _ => None,
+        };
+        if rotation.is_some_and(|id| !self.rotations.contains_key(id)) {
+            return "The rotation no longer exists.".to_owned();
+        }
+        conflict
+    }
 }
 
 /// Reads the changes of the request's scenario.
@@ -165,6 +178,14 @@ fn generated_rotations(rows: &[Difference]) -> BTreeSet<&str> {
         .collect()
 }
 
+/// Returns whether an entry only gives a leg the pin that belongs to the move of its rotation, or takes it away. Dropping
+/// the move drops such entries too.
+fn is_pin_of_move(row: &Difference, moved: &BTreeSet<&str>) -> bool {
+    row.new_pin().is_some()
+        && !row.is_edited_leg()
+        && moved.contains(text(&row.after, "rotation_id"))
+}
+
 fn grouped(
     rows: &[Difference],
     conflicts: Vec<Option<String>>,
@@ -175,7 +196,12 @@ fn grouped(
 ) -> BTreeMap<Heading, Group> {
     let mut groups: BTreeMap<Heading, Group> = BTreeMap::new();
     let generated = generated_rotations(rows);
+    let moved = rows.iter().filter(|it| it.table == "airplane_rotations");
+    let moved = moved.map(|it| it.key.as_str()).collect();
     for (row, conflict) in rows.iter().zip(conflicts) {
+        if conflict.is_none() && is_pin_of_move(row, &moved) {
+            continue;
+        }
         let author = authors.get(&row.key).filter(|_| row.table == "legs");
         let format = RowFormat::new(times, row.earliest());
         let is_folded = conflict.is_none()
@@ -220,7 +246,7 @@ fn grouped(
             let days = times.into_iter().flatten().filter_map(|at| at.get(..10));
             group.days.extend(days.map(str::to_owned));
         }
-        group.conflict = group.conflict.take().or(conflict);
+        group.conflict = group.conflict.take().or(conflict.map(|it| names.reason(row, it)));
     }
     groups
 }

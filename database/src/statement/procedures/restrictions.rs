@@ -105,16 +105,12 @@ pub(super) fn cautions(
     let describe = |(leg, airplane): &(Leg, Registration)| {
         format!("kept leg {} was taken from airplane {airplane}", leg.label())
     };
-    let mut reversals = first_cautions(
+    let reversals = first_cautions(
         CAUTIONS_MAX,
         taken.iter().map(describe).collect(),
         "further kept legs were taken from their airplanes",
         "The leg conflicts with the airplane's other legs, its maintenance or a closure.",
     );
-    // The console lists these legs itself, and recognises their notices by the constraint.
-    for it in &mut reversals {
-        it.notice.error.constraint = Some("keep".to_owned());
-    }
     cautions.extend(reversals);
     Ok(cautions)
 }

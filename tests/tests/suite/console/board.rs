@@ -321,7 +321,7 @@ fn card_offers_three_commands_and_a_menu_within_the_privileges() {
     browser.press("More");
     wait_for_buttons(
         "[role=menuitem]",
-        "Select round trip,Edit…,Retime…,Assign to aircraft…,Swap aircraft…,Unassign,Unassign series…",
+        "Select round trip,Edit…,Retime…,Assign to aircraft…,Swap aircraft…,Unassign,Unassign series…,Pin",
     );
     select_as("viewer");
     wait_for_buttons(":is(.edit-tools, .commands, .ferries, .pool-actions) button", "");

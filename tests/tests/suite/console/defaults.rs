@@ -46,7 +46,55 @@ fn a_breakdown_shows_the_spare_and_suggests_its_type() {
 
 #[test]
 #[ignore = "slow"]
-fn a_swap_ends_on_the_first_day_on_which_both_aircraft_end_at_one_station() {
+fn a_breakdown_suggests_no_type_that_cannot_help() {
+    let grounded = "INSERT INTO maintenance_periods (registration, starts_at, ends_at)
+        VALUES ('D-BBBB', '2026-11-01Z', '2026-12-01Z')";
+    let (server, browser) = board_after(grounded);
+    browser.run(&format!(
+        "const {{ changes }} = {BOARD}.planning, count = changes.legsLeftBy.bind(changes);
+        changes.legsLeftBy = (...input) => count(...input).finally(() => setTimeout(() => window.isTried = true))"
+    ));
+    select(&server, &browser, 100);
+    open_with(&browser, "a");
+    preview(&browser, "left unassigned");
+    browser.wait("window.isTried");
+    assert!(!browser.text().contains("another type"), "{}", browser.text());
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_move_form_suggests_no_banned_aircraft() {
+    let ban = "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-CCCC', '320'), ('D-DDDD', '320');
+        CREATE VIEW planning_closures (airport, closes, opens, aircraft_type, registration) AS
+            VALUES ('muc', NULL::time, NULL::time, NULL::text, 'd-cccc'), ('MUC', '23:00', '05:00', NULL, NULL)";
+    let (server, browser) = board_after(ban);
+    select(&server, &browser, 100);
+    open_with(&browser, "m");
+    let offers = browser.wait("document.querySelector('.offers:has(button)').textContent");
+    assert_eq!(offers, "Available:D-DDDD");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_new_leg_offers_a_minimum_ground_time_for_a_new_airport() {
+    let (server, browser) = with_board(shuttle().0, VIEW);
+    open_with(&browser, "i");
+    browser.click("dialog[open] [name=return]");
+    let route = [("flight", "RB300"), ("from", "FRA"), ("to", "VIE"), ("aircraft_type", "320")];
+    enter_values(&browser, &route);
+    enter_values(&browser, &[("std", "1300Z"), ("sta", "1410Z"), ("aircraft", "any aircraft")]);
+    enter_values(&browser, &[("minimum_VIE", "45")]);
+    preview(&browser, "2 legs added");
+    save(&browser);
+
+    let turn = "SELECT ground_time, minimum_ground_time, time_zone FROM ground_times
+        JOIN airports ON code = airport WHERE code = 'VIE'";
+    assert_eq!(asked(&server, turn), "00:45:00|00:45:00|Europe/Vienna");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_swap_ends_on_the_first_day_that_causes_no_violation() {
     // D-BBBB flies four hours after D-AAAA, but spends the first night at MUC.
     let late = "INSERT INTO rotations (name) VALUES ('Late');
         INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Late');
@@ -66,6 +114,14 @@ fn a_swap_ends_on_the_first_day_on_which_both_aircraft_end_at_one_station() {
     };
     assert_eq!(open(), "2026-11-03");
     preview(&browser, "6 legs change aircraft");
+
+    // After the second day, D-AAAA would have only 30 minutes between RB201 and its own RB100.
+    asked(
+        &server,
+        "UPDATE airplanes SET minimum_ground_time = '50 minutes';
+        UPDATE legs SET arrival_time = '2026-11-04 05:30Z' WHERE flight_number = 201 AND day_of_origin = '2026-11-03'",
+    );
+    assert_eq!(open(), "2026-11-04");
 
     asked(&server, "UPDATE legs SET arrival_airport = 'HAM' WHERE flight_number = 201");
     assert_eq!(open(), "");
@@ -158,6 +214,18 @@ fn data_uses_the_time_zone_of_the_board_and_a_program_uses_utc() {
         user.submit_form(TAB, &form).shows(&[refusal]);
     }
     assert!(asked(&server, STORED).starts_with("2026-10-25 00:30:00+00"));
+
+    // The form reads the format of its table, but not with a wrong weekday.
+    for (start, outcome) in [
+        ("Sun+24+Oct+2026+08:00", "is not a valid date and time"),
+        ("Sat+24+Oct+2026", "is not a valid date and time"),
+        ("4+oct+2026+8:00", "Sun 4 Oct 2026 08:00"),
+        ("Sat+24+Oct+2026+08:00", "Sat 24 Oct 2026 08:00"),
+    ] {
+        let form = user.open(&page.link("edit=")).submission("Save", &format!("starts_at={start}"));
+        user.submit_form(TAB, &form.1).shows(&[outcome]);
+    }
+    assert!(asked(&server, STORED).starts_with("2026-10-24 06:00:00+00"));
 
     // Only the form's own field selects a zone.
     let fields = "do=insert&registration=D-BBBB&starts_at=2026-12-01+10:00&ends_at=infinity";

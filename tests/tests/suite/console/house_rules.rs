@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::forms::{Page, shuttle};
 use super::previews::{await_saving, preview, select};
 use super::scenarios::asked_in;
-use super::{BOARD, Client, DAY, asked, enter_as, look};
+use super::{BOARD, Client, DAY, asked, enter_as, look, with_board};
 use crate::suite::planning::routing::schedule;
 
 const PLANNER: &str = "CREATE ROLE anna LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO anna;";
@@ -56,6 +56,12 @@ fn violations_page_is_clean_only_if_every_rule_is() {
     let row = "type RB100 FRA–MUC is too small";
     let page = open(&client, "/violations").lacks("No violations").shows(&["14 breaches", row]);
     assert_eq!(open(&client, &page.link("rule=type")).text().matches(row).count(), 1);
+    let page = page.shows(&["Violations14 breaches of house rules", "15 Nov 2026 1234567 14"]);
+    let days = open(&client, &page.link("flight=")).shows(&["is too small Tue 3 Nov 2026 1"]);
+    assert_eq!(days.text().matches(row).count(), 14);
+
+    asked(&server, "UPDATE legs SET rotation_id = NULL");
+    open(&client, "/violations").lacks("No violations").shows(&["Parts of the schedule"]);
 }
 
 #[test]
@@ -147,4 +153,19 @@ fn demo_has_a_curfew_with_a_few_breaches() {
     let guest = Client::with_key(&server, "guest");
     open(&guest, "/violations").shows(&["curfew: 9 breaches", "lands during the curfew of FRA"]);
     open(&guest, "/data/closures").shows(&["FRA 23:00 05:00"]).lacks("written in SQL");
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_preview_of_a_plan_counts_the_breaches_that_remain() {
+    let (server, _) = shuttle();
+    asked(
+        &server,
+        "UPDATE legs SET rotation_id = NULL; CREATE VIEW house_rule_late AS
+            SELECT id AS leg_id, 'lands late' AS message FROM legs WHERE flight_number = 101",
+    );
+    let (_server, browser) = with_board(server, "from=2026-11-02T00:00");
+    browser.press("Plan season");
+    let summary = preview(&browser, "14 breaches of house rules remain");
+    assert!(!summary.contains("no violation"), "{summary}");
 }

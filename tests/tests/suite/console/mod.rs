@@ -2,7 +2,6 @@
 
 mod authentication;
 mod board;
-mod by_hand;
 mod closures;
 mod cluster;
 mod clutter;
@@ -31,10 +30,12 @@ mod page_previews;
 mod pages;
 mod parameters;
 mod picture;
+mod pins;
 mod planner_tasks;
 mod positions;
 mod previews;
 mod proxy;
+mod quick_keys;
 mod readability;
 mod reports;
 mod resending;

@@ -442,3 +442,19 @@ fn a_move_is_one_row_of_the_review() {
         }
     }
 }
+
+#[test]
+fn a_conflict_does_not_name_a_deleted_rotation_by_its_id() {
+    let (server, client) = shuttle();
+    let id = uuid(7);
+    let spare = format!("INSERT INTO rotations (id, name) VALUES ('{id}', 'Spare')");
+    asked(&server, &format!("{spare}; CALL create_scenario('s')"));
+    let edits = format!(
+        "INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Spare');
+        UPDATE legs SET rotation_id = '{id}' WHERE day_of_origin = '2026-11-15'"
+    );
+    asked_in(&server, "s", &edits);
+    asked(&server, "DELETE FROM rotations WHERE name = 'Spare'");
+    let review = client.open("/scenario:s/changes").shows(&["3 conflicts"]).lacks(&id);
+    assert_eq!(review.text().matches("The rotation no longer exists.").count(), 3);
+}
