@@ -135,15 +135,16 @@ async fn loads_share_a_new_rotation() {
 #[tokio::test]
 async fn a_waiting_load_obeys_its_timeout_and_its_revisions() {
     let (_server, one, other) = two_clients().await;
-    let sql = "COPY airports (code, revision) FROM STDIN (FORMAT csv, ON_CONFLICT update)";
+    let sql = "COPY airports (code, revision, minimum_ground_time) FROM STDIN \
+               (FORMAT csv, ON_CONFLICT update)";
     one.run("BEGIN; UPDATE airports SET minimum_ground_time = '1 hour'").await;
 
     other.run("BEGIN; SAVEPOINT s; SET LOCAL lock_timeout = '10ms'").await;
-    assert_eq!(state(other.copy(sql, "HAM,1\nFRA,1\n").await), "55P03");
+    assert_eq!(state(other.copy(sql, "HAM,1,00:20\nFRA,1,00:20\n").await), "55P03");
     assert_eq!(other.notices(), []);
     assert_eq!(other.one("ROLLBACK TO s; SELECT count(*) FROM airports").await, "2");
 
-    assert_eq!(copy_behind(&other, sql, "FRA,1\n", &one).await, "40001");
+    assert_eq!(copy_behind(&other, sql, "FRA,1,00:20\n", &one).await, "40001");
 }
 
 #[tokio::test]
