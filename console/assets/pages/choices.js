@@ -56,19 +56,20 @@ function store(list) {
 }
 
 /**
- * Returns a question that the server no longer asks, if the user can still change its answer. A warning that its own
- * correction has ended keeps only its choices.
- * @param {HTMLFieldSetElement} question
+ * Puts the values that the user has typed into the layout of an answer. Returns its radio button, which is then selected.
+ * @param {Element} blanks
  */
-function retained(question) {
-    const { answered, applied } = question.dataset;
-    if (answered === undefined) return [];
-    if (applied === undefined) return [question];
-    if (question.querySelector('[value="{}"]:checked')) return [];
-
-    question.querySelector('legend')?.replaceChildren(applied);
-    question.querySelector('.detail')?.remove();
-    return [question];
+export function filledIn(blanks) {
+    const layout = JSON.parse(blanks.getAttribute('data-layout') ?? '{}');
+    const inputs = [...blanks.querySelectorAll('input')];
+    const radio = /** @type {HTMLInputElement} */ (inputs.pop());
+    for (const input of inputs) {
+        /** @type {string[]} */
+        const path = JSON.parse(input.getAttribute('data-path') ?? '[]');
+        const last = path.pop() ?? '';
+        path.reduce((part, key) => part[key], layout)[last] = input.value.trim();
+    }
+    return Object.assign(radio, { value: JSON.stringify(layout), checked: true });
 }
 
 /** The choices for one file. */
@@ -139,10 +140,6 @@ export class Choices {
             this.#add(maps, inSheet({ table: select.value }));
             return;
         }
-        // This choice takes precedence over a warning's correction.
-        this.#questions = this.#questions.filter(
-            ({ dataset: { corrects, sheet: other } }) => corrects !== heading || other !== sheet,
-        );
         // The heading that the user chose for this column before loses it.
         const others = Object.entries(own(this.layout()).columns ?? {}).filter(
             ([, it]) => column && (it?.column ?? it) === column,
@@ -191,6 +188,7 @@ export class Choices {
         const list = result.querySelector('.questions');
         if (!list) return;
         const asked = [...list.querySelectorAll('fieldset')];
+        const retained = (/** @type {HTMLFieldSetElement} */ it) => (it.hasAttribute('data-answered') ? [it] : []);
         list.prepend(...this.#questions.flatMap(old => asked.find(it => it.name === old.name) ?? retained(old)));
         this.#questions = [...list.querySelectorAll('fieldset')];
         /** @type {{ name: string, headings: string[] }[]} */

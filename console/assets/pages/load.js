@@ -1,7 +1,7 @@
 // Imports a file in two steps: a preview shows the changes, then the user confirms or cancels.
 
 import { isEdited, listTimeZones, register } from './airports.js';
-import { Choices, VERSION_FIELDS } from './choices.js';
+import { Choices, VERSION_FIELDS, filledIn } from './choices.js';
 import { Decisions } from './conflicts.js';
 import { HEAD_BYTES, objection } from './file-type.js';
 import { BASE, countAgain, part, savedPart } from './parts.js';
@@ -104,7 +104,6 @@ class ImportForm {
                 ...this.decisions.parameters(),
                 layout: JSON.stringify(this.choices.layout()),
                 preview: String(isPreview),
-                ask: 'true',
                 new_scenario: scenario,
                 file: file.name,
                 [KEY_FIELD]: isPreview ? '' : this.key,
@@ -279,6 +278,8 @@ function attachChoices(upload) {
     upload.outcome.addEventListener('click', ({ target }) => {
         const name = target instanceof HTMLButtonElement && target.getAttribute('data-parameter');
         if (name) find(`#choices [name=${name}]`, HTMLElement).focus();
+        const blanks = target instanceof Element && target.closest('.fill')?.closest('.blanks');
+        if (blanks) upload.answer(filledIn(blanks));
         if (target instanceof Element && target.id === 'ignore') upload.ignoreMarked();
     });
     find('#reuse', HTMLElement).addEventListener('click', () => {

@@ -61,7 +61,7 @@ fn with_reading(mut fields: Value, report: &Report) -> Value {
     };
     let question = |it: &Question| {
         let choices: Vec<Value> = it.choices.iter().map(choice).collect();
-        json!({ "sheet": it.sheet, "text": it.text, "assumed": it.is_assumed, "choices": choices })
+        json!({ "sheet": it.sheet, "text": it.text, "choices": choices })
     };
     fields["layout"] = json!(report.layout);
     fields["questions"] = report.questions.iter().map(question).collect();

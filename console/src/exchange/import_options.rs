@@ -57,9 +57,6 @@ pub(crate) struct ImportOptions {
     horizon: String,
     /// The day on which messages were sent.
     sent_on: String,
-    /// Whether every question refuses the file, as in the import form. Otherwise a question with a customary answer
-    /// takes that answer, with a warning.
-    ask: bool,
     /// Whether to skip the messages, records or rows that have errors.
     skip: bool,
     /// `dmy`, `mdy` or `ymd`, for dates that do not show their order.
@@ -116,8 +113,6 @@ impl ImportOptions {
             flag(self.skip, "ON_ERROR ignore"),
             text("ACCEPT", &self.accept),
             text("KEEP", &self.keep),
-            // A file that an earlier release loaded through these routes must keep loading.
-            Some(format!("ON_AMBIGUITY {}", if self.ask { "stop" } else { "warn" })),
         ];
         options.extend(self.period_options());
         match format {
@@ -130,7 +125,8 @@ impl ImportOptions {
             Format::Csv | Format::Workbook => options.extend(self.sheet_options(format)?),
         }
         let options: Vec<String> = options.into_iter().flatten().collect();
-        Ok((format, format!("COPY schedule FROM STDIN WITH ({})", options.join(", "))))
+        let options = (!options.is_empty()).then(|| format!(" WITH ({})", options.join(", ")));
+        Ok((format, format!("COPY schedule FROM STDIN{}", options.unwrap_or_default())))
     }
 
     /// Returns whether lists and exports update existing rows. Other flights are edits only if the request specifies it.

@@ -13,13 +13,14 @@ use crate::layout::{ColumnLayout, column_key, column_letters};
 use crate::maintenance::infinite;
 use crate::options::DateOrder;
 use crate::tables::{Column, ColumnId, Kind};
+use crate::values::aircraft_types::iata_code;
 use crate::values::dates::{self, Calendar};
 use crate::values::days::{self, DAYS};
 use crate::values::durations::{BLOCK_TIMES, GROUND_TIMES};
 use crate::values::offsets::OFFSETS;
 use crate::values::times::{Moment, TIMES, has_dotted_clock, moment};
 use crate::values::{boolean, codes, is_digits, is_placeholder, whole_number};
-use crate::words::Meaning;
+use crate::words::{Meaning, Stage, has_word};
 
 /// The approximate number of distinct values from which the content of a column is judged.
 const SAMPLE_VALUES: usize = 500;
@@ -131,6 +132,24 @@ impl<'g> Field<'g> {
         if let Role::Used(column) = self.role { Some(column) } else { None }
     }
 
+    /// Returns whether the cells are ignored, although the layout does not state so.
+    pub(crate) fn is_unused(&self) -> bool {
+        !matches!(self.role, Role::Used(_) | Role::Ignored)
+    }
+
+    /// Returns whether a word of the heading has one of the `beginnings`.
+    pub(crate) fn heading_has_word(&self, beginnings: &str) -> bool {
+        self.meaning.words.iter().any(|it| has_word(it, beginnings))
+    }
+
+    /// Returns whether the dates or times must agree with those of a `used` field. Beside a scheduled time, a plain one
+    /// is the actual time, unless it only has another clock.
+    pub(crate) fn is_alike(&self, used: &Self) -> bool {
+        let meaning = &self.meaning;
+        meaning.stage == used.meaning.stage
+            || meaning.stage < Stage::Estimated && meaning.base.is_some()
+    }
+
     /// Names the column for a message.
     pub(crate) fn name(&self) -> String {
         format!("column {}", self.short_name())
@@ -171,13 +190,18 @@ impl<'g> Field<'g> {
         2 * passed >= all
     }
 
+    /// Returns whether `test` holds for most cells, or would if they were not like `TBA`.
+    pub(crate) fn is_typically(&self, test: impl Fn(&str) -> bool) -> bool {
+        self.is_mostly(|it| test(it) || codes::is_unassigned(it))
+            && self.texts().any(|it| test(it.text()) && !codes::is_unassigned(it.text()))
+    }
+
     /// Returns whether most values have a date.
     pub(crate) fn is_dated(&self, calendar: &Calendar) -> bool {
         self.is_mostly(|text| any_moment(text, calendar).is_some_and(|it| it.date.is_some()))
     }
 
-    /// Returns whether most values are timestamps such as `2027-06-07 08.05.00`. A further column of these causes a
-    /// warning instead of a question, so that the files which earlier releases accept still load.
+    /// Returns whether most values are timestamps such as `2027-06-07 08.05.00`.
     pub(crate) fn has_dotted_timestamps(&self, calendar: &Calendar) -> bool {
         self.texts().next().is_some()
             && self.is_mostly(|text| has_dotted_clock(text) && any_moment(text, calendar).is_some())
@@ -214,7 +238,7 @@ impl<'g> Field<'g> {
             Kind::Registration => {
                 codes::is_unassigned(text) || codes::optional_registration(text).is_some()
             }
-            Kind::AircraftType => codes::aircraft_type(text).is_some(),
+            Kind::AircraftType => codes::aircraft_type(text).is_some() || iata_code(text).is_some(),
             Kind::Boolean => boolean(text).is_some(),
             Kind::Letter => matches!(text.as_bytes(), [letter] if letter.is_ascii_alphabetic()),
             Kind::Minutes => GROUND_TIMES.admits(text, calendar),

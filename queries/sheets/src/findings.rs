@@ -1,12 +1,13 @@
 //! Collects the parts of a sheet that are not stored as written, and renders them as notices and errors.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_values::error::{Remedy, SqlError, SqlState};
 use rotabase_values::wording::{self, and_more, counted_plain};
 
+use crate::given_days::Effect;
 use crate::layout::Layout;
-use crate::report::{Answer, Choice, Question, Suggestion, Topic};
+use crate::report::{Choice, Question, Topic};
 
 /// The maximum number of lines in a list.
 pub(crate) const LISTED_MAX: usize = 50;
@@ -63,11 +64,11 @@ pub(crate) struct Findings {
     /// The clocks in which times were read, such as `UTC`.
     pub(crate) time_modes: BTreeSet<String>,
     pub(crate) ignored: List,
-    /// The values that were stored, but may mean something else.
-    pub(crate) doubts: List,
-    pub(crate) warnings: Vec<SqlError>,
-    pub(crate) suggestions: Vec<Suggestion>,
-    pub(crate) confirmations: Vec<Suggestion>,
+    pub(crate) given_days: Effect,
+    /// Whether a question concerns a change of the clocks, which many rows can raise.
+    pub(crate) has_clock_change: bool,
+    /// The causes for which cells are bad, by the index of their field and the id of their value.
+    pub(crate) refused: BTreeMap<usize, BTreeMap<usize, String>>,
     pub(crate) questions: Vec<Question>,
     /// The number of bad rows, their errors, and the first one.
     pub(crate) bad_rows: u64,
@@ -87,28 +88,19 @@ impl Findings {
         self.first_problem.get_or_insert(error);
     }
 
-    pub(crate) fn has_open_questions(&self) -> bool {
-        self.questions.iter().any(|question| !question.is_assumed)
-    }
-
     /// Returns the error that lists the bad rows, if there are any.
     pub(crate) fn error(&self) -> Option<SqlError> {
         let mut error = self.first_problem.clone()?;
         if error.hint.is_none() {
-            let hint = "Correct these rows, replace their values with LAYOUT, or skip them with ON_ERROR ignore.";
+            let hint = "Correct these rows, replace their values or ignore the column with LAYOUT, \
+                or skip them with ON_ERROR ignore.";
             error = error.with_hint(hint).with_remedy(Remedy::SkipErrors);
         }
         Some(if self.bad_rows > 1 { error.with_detail(self.problems.detail()) } else { error })
     }
 
-    /// Returns the warnings and notices of a sheet that is stored.
-    pub(crate) fn messages(&self, given: &Layout) -> Vec<SqlError> {
-        let assumed = |question: &Question| {
-            let message = format!("{}; the first of these readings was assumed", question.text);
-            Topic::Question
-                .message(SqlState::WARNING, message)
-                .with_detail(choices(question, given))
-        };
+    /// Returns the lists of skipped rows and ignored parts, for a sheet that is stored.
+    pub(crate) fn messages(&self) -> impl Iterator<Item = SqlError> {
         let skipped = format!(
             "{} skipped due to errors",
             counted_plain(self.bad_rows, "row was", "rows were")
@@ -117,67 +109,49 @@ impl Findings {
             self.problems
                 .message(SqlState::WARNING, &skipped)
                 .map(|it| it.with_remedy(Remedy::SkipErrors)),
-            self.doubts.message(SqlState::WARNING, "check how these values were read"),
             self.ignored.message(SqlState::SUCCESSFUL_COMPLETION, "these parts are ignored"),
         ];
-        self.questions
-            .iter()
-            .map(assumed)
-            .chain(self.warnings.iter().cloned())
-            .chain(lists.into_iter().flatten())
-            .collect()
+        lists.into_iter().flatten()
     }
 }
 
-pub(crate) fn choices(question: &Question, given: &Layout) -> String {
+fn choices(question: &Question, given: &Layout) -> String {
     let line = |Choice { text, answer }: &Choice| format!("- {text}: {}", answer.added_to(given));
     question.choices.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// Returns the error that asks all open `questions`, if there are any.
+/// Returns the error that asks all `questions`, if there are any.
 pub(crate) fn asking(questions: &[Question], given: &Layout) -> Option<SqlError> {
-    let open: Vec<&Question> = questions.iter().filter(|it| !it.is_assumed).collect();
     let error = |question: &Question| {
         crate::in_sheet(
             question.sheet.as_deref(),
             Topic::Question.message(question.state, question.text.clone()),
         )
     };
-    let first = open.first()?;
-    let detail = match open.as_slice() {
+    let first = questions.first()?;
+    let detail = match questions {
         [only] => choices(only, given),
         _ => {
-            let numbered = (1..).zip(&open).map(|(number, it)| {
+            let numbered = (1..).zip(questions).map(|(number, it)| {
                 format!("{number}. {}\n{}", error(it).message, choices(it, given))
             });
             format!(
                 "The file raises {} questions.\n{}",
-                open.len(),
+                questions.len(),
                 numbered.collect::<Vec<_>>().join("\n")
             )
         }
     };
-    // If two answers concern one column, that of the earlier question is merged last and prevails.
-    let layouts = open.iter().rev().filter(|it| it.is_ranked).filter_map(|it| {
-        if let Answer::Layout(layout) = &it.choices.first()?.answer { Some(layout) } else { None }
-    });
-    // The first of several clocks is no likelier than the others, and a wrong one moves every leg.
-    let layouts = layouts.filter(|it| !it.sets_time_mode());
-    let (count, merged) = layouts.fold((0, given.clone()), |(count, mut merged), layout| {
-        merged.merge(layout);
-        (count + 1, merged)
-    });
-    let hint = match count {
-        0 | 1 => {
-            "Nothing was stored. Repeat the import with the option that answers each question."
-                .to_owned()
-        }
-        _ => format!(
-            "Nothing was stored. One LAYOUT option can answer several questions. Except for time \
-             zones and uncertain tables, this one takes the first choice of each: {}",
-            Answer::Layout(Box::new(merged))
-        ),
-    };
+    let mut hint =
+        "Nothing was stored. Repeat the import with the option that answers each question."
+            .to_owned();
+    let layouts =
+        questions.iter().filter(|it| it.choices.iter().any(|it| it.answer.layout().is_some()));
+    if layouts.count() > 1 {
+        hint.push_str(
+            " Merge several layouts into one, or pass one of them to get the others with it.",
+        );
+    }
     Some(error(first).with_detail(detail).with_hint(hint))
 }
 

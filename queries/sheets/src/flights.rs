@@ -9,7 +9,7 @@ use crate::layout::{CODE_PLACEHOLDER, ColumnLayout};
 use crate::parsed::Parsed;
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice};
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::tables::ColumnId;
 use crate::values::codes::{self, FLIGHTS, Flight};
 
@@ -70,11 +70,6 @@ impl<'s> Flights<'s> {
         if carrier.is_none() && carriers.field.is_none() && lacking(&carriers).is_some() {
             // The statistics of regulators name only the airline that flies.
             carriers = sheet.parse(ColumnId::OperatingCarrier, CARRIER, codes::named_carrier);
-        }
-        if !sheet.has(ColumnId::Carrier) {
-            sheet.check_assumed_carriers(|row| {
-                carriers.valid(row).copied().or(carrier).filter(|_| needs_carrier(row))
-            });
         }
         match (lacking(&carriers), carrier) {
             (Some(row), None) => {
@@ -174,7 +169,7 @@ fn ask_for_carrier(sheet: &Sheet<'_>, flights: Option<&Field<'_>>, row: usize) {
         ),
         None => format!("the leg in line {} has no carrier", sheet.grid.lines[row]),
     };
-    sheet.ask(SqlState::NOT_NULL_VIOLATION, text, choices, First::NotCustomary);
+    sheet.ask_as(SqlState::NOT_NULL_VIOLATION, text, choices);
 }
 
 /// Returns an example of a layout that gives codes to the airlines, if a column has their names.

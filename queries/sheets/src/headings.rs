@@ -13,11 +13,12 @@ use crate::fleet::Fleet;
 use crate::grid::{CellKind, Grid};
 use crate::layout::{IGNORED, Layout};
 use crate::tables::{Column, ColumnId, Kind, TABLES, Table, TableId, Usage, WEEKDAY_COLUMNS};
-use crate::values::codes::{aircraft_type, is_national_registration};
+use crate::values::aircraft_types::is_known_type;
+use crate::values::codes::{aircraft_type, is_national_registration, is_unassigned};
 use crate::values::dates::Calendar;
 use crate::values::days::{LANGUAGES, day_named};
 use crate::values::times::TimeBase;
-use crate::values::whole_number;
+use crate::values::{is_flag, whole_number};
 use crate::words::{Meaning, Stage, folded};
 
 /// The number of leading lines that are searched for the headings. The lines above the headings are a title.
@@ -120,6 +121,11 @@ pub(crate) struct Assignment {
 }
 
 impl Assignment {
+    /// Returns whether at most one required column is missing.
+    pub(crate) fn lacks_one_column(&self) -> bool {
+        self.table.missing(|id| user_of(&self.roles, id).is_some()).len() <= 1
+    }
+
     /// Returns whether the sheet has all columns of legs, except perhaps their flights.
     pub(crate) fn lacks_only_flights(&self) -> bool {
         let has = |id| id == ColumnId::FlightNumber || user_of(&self.roles, id).is_some();
@@ -382,6 +388,9 @@ impl Matcher<'_> {
                 && matches!(column.kind, Date | DatePart | Days | Route | BlockTime);
             return (!is_needless).then_some(Tier::Loose);
         }
+        if !is_required && is_too_vague(field, column) {
+            return Some(Tier::Unfit);
+        }
         if !column.is_imported() || self.cells_match(field, column) {
             let is_fleet = |text: &str| is_national_registration(text) || self.fleet.has(text);
             let is_doubtful = column.kind == Registration
@@ -493,6 +502,21 @@ impl Matcher<'_> {
     fn used(&self, roles: &[Role], id: ColumnId) -> Option<&Field<'_>> {
         user_of(roles, id).map(|at| &self.fields[at])
     }
+}
+
+/// Returns whether a heading such as "Type" can mean much else, and the cells are no known codes of the column.
+fn is_too_vague(field: &Field<'_>, column: &Column) -> bool {
+    let [word] = field.meaning.words.as_slice() else { return false };
+    let is_known: fn(&str) -> bool = match (word.as_str(), column.kind) {
+        ("type" | "fleet", Kind::AircraftType) => {
+            |it| is_known_type(it) || is_unassigned(it) || it == "100"
+        }
+        ("operating", Kind::Carrier) => |it| !is_flag(it) && !it.contains(char::is_lowercase),
+        ("operating", Kind::Days) => |it| !is_flag(it),
+        ("service", Kind::Letter) => |it| !matches!(it, "Y" | "N" | "y" | "n"),
+        _ => return false,
+    };
+    !field.is_mostly(is_known)
 }
 
 /// Returns whether a heading such as `ACtype` or `DC out` (day change) hints at a column, and every cell is valid there.

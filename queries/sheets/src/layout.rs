@@ -20,6 +20,25 @@ pub(crate) const CODE_PLACEHOLDER: &str = "CODE";
 /// The same for a time zone.
 pub const ZONE_PLACEHOLDER: &str = "AREA/CITY";
 
+/// The same for days of operation.
+pub(crate) const DAYS_PLACEHOLDER: &str = "DAYS";
+
+/// The values of an offered layout that the user must replace.
+pub const PLACEHOLDERS: [&str; 3] = [CODE_PLACEHOLDER, ZONE_PLACEHOLDER, DAYS_PLACEHOLDER];
+
+/// The maximum number of values that one offered layout replaces or skips.
+pub(crate) const VALUES_MAX: usize = 100;
+
+/// One of the two points in time that a local time can mean when the clocks change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClockChange {
+    /// The one that is earlier in UTC.
+    Earlier,
+    /// The other one.
+    Later,
+}
+
 /// The choices for a file. Those outside `sheets` apply to all sheets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
@@ -42,6 +61,15 @@ pub struct Layout {
     /// Whether a row for several legs of a through flight is loaded, although other rows have those legs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub through_rows: Option<bool>,
+    /// Whether a line with only one text is read as a row. Otherwise it is ignored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub text_rows: Option<bool>,
+    /// Whether a spreadsheet has swapped the days and months of the dates that it could convert.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub swapped_dates: Option<bool>,
+    /// The meaning of the local times that a change of the clocks skips or repeats.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_change: Option<ClockChange>,
     /// The first number for legs without a flight number. Without it, such legs are refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub number_flights_from: Option<u16>,
@@ -51,7 +79,7 @@ pub struct Layout {
     /// The days of operation of a timetable without such a column.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub days: Option<String>,
-    /// The time zones of airports without a stored one, by code. `*` matches all unknown airports.
+    /// The time zones of airports, by code. `*` matches all unknown airports.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub zones: BTreeMap<String, String>,
     /// The choices for single sheets, by name or by position as in `$1`.
@@ -108,13 +136,6 @@ impl Layout {
         self.sheets.values().try_for_each(Self::refuse_placeholders)
     }
 
-    /// Returns whether the layout selects the clock of any column.
-    pub(crate) fn sets_time_mode(&self) -> bool {
-        self.time_mode.is_some()
-            || self.columns.values().any(|it| it.time_mode.is_some())
-            || self.sheets.values().any(Self::sets_time_mode)
-    }
-
     /// Returns a layout with the choices for one column.
     pub fn of_column(key: &str, choices: ColumnLayout) -> Self {
         Self { columns: BTreeMap::from([(key.to_owned(), choices)]), ..Self::default() }
@@ -135,6 +156,9 @@ impl Layout {
         self.time_mode = other.time_mode.clone().or(self.time_mode.take());
         self.struck_rows = other.struck_rows.or(self.struck_rows);
         self.through_rows = other.through_rows.or(self.through_rows);
+        self.text_rows = other.text_rows.or(self.text_rows);
+        self.swapped_dates = other.swapped_dates.or(self.swapped_dates);
+        self.clock_change = other.clock_change.or(self.clock_change);
         self.number_flights_from = other.number_flights_from.or(self.number_flights_from);
         self.days = other.days.clone().or(self.days.take());
         self.zones.extend(other.zones.clone());
@@ -188,7 +212,7 @@ pub(crate) fn column_letters(at: usize) -> String {
 
 /// Returns the error for a layout that cannot be applied.
 pub(crate) fn invalid(cause: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid LAYOUT: {cause}"))
+    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("invalid layout: {cause}"))
         .with_remedy(Remedy::SetLayout)
         .with_hint(
             r#"A layout is JSON, such as {"columns": {"Off": "departure_time", "Updated": null}}."#,

@@ -6,10 +6,9 @@
 //!
 //! 1. **One reading per column.** Each notation is tried on all cells of a column (`notation`).
 //! 2. **No default for a meaning.** A missing time mode, time zone, date or end of a period is a [`Question`].
-//! 3. **Unused data must agree.** Other times, block times and weekdays are checked against the legs (`legs::checks`), and
-//!    other columns of dates, times or statuses are questions (`unused`). So are rival columns that differ (`rivals`).
-//!    Other doubts are warnings, most with a [`Suggestion`] (`lost_columns`, `stated_zones`, `suspect_codes`,
-//!    `legs::through_rows`, `legs::leg_order`).
+//! 3. **No doubt is stored.** A doubtful column is a question (`unused`, `rivals`, `exclusions`), and a doubtful cell is
+//!    a bad row. Other times, block times and weekdays are checked against the legs (`legs::checks`). The only warning
+//!    lists the skipped rows.
 //! 4. **Only the set of rows matters.** No step depends on the order of rows or columns, and the result is sorted.
 //!
 //! # Stages
@@ -26,18 +25,19 @@
 mod complete;
 pub mod csv;
 mod evidence;
+mod exclusions;
 mod field;
 mod findings;
 mod fleet;
 mod flights;
 mod format;
 pub mod formula;
+mod given_days;
 mod grid;
 mod headings;
 mod ids;
 pub mod layout;
 mod legs;
-mod lost_columns;
 mod maintenance;
 mod notation;
 mod options;
@@ -51,18 +51,15 @@ mod rivals;
 mod row_dates;
 mod rows;
 mod sheet;
+mod spellings;
 pub mod stamps;
 mod stated_zones;
 mod stored_periods;
-mod suggestions;
-mod suspect_codes;
 pub mod tables;
 mod time_modes;
 mod unread;
 mod unused;
-mod used_types;
 mod values;
-mod weekday_marks;
 mod words;
 mod workbook;
 mod zones;
@@ -72,25 +69,24 @@ use std::io::{Read, Seek};
 
 use fleet::Fleet;
 pub use format::{Format, HEAD_BYTES};
+use given_days::PeriodUse;
+pub use given_days::given_days;
 pub use grid::CSV_BYTES_MAX;
 use grid::Grid;
 pub use layout::{ColumnLayout, Layout};
-pub use legs::Discarded;
 pub use options::{DateOrder, Lookup, Options, Stored, TimeMode};
 use recognise::{Recognised, layout_of, recognise};
-pub use report::{
-    Answer, Choice, Counts, HeadingReport, Question, Report, SheetReport, Suggestion, Topic,
-};
+pub use report::{Answer, Choice, Counts, HeadingReport, Question, Report, SheetReport, Topic};
 pub use rotabase_airports as known_airports;
 use rotabase_engine::schedule::{AirportCode, FlightNumber, TimeZoneName};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_values::error::{Remedy, Result, SqlError, SqlState, error};
+use rotabase_values::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_values::wording::{counted_plain, date};
 pub use rows::{Rows, Value, flight_dates};
 use sheet::Sheet;
+use spellings::UsedTypes;
 pub use stored_periods::{MovedPeriod, moved_periods};
 use tables::Table;
-use used_types::UsedTypes;
 pub use values::aircraft_types::iata_code;
 use values::dates::Calendar;
 pub use values::durations::parse_ground_time;
@@ -254,25 +250,6 @@ impl File {
     }
 }
 
-/// Parses an option with a date or a period. Without `DATE_ORDER`, its dates must have one meaning.
-pub fn given_days(option: &str, text: &str, options: &Options) -> Result<(i64, i64)> {
-    let read = |order| {
-        let calendar = Calendar::default().with(options.date_order.unwrap_or(order));
-        calendar.date(text.trim()).map(|day| (day, day)).or_else(|| calendar.dates(text.trim()))
-    };
-    let days = match (read(DateOrder::Dmy), read(DateOrder::Mdy)) {
-        (Some(one), Some(other)) => (one == other).then_some(one),
-        (one, other) => one.or(other),
-    };
-    days.filter(|(first, last)| {
-        (0..i64::from(rotabase_ssim::PERIOD_DAYS_MAX)).contains(&(last - first))
-    })
-    .ok_or_else(|| {
-        error!(INVALID_DATETIME_FORMAT, "invalid {option}: \"{text}\"")
-            .with_hint("Write a date as 2027-01-14, and a period as 2027-01-11/2027-01-17.")
-    })
-}
-
 /// Returns the tables of a file, judging by its first rows.
 pub fn outline(input: Input<'_>, options: &Options) -> Result<Vec<&'static Table>> {
     let file = File::load(input, options, OUTLINE_LINES, &mut Budget::new(&mut |_| Ok(())))?;
@@ -305,43 +282,31 @@ pub fn read(
     let removed = found.iter().filter_map(|it| Some(in_sheet(it.name, it.removed_rows()?)));
     let mut import = Import { sheets: Vec::new(), messages: removed.collect() };
     let skipped: Vec<SqlError> = found.iter().filter_map(Recognised::skip_notice).collect();
-    if options.is_complete {
-        report.questions.extend(found.iter().filter_map(unread::skipped_flights));
-    }
+    report.questions.extend(found.iter().filter_map(|it| unread::skipped_sheet(it, options)));
     found.retain(|it| it.table().is_some());
     if found.is_empty() {
-        return Err(nothing_recognised(report.format, skipped));
+        let asked = findings::asking(&report.questions, &known.given_layout(options));
+        return Err(asked.unwrap_or_else(|| nothing_recognised(report.format, skipped)));
     }
     found.sort_shared_by_key(|it| it.table().map(Table::rank));
-    let lookup = stored.lookup.as_deref();
-    let types = UsedTypes::find(&found, lookup)?;
+    let types = UsedTypes::find(&found, stored.lookup.as_deref())?;
 
-    let (mut errors, mut names) = (Vec::new(), Vec::new());
+    let (mut errors, mut names, mut period) = (Vec::new(), Vec::new(), PeriodUse::default());
     for found in found {
-        let Recognised { index, name, is_tentative, .. } = found;
+        let Recognised { index, name, .. } = found;
         let (sheet, rows) = read_sheet(found, options, &types, file.calendar, &mut known, budget)
             .map_err(|error| in_sheet(name, error))?;
-        let may_conflict = match lookup {
-            Some(it) if is_tentative => {
-                stored_periods::has_overlap(&rows, it, budget)? || !it.accepts_periods()
-            }
-            _ => false,
-        };
-        if is_tentative && (may_conflict || !sheet.has_only_valid_periods(&rows, &known.fleet)) {
-            report.withdraw(index);
-            continue;
-        }
-
         for (earlier, name) in import.sheets.iter().zip(&names) {
             legs::check_versions(&sheet, &rows, (earlier, *name));
         }
         names.push(name);
         let findings = sheet.findings.take();
-        if !options.skips_errors && !findings.has_open_questions() {
+        period.add(name, findings.given_days);
+        if !options.skips_errors && findings.questions.is_empty() {
             errors.extend(findings.error().map(|it| in_sheet(name, it)));
         }
         let summary = summary(&sheet, &rows, &findings.readings, report.format);
-        let messages = findings.messages(&known.given_layout(options));
+        let messages = findings.messages();
         import.messages.extend([summary].into_iter().chain(messages).map(|it| in_sheet(name, it)));
         import.sheets.push(Rows { sheet: index, ..rows });
         report.add_findings(index, name, findings);
@@ -352,9 +317,10 @@ pub fn read(
     report.flight_dates = flight_dates(&import.sheets).map(|(from, to)| (date(from), date(to)));
     import.messages.extend(skipped);
 
-    let given = known.given_layout(options);
-    import.messages.extend(suggestions::finish(&mut report.suggestions, &given));
+    report.questions.extend(period.question());
+    errors.extend(period.error(file.calendar.period, flight_dates(&import.sheets)));
 
+    let given = known.given_layout(options);
     findings::combined(findings::asking(&report.questions, &given).into_iter().chain(errors))
         .map_or(Ok(import), Err)
 }
@@ -387,8 +353,9 @@ fn read_sheet<'g>(
     let head_rows = found.head_rows;
     let (lacks_rows, is_beside_legs) =
         (found.removed_rows().is_some(), found.edited_rows.is_some());
-    let is_inferred = assignment.is_inferred || found.is_tentative;
-    let mut sheet = Sheet::new(found, assignment.table, options, types, calendar);
+    let is_inferred = assignment.is_inferred || found.is_secondary;
+    let mut sheet = Sheet::new(found, assignment.table, options, calendar);
+    sheet.respell(types);
     if sheet.is_whole_schedule() {
         sheet.check_whole_schedule()?;
     }
@@ -398,18 +365,18 @@ fn read_sheet<'g>(
     sheet.check_quoted_rows(head_rows)?;
     let is_complete = sheet.check_required(&known.fleet, head_rows..sheet.grid.lines.len());
     sheet.calendar.order = sheet.date_order();
+    sheet.calendar.swaps_iso_dates = sheet.layout.swapped_dates == Some(true);
     sheet.check_rivals(&assignment.ties);
     assignment.doubtful.into_iter().for_each(|at| sheet.check_doubtful(&sheet.fields[at]));
     sheet.check_name();
     sheet.check_hidden_rows();
     sheet.check_struck_rows();
-    sheet.check_unused();
-    sheet.check_codes();
     let mut rows = match sheet.table.has_legs() {
         true => legs::read(&sheet, known, budget)?,
         false if is_complete => plain::read(&sheet, known, budget)?,
         false => Rows::new(sheet.table, Vec::new()),
     };
+    sheet.check_unused();
     sheet.check_table(&rows, is_inferred);
     (rows.export.lacks_rows, rows.export.is_beside_legs) = (lacks_rows, is_beside_legs);
     Ok((sheet, rows))

@@ -1,21 +1,22 @@
 //! Reads the start and the end of maintenance periods. Each can be a timestamp, a date beside a time, or a whole day.
+//! An end without a date is the first such time after the start.
 
 use rotabase_engine::schedule::AirportCode;
-use rotabase_values::datetime::{DAY, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY, zone};
+use rotabase_values::datetime::{DAY, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY};
 use rotabase_values::error::{Result, SqlState};
 
 use crate::Known;
 use crate::layout::{ColumnLayout, invalid};
 use crate::parsed::Parsed;
 use crate::plain::AIRPORT;
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::stated_zones::StatedZones;
 use crate::tables::ColumnId;
 use crate::time_modes::{UTC, own_base};
 use crate::values::codes;
 use crate::values::dates::date_text;
 use crate::values::times::{Moment, TIMES, TimeBase, moment};
-use crate::zones::Zones;
+use crate::zones::{Zones, to_utc};
 
 /// The notations of an end without a time: the period covers that day, or ends when it begins.
 const LAST_DAY: &str = "last_day";
@@ -32,6 +33,7 @@ pub(crate) fn infinite(text: &str) -> Option<Moment> {
 }
 
 pub(crate) struct Periods<'s> {
+    sheet: &'s Sheet<'s>,
     /// The start and the end, and the times of day beside them.
     dates: [Parsed<'s, Moment>; 2],
     clocks: [Parsed<'s, Moment>; 2],
@@ -69,28 +71,40 @@ impl<'s> Periods<'s> {
             .time_bases([timed(0)?, timed(1)?], &|row| zones.name(*airports.valid(row)?), &|| None)?
             .map(|it| it.unwrap_or(UTC));
         let covers_last_day = covers_last_day(sheet, &dates, &clocks[1])?;
-        let periods = Self { dates, clocks, bases, airports, zones, covers_last_day };
+        let periods = Self { sheet, dates, clocks, bases, airports, zones, covers_last_day };
 
         if periods.bases.contains(&TimeBase::Local) {
             let start = |row: &usize| {
-                let time = periods.time(*row, 0).ok()?;
+                let time = periods.time(*row, 0, periods.dates[0].valid(*row)?).ok()?;
                 let is_finite = !matches!(time, TIMESTAMP_MINUS_INFINITY | TIMESTAMP_INFINITY);
                 is_finite.then_some((*periods.airports.valid(*row)?, time))
             };
             let starts = sheet.rows.iter().filter_map(start);
-            StatedZones::read(sheet).check(&periods.zones, &known.zones, starts);
+            StatedZones::read(sheet).check(&periods.zones, starts);
         }
         Ok(periods)
     }
 
     /// Returns the start and the end of a row in UTC.
     pub(crate) fn of(&self, row: usize) -> Result<[i64; 2]> {
-        Ok([self.time(row, 0)?, self.time(row, 1)?])
+        let start = self.time(row, 0, self.dates[0].required(row)?)?;
+        if self.dates[1].field.is_some() {
+            return Ok([start, self.time(row, 1, self.dates[1].required(row)?)?]);
+        }
+
+        self.clocks[1].required(row)?;
+        let first = self.dates[0].required(row)?;
+        let end_after = |days| {
+            let date = first.date.map(|it| it.saturating_add(days));
+            self.time(row, 1, &Moment { date, base: first.base.clone(), ..Moment::default() })
+        };
+        let end = end_after(0)?;
+        Ok([start, if end < start { end_after(1)? } else { end }])
     }
 
-    fn time(&self, row: usize, end: usize) -> Result<i64> {
+    /// Returns one `end` of a row in UTC. `own` has its date.
+    fn time(&self, row: usize, end: usize, own: &Moment) -> Result<i64> {
         let (column, clock) = (&self.dates[end], self.clocks[end].get(row)?);
-        let own = column.required(row)?;
         let date = own.date.ok_or_else(|| column.invalid(row, "the time has no date"))?;
         if matches!(date, TIMESTAMP_MINUS_INFINITY | TIMESTAMP_INFINITY) {
             return Ok(date);
@@ -106,13 +120,18 @@ impl<'s> Periods<'s> {
             None if end == 1 && own.clock.is_none() && self.covers_last_day => (date + 1) * DAY,
             None => own.written(date),
         };
+        let in_zone = |zone| {
+            let time = to_utc(zone, written, self.sheet.layout.clock_change);
+            self.sheet.check_clock_change(zone, [written, time], || column.place(row));
+            Ok(time)
+        };
         match clock
             .and_then(|it| it.base.as_ref())
             .or(own.base.as_ref())
             .unwrap_or(&self.bases[end])
         {
             TimeBase::Offset(offset) => Ok(written - offset),
-            TimeBase::Zone(zone) => Ok(zone::to_utc(zone, written)),
+            TimeBase::Zone(zone) => in_zone(zone),
             TimeBase::Local => {
                 let missing = || {
                     let error = column.invalid(
@@ -120,7 +139,7 @@ impl<'s> Periods<'s> {
                         "a maintenance period in local time needs an airport with a time zone",
                     );
                     error.with_hint(
-                        "Name the airport, select its column as \"airport\" with LAYOUT, \
+                        "Name the airport, select its column as Airport, \
                          or write UTC times and add \"(UTC)\" to the headings.",
                     )
                 };
@@ -129,7 +148,7 @@ impl<'s> Periods<'s> {
                     .get(row)?
                     .and_then(|it| self.zones.get(*it))
                     .ok_or_else(missing)?;
-                Ok(zone::to_utc(&airport.zone, written))
+                in_zone(&airport.zone)
             }
         }
     }
@@ -183,11 +202,10 @@ fn covers_last_day(
         choice(LAST_DAY, "the last whole day", date + 1),
         choice(MIDNIGHT, "the first free day", date),
     ];
-    sheet.ask(
+    sheet.ask_as(
         SqlState::INVALID_DATETIME_FORMAT,
         format!("the dates in {} have no time", field.name()),
         choices,
-        First::Customary,
     );
     Ok(true)
 }

@@ -2,16 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{
-    AircraftType, AirportCode, MaintenancePeriod, Registration, TimeZoneName,
-};
+use rotabase_engine::schedule::{AircraftType, AirportCode, Registration, TimeZoneName};
 use rotabase_values::error::Result;
 
 use crate::layout::Layout;
 
 /// The options of `COPY schedule` that concern sheets.
 #[derive(Clone, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each flag is an option")]
 pub struct Options {
     /// The delimiter of a CSV file. By default, it is recognised from the headings.
     pub delimiter: Option<u8>,
@@ -31,8 +28,6 @@ pub struct Options {
     pub layout: Layout,
     /// Whether bad rows are listed and skipped. Otherwise they refuse the file.
     pub skips_errors: bool,
-    /// Whether a question with a customary answer takes that answer, with a warning.
-    pub assumes_answers: bool,
     /// Whether the flights are the whole schedule of their carriers, or a part of it, as with `COMPLETE` and `PARTIAL`.
     pub is_complete: bool,
     /// Whether the flights are a planner's edits, as with `ON_CONFLICT` alone.
@@ -42,7 +37,7 @@ pub struct Options {
 /// The stored rows that complete a file.
 #[derive(Default)]
 pub struct Stored {
-    /// The time zones of the registered airports. They take precedence over all others.
+    /// The time zones of the registered airports. Only a layout overrules them.
     pub zones: BTreeMap<AirportCode, TimeZoneName>,
     /// The registrations of the fleet, which a file may write without their hyphens.
     pub registrations: Vec<Registration>,
@@ -52,16 +47,8 @@ pub struct Stored {
 
 /// Reads the stored rows that only some files need. A table that the role may not read appears empty.
 pub trait Lookup {
-    /// Returns the aircraft types of all legs.
-    fn leg_types(&self) -> Result<BTreeSet<AircraftType>>;
-    /// Returns the aircraft types of all airplanes.
-    fn fleet_types(&self) -> Result<BTreeSet<AircraftType>>;
-    /// Returns the maintenance periods of an airplane.
-    fn periods(&self, airplane: Registration) -> Result<Vec<MaintenancePeriod>>;
-    /// Returns whether the statement may read and write maintenance periods.
-    fn accepts_periods(&self) -> bool;
-    /// Returns whether a row denotes the stored period with its start, even if their ends differ.
-    fn matches_periods_by_start(&self) -> bool;
+    /// Returns the aircraft types of all legs and airplanes.
+    fn aircraft_types(&self) -> Result<BTreeSet<AircraftType>>;
 }
 
 /// The clock in which times are written.

@@ -8,11 +8,11 @@ use crate::bad_file;
 use crate::field::{Distinct, Field};
 use crate::findings::quoted;
 use crate::grid::CellKind;
-use crate::layout::{ColumnLayout, invalid};
+use crate::layout::{ColumnLayout, Layout, invalid};
 use crate::notation::{MIXED, Notation, Notations};
 use crate::options::DateOrder;
 use crate::report::{Answer, Choice};
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::tables::{ColumnId, Kind};
 use crate::values::dates::{date_text, has_order};
 use crate::values::is_placeholder;
@@ -106,8 +106,11 @@ impl<'s, T> Parsed<'s, T> {
         )
     }
 
-    pub(crate) fn doubt(&self, row: usize, text: impl FnOnce() -> String) {
-        self.sheet.doubt(|| format!("{}: {}", self.place(row), text()));
+    /// Makes a bad row of each row with the same cell as `row`. `fault` follows the quoted cell.
+    pub(crate) fn refuse(&self, row: usize, fault: &str) {
+        if let Some(field) = self.field {
+            self.sheet.refuse(field, row, format!("{} {fault}", quoted(field.value(row).text())));
+        }
     }
 
     pub(crate) fn map<U>(self, convert: impl Fn(T) -> U) -> Parsed<'s, U> {
@@ -157,20 +160,20 @@ impl<'s, T> Parsed<'s, T> {
         rivals
     }
 
-    /// Like [`Self::complete`], but warns about the ambiguous cells.
-    fn complete_or_doubt(&mut self, notations: &Notations<T>, name: &str, cells: &[&str])
+    /// Like [`Self::complete`], but refuses the ambiguous cells.
+    fn complete_or_refuse(&mut self, notations: &Notations<T>, name: &str, cells: &[&str])
     where
         T: PartialEq,
     {
         for (row, rival) in self.complete(notations, name, cells) {
             let Some(value) = self.valid(row) else { continue };
             let [value, rival] = [value, &rival].map(notations.show);
-            self.doubt(row, || format!("the cell was read as {value}, but can also mean {rival}"));
+            self.refuse(row, &format!("can mean {value} or {rival}"));
         }
     }
 }
 
-fn state_of(field: &Field<'_>) -> SqlState {
+pub(crate) fn state_of(field: &Field<'_>) -> SqlState {
     match field.column().map(|it| it.kind) {
         Some(
             Kind::Date
@@ -254,7 +257,7 @@ impl<'s> Sheet<'s> {
             match column.field.and_then(|it| it.choices.notation.as_deref()) {
                 None => open.push(column),
                 Some(name) if name == MIXED || notations.all.iter().any(|it| it.name == name) => {
-                    column.complete_or_doubt(notations, name, &texts);
+                    column.complete_or_refuse(notations, name, &texts);
                 }
                 Some(name) => {
                     let known: Vec<&str> = notations.all.iter().map(|it| it.name).collect();
@@ -281,7 +284,7 @@ impl<'s> Sheet<'s> {
                 .collect();
             if let Some(name) = self.choose(&cells, unit(group[0]), notations) {
                 for column in group {
-                    column.complete_or_doubt(notations, name, &texts);
+                    column.complete_or_refuse(notations, name, &texts);
                 }
             }
         }
@@ -334,37 +337,48 @@ impl<'s> Sheet<'s> {
             .into_iter()
             .chain(shortlist.candidates.iter().map(|it| choice(it.name, it.title)))
             .collect();
-        let is_customary =
-            is_mixed || notations.all[..notations.customary].iter().any(|it| it.name == best.name);
         let text = format!("the notation of {names} is not certain");
-        self.ask(
-            state_of(field),
-            text,
-            choices,
-            if is_customary { First::Customary } else { First::NotCustomary },
-        );
+        self.ask_as(state_of(field), text, choices);
         Some(if is_mixed { MIXED } else { best.name })
     }
 
-    /// Warns about a workbook's column that has dates as text beside real ones. A spreadsheet program with another order
-    /// converts those up to the 12th, and swaps their days and months.
-    fn check_converted_dates(&self, field: &Field<'_>) {
-        let day = |value: &Distinct<'_>| {
-            let date = moment(value.text(), &self.calendar)?.date?;
-            (!has_order(value.text())).then_some(civil(date))
+    /// Asks about a workbook that has dates as text beside real ones in any of the `fields`. A spreadsheet program with
+    /// another order converts those up to the 12th, and swaps their days and months.
+    fn check_converted_dates<'f>(&self, fields: impl Iterator<Item = &'f Field<'f>>) {
+        let converted = fields.flat_map(|field| {
+            let real = field
+                .texts()
+                .filter(|it| it.text().as_bytes().get(4) == Some(&b'-') && !has_order(it.text()));
+            real.filter_map(move |it| {
+                Some((field, it.row, civil(moment(it.text(), &self.calendar)?.date?)))
+            })
+        });
+        let converted: Vec<_> = converted.collect();
+        let is_suspect = self.name.is_some()
+            && self.layout.swapped_dates.is_none()
+            && converted.iter().all(|it| it.2.day <= 12);
+        let Some((field, row, date)) =
+            converted.iter().find(|it| is_suspect && it.2.day != it.2.month)
+        else {
+            return;
         };
-        let swappable = field.texts().find(|it| day(it).is_some_and(|it| it.day != it.month));
-        let is_suspect =
-            self.name.is_some() && field.texts().filter_map(day).all(|it| it.day <= 12);
-        if let Some(value) = swappable.filter(|_| is_suspect) {
-            self.doubt(|| {
-                format!(
-                    "{} mixes text with dates, so the day and the month of {} may be swapped",
-                    field.name(),
-                    self.example(field, value.row)
-                )
-            });
-        }
+
+        let choice = |verb: &str, is_swapped, [month, day]: [i64; 2]| {
+            let (example, year) = (self.example(field, *row), date.year);
+            let text = format!(
+                "{verb} the days and months of the real dates, so that {example} is {year}-{month:02}-{day:02}"
+            );
+            self.choice(text, Layout { swapped_dates: Some(is_swapped), ..Layout::default() })
+        };
+        let choices = vec![
+            choice("Swap", true, [date.day, date.month]),
+            choice("Keep", false, [date.month, date.day]),
+        ];
+        let text = format!(
+            "the sheet mixes text with dates, so days and months in {} may be swapped",
+            field.name()
+        );
+        self.ask_as(SqlState::INVALID_DATETIME_FORMAT, text, choices);
     }
 
     /// Returns the order in which all dates of the sheet are valid. Asks for it if that leaves several.
@@ -391,7 +405,7 @@ impl<'s> Sheet<'s> {
         let cells: Vec<_> =
             cells.into_iter().filter(|(.., days)| days.iter().any(Option::is_some)).collect();
         let Some((_, first, _)) = cells.first() else { return Dmy };
-        self.check_converted_dates(cells[0].0);
+        self.check_converted_dates(self.fields.iter().filter(is_dated));
         let all = || [Dmy, Mdy, Ymd].into_iter().enumerate();
         // Only hyphens follow a year of two digits.
         let may_be_ymd = first.text().trim_start_matches(char::is_numeric).starts_with('-');
@@ -428,12 +442,10 @@ impl<'s> Sheet<'s> {
                 _ if is_only_year => format!("{date} can begin or end with the year"),
                 _ => format!("{date} can begin with the day or with the month"),
             };
-            let first = if is_only_year { First::Customary } else { First::NotCustomary };
-            self.ask(
+            self.ask_as(
                 SqlState::INVALID_DATETIME_FORMAT,
                 text,
                 offered.iter().map(choice).collect(),
-                first,
             );
         }
         self.state_reading(format!("The order of dates is {}.", order.name()));

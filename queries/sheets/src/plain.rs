@@ -12,14 +12,12 @@ use crate::field::Field;
 use crate::findings::quoted;
 use crate::flights::Flights;
 use crate::grid::CellKind;
-use crate::layout::ColumnLayout;
+use crate::layout::{CODE_PLACEHOLDER, ColumnLayout, VALUES_MAX};
 use crate::maintenance::Periods;
 use crate::parsed::Parsed;
 use crate::rows::{Order, Rows, Value, flight_values};
-use crate::sheet::{First, Sheet};
-use crate::suggestions::VALUES_MAX;
+use crate::sheet::Sheet;
 use crate::tables::{Column, ColumnId, Kind, TableId, Usage};
-use crate::values::aircraft_types::iata_code;
 use crate::values::durations::GROUND_TIMES;
 use crate::values::{boolean, clock_text, codes, whole_number};
 use crate::{Budget, Known};
@@ -178,7 +176,7 @@ fn registrations<'s>(
     })
 }
 
-/// Reads the codes of aircraft types. If some values are names instead, it asks before it drops them.
+/// Reads the codes of aircraft types. It asks for those of unknown names.
 fn aircraft_types<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'s, Datum> {
     let parsed = sheet.parse(column.id, "an aircraft type such as 320", |text| {
         codes::aircraft_type(text).map(|it| Datum::text(it.as_str()))
@@ -189,38 +187,24 @@ fn aircraft_types<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'
     let invalid: Vec<_> =
         field.texts().filter(|it| codes::aircraft_type(it.text()).is_none()).collect();
     if let Some(first) = invalid.first() {
-        // The ICAO codes beside the names must get the same spelling.
-        let translated = field.texts().filter(|it| iata_code(it.text()).is_some());
-        let unknown = invalid.iter().copied().filter(|it| iata_code(it.text()).is_none());
-        let count: usize = unknown.clone().map(|it| it.count).sum();
-        let values = translated
-            .chain(unknown)
-            .take(VALUES_MAX)
-            .map(|it| {
-                (
-                    it.text().to_owned(),
-                    sheet.types.code_for(it.text()).unwrap_or_default().to_owned(),
-                )
-            })
-            .collect();
-
-        let text = match count {
-            0 => "Translate them to IATA codes".to_owned(),
-            _ => format!(
-                "Leave {} without a type, or put the codes between the quotes",
-                counted_plain(count, "row", "rows")
-            ),
+        let replacing = |text: String, code: &str| {
+            let values =
+                invalid.iter().take(VALUES_MAX).map(|it| (it.text().to_owned(), code.to_owned()));
+            let choices = ColumnLayout { values: values.collect(), ..ColumnLayout::default() };
+            sheet.choice_for(text, &[field], &choices)
         };
+        let rows = counted_plain(invalid.iter().map(|it| it.count).sum::<usize>(), "row", "rows");
         let choices = vec![
-            sheet.choice_for(text, &[field], &ColumnLayout { values, ..ColumnLayout::default() }),
-            sheet.choice_to_ignore(field),
+            replacing(format!("Leave {rows} without a type"), ""),
+            sheet.choice_to_ignore(field, "load all rows without a type"),
+            replacing("Fill in each IATA code".to_owned(), CODE_PLACEHOLDER).into_example(),
         ];
         let text = format!(
             "{} has values that are not codes of up to four characters, such as {}",
             field.name(),
             sheet.example(field, first.row)
         );
-        sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::NotCustomary);
+        sheet.ask_as(SqlState::INVALID_TEXT_REPRESENTATION, text, choices);
     }
     parsed
 }
@@ -233,9 +217,10 @@ fn ground_times<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Result<Par
             *time >= DAY && value.text().contains(':') && !sheet.has(ColumnId::Revision)
                 || value.cell.kind == CellKind::HiddenDays
         }) {
-            times.doubt(value.row, || {
-                format!("{} was read as {} hours", quoted(value.text()), clock_text(time))
-            });
+            times.refuse(
+                value.row,
+                &format!("means {} hours, which must be written in minutes", clock_text(time)),
+            );
         }
     }
     Ok(times.map(|microseconds| Datum::Interval(Interval { months: 0, days: 0, microseconds })))

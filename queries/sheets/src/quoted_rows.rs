@@ -3,11 +3,11 @@
 //! Planners write `"` to repeat the cell above. In a CSV file, two such marks enclose the line break and all values
 //! between them. The result is a valid file that lacks a row.
 
-use rotabase_values::error::{Result, SqlState};
+use rotabase_values::error::Result;
 
 use crate::bad_file;
 use crate::csv::DELIMITERS;
-use crate::findings::{List, quoted};
+use crate::findings::quoted;
 use crate::grid::GridColumn;
 use crate::layout::column_letters;
 use crate::sheet::Sheet;
@@ -29,8 +29,8 @@ fn count_line_breaks(text: &str) -> usize {
 }
 
 impl Sheet<'_> {
-    /// Warns of the cells with a line break and the delimiters of a whole row. A complete schedule fails if such a cell
-    /// seems to have a flight. `head_rows` counts the rows up to and including the headings.
+    /// Asks about a cell with a line break and the delimiters of a whole row, and fails if it seems to have a flight.
+    /// `head_rows` counts the rows up to and including the headings.
     pub(crate) fn check_quoted_rows(&self, head_rows: usize) -> Result<()> {
         let has_breaks =
             |column: &GridColumn| column.values().any(|it| it.text.contains(LINE_BREAKS));
@@ -38,7 +38,7 @@ impl Sheet<'_> {
             self.grid.columns.iter().enumerate().filter(|(_, it)| has_breaks(it)).collect();
 
         // The grid numbers the records, whereas an editor also counts the line breaks within them.
-        let (mut cells, mut breaks) = (List::default(), 0);
+        let (mut asked, mut breaks) = (Vec::new(), 0);
         for (row, line) in self.grid.lines.iter().enumerate() {
             for (at, column) in &columns {
                 let text = column.cell(row).text;
@@ -53,23 +53,25 @@ impl Sheet<'_> {
                     Some(_) => format!("cell {}{line}", column_letters(*at)),
                     None => format!("the quoted cell in lines {first} to {}", first + own_breaks),
                 };
-                let content = format!("It has {}.", quoted(text.trim()));
-                if self.options.is_complete && has_flight(text) {
-                    let detail = format!(
-                        "{content} A leg that is not read counts as omitted, which could cancel \
-                         or split a flight."
-                    );
+                if has_flight(text) {
                     let error =
                         bad_file(format!("{place} seems to have a flight that is not read"));
-                    return Err(error.with_detail(detail).with_hint(HINT));
+                    return Err(error
+                        .with_detail(format!("It has {}.", quoted(text.trim())))
+                        .with_hint(HINT));
                 }
-                cells.add(|| format!("Check {place}. {content}"));
-            }
-        }
 
-        let text = "rows may be lost, because a cell has a line break and the delimiters of a row";
-        if let Some(warning) = cells.message(SqlState::WARNING, text) {
-            self.warn(warning.with_hint(HINT));
+                let field =
+                    self.fields.iter().find(|it| it.at == *at && it.choices.column.is_none());
+                if let Some(field) = field.filter(|_| !asked.contains(at)) {
+                    asked.push(*at);
+                    let choice = self
+                        .choice_to_confirm("The cell is one value, and no row is lost", &[field]);
+                    let text =
+                        format!("{place} may have swallowed a row, as two ditto marks (\") do");
+                    self.ask(text, vec![choice]);
+                }
+            }
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use crate::field::{Field, Role};
 use crate::fleet::Fleet;
 use crate::grid::Grid;
 use crate::headings::{Assignment, Matcher, heading_row};
-use crate::layout::{IGNORED, Layout, column_key, invalid, sheet_key};
+use crate::layout::{ColumnLayout, IGNORED, Layout, column_key, invalid, sheet_key};
 use crate::report::Topic;
 use crate::tables::{ColumnId, TABLES, Table, TableId, Usage};
 use crate::values::codes;
@@ -18,7 +18,7 @@ use crate::words::folded;
 use crate::workbook::Worksheet;
 
 /// The reason to skip a sheet that has the required columns of a table, but may serve another purpose.
-pub(crate) const UNCERTAIN: &str = "its table is not certain";
+const UNCERTAIN: &str = "its table is not certain";
 
 /// A sheet with its fields, before its rows are read.
 pub(crate) struct Recognised<'g> {
@@ -33,12 +33,14 @@ pub(crate) struct Recognised<'g> {
     pub(crate) assignment: std::result::Result<Assignment, &'static str>,
     /// Whether the sheet is skipped because an export derives it from the others.
     pub(crate) is_derived: bool,
+    /// Whether the sheet is the timetable of an export without stamps, whose flights the sheet of legs has.
+    pub(crate) is_exported: bool,
     /// The only rows to read, if a sheet of legs has the others.
     pub(crate) edited_rows: Option<BTreeSet<usize>>,
-    /// The table as which a warning offers to load the skipped sheet.
+    /// The table that a skipped sheet may well be.
     pub(crate) offered: Option<&'static Table>,
-    /// Whether the sheet is skipped after all unless it only adds valid rows.
-    pub(crate) is_tentative: bool,
+    /// Whether the sheet has no clear table, and is read beside others that have one.
+    pub(crate) is_secondary: bool,
     /// The likeliest table of a sheet without a clear one.
     reserve: Option<Assignment>,
 }
@@ -108,6 +110,7 @@ pub(crate) fn recognise<'g>(
                 None if sheet.layout.table.is_none() && sheet.name == Some("Timetable") => {
                     sheet.assignment =
                         Err("it has no export stamps: only edits in the sheet of legs apply");
+                    sheet.is_exported = true;
                 }
                 _ => {}
             }
@@ -131,32 +134,37 @@ fn use_reserves(found: &mut [Recognised<'_>]) {
         let Some(reserve) = sheet.reserve.take() else { continue };
         let is_numbered =
             sheet.layout.number_flights_from.is_some() && reserve.lacks_only_flights();
-        let is_secondary = reserve.is_inferred && has_likely_table;
-        if (has_no_table && !is_secondary) || (has_no_legs && is_numbered) {
+        let is_outranked = reserve.is_inferred && has_likely_table;
+        if (has_no_table && !is_outranked) || (has_no_legs && is_numbered) {
             sheet.assignment = Ok(reserve);
         } else if reserve.fit.is_complete && reserve.fit.known > 1 {
             let is_first = !tables.contains(&reserve.table.id);
             let is_maintenance = reserve.table.id == TableId::MaintenancePeriods;
             sheet.assignment = Err(UNCERTAIN);
             if is_first && is_maintenance {
-                sheet.is_tentative = true;
+                sheet.is_secondary = true;
                 sheet.assignment = Ok(reserve);
             } else if is_first || is_maintenance {
                 sheet.offered = Some(reserve.table);
             }
+        } else if reserve.table.has_legs() && reserve.lacks_one_column() {
+            sheet.offered = Some(reserve.table);
         }
     }
 }
 
-/// Fails for a key of the layout that selects nothing, because it is probably mistyped.
+/// Fails for a key of the layout that selects nothing, because it is probably mistyped. An ignored column may be
+/// absent, so that last week's answer still applies.
 fn check_keys(layout: &Layout, sheets: &[Worksheet], found: &[Recognised<'_>]) -> Result<()> {
     let check_columns = |layout: &Layout, sheets: &[&Recognised<'_>]| {
         let fields = || sheets.iter().flat_map(|sheet| &sheet.fields);
         let is_letter = |key: &str| {
             key.strip_prefix('$').is_some_and(|it| it.bytes().all(|it| it.is_ascii_uppercase()))
         };
-        let Some(key) = layout.columns.keys().find(|key| {
-            !is_letter(key) && !fields().any(|it| selects(key, it.at, it.heading, &[]))
+        let Some((key, _)) = layout.columns.iter().find(|(key, choices)| {
+            **choices != ColumnLayout::named(IGNORED)
+                && !is_letter(key)
+                && !fields().any(|it| selects(key, it.at, it.heading, &[]))
         }) else {
             return Ok(());
         };
@@ -244,9 +252,10 @@ impl<'g> Recognised<'g> {
             fields,
             assignment,
             is_derived,
+            is_exported: false,
             edited_rows: None,
             offered: None,
-            is_tentative: false,
+            is_secondary: false,
             reserve,
         })
     }

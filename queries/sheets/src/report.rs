@@ -9,10 +9,9 @@ use rotabase_values::error::{SqlError, SqlState};
 use crate::field::Field;
 use crate::findings::Findings;
 use crate::format::Format;
-use crate::layout::{CODE_PLACEHOLDER, ColumnLayout, IGNORED, Layout, ZONE_PLACEHOLDER};
+use crate::layout::{CODE_PLACEHOLDER, ColumnLayout, Layout, VALUES_MAX, ZONE_PLACEHOLDER};
 use crate::options::{DateOrder, TimeMode};
-use crate::recognise::{Recognised, UNCERTAIN};
-use crate::suggestions::VALUES_MAX;
+use crate::recognise::Recognised;
 use crate::tables::{Column, Table};
 
 /// The kinds of messages whose content a [`Report`] also has. A message names its kind in the field `constraint`.
@@ -20,7 +19,7 @@ use crate::tables::{Column, Table};
 pub enum Topic {
     /// A notice that states how a file or a sheet was read, and needs no attention.
     Reading,
-    /// The error that asks the open questions, or the warning about an assumed answer.
+    /// The error that asks the open questions.
     Question,
 }
 
@@ -52,13 +51,8 @@ pub struct Report {
     pub sheets: Vec<SheetReport>,
     /// The first and the last date of the sheets' flights, as `2027-03-28`, if they have any.
     pub flight_dates: Option<(String, String)>,
-    /// The facts about those flights that decide whether they can be a complete schedule.
-    /// The open and the assumed questions.
+    /// The open questions.
     pub questions: Vec<Question>,
-    /// The warnings that offer another reading.
-    pub suggestions: Vec<Suggestion>,
-    /// The warnings whose layout confirms the reading, and thereby ends the warning.
-    pub confirmations: Vec<Suggestion>,
     /// The layout that reads the same headings in the same way.
     pub layout: Layout,
     /// The clocks in which the sheets' times were read, such as `UTC` or `local time`.
@@ -75,23 +69,10 @@ impl Report {
             sheets: Vec::new(),
             flight_dates: None,
             questions: Vec::new(),
-            suggestions: Vec::new(),
-            confirmations: Vec::new(),
             layout: Layout::default(),
             time_modes: BTreeSet::new(),
             days_as_read: Vec::new(),
         }
-    }
-
-    /// Marks a described sheet as skipped, and offers to load it.
-    pub(crate) fn withdraw(&mut self, index: usize) {
-        let Some(sheet) = self.sheets.iter_mut().find(|it| it.index == index) else { return };
-        let name = sheet.name.as_deref();
-        self.suggestions.extend(sheet.table.ok().map(|table| Suggestion::to_load(name, table)));
-
-        let skipping = Layout { table: Some(IGNORED.to_owned()), ..Layout::default() };
-        self.layout.merge(&skipping.for_sheet(name));
-        sheet.table = Err(UNCERTAIN);
     }
 
     /// Adds the findings about the sheet at `index`.
@@ -106,8 +87,6 @@ impl Report {
             sheet.bad_lines = std::mem::take(&mut findings.bad_lines);
         }
         self.questions.extend(findings.questions);
-        self.suggestions.extend(findings.suggestions);
-        self.confirmations.extend(findings.confirmations);
         self.time_modes.extend(findings.time_modes);
         self.days_as_read.extend(findings.days.map(|it| (name.map(str::to_owned), it)));
     }
@@ -136,7 +115,6 @@ impl Report {
                 };
                 self.layout.merge(&own.for_sheet(sheet.name));
             }
-            self.suggestions.extend(sheet.offered.map(|it| Suggestion::to_load(sheet.name, it)));
             self.sheets.push(SheetReport {
                 index: sheet.index,
                 name: sheet.name.map(str::to_owned),
@@ -214,23 +192,21 @@ pub struct Question {
     pub text: String,
     /// The possible answers. There is at least one.
     pub choices: Vec<Choice>,
-    /// Whether the reader has taken the first choice, with a warning. Otherwise the question refuses the file.
-    pub is_assumed: bool,
-    /// Whether the first choice is the likeliest.
-    pub(crate) is_ranked: bool,
+    /// The positions of the unused columns, if this is the one question about all of them. Its first choice ignores them.
+    pub suspects: Vec<usize>,
 }
 
-/// A warning about a valid file that probably means something else, with the layout for that meaning.
-#[derive(Clone, Debug)]
-pub struct Suggestion {
-    /// The name of the sheet, or `None` for a CSV file.
-    pub sheet: Option<String>,
-    /// The warning, as the statement returns it.
-    pub warning: SqlError,
-    /// The other reading. Its answer is [`Answer::Layout`] or [`Answer::LayoutLike`].
-    pub choice: Choice,
-    /// Whether the layout respells aircraft types, which all sheets must do together.
-    pub(crate) translates_types: bool,
+impl Question {
+    pub(crate) fn new(sheet: Option<&str>, text: String, choices: Vec<Choice>) -> Self {
+        let (sheet, state) = (sheet.map(str::to_owned), SqlState::BAD_COPY_FILE_FORMAT);
+        Self { sheet, state, text, choices, suspects: Vec::new() }
+    }
+
+    /// Returns whether an answer has a choice for the column with a key.
+    pub(crate) fn concerns(&self, key: &str) -> bool {
+        let layouts = self.choices.iter().filter_map(|it| it.answer.layout());
+        layouts.flat_map(|it| it.sheets.values().chain([it])).any(|it| it.columns.contains_key(key))
+    }
 }
 
 /// One answer to a question.

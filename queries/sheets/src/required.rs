@@ -2,14 +2,12 @@
 
 use std::ops::Range;
 
-use rotabase_values::error::SqlState;
-
 use crate::field::{Field, Role, any_moment};
 use crate::fleet::Fleet;
 use crate::headings::Matcher;
 use crate::layout::{ColumnLayout, IGNORED, Layout};
 use crate::report::Choice;
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::tables::{Column, ColumnId, Kind, TABLES, Table, TableId, Usage};
 use crate::unused::OFFERED_MAX;
 
@@ -40,7 +38,7 @@ impl Sheet<'_> {
 
     /// Asks for each `missing` column, and also offers the other `tables`.
     fn ask_for_columns(&self, missing: &[&'static Column], tables: &[Choice]) {
-        // The first choices of all questions form one layout, so each proposes another field.
+        // Each question lists another field first, as From and To have the same kind of values.
         let mut proposed = Vec::new();
         for column in missing {
             let fields = self.fields_for(column, &proposed);
@@ -49,7 +47,8 @@ impl Sheet<'_> {
                 fields.iter().map(|it| self.choice_to_use(it, column)).collect();
             if choices.is_empty() {
                 let layout = Layout::of_column("HEADING", ColumnLayout::named(column.name));
-                let text = "No column has such values. Add one, or select it by its heading or letter, as in";
+                let text =
+                    "No column has such values. Add one, or select it by its heading or letter";
                 choices.push(self.choice(text, layout).into_example());
             }
 
@@ -65,7 +64,7 @@ impl Sheet<'_> {
             choices.extend(self.choice_to_skip());
 
             let text = format!("{} needs the column {}", self.table.title, column.title());
-            self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::NotCustomary);
+            self.ask(text, choices);
         }
     }
 
@@ -119,7 +118,7 @@ impl Sheet<'_> {
             .extend(self.fields_for(column, &[]).iter().map(|it| self.choice_to_use(it, column)));
         let text =
             format!("most values in {} are not of the kind {}", field.name(), column.title());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
+        self.ask(text, choices);
     }
 
     /// Returns the unused fields whose values fit a column, with the likeliest first and those at the positions `taken` last.
@@ -164,17 +163,5 @@ impl Sheet<'_> {
                 && it.fits(clock, &self.calendar)
         })?;
         Some((field, clock))
-    }
-
-    /// Returns whether the question about a missing start or end already offers a field as its time of day.
-    pub(crate) fn is_offered_as_clock(&self, field: &Field<'_>) -> bool {
-        let instants = self.table.columns.iter().filter(|it| it.kind == Kind::Instant);
-        instants.filter(|it| !self.has(it.id)).any(|column| {
-            let dates = self.fields_for(column, &[]);
-            dates
-                .iter()
-                .filter_map(|it| self.clocks_beside(it, column))
-                .any(|it| it.0.at == field.at)
-        })
     }
 }

@@ -1,16 +1,14 @@
 //! Compares the columns that could have the same meaning. A heading only proposes a column for the flight, the carrier or
 //! the registration: another one with such cells must agree with it, or the user decides.
 
-use std::collections::BTreeSet;
-
 use rotabase_engine::schedule::{Carrier, Suffix};
-use rotabase_values::error::SqlState;
 
 use crate::field::{Field, Role};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::tables::{ColumnId, Kind};
 use crate::unused::OFFERED_MAX;
+use crate::values::aircraft_types::iata_code;
 use crate::values::{codes, whole_number};
 use crate::words::folded;
 
@@ -69,7 +67,7 @@ impl Field<'_> {
 }
 
 /// Without a heading, `DAILY` is a word, and `RB-1234` a flight.
-fn is_clearly_registration(text: &str) -> bool {
+pub(crate) fn is_clearly_registration(text: &str) -> bool {
     let is_word = text.chars().all(char::is_alphabetic);
     let is_flight = text.contains('-') && codes::designator(text).is_some();
     codes::is_national_registration(text) && !is_word && !is_flight
@@ -110,6 +108,7 @@ fn differs(kind: Kind, one: &str, other: &str) -> bool {
     match kind {
         Kind::Airport => codes::airport(one) != codes::airport(other),
         Kind::Carrier => codes::named_carrier(one) != codes::named_carrier(other),
+        Kind::AircraftType => iata_code(one).unwrap_or(one) != iata_code(other).unwrap_or(other),
         _ => one != other,
     }
 }
@@ -117,7 +116,12 @@ fn differs(kind: Kind, one: &str, other: &str) -> bool {
 impl Sheet<'_> {
     /// Asks about the columns that rival a used one. `ties` has the positions of those with equally good headings.
     pub(crate) fn check_rivals(&self, ties: &[(usize, usize)]) {
-        for (used, other) in ties {
+        // A repeated weekday may be a mistyped one, which has its own question.
+        let is_weekday =
+            |at: usize| self.fields[at].column().is_some_and(|it| it.kind == Kind::Mark);
+        for (used, other) in
+            ties.iter().filter(|it| !is_weekday(it.0) || self.missing_weekdays().is_empty())
+        {
             self.compare(&self.fields[*used], &self.fields[*other], differs);
         }
         if !self.table.has_legs() {
@@ -140,49 +144,32 @@ impl Sheet<'_> {
                 self.compare(used, field, contradicts);
             }
         }
-        self.check_unused_flights();
-        if self.field(ColumnId::Registration).is_none_or(Field::is_empty) {
-            for field in self.unused_like(ColumnId::Registration) {
-                self.ask_to_use(field, ColumnId::Registration, "registrations");
-            }
+
+        // Running numbers are no flights if another column has some.
+        let numbers = self.field(ColumnId::FlightNumber);
+        if let Some(used) = numbers.filter(|it| it.choices.column.is_none() && it.numbers_rows()) {
+            self.unused_like(ColumnId::FlightNumber)
+                .for_each(|it| self.compare(used, it, contradicts));
         }
     }
 
-    /// Asks about an unused column of flights, if the legs would otherwise get running numbers.
-    fn check_unused_flights(&self) {
-        let used = self.field(ColumnId::FlightNumber);
-        let has_running_numbers = match used {
-            Some(used) => used.choices.column.is_none() && used.numbers_rows(),
-            None => self.numbers_flights(),
-        };
-        if !has_running_numbers {
-            return;
-        }
-        for field in self.unused_like(ColumnId::FlightNumber) {
-            match used {
-                Some(used) => self.compare(used, field, contradicts),
-                None => self.ask_to_use(field, ColumnId::FlightNumber, "flights"),
-            }
-        }
+    /// Returns whether each filled cell of a field has the value of a `used` one.
+    pub(crate) fn repeats(&self, field: &Field<'_>, used: &Field<'_>) -> bool {
+        self.rows.iter().all(|row| {
+            let (own, other) = (field.value(*row).text(), used.value(*row).text());
+            own.is_empty()
+                || own == other
+                || used.column().is_some_and(|it| !differs(it.kind, own, other))
+        })
     }
 
-    /// Asks about an unused column of airlines that contradicts the carriers `assumed` for flights without one.
-    pub(crate) fn check_assumed_carriers(&self, assumed: impl Fn(usize) -> Option<Carrier>) {
-        let all: BTreeSet<Carrier> = self.rows.iter().filter_map(|row| assumed(*row)).collect();
-        for field in self.unused_like(ColumnId::Carrier) {
-            let own: BTreeSet<Carrier> =
-                field.texts().filter_map(|it| codes::carrier(it.text())).collect();
-            // One airline can sell flights that only others operate.
-            let may_be_seller = own.len() == 1 && self.options.carrier.is_none();
-            let has_airlines = may_be_seller || !own.is_disjoint(&all);
-            let is_contradicted = |row: &usize| {
-                let carriers = assumed(*row).zip(codes::carrier(field.value(*row).text()));
-                carriers.is_some_and(|(one, other)| carriers_differ(one, other))
-            };
-            if has_airlines && self.rows.iter().any(is_contradicted) {
-                self.ask_to_use(field, ColumnId::Carrier, "carriers");
-            }
-        }
+    /// Asks whether the values under a heading such as "Aircraft" are registrations.
+    pub(crate) fn check_doubtful(&self, field: &Field<'_>) {
+        let Some(column) = field.column() else { return };
+        let mut choices =
+            vec![self.choice_to_use(field, column), self.choice_to_ignore(field, "assign no leg")];
+        choices[0].text.push_str(", and register the unknown airplanes");
+        self.ask(format!("{} can have registrations or aircraft types", field.name()), choices);
     }
 
     /// Returns the fields without a meaning whose cells suggest a column.
@@ -190,13 +177,6 @@ impl Sheet<'_> {
         let unused =
             self.fields.iter().filter(|it| matches!(it.role, Role::Unused(None) | Role::Unfit(_)));
         unused.filter(move |it| it.choices.skip.is_empty() && it.has_shape_of(id)).take(OFFERED_MAX)
-    }
-
-    fn ask_to_use(&self, field: &Field<'_>, id: ColumnId, content: &str) {
-        let Some(column) = self.table.get(id) else { return };
-        let text = format!("{} is not used, but has values that may be {content}", field.name());
-        let choices = vec![self.choice_to_ignore(field), self.choice_to_use(field, column)];
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
     }
 
     /// Asks which of two columns is meant, if their cells `disagree` in a row.
@@ -215,6 +195,6 @@ impl Sheet<'_> {
         };
         let text = format!("{} and {} can both be {}", used.name(), other.name(), column.title());
         let choices = vec![choice(used, other), choice(other, used)];
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
+        self.ask(text, choices);
     }
 }

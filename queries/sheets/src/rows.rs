@@ -8,7 +8,6 @@ use rotabase_values::datetime::DAY;
 use rotabase_values::error::SqlError;
 
 use crate::grid::index;
-use crate::legs::Discarded;
 use crate::stamps::Export;
 use crate::tables::{ColumnId, Table};
 
@@ -84,8 +83,6 @@ pub struct Rows {
     pub has_utc_dates: bool,
     /// Whether the legs have ids, export stamps or generated numbers, so that they are a planner's edits.
     pub is_edit: bool,
-    /// The columns of a complete schedule that could have further legs, but that are ignored.
-    pub discarded: Option<Discarded>,
     /// The lines that a comparison with the other sheets has refused, each with its error.
     pub refused: Vec<(u64, SqlError)>,
     /// The flights of the bad rows that were skipped.
@@ -116,7 +113,6 @@ impl Rows {
             export: Export::default(),
             has_utc_dates: true,
             is_edit: false,
-            discarded: None,
             refused: Vec::new(),
             bad_flights: BTreeSet::new(),
             unattributed_line: None,
@@ -140,7 +136,6 @@ impl Rows {
         size_of_val(self.values.as_slice())
             + size_of_val(self.lines.as_slice())
             + size_of_val(self.export.series.as_slice())
-            + self.discarded.as_ref().map_or(0, Discarded::bytes)
             + self.count() * size_of::<DatedLeg>()
     }
 

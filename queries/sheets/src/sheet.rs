@@ -12,10 +12,10 @@ use crate::findings::{Findings, quoted};
 use crate::grid::{CellKind, Grid};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
 use crate::options::Options;
+use crate::parsed::{names, state_of};
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice, Question};
 use crate::tables::{Column, ColumnId, Table, TableId, Usage};
-use crate::used_types::UsedTypes;
 use crate::values::dates::Calendar;
 
 /// The words that begin a row of totals.
@@ -24,16 +24,8 @@ const TOTALS: [&str; 6] = ["total", "totals", "subtotal", "grand total", "summe"
 /// The maximum number of titles and notes that are searched for a time mode.
 const NOTES_MAX: usize = 100;
 
-/// Whether the first choice of a question is the customary answer, which [`Options::assumes_answers`] takes.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum First {
-    Customary,
-    /// It is assumed, because earlier releases load the file so. Another choice is likelier, so no hint selects it.
-    Compatible,
-    NotCustomary,
-    /// It is not even the likeliest, so no hint selects it.
-    Arbitrary,
-}
+/// The reasons to ignore a line that may be the title of a section.
+const TEXT_ROWS: [&str; 2] = ["no value in an imported column", "a single value"];
 
 /// The reason for which a layout skips a row.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -48,7 +40,6 @@ pub(crate) struct Sheet<'g> {
     pub(crate) name: Option<&'g str>,
     pub(crate) table: &'static Table,
     pub(crate) options: &'g Options,
-    pub(crate) types: &'g UsedTypes,
     pub(crate) layout: &'g Layout,
     pub(crate) grid: &'g Grid,
     pub(crate) fields: Vec<Field<'g>>,
@@ -66,25 +57,13 @@ impl<'g> Sheet<'g> {
         found: Recognised<'g>,
         table: &'static Table,
         options: &'g Options,
-        types: &'g UsedTypes,
         calendar: Calendar,
     ) -> Self {
         let Recognised { name, grid, layout, head_rows, fields, edited_rows, .. } = found;
         let (rows, notes, findings) = Default::default();
-        let mut sheet = Self {
-            name,
-            table,
-            options,
-            types,
-            layout,
-            grid,
-            fields,
-            rows,
-            notes,
-            calendar,
-            findings,
-        };
-        let (mut rows, mut notes) = (Vec::new(), Vec::new());
+        let mut sheet =
+            Self { name, table, options, layout, grid, fields, rows, notes, calendar, findings };
+        let (mut rows, mut notes, mut text_row) = (Vec::new(), Vec::new(), None);
         let mut skipped: BTreeMap<Skip, u64> = BTreeMap::new();
         let read: Vec<&Field<'_>> = sheet.read_fields().collect();
         for row in 0..grid.lines.len() {
@@ -96,8 +75,12 @@ impl<'g> Sheet<'g> {
             }
             let ignored =
                 if is_in_head { Some("title") } else { sheet.reason_to_ignore(row, &read) };
-            if let Some(reason) = ignored {
+            let is_text = ignored.is_some_and(|it| TEXT_ROWS.contains(&it));
+            if let Some(reason) = ignored.filter(|_| !is_text || layout.text_rows != Some(true)) {
                 let Some((_, text)) = grid.texts(row).next() else { continue };
+                if is_text && !sheet.begins_like_total(row) && !sheet.is_skipped(row) {
+                    text_row.get_or_insert(row);
+                }
                 sheet.ignore(|| format!("line {} ({reason}): {}", grid.lines[row], quoted(text)));
                 notes.extend(grid.texts(row).map(|(_, text)| text).take(NOTES_MAX - notes.len()));
             } else if let Some(skip) = sheet.reason_to_skip(row) {
@@ -105,6 +88,11 @@ impl<'g> Sheet<'g> {
             } else {
                 rows.push(row);
             }
+        }
+        if let Some(row) =
+            text_row.filter(|it| layout.text_rows.is_none() && rows.last() > Some(it))
+        {
+            sheet.ask_about_text_row(row);
         }
         for (skip, count) in skipped {
             let reason = match skip {
@@ -151,6 +139,22 @@ impl<'g> Sheet<'g> {
         self.table.has_legs() && self.layout.number_flights_from.is_some()
     }
 
+    /// Returns whether the sheet has a column that only Rotabase writes.
+    pub(crate) fn is_export(&self) -> bool {
+        [ColumnId::Id, ColumnId::Revision, ColumnId::ExportStamp].into_iter().any(|id| self.has(id))
+    }
+
+    /// Returns whether a row has flights on several dates.
+    pub(crate) fn is_periodic(&self) -> bool {
+        let is_dated = || {
+            self.has(ColumnId::DayOfOrigin)
+                || self.has(ColumnId::Day)
+                || self.field(ColumnId::DepartureTime).is_some_and(|it| it.is_dated(&self.calendar))
+        };
+        let is_one_day = self.calendar.period.is_some_and(|(first, last)| first == last);
+        self.table.id == TableId::Timetable || self.table.has_legs() && !is_one_day && !is_dated()
+    }
+
     /// Returns the fields whose cells the table reads.
     pub(crate) fn read_fields(&self) -> impl Iterator<Item = &Field<'g>> {
         self.fields.iter().filter(|it| it.column().is_some_and(Column::is_imported))
@@ -158,7 +162,7 @@ impl<'g> Sheet<'g> {
 
     fn reason_to_ignore(&self, row: usize, read: &[&Field<'_>]) -> Option<&'static str> {
         let mut values = read.iter().map(|it| it.value(row)).filter(|it| !it.text().is_empty());
-        let Some(first) = values.next() else { return Some("no value in an imported column") };
+        let Some(first) = values.next() else { return Some(TEXT_ROWS[0]) };
         // A merged cell repeats its value.
         let is_single = first.cell.kind != CellKind::Fault
             && values.clone().all(|it| it.text() == first.text());
@@ -179,7 +183,7 @@ impl<'g> Sheet<'g> {
         }
         let is_phrase = has_code_key && first.text().contains(' ');
         if is_single && read.len() > 1 && (has_legs || is_phrase) {
-            return Some("a single value");
+            return Some(TEXT_ROWS[1]);
         }
         let repeats_headings = read.iter().all(|it| it.value(row).text() == it.heading);
         (repeats_headings && self.table.id != TableId::Rotations).then_some("repeated headings")
@@ -231,10 +235,32 @@ impl<'g> Sheet<'g> {
         }
     }
 
+    /// Makes a bad row of each row that has the same cell as `row`.
+    pub(crate) fn refuse(&self, field: &Field<'_>, row: usize, cause: String) {
+        let at = self.fields.partition_point(|it| it.at < field.at);
+        self.findings.borrow_mut().refused.entry(at).or_default().insert(field.id(row), cause);
+    }
+
+    /// Fails if a cell of the row was [refused](Self::refuse).
+    pub(crate) fn check_cells(&self, row: usize) -> Result<()> {
+        for (at, causes) in &self.findings.borrow().refused {
+            let field = &self.fields[*at];
+            if let Some(cause) = causes.get(&field.id(row)) {
+                let message = format!("{}: {cause}", self.place(field, row));
+                return Err(SqlError::new(state_of(field), message));
+            }
+        }
+        Ok(())
+    }
+
     /// Calls `read` for each data row, and records its error as a bad row. A limit or a cancellation ends the sheet.
     pub(crate) fn each_row(&self, mut read: impl FnMut(usize) -> Result<()>) -> Result<()> {
         for row in &self.rows {
-            match self.check_width(*row).and_then(|()| read(*row)) {
+            match self
+                .check_width(*row)
+                .and_then(|()| self.check_cells(*row))
+                .and_then(|()| read(*row))
+            {
                 Err(error) if crate::is_about_row(&error) => {
                     self.findings.borrow_mut().bad_row(self.grid.lines[*row], error);
                 }
@@ -279,31 +305,23 @@ impl<'g> Sheet<'g> {
         self.findings.borrow_mut().ignored.add(part);
     }
 
-    pub(crate) fn doubt(&self, text: impl FnOnce() -> String) {
-        self.findings.borrow_mut().doubts.add(text);
-    }
-
     pub(crate) fn state_reading(&self, sentence: String) {
         self.findings.borrow_mut().readings.add(|| sentence);
     }
 
-    pub(crate) fn warn(&self, warning: SqlError) {
-        self.findings.borrow_mut().warnings.push(warning);
+    /// Records a question. The caller continues with any reading, to find the other questions.
+    pub(crate) fn ask(&self, text: String, choices: Vec<Choice>) {
+        self.ask_as(SqlState::BAD_COPY_FILE_FORMAT, text, choices);
     }
 
-    /// Records a question. The caller continues with the first choice, to find the other questions.
-    pub(crate) fn ask(&self, state: SqlState, text: String, choices: Vec<Choice>, first: First) {
-        let is_assumed =
-            matches!(first, First::Customary | First::Compatible) && self.options.assumes_answers;
-        let question = Question {
-            sheet: self.name.map(str::to_owned),
-            state,
-            text,
-            choices,
-            is_assumed,
-            is_ranked: matches!(first, First::Customary | First::NotCustomary),
-        };
+    /// Like [`Self::ask`], with another SQLSTATE.
+    pub(crate) fn ask_as(&self, state: SqlState, text: String, choices: Vec<Choice>) {
+        let question = Question { state, ..Question::new(self.name, text, choices) };
         self.findings.borrow_mut().questions.push(question);
+    }
+
+    pub(crate) fn has_questions(&self) -> bool {
+        !self.findings.borrow().questions.is_empty()
     }
 
     /// Returns the choice of a layout for this sheet.
@@ -321,8 +339,32 @@ impl<'g> Sheet<'g> {
         self.choice(text, layout_for(fields, choices))
     }
 
-    pub(crate) fn choice_to_ignore(&self, field: &Field<'_>) -> Choice {
-        self.choice_for(format!("Ignore {}", field.name()), &[field], &ColumnLayout::named(IGNORED))
+    /// The `consequence` completes "Ignore the column, and …".
+    pub(crate) fn choice_to_ignore(&self, field: &Field<'_>, consequence: &str) -> Choice {
+        let text = format!("Ignore {}, and {consequence}", field.name());
+        self.choice_for(text, &[field], &ColumnLayout::named(IGNORED))
+    }
+
+    /// Returns the choice that confirms the use of used `fields`, by naming their columns.
+    pub(crate) fn choice_to_confirm(&self, text: &str, fields: &[&Field<'_>]) -> Choice {
+        let mut layout = Layout::default();
+        for field in fields {
+            let named = ColumnLayout::named(field.column().map_or(IGNORED, |it| it.name));
+            layout.merge(&layout_for(&[field], &named));
+        }
+        self.choice(text, layout)
+    }
+
+    /// Returns the choice to read a field as `column`, in place of the `replaced` ones.
+    pub(crate) fn choice_to_prefer(
+        &self,
+        field: &Field<'_>,
+        column: &Column,
+        replaced: &[&Field<'_>],
+    ) -> Choice {
+        let mut layout = layout_for(&[field], &ColumnLayout::named(column.name));
+        layout.merge(&layout_for(replaced, &ColumnLayout::named(IGNORED)));
+        self.choice(format!("Read {}, and ignore {}", field.name(), names(replaced)), layout)
     }
 
     pub(crate) fn choice_to_use(&self, field: &Field<'_>, column: &Column) -> Choice {
@@ -330,7 +372,13 @@ impl<'g> Sheet<'g> {
             .texts()
             .next()
             .map_or_default(|it| format!(", such as {},", self.example(field, it.row)));
-        let text = format!("Read {}{example} as {}", field.name(), column.title());
+        // A repeated heading does not identify its column.
+        let name = if field.key == field.heading {
+            field.name()
+        } else {
+            format!("column {}", column_letters(field.at))
+        };
+        let text = format!("Read {name}{example} as {}", column.title());
         let own = layout_for(&[field], &ColumnLayout::named(column.name));
 
         // Without its time of day, a period would end at midnight.

@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::tz::TimeZone;
-use rotabase_engine::schedule::{AirportCode, TimeZoneName};
+use rotabase_engine::schedule::AirportCode;
 use rotabase_values::datetime::zone;
-use rotabase_values::error::error;
 
 use crate::field::{Field, Role};
-use crate::findings::{List, listed};
+use crate::findings::listed;
 use crate::layout::Layout;
 use crate::report::Choice;
 use crate::sheet::Sheet;
@@ -51,11 +50,7 @@ impl<'s> StatedZones<'s> {
     pub(crate) fn read(sheet: &'s Sheet<'s>) -> Self {
         let mut by_airport: BTreeMap<_, Vec<StatedZone<'_>>> = BTreeMap::new();
         for field in &sheet.fields {
-            let is_unused = matches!(field.role, Role::Unused(_) | Role::Unfit(_));
-            if !is_unused || field.is_empty() || !field.is_mostly(|it| parse(field, it).is_some()) {
-                continue;
-            }
-            let Some((airports, end)) = airports_of(sheet, field) else { continue };
+            let Some((airports, end)) = sheet.states_zones(field) else { continue };
             let is_ambiguous = sheet.table.has_legs() && end_of(field).is_none();
 
             let mut seen = BTreeSet::new();
@@ -94,13 +89,8 @@ impl<'s> StatedZones<'s> {
         (!layout.zones.is_empty()).then(|| self.sheet.choice(text, layout))
     }
 
-    /// Warns if a stated zone has another offset than the `used` one at any of the rows' `times`.
-    pub(crate) fn check(
-        mut self,
-        used: &Zones,
-        stored: &BTreeMap<AirportCode, TimeZoneName>,
-        times: impl Iterator<Item = (AirportCode, i64)>,
-    ) {
+    /// Asks if a stated zone has another offset than the `used` one at any of the rows' `times`.
+    pub(crate) fn check(mut self, used: &Zones, times: impl Iterator<Item = (AirportCode, i64)>) {
         let sheet = self.sheet;
         self.by_airport.retain(|airport, stated| {
             let is_chosen = sheet.layout.zones.contains_key(airport.as_str());
@@ -112,7 +102,7 @@ impl<'s> StatedZones<'s> {
         }
 
         let mut airports = BTreeSet::new();
-        let mut lines = List::default();
+        let mut first = None;
         for (airport, time) in times {
             let Some((stated, own)) = self.by_airport.get(&airport).zip(used.get(airport)) else {
                 continue;
@@ -120,32 +110,25 @@ impl<'s> StatedZones<'s> {
             if let Some(other) = stated.iter().find(|it| it.contradicts(&own.zone, time))
                 && airports.insert(airport)
             {
-                let place = sheet.place(other.field, other.row);
-                let name = own.zone.iana_name().unwrap_or("another time zone");
-                lines
-                    .add(|| format!("{place}: {airport} was read in {name}, not {}", other.text()));
+                first.get_or_insert((airport, other, own.zone.iana_name()));
             }
         }
-        if airports.is_empty() {
-            return;
-        }
+        let Some((airport, other, own)) = first else { return };
 
-        let names = listed(airports.iter());
-        let warning = error!(WARNING, "the file's time zone is ignored for {names}")
-            .with_detail(lines.detail());
-        let mut stated = airports.iter().filter_map(|it| self.by_airport.get(it)).flatten();
-        let hint = if stated.any(|it| it.is_ambiguous) {
-            "Name the column \"Departure time zone\" or \"Arrival time zone\", or ignore it with LAYOUT."
-        } else {
-            "Correct the file or the table of airports."
-        };
+        let (name, example) = (other.field.name(), sheet.example(other.field, other.row));
+        let own = own.unwrap_or("another time zone");
+        let ignoring = sheet.choice_to_ignore(other.field, &format!("read {airport} in {own}"));
+        let choices = self.choice(&airports).into_iter().chain([ignoring]).collect();
+        sheet.ask(format!("{airport} is in {own}, but {name} has {example}"), choices);
+    }
+}
 
-        // A layout cannot overrule a stored zone.
-        airports.retain(|it| !stored.contains_key(it));
-        match self.choice(&airports) {
-            Some(choice) => sheet.suggest(warning, choice),
-            None => sheet.warn(warning.with_hint(hint)),
-        }
+impl Sheet<'_> {
+    /// If an unused field has time zones, returns the field of their airports, and the position in a route.
+    pub(crate) fn states_zones(&self, field: &Field<'_>) -> Option<(&Field<'_>, usize)> {
+        let has_zones = matches!(field.role, Role::Unused(_) | Role::Unfit(_))
+            && field.is_typically(|it| parse(field, it).is_some());
+        has_zones.then(|| airports_of(self, field))?
     }
 }
 

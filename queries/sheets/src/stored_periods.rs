@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{AirportCode, MaintenancePeriod, Registration};
+use rotabase_engine::schedule::{MaintenancePeriod, Registration};
 use rotabase_values::Datum;
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
 
-use crate::Budget;
-use crate::options::Lookup;
 use crate::rows::{Rows, Value};
 use crate::tables::{ColumnId, POSITION_DESCRIPTION, TableId};
 use crate::words::folded;
@@ -21,7 +19,6 @@ pub(crate) struct ListedPeriod<'r> {
     line: u32,
     airplane: Registration,
     id: Option<&'r Datum>,
-    airport: Option<&'r Value>,
     description: Option<&'r Value>,
     pub(crate) start: i64,
     pub(crate) end: i64,
@@ -39,20 +36,6 @@ impl ListedPeriod<'_> {
             _ => false,
         };
         is_alike && (self.start - stored.time.departure().0).abs() <= MOVE_MAX
-    }
-
-    /// Returns whether storing the row in place of `stored` changes nothing.
-    fn repeats(&self, stored: &MaintenancePeriod) -> bool {
-        let keeps = |value: Option<&Value>, stored: Option<&str>| match value {
-            None | Some(Value::Absent) => true,
-            Some(Value::Empty) => stored.is_none(),
-            Some(Value::Stated(Datum::Text(text))) => stored == Some(&**text),
-            Some(_) => false,
-        };
-        self.denotes(stored, true)
-            && (self.start, self.end) == (stored.time.departure().0, stored.time.arrival().0)
-            && keeps(self.airport, stored.airport.as_ref().map(AirportCode::as_str))
-            && keeps(self.description, stored.description.as_deref())
     }
 
     fn denotes(&self, stored: &MaintenancePeriod, by_start: bool) -> bool {
@@ -77,8 +60,8 @@ pub(crate) fn listed_periods(rows: &Rows) -> impl Iterator<Item = ListedPeriod<'
         let &Datum::TimestampTz(end) = stated(ColumnId::EndsAt)? else { return None };
 
         let (airplane, id) = (airplane.parse().ok()?, stated(ColumnId::Id));
-        let (airport, description) = (value(ColumnId::Airport), value(ColumnId::Description));
-        Some(ListedPeriod { line, airplane, id, airport, description, start, end })
+        let description = value(ColumnId::Description);
+        Some(ListedPeriod { line, airplane, id, description, start, end })
     })
 }
 
@@ -88,26 +71,6 @@ fn by_airplane(rows: &Rows) -> BTreeMap<Registration, Vec<ListedPeriod<'_>>> {
         periods.entry(period.airplane).or_default().push(period);
     }
     periods
-}
-
-/// Returns whether any row overlaps a stored period, unless `ON_CONFLICT` finds that period unchanged.
-pub(crate) fn has_overlap(
-    rows: &Rows,
-    lookup: &dyn Lookup,
-    budget: &mut Budget<'_>,
-) -> Result<bool> {
-    let by_start = lookup.matches_periods_by_start();
-    for (airplane, listed) in by_airplane(rows) {
-        for stored in lookup.periods(airplane)? {
-            budget.charge(0)?;
-            if listed.iter().any(|it| it.overlaps(&stored))
-                && !(by_start && listed.iter().any(|it| it.repeats(&stored)))
-            {
-                return Ok(true);
-            }
-        }
-    }
-    Ok(false)
 }
 
 /// A stored period that a list omits, and a new row that may be its moved version.

@@ -488,7 +488,7 @@ pub static TABLES: [Table; 9] = [
             define(ColumnId::Airport, &["Airport"], Airport, Optional),
             define(
                 ColumnId::StartsAt,
-                &["Start", "Start date", "Start date time", "Start time"],
+                &["Start", "Start date", "Start date time", "Start time", "Date"],
                 Instant,
                 Required,
             ),
@@ -551,8 +551,7 @@ impl Column {
     }
 
     /// Returns whether a heading can select the column. A position needs a layout, because an airport in a fleet list
-    /// can also be a home base, and because earlier releases load such a list without it. A derived column needs the
-    /// other headings of an export.
+    /// can also be a home base. A derived column needs the other headings of an export.
     pub(crate) fn is_recognised(&self) -> bool {
         self.id != ColumnId::Position && self.usage != Derived
     }
@@ -567,6 +566,10 @@ impl Table {
     /// Returns the importable table with this SQL name.
     pub fn find(name: &str) -> Option<&'static Self> {
         TABLES.iter().find(|table| table.name == name)
+    }
+
+    pub(crate) fn timetable() -> &'static Self {
+        Self::find(TableId::Timetable.name()).expect("a timetable is importable")
     }
 
     /// Returns the column with this SQL name.
@@ -598,11 +601,13 @@ impl Table {
         [self.name, self.title].map(folded).contains(&folded(sheet))
     }
 
-    /// Returns the required columns that a sheet lacks. A route replaces the airports, and a block time the arrival.
+    /// Returns the required columns that a sheet lacks. A route replaces the airports, a block time the arrival,
+    /// and a time of day the end of a period.
     pub(crate) fn missing(&self, has: impl Fn(ColumnId) -> bool) -> Vec<&'static Column> {
         let is_replaced = |id| match id {
             ColumnId::DepartureAirport | ColumnId::ArrivalAirport => has(ColumnId::Route),
             ColumnId::ArrivalTime => has(ColumnId::BlockTime),
+            ColumnId::EndsAt => has(ColumnId::EndTime),
             ColumnId::Name => has(ColumnId::Id),
             _ => false,
         };

@@ -6,16 +6,16 @@ use rotabase_values::error::{Result, SqlState};
 
 use crate::field::{Field, Role};
 use crate::findings::quoted;
-use crate::layout::{ColumnLayout, ZONE_PLACEHOLDER, invalid};
+use crate::layout::{ColumnLayout, Layout, ZONE_PLACEHOLDER, invalid};
 use crate::options::TimeMode;
 use crate::parsed::{Parsed, names};
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice};
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::tables::{ColumnId, Kind};
 use crate::values::times::{Moment, TimeBase};
 use crate::values::{clock_text, offsets};
-use crate::words::Meaning;
+use crate::words::{Meaning, folded};
 
 /// The clock of times that are written without one, which is UTC until the user has answered.
 pub(crate) const UTC: TimeBase = TimeBase::Offset(0);
@@ -41,26 +41,66 @@ pub(crate) fn own_base(field: &Field<'_>) -> Result<Option<TimeBase>> {
         .or_else(|| field.meaning.base.clone()))
 }
 
-/// Returns the only clock that a note such as "All times local" names. "Printed 08:00 UTC" names none.
-fn of_note(note: &str) -> Option<TimeBase> {
+/// The words of a phrase such as "All times are in UTC", apart from its clock.
+const PHRASE_WORDS: &str = "all time times are is in shown given stated scheduled departure arrival and \
+    dates days airport station alle zeiten sind";
+
+/// A text of the sheet that names a clock.
+struct Statement {
+    /// The text with its place, for a message.
+    source: String,
+    /// The clock, unless it is an abbreviation such as `IST`.
+    base: Option<TimeBase>,
+    /// Whether the text is a known phrase. "All times in local base" is none.
+    is_certain: bool,
+}
+
+/// Returns the clock that a note such as "Summer 2027: all times local" names. "Printed 08:00 UTC" names none.
+fn of_note(note: &str) -> Option<Statement> {
     let (offset, rest) = offsets::split_off(note);
-    let words: Vec<Meaning> = rest
-        .split(|it: char| !it.is_alphanumeric())
-        .filter(|it| it.len() > 1)
-        .map(Meaning::of)
-        .collect();
+    let words = |text: &str| -> Vec<String> {
+        text.split(|it: char| !it.is_alphanumeric()).filter(|it| it.len() > 1).map(folded).collect()
+    };
+    let meanings: Vec<Meaning> = words(&rest).iter().map(|it| Meaning::of(it)).collect();
     let is_about_times =
-        words.iter().any(|it| it.has("time")) || rest.to_lowercase().contains("zeiten");
+        meanings.iter().any(|it| it.has("time")) || rest.to_lowercase().contains("zeiten");
     let has_clock = rest
         .as_bytes()
         .windows(3)
         .any(|it| it[1] == b':' && it[0].is_ascii_digit() && it[2].is_ascii_digit());
-    let mut bases = words.into_iter().filter_map(|it| it.base).chain(offset.map(TimeBase::Offset));
-    bases.next().filter(|first| is_about_times && !has_clock && bases.all(|it| it == *first))
+    let named = meanings.iter().filter_map(|it| it.base.clone());
+    let bases: Vec<TimeBase> = named.chain(offset.map(TimeBase::Offset)).collect();
+    if !is_about_times || has_clock || bases.is_empty() && !meanings.iter().any(|it| it.names_zone)
+    {
+        return None;
+    }
+
+    // A phrase ends with its sentence, and begins with "all" or after a punctuation mark.
+    let is_clock = |word: &String| Meaning::of(word).base.is_some();
+    let is_phrase = |text: &str| {
+        let words = words(text);
+        let words = &words[words.iter().rposition(|it| it == "all" || it == "alle").unwrap_or(0)..];
+        (offset.is_some() && !words.is_empty() || words.iter().any(is_clock))
+            && words
+                .iter()
+                .all(|word| is_clock(word) || PHRASE_WORDS.split_whitespace().any(|it| it == word))
+    };
+    let has_phrase = rest.split(['.', '|']).any(|sentence| {
+        let starts = sentence.match_indices(['(', ',', ':', ';', '-', '–']).map(|(at, _)| at);
+        starts.chain([0]).any(|at| is_phrase(&sentence[at..]))
+    });
+    let base = bases.first().filter(|first| bases.iter().all(|it| it == *first)).cloned();
+    Some(Statement { source: quoted(note), is_certain: has_phrase && base.is_some(), base })
+}
+
+/// Returns the clock in a cell such as `UTC` or `local time`.
+fn of_cell(text: &str) -> Option<TimeBase> {
+    let meaning = Meaning::of(text);
+    meaning.base.filter(|_| text.len() > 1 && meaning.words.iter().all(|it| it == "time"))
 }
 
 /// Returns whether a text ends in AM or PM, in any spelling.
-pub(crate) fn ends_in_half_day(text: &str) -> bool {
+fn ends_in_half_day(text: &str) -> bool {
     let mut letters = text.bytes().rev().filter(|it| *it != b'.').map(|it| it.to_ascii_lowercase());
     letters.next() == Some(b'm')
         && matches!(letters.next(), Some(b'a' | b'p'))
@@ -109,15 +149,19 @@ impl Sheet<'_> {
         fitting: &dyn Fn() -> Option<TimeMode>,
     ) -> Result<[Option<TimeBase>; N]> {
         self.check_half_days(&columns);
-        let stated = self.stated_bases();
         let of_layout = self.layout.time_mode.as_deref().map(parse).transpose()?;
-        let option = of_layout.clone().or(self.options.time_mode.map(of_option));
-        let general = match (&option, stated.first()) {
-            (Some(_), _) => option.clone(),
-            (None, Some((_, first))) if stated.iter().all(|(_, it)| it == first) => first.clone(),
-            (None, Some(_)) => None,
-            (None, None) => fitting().inspect(|it| self.report_fitting(*it)).map(of_option),
+        let (option, stated) = (self.options.time_mode.map(of_option), self.statements());
+        let certain = stated.first().filter(|it| it.is_certain).and_then(|it| it.base.clone());
+        let general = match option.or(certain) {
+            None if stated.is_empty() => {
+                fitting().inspect(|it| self.report_fitting(*it)).map(of_option)
+            }
+            general => general,
         };
+        // Only a layout overrules the file, or interprets an abbreviation in it.
+        let objection = stated.iter().find(|it| general.is_none() || it.base != general);
+        let general = of_layout.clone().or(general.filter(|_| objection.is_none()));
+
         let (mut bases, mut open) = ([const { Some(UTC) }; N], Vec::new());
         for (column, base) in columns.into_iter().zip(&mut bases) {
             let Some(field) = column.field else { continue };
@@ -130,11 +174,11 @@ impl Sheet<'_> {
             let bare =
                 cells.find(|(moment, _)| moment.as_ref().is_some_and(|it| it.base.is_none()));
             let Some((Some(moment), value)) = bare else { continue };
-            // Only a layout overrules the abbreviation of a time zone in a heading.
-            let fallback = if field.meaning.names_zone { &of_layout } else { &general };
-            *base = own_base(field)?.or(fallback.clone());
+            let is_vague = field.meaning.names_zone && field.choices.time_mode.is_none();
+            let own = own_base(field)?.filter(|it| !is_vague || *it != TimeBase::Local);
+            *base = own.or(if is_vague { &of_layout } else { &general }.clone());
             match base {
-                Some(base) => self.report_base(field, base, option.as_ref(), &stated),
+                Some(base) => self.report_base(field, base),
                 None => open.push((field, value.row, moment)),
             }
         }
@@ -148,9 +192,10 @@ impl Sheet<'_> {
                     clock_text(moment.clock.unwrap_or(0))
                 ),
                 zone_in(*row),
+                objection,
             );
         }
-        Ok(if self.options.assumes_answers { bases.map(|it| it.or(Some(UTC))) } else { bases })
+        Ok(bases)
     }
 
     fn report_fitting(&self, mode: TimeMode) {
@@ -158,70 +203,40 @@ impl Sheet<'_> {
             "The times agree with the block times only in {}.",
             of_option(mode).title()
         ));
-        if mode == TimeMode::Utc {
-            let text = "the times were read in UTC, but any other single time zone would also \
-                        agree with the block times";
-            self.doubt(|| text.to_owned());
-        }
     }
 
-    /// States the clock of a column, and warns if the user's `option` or a `stated` clock differs.
-    fn report_base(
-        &self,
-        field: &Field<'_>,
-        base: &TimeBase,
-        option: Option<&TimeBase>,
-        stated: &[(String, Option<TimeBase>)],
-    ) {
-        let (name, title) = (field.name(), base.title());
-        self.state_reading(format!("The times in {name} are in {title}."));
-        self.findings.borrow_mut().time_modes.insert(title.clone());
-        if field.choices.time_mode.is_some() {
-            return;
-        }
-        if field.meaning.base.is_some() {
-            if option.is_some_and(|it| it != base) {
-                self.doubt(|| {
-                    format!(
-                        "{name} was read in {title}, as its heading states, \
-                         and not in the given time mode"
-                    )
-                });
-            }
-        } else if let Some((text, other)) = stated.iter().find(|(_, it)| it.as_ref() != Some(base))
-        {
-            let other = other.as_ref().map_or_else(|| "a time zone".to_owned(), TimeBase::title);
-            self.doubt(|| format!("{name} was read in {title}, although {text} suggests {other}"));
-        }
+    fn report_base(&self, field: &Field<'_>, base: &TimeBase) {
+        self.state_reading(format!("The times in {} are in {}.", field.name(), base.title()));
+        self.findings.borrow_mut().time_modes.insert(base.title());
     }
 
-    /// Returns the notes and the cells of unused columns that name a clock. An abbreviation such as `IST` has no certain one.
-    fn stated_bases(&self) -> Vec<(String, Option<TimeBase>)> {
-        let is_open = self.layout.time_mode.is_none();
-        let of_notes = self.notes.iter().filter_map(|note| {
-            let meaning = Meaning::of(note);
-            let is_abbreviated = meaning.names_zone && meaning.has("time") && is_open;
-            let base = of_note(note).map(Some).or(is_abbreviated.then_some(None))?;
-            Some((quoted(note), base))
-        });
-        let of_cell = |text: &str| {
-            let meaning = Meaning::of(text);
-            meaning.base.filter(|_| text.len() > 1 && meaning.words.iter().all(|it| it == "time"))
-        };
-        let unused = self.fields.iter().filter(|field| {
-            matches!(field.role, Role::Unused(_))
-                && (is_open && field.meaning.has("zone") && field.meaning.unknown == 0
-                    || field.texts().all(|it| of_cell(it.text()).is_some()))
-        });
-        let of_cells = unused.flat_map(|field| {
+    /// Returns whether an unused field names the clock of the times in its row.
+    pub(crate) fn states_clock(&self, field: &Field<'_>) -> bool {
+        let has_abbreviations = field.meaning.has("zone")
+            && field.meaning.unknown == 0
+            && self.states_zones(field).is_none();
+        matches!(field.role, Role::Unused(_))
+            && self.table.columns.iter().any(|it| matches!(it.kind, Kind::Time(_) | Kind::Instant))
+            && (has_abbreviations || field.texts().all(|it| of_cell(it.text()).is_some()))
+    }
+
+    /// Returns the notes and the cells of unused columns that name a clock.
+    fn statements(&self) -> Vec<Statement> {
+        let fields = self.fields.iter().filter(|it| self.states_clock(it));
+        let of_cells = fields.flat_map(|field| {
             field.texts().map(move |it| {
-                (format!("{} in {}", quoted(it.text()), field.name()), of_cell(it.text()))
+                let (source, base) =
+                    (format!("{} in {}", quoted(it.text()), field.name()), of_cell(it.text()));
+                Statement { source, is_certain: base.is_some(), base }
             })
         });
-        of_notes.chain(of_cells).collect()
+        let mut statements: Vec<_> =
+            self.notes.iter().filter_map(|it| of_note(it)).chain(of_cells).collect();
+        statements.sort_by_key(|it| it.is_certain);
+        statements
     }
 
-    /// Warns about a time without AM or PM beside others that have it.
+    /// Refuses a time without AM or PM beside others that have it.
     fn check_half_days(&self, columns: &[&Parsed<'_, Moment>]) {
         let cells = || {
             columns.iter().flat_map(|column| {
@@ -233,18 +248,20 @@ impl Sheet<'_> {
         }
         for (column, value) in cells().filter(|(_, it)| !ends_in_half_day(it.text())) {
             let clock = column.valid(value.row).and_then(|it| it.clock);
-            if let Some(clock) = clock.filter(|it| (HOUR..13 * HOUR).contains(it)) {
-                column.doubt(value.row, || {
-                    format!(
-                        "other times have AM or PM, and this one was read as {}",
-                        clock_text(clock)
-                    )
-                });
+            let is_padded = value.text().starts_with('0');
+            if !is_padded && clock.is_some_and(|it| (HOUR..13 * HOUR).contains(&it)) {
+                column.refuse(value.row, "lacks AM or PM, which other times have");
             }
         }
     }
 
-    fn ask_time_mode(&self, fields: &[&Field<'_>], example: &str, zone: Option<String>) {
+    fn ask_time_mode(
+        &self,
+        fields: &[&Field<'_>],
+        example: &str,
+        zone: Option<String>,
+        objection: Option<&Statement>,
+    ) {
         let texts = [
             (TimeMode::Utc, format!("In UTC, {example} UTC")),
             (
@@ -255,24 +272,27 @@ impl Sheet<'_> {
                 ),
             ),
         ];
+        let has_vague_heading = fields.iter().any(|it| it.meaning.names_zone);
         let with_mode = |text: String, name: &str| {
-            self.choice_for(
-                text,
-                fields,
-                &ColumnLayout { time_mode: Some(name.to_owned()), ..ColumnLayout::default() },
-            )
+            let time_mode = Some(name.to_owned());
+            if has_vague_heading {
+                self.choice_for(
+                    text,
+                    fields,
+                    &ColumnLayout { time_mode, ..ColumnLayout::default() },
+                )
+            } else {
+                self.choice(text, Layout { time_mode, ..Layout::default() })
+            }
         };
-        let (text, choices) = if fields.iter().any(|it| it.meaning.names_zone) {
-            let one_zone = with_mode(
-                "All times are in one time zone. Fill in its name or offset".to_owned(),
-                ZONE_PLACEHOLDER,
-            );
-            let choices = texts
-                .into_iter()
-                .map(|(mode, text)| with_mode(text, mode.name()))
-                .chain([one_zone.into_example()])
-                .collect();
-            (format!("the time zone of {} is only abbreviated", names(fields)), choices)
+        let (text, choices) = if has_vague_heading || objection.is_some() {
+            let one_zone = "All times are in one time zone. Fill in its name or offset";
+            let one_zone = with_mode(one_zone.to_owned(), ZONE_PLACEHOLDER).into_example();
+            let choices = texts.into_iter().map(|(mode, text)| with_mode(text, mode.name()));
+            let reason =
+                objection.map_or_default(|it| format!(", because the file has {}", it.source));
+            let text = format!("the time zone of {} is not certain{reason}", names(fields));
+            (text, choices.chain([one_zone]).collect())
         } else {
             let choices = texts
                 .into_iter()
@@ -280,6 +300,6 @@ impl Sheet<'_> {
                 .collect();
             (format!("the times in {} can be in UTC or in local time", names(fields)), choices)
         };
-        self.ask(SqlState::INVALID_DATETIME_FORMAT, text, choices, First::Customary);
+        self.ask_as(SqlState::INVALID_DATETIME_FORMAT, text, choices);
     }
 }

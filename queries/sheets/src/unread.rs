@@ -1,22 +1,24 @@
-//! Refuses a complete schedule with an unread row that looks like a flight, because the merge would cancel that flight.
+//! Asks about a skipped sheet that looks like flights or checks. A complete schedule must also have no unread row that
+//! looks like a flight, because the merge would cancel that flight.
 //!
 //! One test applies to every row that the user has not excluded: titles, unknown headings, notes, totals and skipped sheets.
 
-use rotabase_values::error::{Result, SqlState};
+use rotabase_values::error::Result;
 
 use crate::bad_file;
-use crate::field::Field;
+use crate::field::{Field, any_moment};
 use crate::findings::quoted;
 use crate::grid::Grid;
 use crate::headings::are_headings;
 use crate::layout::{IGNORED, Layout};
+use crate::options::Options;
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice, Question};
 use crate::sheet::Sheet;
-use crate::tables::{ColumnId, TABLES};
+use crate::tables::{ColumnId, TABLES, Table, TableId};
 use crate::values::dates::Calendar;
 use crate::values::times::{TIMES, moment};
-use crate::values::{aircraft_types, codes, is_digits};
+use crate::values::{aircraft_types, codes, is_digits, is_number};
 
 /// The fewest values that describe a leg: its flight, its route and two times.
 const LEG_VALUES_MIN: usize = 4;
@@ -139,70 +141,84 @@ impl Sheet<'_> {
             .filter(|row| self.rows.binary_search(row).is_err() && !self.is_skipped(*row));
         let Some(row) = unread.find(|row| is_flight(*row)) else { return Ok(()) };
 
-        let hint = if row + 1 == head_rows {
-            "Add headings above it, or set \"heading_line\" to 0 in the layout.".to_owned()
+        let (line, content) = (self.grid.lines[row], quoted(&texts(self.grid, row).join(" ")));
+        let message = format!("line {line} looks like a flight, but is not read");
+        let choice = if row + 1 == head_rows {
+            Some(self.choice(
+                "The file has no headings",
+                Layout { heading_line: Some(0), ..Layout::default() },
+            ))
         } else {
-            format!(
-                "Put a flight below the headings of the flights, with each value in its column. \
-                 If the line is no flight, {}.",
-                self.exclusion_of(row)
-            )
+            self.exclusion_of(row, &content)
         };
-        let message = format!("line {} looks like a flight, but is not read", self.grid.lines[row]);
-        let detail = format!(
-            "It has {}. A leg that is not read counts as omitted, which could cancel or split a \
-             flight.",
-            quoted(&texts(self.grid, row).join(" "))
-        );
-        Err(bad_file(message).with_detail(detail).with_hint(hint))
+        let Some(choice) = choice else {
+            let detail = format!(
+                "It has {content}. A leg that is not read counts as omitted, which could cancel or \
+                 split a flight."
+            );
+            let hint = "Put each value of a flight in its column, or delete the line.";
+            return Err(bad_file(message).with_detail(detail).with_hint(hint));
+        };
+        self.ask(message, vec![choice]);
+        Ok(())
     }
 
-    /// Returns advice that excludes an unread row, and no data row.
-    fn exclusion_of(&self, row: usize) -> String {
-        let is_distinct = |field: &&Field<'_>| {
+    /// Returns the choice that excludes an unread row, and no data row.
+    fn exclusion_of(&self, row: usize, content: &str) -> Option<Choice> {
+        let field = self.fields.iter().find(|field| {
             let text = field.value(row).text();
             !text.is_empty() && self.rows.iter().all(|it| field.value(*it).text() != text)
-        };
-        let Some(field) = self.fields.iter().find(is_distinct) else {
-            return "delete it".to_owned();
-        };
-
+        })?;
         let mut choices = field.choices.clone();
         choices.skip.push(field.value(row).text().to_owned());
-        let mut layout = self.options.layout.clone();
-        layout.merge(&Layout::of_column(&field.key, choices).for_sheet(self.name));
-        format!("delete it, or exclude it with {}", Answer::Layout(Box::new(layout)))
+        let text = format!("Skip the line with {content}, which counts its flight as omitted");
+        Some(self.choice(text, Layout::of_column(&field.key, choices)))
     }
 }
 
-/// Asks about a workbook's sheet that seems to have flights, but is skipped without the user's choice.
-pub(crate) fn skipped_flights(sheet: &Recognised<'_>) -> Option<Question> {
+/// Returns whether a sheet has registrations, and two columns of dates or times.
+fn resembles_checks(sheet: &Recognised<'_>) -> bool {
+    let is_moment =
+        |text: &str| !is_number(text) && any_moment(text, &Calendar::default()).is_some();
+    let has_airplanes =
+        |it: &Field<'_>| it.meaning.has("registration") || it.has_shape_of(ColumnId::Registration);
+    sheet.fields.iter().any(has_airplanes)
+        && sheet.fields.iter().filter(|it| it.is_typically(is_moment)).count() >= 2
+}
+
+/// Asks about a workbook's sheet that seems to have a table, but is skipped without the user's choice.
+pub(crate) fn skipped_sheet(sheet: &Recognised<'_>, options: &Options) -> Option<Question> {
     let (name, reason, grid) = (sheet.name?, sheet.assignment.as_ref().err()?, sheet.grid);
-    if sheet.is_derived || sheet.layout.table.as_deref() == Some(IGNORED) {
+    if sheet.is_derived || sheet.is_exported || sheet.layout.table.as_deref() == Some(IGNORED) {
         return None;
     }
-    let row = (0..grid.lines.len()).find(|row| resembles_leg(&texts(grid, *row), false))?;
+
+    let flight = (0..grid.lines.len()).find(|row| resembles_leg(&texts(grid, *row), false));
+    let (content, is_offered): (_, &dyn Fn(&Table) -> bool) = match (flight, sheet.offered) {
+        (Some(row), _) => (format!("flights, as in line {}", grid.lines[row]), &Table::has_legs),
+        _ if resembles_checks(sheet) => ("checks".to_owned(), &|it| {
+            matches!(it.id, TableId::MaintenancePeriods | TableId::Airplanes)
+        }),
+        (_, Some(table)) => (format!("the columns of {}", table.title), &|it| {
+            sheet.offered.is_some_and(|own| own.id == it.id)
+        }),
+        _ => return None,
+    };
 
     let choice = |text: String, table: &str| {
         let layout = Layout { table: Some(table.to_owned()), ..Layout::default() };
         Choice { text, answer: Answer::Layout(Box::new(layout.for_sheet(Some(name)))) }
     };
-    let tables = TABLES.iter().filter(|it| it.has_legs());
-    let loading = tables.map(|it| choice(format!("Load the sheet as {}", it.title), it.name));
-    let skipping = choice(
-        "Skip the sheet, and cancel the flights that no other sheet has".to_owned(),
-        IGNORED,
-    );
-
-    Some(Question {
-        sheet: Some(name.to_owned()),
-        state: SqlState::BAD_COPY_FILE_FORMAT,
-        text: format!(
-            "the sheet seems to have flights, as in line {}, but {reason}",
-            grid.lines[row]
-        ),
-        choices: loading.chain([skipping]).collect(),
-        is_assumed: false,
-        is_ranked: false,
-    })
+    let mut tables: Vec<&Table> = TABLES.iter().filter(|it| is_offered(it)).collect();
+    tables.sort_by_key(|it| it.id == TableId::Airplanes);
+    let loading =
+        tables.iter().map(|it| choice(format!("Load the sheet as {}", it.title), it.name));
+    let consequence = if options.is_complete && flight.is_some() {
+        "cancel the flights that no other sheet has"
+    } else {
+        "store none of its rows"
+    };
+    let skipping = choice(format!("Skip the sheet, and {consequence}"), IGNORED);
+    let text = format!("the sheet seems to have {content}, but {reason}");
+    Some(Question::new(Some(name), text, loading.chain([skipping]).collect()))
 }

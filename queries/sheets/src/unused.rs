@@ -1,412 +1,424 @@
-//! Accounts for the columns and rows whose use is not certain. Each is listed as ignored, or becomes a question.
+//! Accounts for the columns that are not read. One rule covers all tables: such a column is *suspect* if most of its
+//! filled cells could be a fact of the table.
+//!
+//! The rule judges cells, because no list of suspicious headings is ever complete. One question lists all suspects,
+//! and one answer ignores them. That answer is easily given, so the columns whose loss would add legs keep a question
+//! of their own.
 
-use rotabase_values::datetime::HOUR;
-use rotabase_values::error::SqlState;
+use rotabase_values::datetime::{MINUTE, zone};
 use rotabase_values::wording::counted_plain;
 
-use crate::field::{Distinct, Field, Role, any_moment};
+use crate::field::{Field, Role, any_moment};
 use crate::findings::{listed, quoted};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
-use crate::notation::{MIXED, Notation};
-use crate::report::Choice;
-use crate::row_dates::RowDates;
-use crate::sheet::{First, Sheet};
-use crate::tables::{Column, ColumnId, Kind, TableId, Usage, WEEKDAY_COLUMNS};
-use crate::time_modes::ends_in_half_day;
-use crate::values::dates::Calendar;
-use crate::values::days::DAYS;
-use crate::values::durations::GROUND_TIMES;
+use crate::legs::{is_mark, names_days};
+use crate::report::{Choice, Question};
+use crate::rivals::is_clearly_registration;
+use crate::sheet::Sheet;
+use crate::tables::{Column, ColumnId, Kind, Table, TableId, Usage, WEEKDAY_COLUMNS};
+use crate::values::aircraft_types::is_known_type;
+use crate::values::days::{DAYS, LANGUAGES, days_text};
 use crate::values::times::TIMES;
-use crate::values::{is_digits, whole_number};
+use crate::values::{codes, is_digits, is_flag, is_number, whole_number};
 use crate::words::{Stage, folded};
+use crate::{known_airports, parse_ground_time};
 
 /// The maximum number of columns or values that a question offers.
 pub(crate) const OFFERED_MAX: usize = 5;
 
-/// The maximum number of questions about unused columns. A sheet with more has another shape than a table.
+/// The maximum number of questions about single columns, and of the suspects whose uses are offered.
 const QUESTIONS_MAX: usize = 40;
 
-const WEEKDAY_MARKS: &str = "marks like the columns of weekdays";
+/// The beginnings of the words with which a heading explains its cells.
+const HARMLESS: &str =
+    "seat pax passenger gate terminal distance countr crew captain remark comment note";
 
-/// The longest value of an unused column that could be a minimum ground time.
-const GROUND_TIME_MAX: i64 = 6 * HOUR;
+/// The words of a heading above intermediate stops, whose cells can be the names of towns.
+const STOP_WORDS: [&str; 6] = ["via", "stop", "stopover", "layover", "transit", "escala"];
 
-/// Returns whether a value marks its row as not operating.
-fn is_cancelled(text: &str) -> bool {
-    let text = folded(text);
-    matches!(text.as_str(), "cnl" | "cnx" | "cxl" | "xld" | "deleted" | "inactive" | "suspended")
-        || ["cancel", "annul", "anulad", "gestrichen"].iter().any(|it| text.starts_with(it))
-}
-
-fn is_false(text: &str) -> bool {
-    matches!(folded(text).trim_start_matches('0'), "" | "n" | "no" | "false")
-}
-
-impl Field<'_> {
-    /// Returns whether the heading specifies that the values select the rows that operate.
-    pub(crate) fn has_statuses(&self) -> bool {
-        self.meaning.has_any(&["status", "cancelled", "active", "stops"])
-    }
-
-    /// Returns whether most values are possible ground times, in the unit of the heading if that has one.
-    fn may_have_ground_times(&self, calendar: &Calendar) -> bool {
-        let is_possible = |time: i64| (0..=GROUND_TIME_MAX).contains(&time);
-        let unit = self.meaning.unit;
-        let fits = |notation: &Notation<i64>, text: &str| {
-            let Some(reading) = (notation.read)(text, calendar) else { return false };
-            let is_meant = if unit.is_some() { notation.unit == unit } else { reading.is_likely };
-            is_meant && is_possible(reading.value)
-        };
-        self.is_mostly(|text| match (GROUND_TIMES.plain)(text, calendar) {
-            Some(time) => is_possible(time),
-            None => GROUND_TIMES.all.iter().any(|it| fits(it, text)),
-        })
-    }
+/// Returns whether a text has weekdays. Other numbers than `135` and `1010100` are quantities.
+fn is_days(text: &str, sheet: &Sheet<'_>) -> bool {
+    let text = whole_number(text);
+    let is_pattern = is_digits(text)
+        && (text.len() == 7 || text.as_bytes().is_sorted() && !text.starts_with('0'));
+    DAYS.admits(text, &sheet.calendar) && (is_pattern || !is_number(text)) || names_days(text)
 }
 
 impl Sheet<'_> {
-    /// Asks whether the values under a heading such as "Aircraft" are registrations.
-    pub(crate) fn check_doubtful(&self, field: &Field<'_>) {
-        let Some(column) = field.column() else { return };
-        let mut choices = vec![self.choice_to_use(field, column), self.choice_to_ignore(field)];
-        choices[0].text.push_str(", and register the unknown airplanes");
-        choices[1].text.push_str(", because it has aircraft types");
-        let text = format!("{} can have registrations or aircraft types", field.name());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
-    }
-
-    pub(crate) fn check_hidden_rows(&self) {
-        let mut hidden = self
-            .rows
-            .iter()
-            .map(|row| self.grid.lines[*row])
-            .filter(|line| self.grid.is_hidden(*line));
-        let Some(first) = hidden.next().filter(|_| self.layout.hidden_rows.is_none()) else {
-            return;
-        };
-        let text = format!(
-            "{} hidden or filtered out",
-            counted_plain(hidden.count() + 1, "row is", "rows are")
-        );
-        let choice = |verb: &str, loads| {
-            self.choice(
-                format!("{verb} the hidden rows, such as line {first}"),
-                Layout { hidden_rows: Some(loads), ..Layout::default() },
-            )
-        };
-        let mut choices = vec![choice("Load", true)];
-        choices.extend((!self.is_whole_schedule()).then(|| choice("Skip", false)));
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
-    }
-
-    /// Asks about struck-through rows, which planners use for cancelled flights and for finished work alike.
-    pub(crate) fn check_struck_rows(&self) {
-        if self.layout.struck_rows.is_some() {
-            return;
-        }
-        let mut struck = self.rows.iter().filter(|row| self.is_struck(**row));
-        let Some(first) = struck.next().map(|row| self.grid.lines[*row]) else { return };
-        let rows = counted_plain(struck.count() + 1, "row has", "rows have");
-        let choice = |verb: &str, loads| {
-            let layout = Layout { struck_rows: Some(loads), ..Layout::default() };
-            self.choice(format!("{verb} these rows, such as line {first}"), layout)
-        };
-        let choices = vec![choice("Load", true), choice("Skip", false)];
-        let text = format!("{rows} struck-through values");
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
-    }
-
-    /// Asks whether to load a sheet whose name marks its rows as not operating.
-    pub(crate) fn check_name(&self) {
-        let is_suspect = |name: &&str| {
-            let mut words = name.split(|it: char| !it.is_alphanumeric());
-            words.any(|it| is_cancelled(it) || it.eq_ignore_ascii_case("old"))
-        };
-        if self.layout.table.is_none() && self.name.as_ref().is_some_and(is_suspect) {
-            self.ask_to_load(
-                "the name of the sheet suggests that its rows do not apply".to_owned(),
-            );
-        }
-    }
-
-    /// Asks whether the sheet is loaded or skipped.
-    pub(crate) fn ask_to_load(&self, text: String) {
-        let layout = Layout { table: Some(self.table.name.to_owned()), ..Layout::default() };
-        let choices =
-            [self.choice("Load the sheet", layout)].into_iter().chain(self.choice_to_skip());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices.collect(), First::Customary);
-    }
-
-    /// Returns the choice to skip a sheet of a workbook.
-    pub(crate) fn choice_to_skip(&self) -> Option<Choice> {
-        let layout = Layout { table: Some(IGNORED.to_owned()), ..Layout::default() };
-        self.name.map(|_| self.choice("Skip the sheet", layout))
-    }
-
-    /// Lists the columns that are not stored, and asks about those that could change the meaning of a row.
+    /// Lists the columns that are not stored, and asks about the suspects. It follows all other questions, and passes
+    /// over the columns that their answers concern.
     pub(crate) fn check_unused(&self) {
-        let is_export = self.has(ColumnId::Revision) || self.has(ColumnId::ExportStamp);
-        let asked = || self.findings.borrow().questions.len();
-        self.check_repeated_weekdays();
-        for field in self.fields.iter().filter(|it| !it.is_empty()) {
-            let reason = match field.role {
-                Role::Used(column) if column.is_imported() => continue,
-                Role::Used(column) if column.usage == Usage::ReadOnly && is_export => {
-                    self.state_reading(format!("The values in {} are ignored.", field.name()));
-                    continue;
-                }
-                Role::Used(_) => "read-only".to_owned(),
-                Role::Ignored => "as the layout states".to_owned(),
-                Role::Twin(column) => self.field(column.id).map_or_else(
-                    || "not needed".to_owned(),
-                    |it| format!("{} is used instead", it.name()),
-                ),
-                Role::Unfit(column) => format!("its values are not of the kind {}", column.title()),
-                Role::Unused(_) => "no column selected".to_owned(),
-            };
-            let count: usize =
-                field.values.iter().filter(|it| !it.text().is_empty()).map(|it| it.count).sum();
-            let name = if field.heading.is_empty() {
-                String::new()
-            } else {
-                format!(" {}", quoted(field.heading))
-            };
-            self.findings.borrow_mut().ignored.add_column(format!(
-                "column {}{name} ({reason}): {}",
-                column_letters(field.at),
-                counted_plain(count, "value", "values")
-            ));
-            let Some(example) = field.texts().next().map(|it| self.example(field, it.row)) else {
-                continue;
-            };
-            self.warn_if_lost(field, &example);
-            match field.role {
-                // The heading explains these values, so they raise no question.
-                Role::Unfit(column)
-                    if matches!(
-                        column.kind,
-                        Kind::AircraftType | Kind::Registration | Kind::BlockTime | Kind::Offset
-                    ) && field.meaning.words != ["type"] => {}
-                Role::Unused(_) | Role::Unfit(_)
-                    if asked() < QUESTIONS_MAX
-                        && field.choices.skip.is_empty()
-                        && !self.is_offered_as_clock(field)
-                        && !self.check_status(field)
-                        && !self.check_weekday(field, &example) =>
-                {
-                    self.check_content(field, &example);
-                }
-                _ => {}
+        self.fields.iter().for_each(|field| self.list_if_ignored(field));
+        self.check_unused_week();
+
+        let asked = self.findings.borrow().questions.clone();
+        let mut suspects = Vec::new();
+        for field in self.fields.iter().filter(|it| it.is_unused()) {
+            let has_room = self.findings.borrow().questions.len() < QUESTIONS_MAX;
+            let is_settled = asked.iter().any(|it| it.concerns(&field.key))
+                || has_room && (self.check_status(field) || self.check_missing_days(field));
+            if !is_settled && field.choices.skip.is_empty() && self.is_suspect(field) {
+                suspects.push(field);
             }
+        }
+        if !suspects.is_empty() {
+            self.ask_about_suspects(&suspects);
         }
     }
 
-    /// Asks which rows operate, if the column has statuses that matter. Returns whether it has asked.
-    fn check_status(&self, field: &Field<'_>) -> bool {
-        let meaning = &field.meaning;
-        let is_suspect = |value: &&Distinct<'_>| match () {
-            () if meaning.has_any(&["cancelled", "stops"]) => !is_false(value.text()),
-            () if meaning.has("active") => is_false(value.text()),
-            () => is_cancelled(value.text()),
-        };
-        let suspects: Vec<&Distinct<'_>> =
-            field.texts().filter(is_suspect).take(OFFERED_MAX * OFFERED_MAX).collect();
-        let groups: Vec<Vec<&Distinct<'_>>> = match suspects.len() {
-            0 if meaning.has("status") && field.texts().nth(1).is_some() => {
-                field.texts().take(OFFERED_MAX).map(|it| vec![it]).collect()
+    fn list_if_ignored(&self, field: &Field<'_>) {
+        let reason = match field.role {
+            _ if field.is_empty() => return,
+            Role::Used(column) if column.is_imported() => return,
+            Role::Used(column) if column.usage == Usage::ReadOnly && self.is_export() => {
+                return self.state_reading(format!("The values in {} are ignored.", field.name()));
             }
-            0 => return false,
-            _ => vec![suspects],
-        };
-        let skipping = |values: &Vec<&Distinct<'_>>| {
-            let count: usize = values.iter().map(|it| it.count).sum();
-            let text = format!(
-                "Skip {} with {}",
-                counted_plain(count, "row", "rows"),
-                listed(values.iter().map(|it| quoted(it.text())))
-            );
-            self.choice_for(
-                text,
-                &[field],
-                &ColumnLayout {
-                    skip: values.iter().map(|it| it.text().to_owned()).collect(),
-                    ..ColumnLayout::default()
-                },
-            )
-        };
-        let mut choices = vec![self.choice_to_ignore(field)];
-        choices[0].text.push_str(", and load all rows");
-        choices.extend(groups.iter().map(skipping));
-        let text = format!(
-            "{} may exclude rows, such as that with {}",
-            field.name(),
-            self.example(field, groups[0][0].row)
-        );
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
-        true
-    }
-
-    /// Asks about a repeated heading in the place of a missing weekday, or warns of it if the column may be a copy.
-    fn check_repeated_weekdays(&self) {
-        for repeat in self.repeated_weekdays() {
-            let Some(column) = self.table.get(WEEKDAY_COLUMNS[repeat.day]) else { continue };
-            let (name, letters) = (repeat.misplaced.name(), column_letters(repeat.misplaced.at));
-            let text = format!(
-                "{name} is repeated, and column {letters} may be meant for {}",
-                column.title()
-            );
-            if !repeat.is_clear {
-                self.doubt(|| text);
-                continue;
-            }
-
-            let ignored = ColumnLayout::named(IGNORED);
-            let ignore =
-                self.choice_for(format!("Ignore column {letters}"), &[repeat.misplaced], &ignored);
-            let choices = vec![ignore, self.choice_to_use(repeat.misplaced, column)];
-            // If the misplaced column comes first, the reader has taken its marks for those of the other one.
-            let is_ignored = repeat.misplaced.at == repeat.twin.at;
-            let first = if is_ignored { First::Compatible } else { First::Arbitrary };
-            self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, first);
-        }
-    }
-
-    /// Asks about a column that marks a missing weekday. Returns whether it has asked.
-    fn check_weekday(&self, field: &Field<'_>, example: &str) -> bool {
-        let days = self.weekdays_marked_by(field);
-        if days.is_empty() {
-            return false;
-        }
-
-        let columns = days.into_iter().filter_map(|day| self.table.get(WEEKDAY_COLUMNS[day]));
-        let mut choices = vec![self.choice_to_ignore(field)];
-        choices.extend(columns.map(|it| self.choice_to_use(field, it)));
-        let text =
-            format!("{} is not used, but has {WEEKDAY_MARKS}, such as {example}", field.name());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Compatible);
-        true
-    }
-
-    /// Returns whether a column could have the days of operation of a sheet whose flights would otherwise be daily.
-    fn may_have_missing_days(&self, field: &Field<'_>) -> bool {
-        let has_days = [ColumnId::DayOfOrigin, ColumnId::Day]
-            .iter()
-            .chain(&WEEKDAY_COLUMNS)
-            .any(|it| self.has(*it));
-        if has_days
-            || self.field(ColumnId::DepartureTime).is_some_and(|it| it.is_dated(&self.calendar))
-        {
-            return false;
-        }
-        // Shorter numbers are more often terminals or gates.
-        field.meaning.has_any(&["day", "week", "frequency"])
-            || field.texts().all(|it| DAYS.read_as(MIXED, it.text(), &self.calendar).is_some())
-                && field.texts().any(|it| whole_number(it.text()).len() > 2)
-    }
-
-    /// Asks about a column of dates, times or days that the table does not use. Estimated and actual times need no question.
-    fn check_content(&self, field: &Field<'_>, example: &str) {
-        let (meaning, calendar) = (&field.meaning, &self.calendar);
-        if meaning.stage >= Stage::Estimated || meaning.has("delay") {
-            return;
-        }
-        if self.table.id == TableId::Airplanes && !self.may_complete_fleet(field) {
-            return self.warn_of_periods(field, example);
-        }
-
-        // A bare number can be anything, unless the heading calls it a date or a time.
-        let is_named = meaning.has_any(&["date", "time", "period"])
-            && !meaning.has_any(&["ground", "block", "zone", "offset"]);
-        let is_number = |text: &str| is_digits(whole_number(text)) || text.parse::<f64>().is_ok();
-        let is_timed = |text: &str| match any_moment(text, calendar) {
-            Some(_) => is_named || !is_number(text),
-            None => is_named && TIMES.admits(text, calendar) || calendar.dates(text).is_some(),
-        };
-        let is_days = |text: &str| {
-            DAYS.admits(text, calendar)
-                && (text.len() == 7 || !is_number(text) && text.len() > 2)
-                && !text.contains(':')
-        };
-        let only_warns = || field.has_dotted_timestamps(calendar) || self.is_mere_record(field);
-        let (what, kinds): (&str, &[Kind]) = match field.role {
-            Role::Unused(Some(column)) => {
-                ("values that may matter", std::slice::from_ref(&column.kind))
-            }
-            _ if field.is_mostly(is_timed) && only_warns() => {
-                let name = field.name();
-                return self.doubt(|| {
-                    format!("{name} is ignored, but has dates or times, such as {example}")
-                });
-            }
-            _ if field.is_mostly(is_timed) => (
-                "dates or times",
-                &[Kind::Date, Kind::Instant, Kind::Clock, Kind::BlockTime, Kind::Minutes],
+            Role::Used(_) => "read-only".to_owned(),
+            Role::Ignored => "as the layout states".to_owned(),
+            Role::Twin(column) => self.field(column.id).map_or_else(
+                || "not needed".to_owned(),
+                |it| format!("{} is used instead", it.name()),
             ),
-            _ if field.is_mostly(|it| it.len() <= 4 && ends_in_half_day(it))
-                || meaning.words == ["a", "p"] =>
-            {
-                ("halves of a day, which must be moved into the cells of the times", &[])
-            }
-            _ if self.table.has_legs()
-                && !self.has(ColumnId::DaysOfOperation)
-                && (field.is_mostly(is_days) || self.may_have_missing_days(field)) =>
-            {
-                ("values that may be days of the week", &[Kind::Days])
-            }
-            _ if self.shares_weekday_marks(field) => (WEEKDAY_MARKS, &[Kind::Mark]),
-            _ => return,
+            Role::Unfit(column) => format!("its values are not of the kind {}", column.title()),
+            Role::Unused(_) => "no column selected".to_owned(),
         };
-        let text = format!("{} is not used, but has {what}, such as {example}", field.name());
-        self.ask(
-            SqlState::BAD_COPY_FILE_FORMAT,
-            text,
-            self.choices_among(field, kinds),
-            First::Customary,
-        );
+
+        let filled = field.values.iter().filter(|it| !it.text().is_empty());
+        let values = counted_plain(filled.map(|it| it.count).sum::<usize>(), "value", "values");
+        let heading = Some(field.heading).filter(|it| !it.is_empty());
+        let heading = heading.map_or_default(|it| format!(" {}", quoted(it)));
+        let line = format!("column {}{heading} ({reason}): {values}", column_letters(field.at));
+        self.findings.borrow_mut().ignored.add_column(line);
     }
 
-    /// Returns whether an unused column of a fleet list could be its registrations or its missing ground times.
-    fn may_complete_fleet(&self, field: &Field<'_>) -> bool {
-        matches!(field.role, Role::Unused(Some(it)) if it.kind == Kind::Registration)
-            || !self.has(ColumnId::MinimumGroundTime) && field.may_have_ground_times(&self.calendar)
-    }
+    fn is_suspect(&self, field: &Field<'_>) -> bool {
+        if field.is_empty() || self.is_harmless(field) || self.is_compared(field) {
+            return false;
+        }
 
-    /// Warns about a fleet list with several columns of dates, which may be a list of checks instead.
-    fn warn_of_periods(&self, field: &Field<'_>, example: &str) {
-        // Flight hours and cycles can resemble serial dates.
-        let has_dates = |it: &Field<'_>| {
-            it.texts().any(|it| it.text().parse::<f64>().is_err()) && it.is_dated(&self.calendar)
+        // In a list of checks, a type only describes the airplane beside it.
+        let may_lack_types =
+            self.table.get(ColumnId::AircraftType).is_some() || !self.has(ColumnId::Registration);
+        let has_general_fact = |text: &str| {
+            may_lack_types && is_known_type(text)
+                || is_clearly_registration(text)
+                || text.contains('/') && zone::database_name(text).is_some()
         };
-        if has_dates(field) && self.fields.iter().any(|it| it.at != field.at && has_dates(it)) {
-            let name = field.name();
-            self.doubt(|| format!("{name} is ignored, but has dates or times, such as {example}"));
+        match field.role {
+            Role::Unfit(column) if column.kind == Kind::Carrier => {
+                field.is_mostly(|it| it.len() <= 4)
+            }
+            Role::Unfit(_) | Role::Unused(Some(_)) => true,
+            _ if field.is_typically(has_general_fact) => true,
+            _ if self.table.has_legs() => self.has_facts_of_flights(field),
+            _ => self.has_airports(field) || self.has_ground_times(field) || self.has_clocks(field),
         }
     }
 
-    /// Returns the choices to ignore a field, or to use it as a missing column of one of the `kinds`.
-    fn choices_among(&self, field: &Field<'_>, kinds: &[Kind]) -> Vec<Choice> {
-        let is_wanted = |column: &&Column| match column.kind {
-            Kind::Time(_) => kinds.contains(&Kind::Clock),
-            kind => kinds.contains(&kind),
+    /// Returns whether the heading explains the cells, or they record how the flights went.
+    fn is_harmless(&self, field: &Field<'_>) -> bool {
+        let meaning = &field.meaning;
+        let is_time = |text: &str| {
+            is_number(text) && (text.len() > 1 || meaning.has_any(&["time", "delay"]))
+                || any_moment(text, &self.calendar).is_some_and(|it| it.clock.is_some())
         };
-        let missing = self.table.columns.iter().filter(is_wanted).filter(|it| !self.has(it.id));
-        let fitting =
-            missing.filter(|it| field.fits(it, &self.calendar)).take(WEEKDAY_COLUMNS.len());
-        let uses = fitting.map(|column| self.choice_to_use(field, column));
-        [self.choice_to_ignore(field)].into_iter().chain(uses).collect()
+        if meaning.stage >= Stage::Estimated || meaning.has("delay") {
+            return field.is_mostly(is_time);
+        }
+
+        let has_days = || {
+            if self.is_periodic() {
+                field.texts().any(|it| {
+                    it.text().len() > 4 && is_days(it.text(), self) || names_days(it.text())
+                })
+            } else {
+                field.is_mostly(|it| it.len() > 2 && (DAYS.plain)(it, &self.calendar).is_some())
+            }
+        };
+        field.heading_has_word(HARMLESS) && !self.has_dates(field) && !has_days()
     }
 
-    /// Returns whether a further column of dates or times cannot change the legs: they have scheduled times of their own,
-    /// and it has no later date, which could end a period.
-    fn is_mere_record(&self, field: &Field<'_>) -> bool {
-        let is_scheduled =
-            |id| self.field(id).is_some_and(|it| it.meaning.stage < Stage::Estimated);
-        let has_end = is_scheduled(ColumnId::ArrivalTime) || is_scheduled(ColumnId::BlockTime);
-        let names_schedule = field.meaning.stage == Stage::Scheduled
-            || field.meaning.has_any(&["period", "from", "to"]);
-        is_scheduled(ColumnId::DepartureTime)
-            && has_end
-            && !names_schedule
-            && !RowDates::read(self).may_precede(field)
+    /// Returns whether the reader checks the rows against a field, or the field only repeats a used one.
+    fn is_compared(&self, field: &Field<'_>) -> bool {
+        let Role::Twin(column) = field.role else {
+            return field.counts_flights()
+                || self.states_clock(field)
+                || self.states_zones(field).is_some();
+        };
+        // A route, a block time or an arrival, which other columns replace.
+        let Some(used) = self.field(column.id) else { return true };
+        let has_other_clock = field.meaning.base != used.meaning.base;
+
+        match column.kind {
+            Kind::Flight | Kind::Carrier | Kind::Registration if self.table.has_legs() => true,
+            // Beside a scheduled time, a plain one is the actual time.
+            Kind::Time(_) => field.meaning.unknown == 0 || field.is_alike(used),
+            Kind::Date if column.id == ColumnId::DayOfOrigin => field.is_alike(used),
+            Kind::Date | Kind::Days if has_other_clock => true,
+            _ => self.repeats(field, used),
+        }
     }
+
+    /// A bare number can be anything, unless the heading calls it a date.
+    pub(crate) fn has_dates(&self, field: &Field<'_>) -> bool {
+        let is_named = field.meaning.has_any(&["date", "period"]);
+        let is_date = |text: &str| match any_moment(text, &self.calendar) {
+            Some(moment) => moment.date.is_some() && (is_named || !is_number(text)),
+            None => self.calendar.dates(text).is_some(),
+        };
+        !field.is_empty() && field.is_mostly(is_date)
+    }
+
+    fn has_facts_of_flights(&self, field: &Field<'_>) -> bool {
+        let (meaning, calendar) = (&field.meaning, &self.calendar);
+        let names_times = meaning.has("time") && !meaning.has_any(&["ground", "block"]);
+        let is_fact = |text: &str| {
+            if is_number(text) {
+                whole_number(text).trim_start_matches(['+', '-']).len() == 1
+                    || is_days(text, self)
+                    || names_times && TIMES.admits(text, calendar)
+            } else {
+                text.chars().count() <= 4
+                    || is_flag(text)
+                    || any_moment(text, calendar).is_some()
+                    || is_days(text, self)
+                    || codes::designator(text).is_some()
+                    || codes::route(text).is_some()
+            }
+        };
+        let skips_weeks = self.is_periodic() && meaning.has("week") && !field.is_mostly(is_number);
+        field.is_mostly(is_fact)
+            || self.has_dates(field)
+            || meaning.has_any(&STOP_WORDS)
+            || skips_weeks
+    }
+
+    /// Without a heading about places, only known codes count, because any three letters are a valid one.
+    fn has_airports(&self, field: &Field<'_>) -> bool {
+        let names_place = field.meaning.has_any(&["airport", "location", "base"]);
+        field.is_typically(|text| {
+            let is_code =
+                text.len() <= 4 && !text.contains(char::is_lowercase) || text.contains('(');
+            let is_known = |code| is_code && known_airports::find(code).is_some();
+            !is_flag(text) && codes::airport(text).is_some_and(|it| names_place || is_known(it))
+        })
+    }
+
+    /// Without a heading about times, the values must be round, and usual for a turn.
+    fn has_ground_times(&self, field: &Field<'_>) -> bool {
+        let (meaning, id) = (&field.meaning, ColumnId::MinimumGroundTime);
+        let is_ground_time = |text: &str| {
+            let Ok(time) = parse_ground_time(whole_number(text)) else { return false };
+            if meaning.has_any(&["time", "ground"]) {
+                (5 * MINUTE..=360 * MINUTE).contains(&time)
+            } else {
+                (20 * MINUTE..=120 * MINUTE).contains(&time) && time % (5 * MINUTE) == 0
+            }
+        };
+        self.table.get(id).is_some()
+            && (!self.has(id) || meaning.has("ground"))
+            && field.is_typically(is_ground_time)
+    }
+
+    /// Returns whether a field has the times of day that the periods of a list lack.
+    fn has_clocks(&self, field: &Field<'_>) -> bool {
+        let lacks_clock = |(date, clock)| {
+            let is_bare =
+                |text: &str| any_moment(text, &self.calendar).is_some_and(|it| it.clock.is_none());
+            !self.has(clock) && self.field(date).is_some_and(|it| it.is_mostly(is_bare))
+        };
+        let ends =
+            [(ColumnId::StartsAt, ColumnId::StartTime), (ColumnId::EndsAt, ColumnId::EndTime)];
+        ends.into_iter().any(lacks_clock)
+            && field.is_mostly(|text| match any_moment(text, &self.calendar) {
+                Some(moment) => moment.clock.is_some() && !is_number(text),
+                None => field.meaning.has("time") && TIMES.admits(text, &self.calendar),
+            })
+    }
+
+    /// Returns the weekdays without a column of marks, unless the rows have their days from elsewhere.
+    pub(crate) fn missing_weekdays(&self) -> Vec<usize> {
+        let has_days = self.has(ColumnId::DaysOfOperation) || self.layout.days.is_some();
+        let is_open = self.is_periodic() && !has_days;
+        (0..7).filter(|day| is_open && !self.has(WEEKDAY_COLUMNS[*day])).collect()
+    }
+
+    /// Asks about a column that fits missing days or a period's missing end. Returns whether it has asked.
+    fn check_missing_days(&self, field: &Field<'_>) -> bool {
+        let missing = self.missing_weekdays();
+        let repeated = match field.role {
+            Role::Twin(column) if column.kind == Kind::Mark => self.field(column.id),
+            _ => None,
+        };
+        if repeated.is_none() && (field.is_empty() || self.is_harmless(field)) {
+            return false;
+        }
+
+        let has_marks = |day: &usize| field.texts().all(|it| is_mark(it.text(), *day));
+        let is_marked =
+            |day: &usize| has_marks(day) && (missing.len() < 7 || hints_at(field, *day));
+        let marked = missing.iter().copied().filter(is_marked).map(|day| WEEKDAY_COLUMNS[day]);
+        let mut ids: Vec<ColumnId> = marked.collect();
+        let mut consequence = "operate no flight on the days that only it marks";
+        if missing.len() == 7 {
+            consequence = "operate the flights on days that it excludes";
+            let is_named = field.meaning.has_any(&["day", "week", "frequency"]);
+            let has_days = field.is_mostly(|it| is_days(it, self))
+                || field.texts().any(|it| names_days(it.text()));
+            ids.extend((is_named || has_days).then_some(ColumnId::DaysOfOperation));
+        }
+        let end = self.missing_end().filter(|_| self.has_dates(field));
+        if end.is_some() {
+            consequence = "let no period end on its dates";
+        } else if ids.is_empty() {
+            return false;
+        }
+
+        // A sheet without dates and days counts as legs, which have fewer columns than a timetable.
+        let table = if self.table.has_legs() { Table::timetable() } else { self.table };
+        let columns = ids.into_iter().chain(end).filter_map(|id| table.get(id));
+        let mut choices = vec![self.choice_to_ignore(field, consequence)];
+        for column in columns {
+            // Either of two columns under one heading can be the mistyped one.
+            let fields = [field].into_iter().chain(repeated);
+            choices.extend(fields.map(|it| self.choice_to_use(it, column)));
+        }
+        let fact = if end.is_some() { "the ends of the periods" } else { "days of operation" };
+        let example = field.texts().next().map(|it| self.example(field, it.row));
+        let example = example.map_or_default(|it| format!(", such as {it}"));
+        self.ask(format!("{} is not used, but may have {fact}{example}", field.name()), choices);
+        true
+    }
+
+    /// Returns the column for the last day of each period, if the sheet lacks it.
+    fn missing_end(&self) -> Option<ColumnId> {
+        let has_both = |field: &Field<'_>| field.is_mostly(|it| self.calendar.dates(it).is_some());
+        let (id, is_needed) = match self.table.id {
+            TableId::MaintenancePeriods => (ColumnId::EndsAt, true),
+            _ => (
+                ColumnId::PeriodTo,
+                self.is_periodic() && !self.field(ColumnId::PeriodFrom).is_some_and(has_both),
+            ),
+        };
+        (is_needed && !self.has(id)).then_some(id)
+    }
+
+    /// Asks one question about seven adjacent columns of marks, if the flights have no days.
+    fn check_unused_week(&self) {
+        let has_marks = |(field, day): &(&Field<'_>, usize)| {
+            field.is_unused() && field.texts().all(|it| is_mark(it.text(), *day))
+        };
+
+        // A week begins on Monday unless more headings fit one from Sunday.
+        let weeks = self.fields.windows(7).flat_map(|fields| {
+            [0, 6].map(|first| {
+                fields.iter().zip((first..).map(|day: usize| day % 7)).collect::<Vec<_>>()
+            })
+        });
+        let week = weeks
+            .take_while(|_| self.missing_weekdays().len() == 7)
+            .filter(|week| week.iter().all(has_marks) && week.iter().any(|it| !it.0.is_empty()))
+            .min_by_key(|week| week.iter().filter(|it| !hints_at(it.0, it.1)).count());
+        let Some(week) = week else { return };
+
+        let [(first, from), (last, to)] =
+            [week[0], week[6]].map(|(field, day)| (field.short_name(), days_text(1 << day)));
+        let named = week
+            .iter()
+            .map(|(it, day)| (it.key.clone(), ColumnLayout::named(WEEKDAY_COLUMNS[*day].name())));
+        let table = Some(TableId::Timetable.name().to_owned());
+        let layout = Layout { table, columns: named.collect(), ..Layout::default() };
+        let fields: Vec<_> = week.iter().map(|it| it.0).collect();
+        let choices = vec![
+            self.choice(format!("Read them as {from} to {to}"), layout),
+            self.choice_for(
+                "Ignore them, and operate the flights on days that they exclude",
+                &fields,
+                &ColumnLayout::named(IGNORED),
+            ),
+        ];
+        self.ask(
+            format!("the columns {first} to {last} are not used, but may mark weekdays"),
+            choices,
+        );
+    }
+
+    fn ask_about_suspects(&self, suspects: &[&Field<'_>]) {
+        let sample = |field: &&Field<'_>| {
+            let example = field.texts().next().map_or_default(|it| self.example(field, it.row));
+            format!("{} ({example})", field.short_name())
+        };
+        let (count, samples) = (suspects.len(), listed(suspects.iter().map(sample)));
+        let (text, them) = match count {
+            1 => (format!("column {samples} is not used, but its values may matter"), "it"),
+            _ => (
+                format!("{count} columns are not used, but their values may matter: {samples}"),
+                "them",
+            ),
+        };
+
+        let ignoring = format!("Ignore {them}, and load every row as if the file lacked {them}");
+        let mut choices = vec![self.choice_for(ignoring, suspects, &ColumnLayout::named(IGNORED))];
+        choices.extend(suspects.iter().take(QUESTIONS_MAX).flat_map(|it| self.uses_of(it)));
+        let suspects = suspects.iter().map(|it| it.at).collect();
+        let question = Question { suspects, ..Question::new(self.name, text, choices) };
+        self.findings.borrow_mut().questions.push(question);
+    }
+
+    /// Returns the choices that read a suspect as a column, or that skip the rows with one of its flags.
+    fn uses_of(&self, field: &Field<'_>) -> Vec<Choice> {
+        let is_open = |it: &&'static Column| it.is_imported() && !self.has(it.id);
+        let fitting =
+            self.table.columns.iter().filter(is_open).filter(|it| self.suggests(field, it));
+        let mut uses: Vec<_> = fitting.map(|it| self.choice_to_use(field, it)).collect();
+
+        if let Role::Twin(column) = field.role
+            && let Some(used) = self.field(column.id)
+        {
+            uses.push(self.choice_to_prefer(field, column, &[used]));
+        }
+        // A fleet list with only its positions also has the columns of airports.
+        if let Some(airports) = self.field(ColumnId::Code)
+            && field.has_shape_of(ColumnId::Registration)
+        {
+            let text = format!("Read the rows as a fleet, with positions in {}", airports.name());
+            let position = ColumnLayout::named(ColumnId::Position.name());
+            uses.push(self.choice_for(text, &[airports], &position));
+        }
+        if self.table.has_legs() && field.texts().all(|it| is_flag(it.text())) {
+            let flags = field.texts().take(OFFERED_MAX).filter(|it| it.count < self.rows.len());
+            uses.extend(flags.map(|it| self.choice_to_skip_rows(field, &[it])));
+        }
+        uses
+    }
+
+    /// Returns whether the cells of a suspect are typical of a column, and not merely valid in it.
+    fn suggests(&self, field: &Field<'_>, column: &'static Column) -> bool {
+        let is_named =
+            matches!(field.role, Role::Unfit(it) | Role::Unused(Some(it)) if it.id == column.id);
+        let fits = || field.fits(column, &self.calendar);
+        match (column.kind, column.id) {
+            (Kind::AircraftType, _) => is_named || field.is_typically(is_known_type),
+            (Kind::Registration | Kind::Flight, id) => is_named || field.has_shape_of(id),
+            (Kind::Carrier, _) => {
+                fits()
+                    && !field.is_mostly(|it| is_flag(it) || is_known_type(it))
+                    && !self.has_airports(field)
+            }
+            (Kind::Airport, _) => self.has_airports(field),
+            (Kind::Minutes, _) => is_named || self.has_ground_times(field),
+            (Kind::Clock, _) => self.has_clocks(field),
+            (Kind::Days, _) => self.is_periodic() && fits(),
+            (Kind::BlockTime, _) => field.is_mostly(|it| it.contains(':')) && fits(),
+            (_, ColumnId::FrequencyRate) => fits() && field.texts().all(|it| it.text() != "0"),
+            (_, ColumnId::Revision | ColumnId::ItineraryVariation) => false,
+            (Kind::Letter | Kind::Number | Kind::Date, _) | (_, ColumnId::TimeZone) => fits(),
+            _ => false,
+        }
+    }
+}
+
+/// Returns whether a heading such as `is_monday` contains the beginning of a day's name.
+fn hints_at(field: &Field<'_>, day: usize) -> bool {
+    LANGUAGES.iter().any(|names| folded(field.heading).contains(&names[day][..3]))
 }

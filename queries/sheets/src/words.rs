@@ -121,7 +121,8 @@ pub(crate) struct Meaning {
     pub(crate) unknown: usize,
     pub(crate) stage: Stage,
     pub(crate) base: Option<TimeBase>,
-    /// Whether it has an abbreviation such as `IST`, which several time zones share.
+    /// Whether it has an abbreviation such as `IST`, which several time zones share, or a phrase such as
+    /// "local base".
     pub(crate) names_zone: bool,
     /// Whether it names a number, as "Flight no." and "Number of departures" do. Such a column has no times.
     pub(crate) is_number: bool,
@@ -145,6 +146,7 @@ impl Meaning {
                 general = meaning.add(word).or(general);
             }
         }
+        meaning.names_zone |= meaning.base == Some(TimeBase::Local) && !is_plainly_local(&heading);
         meaning.base = offset.map(TimeBase::Offset).or(meaning.base);
         if meaning.has("offset") {
             meaning.words.retain(|word| word != "time");
@@ -165,7 +167,7 @@ impl Meaning {
             "SCHEDULED" => {}
             "ESTIMATED" => self.stage = Stage::Estimated,
             "ACTUAL" => self.stage = Stage::Actual,
-            "UTC" => self.base = Some(TimeBase::Offset(0)),
+            "UTC" => drop(self.base.get_or_insert(TimeBase::Offset(0))),
             "LOCAL" => self.base = Some(TimeBase::Local),
             "ZONE" => self.names_zone = true,
             "MINUTES" => self.unit = Some(Unit::Minutes),
@@ -230,6 +232,29 @@ fn standard_words(word: &str) -> Option<Vec<&'static str>> {
         best[end] = extended.min_by_key(Vec::len);
     }
     Some(best.pop()??.into_iter().flatten().copied().collect())
+}
+
+/// Returns whether a word of a text has one of the `beginnings`, which are separated by spaces.
+pub(crate) fn has_word(text: &str, beginnings: &str) -> bool {
+    let mut words = text.split(|it: char| !it.is_alphabetic()).map(folded);
+    words.any(|word| beginnings.split(' ').any(|it| word.starts_with(it)))
+}
+
+/// Returns whether "local" in a heading means the airport of its own time. In `STA (VIE LT)`, it does not.
+fn is_plainly_local(heading: &str) -> bool {
+    let is_local = |word: &String| standard_words(word).is_some_and(|it| it.contains(&"LOCAL"));
+    let brackets = heading.split(['(', '[']).skip(1).filter_map(|it| it.split([')', ']']).next());
+    let phrase = brackets.map(words).find(|it| it.iter().any(is_local));
+
+    let is_plain = |word: &String| match standard_words(word).as_deref() {
+        None => false,
+        Some([]) => word.len() < 3,
+        Some(_) if phrase.is_none() => true,
+        Some(standard) => standard
+            .iter()
+            .all(|it| ["LOCAL", "time", "date", "HHMM", "MINUTES", "HOURS"].contains(it)),
+    };
+    phrase.clone().unwrap_or_else(|| words(heading)).iter().all(is_plain)
 }
 
 /// Reduces a text to its letters and digits, in lower case and without accents.

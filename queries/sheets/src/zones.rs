@@ -1,18 +1,20 @@
-//! Finds the time zone of an airport: the stored one, or else that of the layout, or else that of the bundled list.
+//! Finds the time zone of an airport: that of the layout, or else the stored one, or else that of the bundled list.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::tz::{Offset, TimeZone};
 use rotabase_engine::schedule::{AirportCode, TimeZoneName};
-use rotabase_values::datetime::{SECOND, zone};
+use rotabase_values::datetime::{DAY, HOUR, SECOND, zone};
 use rotabase_values::error::{Result, SqlState};
 use rustc_hash::FxHashMap;
 
 use crate::known_airports;
-use crate::layout::invalid;
+use crate::layout::{ClockChange, Layout, invalid};
 use crate::report::{Answer, Choice};
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::stated_zones::StatedZones;
+use crate::values::clock_text;
+use crate::values::dates::date_text;
 use crate::values::times::TimeBase;
 
 pub(crate) struct AirportZone {
@@ -37,6 +39,24 @@ pub(crate) fn chosen(name: &str) -> Result<TimeZone> {
     zone.ok_or_else(|| invalid(&format!("time zone \"{name}\" not recognized")))
 }
 
+/// Returns the earlier meaning of a `local` time, whose `later` one is known. They are equal unless the clocks change.
+fn earlier_meaning(zone: &TimeZone, local: i64, later: i64) -> i64 {
+    /// No change of summer time is greater.
+    const CHANGE_MAX: i64 = 2 * HOUR;
+    let by_offset_at = |time| local - zone::offset_at(zone, time) * SECOND;
+    match (by_offset_at(later), by_offset_at(later - CHANGE_MAX)) {
+        (skipped, _) if skipped != later => skipped,
+        (_, repeated) if repeated < later && by_offset_at(repeated) == repeated => repeated,
+        _ => later,
+    }
+}
+
+/// Converts a local time to UTC. Without a choice, it has its later meaning.
+pub(crate) fn to_utc(zone: &TimeZone, local: i64, choice: Option<ClockChange>) -> i64 {
+    let later = zone::to_utc(zone, local);
+    if choice == Some(ClockChange::Earlier) { earlier_meaning(zone, local, later) } else { later }
+}
+
 impl Zones {
     pub(crate) fn new(
         sheet: &Sheet<'_>,
@@ -51,15 +71,10 @@ impl Zones {
         let layout: BTreeMap<String, TimeZone> = layout.collect::<Result<_>>()?;
         let mut zones = FxHashMap::default();
         for code in airports.collect::<BTreeSet<_>>() {
-            let own = stored.get(&code).and_then(|name| zone::find(name.as_str()));
-            if own.as_ref().zip(layout.get(code.as_str())).is_some_and(|(own, other)| own != other)
-            {
-                sheet.doubt(|| {
-                    format!("the stored time zone of {code} was used, and not that of the layout")
-                });
-            }
-            let binding = own
-                .or_else(|| layout.get(code.as_str()).cloned())
+            let binding = layout
+                .get(code.as_str())
+                .cloned()
+                .or_else(|| zone::find(stored.get(&code)?.as_str()))
                 .map(|zone| AirportZone { zone, is_binding: true });
             let listed = || {
                 known_airports::find(code)
@@ -85,6 +100,35 @@ impl Zones {
 }
 
 impl Sheet<'_> {
+    /// Asks about the first local time that a change of the clocks skips or repeats. `time` is the result of [`to_utc`].
+    pub(crate) fn check_clock_change(
+        &self,
+        zone: &TimeZone,
+        [local, time]: [i64; 2],
+        place: impl FnOnce() -> String,
+    ) {
+        let is_open =
+            self.layout.clock_change.is_none() && !self.findings.borrow().has_clock_change;
+        let Some(earlier) =
+            is_open.then(|| earlier_meaning(zone, local, time)).filter(|it| *it != time)
+        else {
+            return;
+        };
+
+        let choice = |(choice, word, time): (_, &str, i64)| {
+            let text =
+                format!("Take the {word} time, here {} UTC", clock_text(time.rem_euclid(DAY)));
+            self.choice(text, Layout { clock_change: Some(choice), ..Layout::default() })
+        };
+        let choices =
+            [(ClockChange::Earlier, "earlier", earlier), (ClockChange::Later, "later", time)];
+        let verb = if zone::to_local(zone, time) == local { "repeats" } else { "skips" };
+        let (clock, date) = (clock_text(local.rem_euclid(DAY)), date_text(local.div_euclid(DAY)));
+        let text = format!("{}: a clock change {verb} {clock} on {date}", place());
+        self.ask_as(SqlState::INVALID_DATETIME_FORMAT, text, choices.map(choice).into());
+        self.findings.borrow_mut().has_clock_change = true;
+    }
+
     /// Asks for the time zones of `airports`, unless there are none.
     pub(crate) fn ask_zones(&self, airports: BTreeSet<AirportCode>) {
         let subject = match airports.len() {
@@ -99,6 +143,6 @@ impl Sheet<'_> {
             text: choice.to_owned(),
             answer: Answer::Zones(airports.into_iter().collect()),
         });
-        self.ask(SqlState::INVALID_DATETIME_FORMAT, text, choices, First::NotCustomary);
+        self.ask_as(SqlState::INVALID_DATETIME_FORMAT, text, choices);
     }
 }

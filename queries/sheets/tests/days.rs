@@ -149,22 +149,15 @@ impl Sheet {
         rows.flat_map(|(number, (days, _))| days_in(*days).map(move |day| (number, day))).collect()
     }
 
-    /// Returns the legs that the reader finds, unless it refuses the file or warns about a column of days.
-    fn read(&self, assumes_answers: bool) -> Option<BTreeSet<(i32, usize)>> {
-        let (file, options) = (self.file(), Options { assumes_answers, ..Options::default() });
+    /// Returns the legs that the reader finds, unless it refuses the file.
+    fn read(&self) -> Option<BTreeSet<(i32, usize)>> {
+        let (file, options) = (self.file(), Options::default());
         let (input, report) = (Input::Csv(&mut file.as_bytes()), &mut Report::new(Format::Csv));
         let import =
             rotabase_sheets::read(input, &options, Stored::default(), &mut |_| Ok(()), report)
                 .ok()?;
 
-        for warning in import.messages.iter().filter(|it| it.state == SqlState::WARNING) {
-            let text = format!("{} {}", warning.message, warning.detail.as_deref().unwrap_or(""));
-            let names =
-                |it| text.contains(&format!("\"{it}\"")) || text.contains(&format!("({it})"));
-            if self.headings.iter().any(names) {
-                return None;
-            }
-        }
+        assert!(import.messages.iter().all(|it| it.state != SqlState::WARNING), "{file}");
 
         let rows = &import.sheets[0];
         let leg = |at| {
@@ -193,8 +186,8 @@ fn check(sheets: impl Strategy<Value = Sheet>, one_in: u32) {
         TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
 
     let loaded = Cell::new(0);
-    let outcome = runner.run(&(sheets, any::<bool>()), |(sheet, assumes_answers)| {
-        if let Some(legs) = sheet.read(assumes_answers) {
+    let outcome = runner.run(&sheets, |sheet| {
+        if let Some(legs) = sheet.read() {
             prop_assert_eq!(legs, sheet.legs(), "{}", sheet.file());
             loaded.set(loaded.get() + 1);
         }
@@ -223,11 +216,11 @@ fn a_mistyped_heading_loses_no_weekday_in_silence() {
 fn a_mistyped_heading_before_the_right_one_is_never_read_as_that_day() {
     let file = "Flight,From,To,STD (UTC),STA (UTC),Period from,Period to,Mon,Thu,Wed,Thu,Fri,Sat,Sun\n\
         RB1,ARN,CPH,07:00,08:15,2027-09-06,2027-09-12,X,X,X,,X,X,X";
-    let options = Options { assumes_answers: true, ..Options::default() };
+    let options = Options::default();
     let (input, report) = (Input::Csv(&mut file.as_bytes()), &mut Report::new(Format::Csv));
 
     let read = rotabase_sheets::read(input, &options, Stored::default(), &mut |_| Ok(()), report);
 
     let error = format!("{:?}", read.expect_err("a question"));
-    assert!(error.contains("Ignore column I") && !error.contains("$K"), "{error}");
+    assert!(error.contains("Read column I, such as") && error.contains("as Tuesday"), "{error}");
 }

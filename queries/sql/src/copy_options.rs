@@ -153,8 +153,6 @@ pub struct ScheduleLoad {
     pub days: Option<String>,
     /// The columns and notations, as JSON.
     pub layout: Option<String>,
-    /// Whether `ON_AMBIGUITY` is `warn` rather than `stop`, if it is specified.
-    pub assumes_answers: Option<bool>,
     /// The period of `COMPLETE`.
     pub complete: Option<String>,
     /// The period of the former option `BASELINE`. It fails only after the input, which psql would otherwise run as SQL.

@@ -50,16 +50,8 @@ fn zip(parts: &[&[u8]]) -> Option<Vec<u8>> {
 }
 
 fn options_of(byte: u8) -> Options {
-    let [
-        skips_errors,
-        assumes_answers,
-        has_defaults,
-        has_mode,
-        has_order,
-        is_local,
-        is_mdy,
-        has_days,
-    ] = flags(byte);
+    let [skips_errors, is_complete, has_defaults, has_mode, has_order, is_local, is_mdy, has_days] =
+        flags(byte);
     Options {
         time_mode: has_mode.then_some(if is_local { TimeMode::Local } else { TimeMode::Utc }),
         date_order: has_order.then_some(if is_mdy { DateOrder::Mdy } else { DateOrder::Dmy }),
@@ -67,7 +59,7 @@ fn options_of(byte: u8) -> Options {
         horizon: has_defaults.then(|| "2027-02-01".to_owned()),
         days: has_days.then(|| "2027-01-11/2027-01-17".to_owned()),
         skips_errors,
-        assumes_answers,
+        is_complete,
         ..Options::default()
     }
 }

@@ -85,6 +85,20 @@ fn input_of(statement: &Statement, variables: &Variables) -> Result<String, Stri
     Ok(input)
 }
 
+/// Fails if an import of a file in `sql` has warned. Only the rows that `ON_ERROR ignore` skips may cause a warning.
+#[track_caller]
+pub fn assert_no_import_warning(sql: &str, diagnostics: &str) {
+    let words = sql.to_lowercase();
+    let imports = |it| words.contains(&format!("copy {it} from"));
+    let is_import = ["schedule", "ssim", "schedule_messages"].into_iter().any(imports);
+    let warns =
+        diagnostics.lines().any(|it| it.starts_with("WARNING") || it.contains(": WARNING:"));
+    assert!(
+        !(is_import && warns) || words.contains("on_error ignore"),
+        "{sql}\nwarns:\n{diagnostics}"
+    );
+}
+
 /// Runs a statement, and returns its rows, notices and error.
 async fn outcome_of(session: &TestClient, sql: &str, input: &str) -> Outcome {
     let mut outcome = execute(session, sql, input).await.unwrap_or_else(|error| {
@@ -92,6 +106,7 @@ async fn outcome_of(session: &TestClient, sql: &str, input: &str) -> Outcome {
         Outcome { diagnostics: lines, ..Outcome::default() }
     });
     outcome.diagnostics.splice(..0, session.notices().iter().flat_map(fields));
+    assert_no_import_warning(sql, &outcome.diagnostics.join("\n"));
     outcome
 }
 

@@ -16,8 +16,8 @@ use rotabase_queries::sql::{
 use rotabase_queries::types::{Encoding, TextFile, datetime};
 use rotabase_sheets::tables::{TABLES, TableId};
 use rotabase_sheets::{
-    DateOrder, Discarded, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored,
-    TimeMode, Topic,
+    DateOrder, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored, TimeMode,
+    Topic,
 };
 
 use super::conversion::sheets::sheet::SheetInput;
@@ -198,7 +198,6 @@ fn sheet_options(
         horizon: options.ssim.horizon.clone(),
         layout: load.layout.as_deref().map(Layout::parse).transpose()?.unwrap_or_default(),
         skips_errors: options.messages.skips_errors == Some(true),
-        assumes_answers: load.assumes_answers == Some(true),
         is_complete,
         has_edits: has_edits && !is_complete,
     })
@@ -221,7 +220,7 @@ async fn read_sheets(
     let mut memory = PoolShare::new(&context.resources.memory_pool);
     let (period, overwrite) = (load.complete.clone(), copy.options.ssim.overwrite);
 
-    let lookup = SheetLookup::new(context, copy, snapshot.clone(), statement)?;
+    let lookup = SheetLookup::new(context, snapshot.clone(), statement);
     let read = move || {
         let stored = Stored {
             zones: snapshot.time_zone_names()?.into_iter().collect(),
@@ -256,10 +255,9 @@ async fn read_sheets(
             }
             let bytes = |rows: &Rows| rows.bytes() + rows.count() * complete::LEG_BYTES;
             memory.resize(it.sheets.iter().map(bytes).sum())?;
-            let discarded = it.sheets.iter_mut().filter_map(|it| it.discarded.take()).collect();
             let flights =
                 complete::take_flights(&mut it, period.as_deref(), &options, &mut report, &cancel)?;
-            Ok((it, Some((flights, discarded))))
+            Ok((it, Some(flights)))
         });
         Ok((import, report, memory))
     };
@@ -290,8 +288,8 @@ async fn read_sheets(
     let rank = TABLES.iter().take_while(|it| !it.has_legs()).count();
     let flights_at = sheets.partition_point(|it| it.table.rank() < rank);
     let mut parts: Vec<CopyPart> = sheets.into_iter().map(part).collect::<Result<_>>()?;
-    if let Some((flights, discarded)) = flights {
-        parts.insert(flights_at, flights_part(context, (copy, load), flights, discarded, &memory)?);
+    if let Some(flights) = flights {
+        parts.insert(flights_at, flights_part(context, (copy, load), flights, &memory)?);
     }
     parts.extend(position_parts(context, copy, &parts)?);
     Ok((parts, messages.into_iter().map(|it| TypedNotice::new(it, None)).collect()))
@@ -333,7 +331,6 @@ fn flights_part(
     context: &StatementContext,
     (copy, load): (&CopyFrom, &ScheduleLoad),
     flights: CompleteSheet,
-    discarded: Vec<Discarded>,
     memory: &Arc<PoolShare>,
 ) -> Result<CopyPart> {
     let options = CopyOptions { on_conflict: CopyConflict::Refuse, ..copy.options.clone() };
@@ -345,7 +342,7 @@ fn flights_part(
 
     let copy = CopyFrom { target: CopyTarget::Ssim, options, ..copy.clone() };
     check_privileges(context, &copy)?;
-    let flights = Arc::new(CompleteFlights::new(flights, discarded, mode, memory));
+    let flights = Arc::new(CompleteFlights::new(flights, mode, memory));
     Ok(CopyPart { copy, input: PartInput::Flights(flights) })
 }
 

@@ -3,7 +3,6 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::Leg;
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::memory_pool::PoolShare;
@@ -13,7 +12,6 @@ use rotabase_queries::planning::merge::{
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::wording::{counted, date, grouped};
-use rotabase_sheets::Discarded;
 
 use super::output::{MergeOutput, outcome, report_other_carriers, warn};
 use super::question::ask;
@@ -36,20 +34,14 @@ pub(crate) struct SheetMode {
 /// The flights of all sheets of a file.
 pub(crate) struct CompleteFlights {
     sheet: CompleteSheet,
-    discarded: Vec<Discarded>,
     mode: SheetMode,
     /// The charge for the rows of all sheets.
     _memory: Arc<PoolShare>,
 }
 
 impl CompleteFlights {
-    pub(crate) fn new(
-        sheet: CompleteSheet,
-        discarded: Vec<Discarded>,
-        mode: SheetMode,
-        memory: &Arc<PoolShare>,
-    ) -> Self {
-        Self { sheet, discarded, mode, _memory: Arc::clone(memory) }
+    pub(crate) fn new(sheet: CompleteSheet, mode: SheetMode, memory: &Arc<PoolShare>) -> Self {
+        Self { sheet, mode, _memory: Arc::clone(memory) }
     }
 
     /// Returns the period of each carrier.
@@ -80,8 +72,7 @@ impl CompleteFlights {
 
         let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
         let mut sink = MergeOutput::new(output);
-        let mut report =
-            merge.merge(threads, &mut sink, &|leg| self.check_cancelled(leg, may_read))?;
+        let mut report = merge.merge(threads, &mut sink)?;
         sink.finish(&report);
         if !self.mode.is_stated && merge.survey.has_stored_leg {
             merge.add_omitted(&mut report.omissions.omitted)?;
@@ -144,18 +135,6 @@ impl CompleteFlights {
             suspicious.note_leg(None, &row.leg);
         }
         suspicious.warnings().for_each(|it| output.input_notice(it));
-    }
-
-    /// Fails if a cancelled leg may be in the columns that an assumed answer ignores.
-    fn check_cancelled(&self, leg: &Leg, may_read: bool) -> Result<()> {
-        for discarded in &self.discarded {
-            if let Some(line) = discarded.line_with(leg) {
-                let example =
-                    may_read.then(|| format!("Line {line} may have leg {}.", leg.label()));
-                return Err(discarded.refusal(example));
-            }
-        }
-        Ok(())
     }
 
     /// Fails if a carrier loses too many legs. A sheet has no trailer that would reveal a truncation.

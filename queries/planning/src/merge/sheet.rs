@@ -346,17 +346,11 @@ impl<'a> SheetMerge<'a> {
         })
     }
 
-    /// Sends the commands that merge the sheet into the schedule. `check_cancelled` can refuse each cancellation.
-    pub fn merge(
-        &self,
-        threads: NonZeroUsize,
-        output: &mut dyn MergeSink,
-        check_cancelled: &dyn Fn(&Leg) -> Result<()>,
-    ) -> Result<MergeReport> {
+    /// Sends the commands that merge the sheet into the schedule.
+    pub fn merge(&self, threads: NonZeroUsize, output: &mut dyn MergeSink) -> Result<MergeReport> {
         let mut notices = self.inherited.clone();
         let mut inspect = |flight: FlightId, merged: &MergedFlight| {
             if self.period.complete_days.is_some() {
-                merged.cancelled().try_for_each(check_cancelled)?;
                 warn_of_earlier_legs(self.period, self.first_date, merged, &mut notices);
             }
             warn_of_split_flights(self.import.snapshot, self.stated, flight, merged, &mut notices)

@@ -1,22 +1,23 @@
 //! Checks the legs against the columns that they were not made from: block times, other times and dates, and weekdays.
 //!
-//! A few contradictions are mistakes in single rows, and cause a warning. If most rows contradict a column, the sheet is
+//! A few contradictions are mistakes in single rows, which are bad rows. If most rows contradict a column, the sheet is
 //! misread, and the user must decide.
 
 use rotabase_values::datetime::{DAY, MINUTE};
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlState};
 use rotabase_values::wording::counted_plain;
 
+use super::BadRows;
 use super::dates::{Dates, date};
 use super::timing::{RowTimes, TimeColumns, Timing};
 use super::weekdays::Weekdays;
 use crate::field::{Field, Role};
-use crate::findings::{List, quoted};
-use crate::layout::{ColumnLayout, IGNORED, Layout};
+use crate::findings::quoted;
+use crate::layout::{ColumnLayout, Layout};
 use crate::options::TimeMode;
-use crate::parsed::{Parsed, names};
+use crate::parsed::Parsed;
 use crate::report::{Answer, Choice};
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::tables::{ColumnId, Kind, TableId, WEEKDAY_COLUMNS};
 use crate::time_modes::{UTC, own_base};
 use crate::values::clock_text;
@@ -24,7 +25,6 @@ use crate::values::dates::{date_text, weekday};
 use crate::values::days::{DAYS, days_text};
 use crate::values::durations::BLOCK_TIMES;
 use crate::values::times::{Moment, TIMES, TimeBase};
-use crate::words::Stage;
 
 /// The greatest difference of block times that rounding explains, as in 1.6 hours for 95 minutes.
 pub(super) const ROUNDING_MAX: i64 = 3 * MINUTE;
@@ -56,9 +56,8 @@ type Test<'s> = Box<dyn Fn(&ReadLeg<'_>) -> Option<String> + 's>;
 /// One notation of a checked column, and the rows that contradict it.
 struct Attempt<'s> {
     test: Test<'s>,
-    rows: usize,
-    last_row: Option<usize>,
-    lines: List,
+    /// The rows in ascending order, each with the value that its leg has instead.
+    rows: Vec<(usize, String)>,
 }
 
 /// A column agrees with the legs as well as its best notation does.
@@ -70,8 +69,8 @@ struct Check<'s> {
 pub(super) struct Checks<'s> {
     sheet: &'s Sheet<'s>,
     checks: Vec<Check<'s>>,
-    /// The date, and the clock of a second departure time, if the date could belong to either.
-    other_base: Option<(&'s Field<'s>, TimeBase)>,
+    /// The column of dates or days, and the two clocks to which it could belong.
+    rival_clocks: Option<(&'s Field<'s>, [TimeBase; 2])>,
 }
 
 fn tests<'s, T: 's>(
@@ -128,29 +127,17 @@ impl<'s> Checks<'s> {
         times: &'s TimeColumns<'s>,
         dates: &'s Dates<'s>,
     ) -> Result<Self> {
-        let mut checks = Self { sheet, checks: Vec::new(), other_base: None };
+        let mut checks = Self { sheet, checks: Vec::new(), rival_clocks: times.rival_clocks()? };
         for field in &sheet.fields {
             let (Role::Used(column) | Role::Twin(column)) = field.role else { continue };
             let (used, is_twin) = (sheet.field(column.id), matches!(field.role, Role::Twin(_)));
-            // Beside a scheduled time, a plain one is the actual time, unless it only has another clock.
-            let is_alike = used.is_some_and(|it| {
-                it.meaning.stage == field.meaning.stage
-                    || field.meaning.stage < Stage::Estimated && field.meaning.base.is_some()
-            });
+            let is_alike = used.is_some_and(|it| field.is_alike(it));
             let tests = match (column.kind, column.id) {
                 (Kind::BlockTime, _) if !is_twin && times.block_times.field.is_none() => {
                     tests(sheet.readings(field, &BLOCK_TIMES), test_block_time)
                 }
                 (Kind::Time(_), id) if is_twin && is_alike => {
                     let (end, base) = (usize::from(id == ColumnId::ArrivalTime), own_base(field)?);
-                    if let Some((day, base)) = dates
-                        .day
-                        .field
-                        .zip(base.clone())
-                        .filter(|_| end == 0 && times.date_base.is_none())
-                    {
-                        checks.other_base = Some((day, base));
-                    }
                     tests(sheet.readings(field, &TIMES), move |stated, leg| {
                         test_time(stated, leg, end, base.as_ref())
                     })
@@ -168,10 +155,8 @@ impl<'s> Checks<'s> {
                 (Kind::Days, _) if !is_twin => checks.weekday_tests(field, &dates.weekdays),
                 _ => continue,
             };
-            let attempts = tests
-                .into_iter()
-                .map(|test| Attempt { test, rows: 0, last_row: None, lines: List::default() })
-                .collect();
+            let attempts =
+                tests.into_iter().map(|test| Attempt { test, rows: Vec::new() }).collect();
             checks.checks.push(Check { field, attempts });
         }
         Ok(checks)
@@ -215,10 +200,8 @@ impl<'s> Checks<'s> {
                         sheet.example(field, *row)
                     );
                     sheet.ask(
-                        SqlState::BAD_COPY_FILE_FORMAT,
                         text,
-                        vec![sheet.choice_to_ignore(field), timetable],
-                        First::Customary,
+                        vec![sheet.choice_to_ignore(field, "load one leg per row"), timetable],
                     );
                 }
                 tests(readings, |stated, leg| {
@@ -236,24 +219,17 @@ impl<'s> Checks<'s> {
 
     pub(super) fn check(&mut self, leg: &ReadLeg<'_>) {
         let sheet = self.sheet;
-        for Check { field, attempts } in &mut self.checks {
-            for attempt in attempts.iter_mut().filter(|it| it.last_row != Some(leg.row)) {
-                let Some(own) = (attempt.test)(leg) else { continue };
-                (attempt.rows, attempt.last_row) = (attempt.rows + 1, Some(leg.row));
-                attempt.lines.add(|| {
-                    format!(
-                        "{}: {} contradicts {own}",
-                        sheet.place(field, leg.row),
-                        quoted(field.value(leg.row).text())
-                    )
-                });
+        for attempt in self.checks.iter_mut().flat_map(|it| &mut it.attempts) {
+            if attempt.rows.last().is_none_or(|it| it.0 != leg.row) {
+                attempt.rows.extend((attempt.test)(leg).map(|own| (leg.row, own)));
             }
         }
+
         let (place, departs) = (&leg.cells.places[0], leg.timing.times[0]);
-        let differs = |(_, base): &mut (_, TimeBase)| {
-            leg.cells.is_bare() && Some(place.shown(base, departs).div_euclid(DAY)) != leg.date
+        let differs = |(_, [_, other]): &mut (_, [TimeBase; 2])| {
+            leg.cells.is_bare() && Some(place.shown(other, departs).div_euclid(DAY)) != leg.date
         };
-        if let Some((field, other)) = self.other_base.take_if(differs) {
+        if let Some((field, clocks)) = self.rival_clocks.take_if(differs) {
             let choice = |base: &TimeBase| {
                 let shift = leg.date.unwrap_or(0) - place.shown(base, departs).div_euclid(DAY);
                 let departure = format!(
@@ -261,10 +237,10 @@ impl<'s> Checks<'s> {
                     date_text(departs.div_euclid(DAY) + shift),
                     clock_text(departs.rem_euclid(DAY))
                 );
+                let (date, line) = (date_text(leg.date.unwrap_or(0)), sheet.grid.lines[leg.row]);
                 let text = format!(
-                    "In {}, {} gives the departure {departure}",
-                    base.title(),
-                    sheet.example(field, leg.row)
+                    "In {}, the flight of {date} in line {line} departs on {departure}",
+                    base.title()
                 );
                 sheet.choice_for(
                     text,
@@ -272,71 +248,49 @@ impl<'s> Checks<'s> {
                     &ColumnLayout { time_mode: Some(base.name()), ..ColumnLayout::default() },
                 )
             };
-            let text = format!(
-                "the dates in {} can belong to either of two departure times",
-                field.name()
-            );
-            sheet.ask(
+            let (name, [one, other]) = (field.name(), clocks.each_ref().map(TimeBase::title));
+            let text = format!("{name} can count its days in {one} or in {other}");
+            sheet.ask_as(
                 SqlState::INVALID_DATETIME_FORMAT,
                 text,
-                vec![choice(leg.cells.base(0)), choice(&other)],
-                First::Customary,
+                clocks.iter().map(choice).collect(),
             );
         }
     }
 
-    /// Reports the contradictions, after the last leg.
-    pub(super) fn finish(self) {
-        let sheet = self.sheet;
+    /// Asks about the columns that most rows contradict, and returns the rows that contradict the others.
+    pub(super) fn finish(self) -> BadRows {
+        let (sheet, mut bad_rows) = (self.sheet, BadRows::new());
         for Check { field, attempts } in self.checks {
-            let Some(Attempt { rows, lines, .. }) = attempts.into_iter().min_by_key(|it| it.rows)
-            else {
-                continue;
+            let rows =
+                attempts.into_iter().map(|it| it.rows).min_by_key(Vec::len).unwrap_or_default();
+            let fault = |(row, own): &(usize, String)| {
+                let (place, text) = (sheet.place(field, *row), quoted(field.value(*row).text()));
+                (sheet.grid.lines[*row], format!("{place}: {text} contradicts {own}"))
             };
-            let Some(first) = lines.first() else { continue };
-            let is_block_time = field.column().is_some_and(|it| it.kind == Kind::BlockTime);
-            let text = format!(
-                "{} {}",
-                counted_plain(rows, "row contradicts", "rows contradict"),
-                field.name()
-            );
-            if 2 * rows <= field.texts().map(|it| it.count).sum() {
-                let hint = if is_block_time {
-                    "The legs have the times in the file. Check these rows, and the time mode."
-                } else {
-                    "Check these rows."
-                };
-                sheet.warn(
-                    SqlError::new(SqlState::WARNING, text)
-                        .with_detail(lines.detail())
-                        .with_hint(hint),
-                );
+            if 2 * rows.len() <= field.texts().map(|it| it.count).sum() {
+                bad_rows.extend(rows.iter().map(fault));
                 continue;
             }
-            let mut choices = vec![sheet.choice_to_ignore(field)];
+
+            let mut choices =
+                vec![sheet.choice_to_ignore(field, "load the rows that contradict it")];
             choices.extend(choice_to_prefer(sheet, field));
+            let is_block_time = field.column().is_some_and(|it| it.kind == Kind::BlockTime);
             if let Some(arrival) = sheet.field(ColumnId::ArrivalTime).filter(|_| is_block_time) {
-                let other = sheet.options.time_mode.map_or(TimeMode::Local, |it| {
-                    if it == TimeMode::Utc { TimeMode::Local } else { TimeMode::Utc }
-                });
-                let other = Choice {
-                    text: "The times are in the other time mode".to_owned(),
-                    answer: Answer::TimeMode(other),
-                };
+                let is_local = sheet.options.time_mode == Some(TimeMode::Local);
+                let answer =
+                    Answer::TimeMode(if is_local { TimeMode::Utc } else { TimeMode::Local });
+                let other =
+                    Choice { text: "The times are in the other time mode".to_owned(), answer };
                 choices.extend(arrival.meaning.base.is_none().then_some(other));
-                let ignore = sheet.choice_to_ignore(arrival);
-                choices.push(Choice {
-                    text: format!("{}, and add the block times to the departures", ignore.text),
-                    ..ignore
-                });
+                choices
+                    .push(sheet.choice_to_ignore(arrival, "add the block times to the departures"));
             }
-            sheet.ask(
-                SqlState::BAD_COPY_FILE_FORMAT,
-                format!("{text}, as in {first}"),
-                choices,
-                First::Customary,
-            );
+            let count = counted_plain(rows.len(), "row contradicts", "rows contradict");
+            sheet.ask(format!("{count} {}, as in {}", field.name(), fault(&rows[0]).1), choices);
         }
+        bad_rows
     }
 }
 
@@ -349,17 +303,7 @@ fn choice_to_prefer(sheet: &Sheet<'_>, field: &Field<'_>) -> Option<Choice> {
         _ => return None,
     };
     let replaced: Vec<&Field<'_>> = replaced.into_iter().filter_map(|id| sheet.field(id)).collect();
-    if replaced.is_empty() {
-        return None;
-    }
-
-    let mut choices = field.choices.clone();
-    choices.merge(&ColumnLayout::named(column.name));
-    let mut layout = Layout::of_column(&field.key, choices);
-    for other in &replaced {
-        layout.merge(&Layout::of_column(&other.key, ColumnLayout::named(IGNORED)));
-    }
-    Some(sheet.choice(format!("Read {}, and ignore {}", field.name(), names(&replaced)), layout))
+    (!replaced.is_empty()).then(|| sheet.choice_to_prefer(field, column, &replaced))
 }
 
 /// Returns the test of a row's date beside a departure that has its own.

@@ -5,11 +5,11 @@ use rotabase_values::error::{Result, SqlState};
 
 use super::weekdays::Weekdays;
 use crate::bad_file;
-use crate::findings::quoted;
+use crate::given_days::Effect;
 use crate::layout::ColumnLayout;
 use crate::parsed::Parsed;
 use crate::report::{Answer, Choice};
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::tables::ColumnId;
 use crate::values::dates::{Calendar, date_text, month, weekday};
 use crate::values::times::{Moment, moment};
@@ -96,10 +96,11 @@ impl<'s> Dates<'s> {
         };
         dates.check_days(departures);
         dates.check_ends();
+        dates.check_clocks(departures);
         Ok(dates)
     }
 
-    /// Asks for the days or the year of a sheet without them, and reports given days that it does not need.
+    /// Asks for the days or the year of a sheet without them.
     fn check_days(&self, departures: &Parsed<'_, Moment>) {
         let sheet = self.sheet;
         // Unreadable times may have dates, and cause errors of their own.
@@ -120,11 +121,10 @@ impl<'s> Dates<'s> {
             )
             .next();
         let ask = |text: String, choice: &str| {
-            sheet.ask(
+            sheet.ask_as(
                 SqlState::INVALID_DATETIME_FORMAT,
                 text,
                 vec![Choice { text: choice.to_owned(), answer: Answer::Days }],
-                First::NotCustomary,
             );
         };
         match (sheet.calendar.period, yearless, sheet.field(ColumnId::DepartureTime)) {
@@ -139,15 +139,44 @@ impl<'s> Dates<'s> {
                 "The dates are within a period of up to a year",
             ),
             (Some((first, last)), ..) if self.is_given || yearless.is_some() => {
+                let is_daily = self.is_given && first < last && self.weekdays.are_assumed(sheet);
+                sheet.findings.borrow_mut().given_days =
+                    if is_daily { Effect::Daily } else { Effect::Dates };
                 sheet.state_reading(match (date_text(first), date_text(last)) {
                     (first, last) if first == last => format!("The day is {first}."),
                     (first, last) => format!("The days are between {first} and {last}."),
                 });
             }
-            (Some(_), ..) if self.open_period().is_none() => sheet.doubt(|| {
-                "the given date or period is ignored, because the file has its own dates".to_owned()
-            }),
+            (Some(_), ..) if self.open_period().is_some() => {
+                sheet.findings.borrow_mut().given_days = Effect::Dates;
+            }
             _ => {}
+        }
+    }
+
+    /// Asks about a date with another time than its departure, which may be midnight in another time zone.
+    fn check_clocks(&self, departures: &Parsed<'_, Moment>) {
+        let sheet = self.sheet;
+        let Some(field) = self.day.field.filter(|it| it.choices.column.is_none()) else { return };
+        let has_own_clock = |row: &&usize| {
+            let clock = self.day.valid(**row).and_then(|it| it.clock).filter(|it| *it != 0);
+            clock.is_some() && clock != departures.valid(**row).and_then(|it| it.clock)
+        };
+        if let Some(row) = sheet.rows.iter().find(has_own_clock) {
+            let text = format!(
+                "the dates in {} have times, such as {}",
+                field.name(),
+                sheet.example(field, *row)
+            );
+            sheet.ask(
+                text,
+                vec![
+                    sheet.choice_to_confirm(
+                        "Read the dates as written, without their times",
+                        &[field],
+                    ),
+                ],
+            );
         }
     }
 
@@ -186,17 +215,15 @@ impl<'s> Dates<'s> {
                 &one_day,
             )
         });
-        let first = if one_day.is_some() { First::Customary } else { First::NotCustomary };
         let horizon = Choice {
             text: format!("The period that begins with {example} runs to a last day"),
             answer: Answer::Horizon,
         };
         let text = format!("the periods that begin in {} have no end", field.name());
-        sheet.ask(
+        sheet.ask_as(
             SqlState::INVALID_DATETIME_FORMAT,
             text,
             one_day.into_iter().chain([horizon]).collect(),
-            first,
         );
     }
 
@@ -242,14 +269,8 @@ impl<'s> Dates<'s> {
                 Some(End::Day(last)) => (period.0, period.1.min(*last)),
                 _ => period,
             }
-        } else if let Some(field) = self.day.field {
-            let Moment { date, clock, .. } = *self.day.required(row)?;
-            if let Some(date) = date.filter(|_| clock.unwrap_or(0) != 0) {
-                self.day.doubt(row, || {
-                    format!("{} was read as {}", quoted(field.value(row).text()), date_text(date))
-                });
-            }
-            dates.push(date);
+        } else if self.day.field.is_some() {
+            dates.push(self.day.required(row)?.date);
             return Ok(None);
         } else {
             dates.push(self.of_parts(row)?);

@@ -1,4 +1,6 @@
 //! Finds the time mode that alone fits a sheet's block times. Only legs between different UTC offsets are evidence.
+//!
+//! They can prove local times. They cannot prove UTC, because any other single time zone fits equally well.
 
 use jiff::tz::TimeZone;
 use rotabase_values::datetime::{DAY, zone};
@@ -31,15 +33,8 @@ impl Evidence {
     }
 
     fn implied_mode(&self) -> Option<TimeMode> {
-        let prevails =
-            |own: usize, other: usize| own > other * ROWS_PER_MISTAKE_MIN && own > self.neither;
-        if prevails(self.only_local, self.only_utc) {
-            Some(TimeMode::Local)
-        } else if prevails(self.only_utc, self.only_local) {
-            Some(TimeMode::Utc)
-        } else {
-            None
-        }
+        let prevails = self.only_local > self.neither.max(self.only_utc * ROWS_PER_MISTAKE_MIN);
+        prevails.then_some(TimeMode::Local)
     }
 }
 

@@ -1,58 +1,35 @@
-//! Warns of through flights whose legs may have been joined in the wrong order.
+//! Finds the through flights whose legs would be joined in the wrong order.
 //!
 //! Some files give all legs of a flight the date of its first one. A leg after midnight is then read a day early, which a
-//! column of leg numbers or day offsets can reveal. If a delay lets the flights of two days meet at a stop, only a stated day
+//! column of leg numbers can reveal. If a delay lets the flights of two days meet at a stop, only a stated day
 //! of origin determines their order.
 
 use rotabase_values::datetime::DAY;
-use rotabase_values::error::error;
 
-use super::{PRECEDING_LEGS_MAX, STOP_MAX, grid_row};
-use crate::field::{Field, Role};
-use crate::rows::{DatedLeg, Rows};
+use super::{BadRows, PRECEDING_LEGS_MAX, STOP_MAX};
+use crate::grid::index;
+use crate::rows::{DatedLeg, Rows, Value};
 use crate::sheet::Sheet;
 use crate::tables::ColumnId;
-use crate::values::whole_number;
 
-/// The highest value of a column that can have leg numbers or day offsets.
-const COUNT_MAX: i64 = 20;
-
-fn count(text: &str) -> Option<i64> {
-    whole_number(text).parse().ok().filter(|it| (-1..=COUNT_MAX).contains(it))
-}
-
-/// Warns about each such column by which a leg follows another one that departs later.
-pub(super) fn check(sheet: &Sheet<'_>, legs: &[DatedLeg], rows: &Rows) {
-    let may_order = |field: &&Field<'_>| {
-        let is_candidate = match field.role {
-            Role::Unused(_) | Role::Unfit(_) => true,
-            Role::Used(column) => column.id == ColumnId::LegSequence,
-            Role::Ignored | Role::Twin(_) => false,
-        };
-        is_candidate && !field.is_empty() && field.is_mostly(|it| count(it).is_some())
-    };
-    let fields: Vec<&Field<'_>> = sheet.fields.iter().filter(may_order).collect();
-    if fields.is_empty() {
+/// Asks about leg numbers by which a leg follows another one that departs later. `legs` are joined.
+pub(super) fn check_numbers(sheet: &Sheet<'_>, legs: &[DatedLeg], rows: &Rows) {
+    let Some(field) = sheet.field(ColumnId::LegSequence).filter(|_| !sheet.is_export()) else {
         return;
-    }
+    };
+    let is_reversed = |[leg, next]: &[&DatedLeg; 2]| matches!((&leg.sequence, &next.sequence), (Value::Stated(own), Value::Stated(other)) if own < other);
+    let Some(stop) = reversed_stops(legs).into_iter().find(is_reversed) else { return };
 
-    let row_of = |leg: &DatedLeg| grid_row(sheet, rows, leg);
-    let stops: Vec<[usize; 2]> = reversed_stops(legs).iter().map(|it| it.map(row_of)).collect();
-    for field in fields {
-        let value = |row: usize| count(field.value(row).text()).unwrap_or(0);
-        let reversed = stops.iter().find(|[leg, next]| value(*leg) < value(*next));
-        let Some(&[leg, next]) = reversed else { continue };
-
-        let (name, example) = (field.name(), sheet.example(field, next));
-        let detail = format!(
-            "The leg with {example} departs before the leg that it continues, with {}.",
-            sheet.example(field, leg)
-        );
-        let hint = "Write its departure with a day offset, as in 03:40+1. If the column has \
-            day offsets, select it as departure_day_offset with LAYOUT.";
-        let warning = error!(WARNING, "{name} suggests that legs were read a day too early");
-        sheet.warn(warning.with_detail(detail).with_hint(hint));
-    }
+    let [leg, next] = stop.map(|it| rows.lines[index(it.row)]);
+    let text = format!(
+        "by {}, the leg in line {next} continues that in line {leg}, but it departs earlier, and may \
+         lack a day offset as in 03:40+1",
+        field.name()
+    );
+    sheet.ask(
+        text,
+        vec![sheet.choice_to_ignore(field, "let each leg depart on the date in its row")],
+    );
 }
 
 /// Returns the pairs of a leg and an earlier leg of its flight and day that leaves its destination.
@@ -79,21 +56,20 @@ fn reversed_stops(legs: &[DatedLeg]) -> Vec<[&DatedLeg; 2]> {
     stops
 }
 
-/// Warns about the first leg that could continue the flights of two days. `legs` are sorted by flight, and not yet joined.
-pub(super) fn check_shared_stops(sheet: &Sheet<'_>, legs: &[DatedLeg], rows: &Rows) {
-    let mut flights = legs.chunk_by(|one, next| one.flight == next.flight);
-    let Some(stop) = flights.find_map(shared_stop) else { return };
-
-    let [leg, one, other] = stop.map(|it| rows.lines[crate::grid::index(it.row)]);
-    let airport = stop[0].airports[0];
-    let warning = error!(WARNING, "line {leg} could continue the flight of either of two days");
-    let detail = format!(
-        "The flights of lines {one} and {other} have the same number, and stop at {airport} \
-         together. Their later legs may get each other's day of origin."
-    );
-    let hint = "Give each leg's date as \"Day of origin\", and write a departure on a later day \
-        with a day offset, as in 02:30+1.";
-    sheet.warn(warning.with_detail(detail).with_hint(hint));
+/// Returns the rows whose leg could continue the flights of two days. `legs` are sorted by flight, and not yet joined.
+pub(super) fn shared_stops(legs: &[DatedLeg], rows: &Rows) -> BadRows {
+    let fault = |stop: [&DatedLeg; 3]| {
+        let [leg, one, other] = stop.map(|it| rows.lines[index(it.row)]);
+        let message = format!(
+            "line {leg} could continue the flight of either of two days, in line {one} or {other}, \
+             so it needs its \"Day of origin\""
+        );
+        (leg, message)
+    };
+    legs.chunk_by(|one, next| one.flight == next.flight)
+        .filter_map(shared_stop)
+        .map(fault)
+        .collect()
 }
 
 /// Returns a leg of `flight`, and two legs of different days that have arrived at its airport since the last departure.

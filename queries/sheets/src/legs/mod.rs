@@ -3,10 +3,7 @@
 mod cell_dates;
 mod checks;
 mod dates;
-mod day_reports;
-mod discarded;
 mod fitting_mode;
-mod further;
 mod leg_order;
 mod through_rows;
 mod timing;
@@ -18,25 +15,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use checks::{Checks, ReadLeg};
 use dates::Dates;
 pub(crate) use dates::date;
-pub use discarded::Discarded;
 use rotabase_engine::schedule::AirportCode;
 use rotabase_values::Datum;
 use rotabase_values::datetime::HOUR;
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 use timing::TimeColumns;
+pub(crate) use weekdays::{is_mark, names_days};
 
 use crate::complete::ASSIGNMENTS;
 use crate::findings::{listed, quoted};
 use crate::flights::Flights;
 use crate::plain::{PlainColumns, compare_values};
 use crate::rows::{DatedLeg, LEG_COLUMNS, Order, Rows, Value};
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::stated_zones::StatedZones;
 use crate::tables::{Column, ColumnId, Kind};
 use crate::time_modes::UTC;
 use crate::values::whole_number;
-use crate::{Budget, Known, stamps};
+use crate::{Budget, Known, bad_file, stamps};
 
 /// The maximum number of legs that one sheet yields. No transaction can hold more.
 const LEGS_MAX: usize = 8_000_000;
@@ -46,6 +43,9 @@ const STOP_MAX: i64 = 6 * HOUR;
 
 /// The number of a flight's preceding legs among which a leg's previous one is searched.
 const PRECEDING_LEGS_MAX: usize = 16;
+
+/// The errors of rows that only their legs reveal, by line.
+type BadRows = BTreeMap<u32, String>;
 
 fn is_plain(column: &Column) -> bool {
     matches!(column.kind, Kind::Id | Kind::Name | Kind::Registration | Kind::AircraftType)
@@ -78,7 +78,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     rows.has_suffixes = flights.have_suffixes() || !sheet.has(ColumnId::Id);
     rows.is_edit = sheet.has_edits();
     sheet.ask_zones(times.missing_zones());
-    if sheet.findings.borrow().has_open_questions() {
+    if sheet.has_questions() {
         return Ok(rows);
     }
     let no_sequence = if sequences.field.is_some() { Value::Empty } else { Value::Absent };
@@ -121,22 +121,40 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
         rows.values.append(&mut values);
         Ok(())
     })?;
-    checks.finish();
-    note_bad_flights(sheet, &flights, &mut rows);
-    if sheet.is_whole_schedule() {
-        rows.discarded = Discarded::find(sheet, &flights, &times, &dates.weekdays, budget)?;
-    }
-    warn_of_missing_zones(sheet, &without_zone);
+    remove_rows(sheet, checks.finish(), &mut rows, &mut legs);
+    state_missing_zones(sheet, &without_zone);
     number_flights(sheet, &flights, &mut legs, &rows, known)?;
-    check_airplanes(sheet, &rows);
-    rows.export.series = stamps::series(sheet, &stamps, &rows.lines);
-
     sort_by_flight(&mut legs, &rows);
     through_rows::check(sheet, &mut legs, &rows);
-    let movements = legs.iter().flat_map(|leg| leg.airports.into_iter().zip(leg.times));
-    StatedZones::read(sheet).check(&times.zones, &known.zones, movements);
+    remove_rows(sheet, leg_order::shared_stops(&legs, &rows), &mut rows, &mut legs);
 
+    note_bad_flights(sheet, &flights, &mut rows);
+    check_airplanes(sheet, &rows);
+    rows.export.series = stamps::series(sheet, &stamps, &rows.lines);
+    let movements = legs.iter().flat_map(|leg| leg.airports.into_iter().zip(leg.times));
+    StatedZones::read(sheet).check(&times.zones, movements);
     Ok(with_legs(sheet, rows, legs))
+}
+
+/// Records bad rows that have been read, and removes them with their legs.
+fn remove_rows(sheet: &Sheet<'_>, bad_rows: BadRows, rows: &mut Rows, legs: &mut Vec<DatedLeg>) {
+    if bad_rows.is_empty() {
+        return;
+    }
+
+    let lines = rows.lines.clone();
+    let width = rows.values.len() / lines.len();
+    let mut line_of_value = lines.iter().flat_map(|line| std::iter::repeat_n(line, width));
+    rows.values.retain(|_| line_of_value.next().is_some_and(|it| !bad_rows.contains_key(it)));
+    rows.lines.retain(|it| !bad_rows.contains_key(it));
+    legs.retain_mut(|leg| {
+        let row = rows.lines.binary_search(&lines[crate::grid::index(leg.row)]);
+        row.map(|row| leg.row = u32::try_from(row).unwrap_or(u32::MAX)).is_ok()
+    });
+
+    for (line, message) in bad_rows {
+        sheet.findings.borrow_mut().bad_row(line, bad_file(message));
+    }
 }
 
 /// Records the flights of the sheet's rows that `rows` lacks.
@@ -170,9 +188,8 @@ fn number_flights(
 fn with_legs(sheet: &Sheet<'_>, mut rows: Rows, mut legs: Vec<DatedLeg>) -> Rows {
     rows.export.has_headings = stamps::has_export_headings(sheet);
 
-    leg_order::check_shared_stops(sheet, &legs, &rows);
     arrange(&mut legs, &rows, numbering(sheet));
-    leg_order::check(sheet, &legs, &rows);
+    leg_order::check_numbers(sheet, &legs, &rows);
     Rows { order: Order::Legs(legs), ..rows }
 }
 
@@ -184,21 +201,12 @@ fn check_count(legs: usize) -> Result<()> {
     Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).with_hint("Split the file."))
 }
 
-/// Returns the row of the grid from which a leg was read.
-fn grid_row(sheet: &Sheet<'_>, rows: &Rows, leg: &DatedLeg) -> usize {
-    let line = rows.lines[crate::grid::index(leg.row)];
-    sheet.grid.lines.partition_point(|it| *it < line)
-}
-
-fn warn_of_missing_zones(sheet: &Sheet<'_>, airports: &BTreeSet<AirportCode>) {
+fn state_missing_zones(sheet: &Sheet<'_>, airports: &BTreeSet<AirportCode>) {
     if !airports.is_empty() {
-        let airports = listed(airports.iter());
-        sheet.doubt(|| {
-            format!(
-                "no time zone is known for {airports}, so the day of origin there is the date of \
-                 the written time"
-            )
-        });
+        sheet.state_reading(format!(
+            "No time zone is known for {}, so the day of origin there is the date of the written time.",
+            listed(airports.iter())
+        ));
     }
 }
 
@@ -337,13 +345,11 @@ fn check_airplanes(sheet: &Sheet<'_>, rows: &Rows) {
                 "rotation {} has another airplane in line {line} than in line {other_line}",
                 quoted(name)
             );
-            let choices = vec![sheet.choice_to_ignore(names), sheet.choice_to_ignore(airplanes)];
-            return sheet.ask(
-                SqlState::INVALID_TEXT_REPRESENTATION,
-                text,
-                choices,
-                First::NotCustomary,
-            );
+            let choices = vec![
+                sheet.choice_to_ignore(names, "assign the legs by their airplanes"),
+                sheet.choice_to_ignore(airplanes, "leave the rotations on their airplanes"),
+            ];
+            return sheet.ask_as(SqlState::INVALID_TEXT_REPRESENTATION, text, choices);
         }
     }
 }

@@ -1,28 +1,32 @@
 //! Places the departure and the arrival of a row on one of its dates, in UTC.
 
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
+use jiff::tz::TimeZone;
 use rotabase_engine::schedule::AirportCode;
 use rotabase_ssim::needs_arrival_day;
-use rotabase_values::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
+use rotabase_values::datetime::{DAY, MINUTE, SECOND, zone};
 use rotabase_values::error::{Result, bail, error};
 
 use super::dates::date;
 use super::{cell_dates, fitting_mode, weekdays};
 use crate::Known;
+use crate::field::{Field, Role};
 use crate::grid::CellKind;
-use crate::parsed::Parsed;
+use crate::layout::{ClockChange, ColumnLayout, IGNORED};
+use crate::parsed::{Parsed, names};
 use crate::plain::AIRPORT;
 use crate::rows::Value;
 use crate::sheet::Sheet;
-use crate::tables::ColumnId;
+use crate::tables::{ColumnId, WEEKDAY_COLUMNS};
 use crate::time_modes::{UTC, own_base};
 use crate::values::durations::BLOCK_TIMES;
 use crate::values::offsets::OFFSETS;
 use crate::values::times::{Moment, TIMES, TimeBase};
 use crate::values::{clock_text, codes, whole_number};
 use crate::words::{Stage, folded};
-use crate::zones::{AirportZone, Zones};
+use crate::zones::{AirportZone, Zones, to_utc};
 
 /// An airport of a row, with the means to find its local time.
 #[derive(Clone, Copy)]
@@ -31,6 +35,7 @@ pub(super) struct Place<'z> {
     zone: Option<&'z AirportZone>,
     /// The UTC offset in the row.
     offset: Option<i64>,
+    clock_change: Option<ClockChange>,
 }
 
 impl Place<'_> {
@@ -54,19 +59,25 @@ impl Place<'_> {
         }
     }
 
-    /// Converts a time in a clock to UTC. The row's offset selects among the two meanings that a local time has when clocks
-    /// go back.
-    fn utc(&self, base: &TimeBase, written: i64) -> i64 {
-        let by_offset = written - self.offset.unwrap_or(0);
-        match (base, self.zone) {
-            (TimeBase::Offset(offset), _) => written - offset,
-            (TimeBase::Zone(zone), _) => zone::to_utc(zone, written),
-            (TimeBase::Local, Some(own))
-                if self.offset.is_none() || self.shown(base, by_offset) != written =>
-            {
-                zone::to_utc(&own.zone, written)
+    /// Returns the time zone that converts a time in a clock, unless an offset does. The row's offset selects among the two
+    /// meanings that a local time has when clocks go back.
+    fn zone_for<'b>(&'b self, base: &'b TimeBase, written: i64) -> Option<&'b TimeZone> {
+        let is_by_offset = |offset| self.shown(base, written - offset) == written;
+        match base {
+            TimeBase::Offset(_) => None,
+            TimeBase::Zone(zone) => Some(zone),
+            TimeBase::Local => {
+                self.zone.filter(|_| !self.offset.is_some_and(is_by_offset)).map(|it| &it.zone)
             }
-            (TimeBase::Local, _) => by_offset,
+        }
+    }
+
+    /// Converts a time in a clock to UTC.
+    fn utc(&self, base: &TimeBase, written: i64) -> i64 {
+        match (self.zone_for(base, written), base) {
+            (Some(zone), _) => to_utc(zone, written, self.clock_change),
+            (None, TimeBase::Offset(offset)) => written - offset,
+            (None, _) => written - self.offset.unwrap_or(0),
         }
     }
 }
@@ -127,13 +138,16 @@ pub(super) struct TimeColumns<'s> {
     pub(super) zones: Zones,
     /// The clock of the row's date, if it need not be that of the departure.
     pub(super) date_base: Option<TimeBase>,
-    /// Whether only the heading of the days can name that clock.
-    is_base_of_days: bool,
+    /// The column whose layout selects that clock.
+    dated: Option<&'s Field<'s>>,
     /// The clock of the weekdays, if their heading names another one than that of the period.
     weekday_base: Option<TimeBase>,
     /// Whether the row's date is the day of origin.
     pub(super) is_origin: bool,
     has_ids: bool,
+    is_export: bool,
+    /// The ends whose UTC offsets have contradicted a time zone.
+    is_contradicted: [Cell<bool>; 2],
 }
 
 impl<'s> TimeColumns<'s> {
@@ -169,13 +183,15 @@ impl<'s> TimeColumns<'s> {
         };
         let day_offset =
             |text: &str| whole_number(text).parse::<i64>().ok().filter(|it| it.abs() <= 9);
-        let dated = sheet.field(ColumnId::DayOfOrigin).or(sheet.field(ColumnId::PeriodFrom));
+        let sources =
+            [ColumnId::DayOfOrigin, ColumnId::PeriodFrom, ColumnId::Day, ColumnId::DaysOfOperation];
+        let dated = sources.into_iter().chain(WEEKDAY_COLUMNS).find_map(|id| sheet.field(id));
         let is_origin =
             dated.is_some_and(|it| folded(it.heading) == folded(ColumnId::DayOfOrigin.name()));
         let of_dates = dated.map(own_base).transpose()?.flatten();
         let of_dates = of_dates.or(is_origin.then_some(TimeBase::Local));
         let of_days = weekdays::own_base(sheet)?;
-        warn_of_actual_times(sheet, &times);
+        check_times(sheet, &times);
         Ok(Self {
             sheet,
             airports,
@@ -195,13 +211,15 @@ impl<'s> TimeColumns<'s> {
                 &OFFSETS,
             )?,
             zones,
-            is_base_of_days: of_dates.is_none(),
+            dated,
             weekday_base: of_days
                 .clone()
                 .filter(|it| of_dates.as_ref().is_some_and(|own| own != it)),
             date_base: of_dates.or(of_days),
             is_origin,
             has_ids: sheet.has(ColumnId::Id),
+            is_export: sheet.is_export(),
+            is_contradicted: Default::default(),
         })
     }
 
@@ -210,11 +228,33 @@ impl<'s> TimeColumns<'s> {
             Some(_) => *self.airports[end].required(row)?,
             None => self.routes.required(row)?[end],
         };
-        Ok(Place {
-            airport,
-            zone: self.zones.get(airport),
-            offset: self.offsets[end].get(row)?.copied(),
-        })
+        let offset = self.offsets[end].get(row)?.copied();
+        // The layout confirms the offsets by naming their column.
+        let is_confirmed = self.offsets[end].field.is_some_and(|it| it.choices.column.is_some());
+        let zone =
+            self.zones.get(airport).filter(|_| offset.is_none() || !is_confirmed || self.is_export);
+        Ok(Place { airport, zone, offset, clock_change: self.sheet.layout.clock_change })
+    }
+
+    /// Returns the column of dates or days if it names no clock, with the one that it gets and another that the sheet has.
+    pub(super) fn rival_clocks(&self) -> Result<Option<(&'s Field<'s>, [TimeBase; 2])>> {
+        let Some((dated, used)) = self.dated.zip(self.bases[0].clone()) else { return Ok(None) };
+        let mut clocks = vec![used.clone()];
+        for field in &self.sheet.fields {
+            if matches!(field.role, Role::Twin(it) if it.id == ColumnId::DepartureTime)
+                && field.meaning.stage < Stage::Estimated
+            {
+                clocks.extend(own_base(field)?);
+            }
+        }
+
+        // Local days beside local times have a local period, even if the sheet repeats the times in UTC.
+        let is_local = self.date_base == Some(TimeBase::Local) && clocks.contains(&TimeBase::Local);
+        if self.is_origin || is_local || own_base(dated)?.is_some() {
+            return Ok(None);
+        }
+        let own = self.date_base.clone().unwrap_or(used);
+        Ok(clocks.into_iter().find(|it| *it != own).map(|other| (dated, [own, other])))
     }
 
     /// Returns the airports without a time zone at which a row has a local time or date, or may have one.
@@ -231,11 +271,8 @@ impl<'s> TimeColumns<'s> {
                 && moment.date.is_none()
                 && moment.days.is_none()
                 && self.days[0].field.is_none()
-                && self.date_base == Some(TimeBase::Local)
-                && !self.is_base_of_days;
-            // Earlier releases took the day of origin at such an airport as a date in UTC.
-            if is_local || has_local_date && !(self.is_origin && self.sheet.options.assumes_answers)
-            {
+                && self.date_base == Some(TimeBase::Local);
+            if (is_local || has_local_date) && self.sheet.check_cells(row).is_ok() {
                 missing.extend(
                     self.place(row, end).ok().filter(|it| !it.has_zone()).map(|it| it.airport),
                 );
@@ -247,12 +284,6 @@ impl<'s> TimeColumns<'s> {
     pub(super) fn of(&self, row: usize) -> Result<RowTimes<'_>> {
         let places = [self.place(row, 0)?, self.place(row, 1)?];
         let arrival = self.times[1].field.map(|_| self.moment(row, 1)).transpose()?;
-        if self.times[0].field.is_some_and(|it| it.value(row).cell.kind == CellKind::HiddenDays) {
-            self.times[0].doubt(row, || {
-                "the cell also holds whole days, which its format hides, and these were ignored"
-                    .to_owned()
-            });
-        }
         Ok(RowTimes { places, departure: self.moment(row, 0)?, arrival })
     }
 
@@ -326,6 +357,10 @@ impl<'s> TimeColumns<'s> {
             }
             None => (departs.saturating_add(*self.block_times.required(row)?), None),
         };
+        let offsets = [
+            self.offset(row, 0, from, departs, Some((leaves, base))),
+            self.offset(row, 1, to, arrives, lands),
+        ];
         self.check_block_time(row, cells, [departs, arrives])?;
         let local_date =
             (departs + from.offset_at(departs).unwrap_or(leaves - departs)).div_euclid(DAY);
@@ -334,10 +369,6 @@ impl<'s> TimeColumns<'s> {
             && date.is_some_and(|it| it < local_date.min(first_day).min(departs.div_euclid(DAY)));
         let is_stated =
             self.is_origin || is_earlier || departure.date.is_none() && departure.days.is_some();
-        let offsets = [
-            self.offset(row, 0, from, departs, Some((leaves, base))),
-            self.offset(row, 1, to, arrives, lands),
-        ];
         Ok(Timing {
             times: [departs, arrives],
             offsets,
@@ -406,8 +437,7 @@ impl<'s> TimeColumns<'s> {
         Ok(lands)
     }
 
-    /// Returns the UTC offset of one end in minutes. Warns if a clock change skips or repeats the time as `written`, or if
-    /// the row's offset contradicts the airport's time zone.
+    /// Returns the UTC offset of one end in minutes. Asks if a clock change skips or repeats the time as `written`.
     fn offset(
         &self,
         row: usize,
@@ -416,53 +446,37 @@ impl<'s> TimeColumns<'s> {
         time: i64,
         written: Option<(i64, &TimeBase)>,
     ) -> Value<i32> {
-        let (airport, is_local) = (place.airport, matches!(written, Some((_, TimeBase::Local))));
+        let is_local = matches!(written, Some((_, TimeBase::Local)));
         let by_zone = place.zone.map(|it| zone::offset_at(&it.zone, time) * SECOND);
-        if let Some((written, _)) = written.filter(|_| {
-            is_local && place.zone.is_some_and(|it| it.is_binding || place.offset.is_none())
-        }) {
-            if by_zone != Some(written - time) {
-                self.times[end].doubt(row, || {
-                    format!("a clock change skips this time at {airport}, so it was moved forward")
-                });
-            } else if place.offset.is_none()
-                && place.shown(&TimeBase::Local, time - HOUR) == written
-            {
-                self.times[end].doubt(row, || {
-                    format!(
-                        "a clock change repeats this time at {airport}, and the later one was taken"
-                    )
-                });
-            }
+        if let Some((written, base)) = written
+            && let Some(zone) = place.zone_for(base, written)
+        {
+            self.sheet.check_clock_change(zone, [written, time], || self.times[end].place(row));
         }
+
         let is_binding = place.zone.is_some_and(|it| it.is_binding);
         // A stored leg in UTC keeps the offset that was filed for it.
         let uses_zone = is_binding && (is_local || !self.has_ids);
         // In local time, it keeps that offset until it moves.
         let keeps_filed =
             uses_zone && self.has_ids && place.offset.is_some() && place.offset != by_zone;
-        if let Some((own, other)) = place
-            .offset
-            .zip(by_zone)
-            .filter(|(own, other)| own != other && (is_binding || !self.has_ids))
+        if let Some((own, other)) = place.offset.zip(by_zone).filter(|(own, other)| own != other)
+            && (is_binding || !self.has_ids)
+            && !self.is_contradicted[end].get()
         {
-            let (own, other, source) = (
-                own / MINUTE,
-                other / MINUTE,
-                if is_binding { "time zone" } else { "usual time zone" },
+            let (cell, airport) = (self.offsets[end].place(row), place.airport);
+            let (own, other) = (own / MINUTE, other / MINUTE);
+            let text = format!(
+                "{cell}: the offset {own} contradicts the time zone of {airport}, which has {other}"
             );
-            self.offsets[end].doubt(row, || {
-                let used = if uses_zone { other } else { own };
-                let usage = if keeps_filed {
-                    "applies only if the leg is new or moves"
-                } else {
-                    "was used"
-                };
-                format!(
-                    "the offset {own} contradicts the {source} of {airport}, which has {other}, \
-                     and {used} {usage}"
-                )
-            });
+            if uses_zone && is_local && !self.is_export {
+                self.ask_about_offsets(text);
+                self.is_contradicted.iter().for_each(|it| it.set(true));
+            } else {
+                let used = if uses_zone && !keeps_filed { other } else { own };
+                self.sheet.state_reading(format!("In {text}. The offset {used} applies."));
+                self.is_contradicted[end].set(true);
+            }
         }
         let offset = if uses_zone { by_zone } else { place.offset.or(by_zone) };
         match (offset.and_then(|it| i32::try_from(it / MINUTE).ok()), self.offsets[end].field) {
@@ -472,17 +486,40 @@ impl<'s> TimeColumns<'s> {
             (None, None) => Value::Absent,
         }
     }
+
+    fn ask_about_offsets(&self, text: String) {
+        let fields: Vec<_> = self.offsets.iter().filter_map(|it| it.field).collect();
+        let ignoring = "Ignore the offsets, and read the times in the airports' time zones";
+        let choices = vec![
+            self.sheet.choice_to_confirm("Read the times with the file's offsets", &fields),
+            self.sheet.choice_for(ignoring, &fields, &ColumnLayout::named(IGNORED)),
+        ];
+        self.sheet.ask(text, choices);
+    }
 }
 
-fn warn_of_actual_times(sheet: &Sheet<'_>, times: &[Parsed<'_, Moment>]) {
-    for field in times.iter().filter_map(|it| it.field) {
-        if field.meaning.stage == Stage::Actual && field.choices.column.is_none() {
-            let name = field.name();
-            sheet.doubt(|| {
-                format!(
-                    "{name} has actual times, which were used because there are no scheduled ones"
-                )
-            });
-        }
+/// Asks before it takes actual times for the schedule, and states that hidden days are ignored.
+fn check_times(sheet: &Sheet<'_>, times: &[Parsed<'_, Moment>; 2]) {
+    let is_actual =
+        |it: &&Field<'_>| it.meaning.stage == Stage::Actual && it.choices.column.is_none();
+    let actual: Vec<_> = times.iter().filter_map(|it| it.field).filter(is_actual).collect();
+    if !actual.is_empty() {
+        let text = format!(
+            "the sheet has no scheduled times, but only the actual ones in {}",
+            names(&actual)
+        );
+        sheet.ask(
+            text,
+            vec![sheet.choice_to_confirm("Store the actual times as the schedule", &actual)],
+        );
+    }
+
+    if let Some(field) = times[0].field
+        && let Some(value) = field.texts().find(|it| it.cell.kind == CellKind::HiddenDays)
+    {
+        let place = sheet.place(field, value.row);
+        sheet.state_reading(format!(
+            "The whole days that a format hides are ignored, as in {place}."
+        ));
     }
 }

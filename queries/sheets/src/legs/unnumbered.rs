@@ -11,11 +11,9 @@ use rotabase_values::wording::counted_plain;
 
 use crate::flights::Flights;
 use crate::grid::index;
-use crate::parsed::names;
 use crate::plain::compare_values;
 use crate::rows::{DatedLeg, Rows};
 use crate::sheet::Sheet;
-use crate::tables::ColumnId;
 
 /// Numbers the legs of the unnumbered rows, and adds their numbers to those that are `taken`.
 pub(super) fn number(
@@ -63,7 +61,11 @@ pub(super) fn number(
         leg.flight.number = numbers[at];
     }
     if let Some(leg) = legs.first() {
-        sheet.warn(warning(sheet, legs.len(), leg, rows.lines[index(leg.row)]));
+        let (count, line) = (counted_plain(legs.len(), "leg", "legs"), rows.lines[index(leg.row)]);
+        let (carrier, number) = (leg.flight.carrier, leg.flight.number);
+        sheet.state_reading(format!(
+            "The reader has numbered {count} without a flight number. Line {line} is flight {number} of {carrier}."
+        ));
     }
     Ok(())
 }
@@ -72,20 +74,4 @@ fn too_many() -> SqlError {
     error!(PROGRAM_LIMIT_EXCEEDED, "too many legs have no flight number")
         .with_detail("Each daily departure on a route needs one of the numbers from 1 to 9999.")
         .with_hint("Add a column of flight numbers, or check a part of the file.")
-}
-
-fn warning(sheet: &Sheet<'_>, count: usize, first: &DatedLeg, line: u32) -> SqlError {
-    let legs = counted_plain(count, "leg", "legs");
-    let (carrier, number) = (first.flight.carrier, first.flight.number);
-    let warning = error!(WARNING, "numbered {legs} without a flight number")
-        .with_detail(format!("For example, line {line} is flight {number} of {carrier}."));
-    let column = sheet.table.get(ColumnId::FlightNumber).filter(|it| !sheet.has(it.id));
-    let fields = column.map_or_default(|it| sheet.fields_for(it, &[]));
-    if fields.is_empty() {
-        return warning;
-    }
-    warning.with_hint(format!(
-        "If the flight numbers are in {}, select them in a layout.",
-        names(&fields)
-    ))
 }

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use rotabase_values::error::{Result, SqlState};
 
-use super::day_reports;
-use crate::field::{Distinct, Field, Role};
+use crate::field::{Distinct, Field};
 use crate::findings::quoted;
-use crate::layout::{ColumnLayout, IGNORED, Layout, invalid};
+use crate::layout::{ColumnLayout, DAYS_PLACEHOLDER, IGNORED, Layout, invalid};
 use crate::notation::MIXED;
 use crate::parsed::Parsed;
-use crate::sheet::{First, Sheet};
+use crate::sheet::Sheet;
 use crate::tables::{ColumnId, TableId, WEEKDAY_COLUMNS};
 use crate::time_modes;
 use crate::values::days::{
@@ -18,6 +17,12 @@ use crate::values::days::{
 };
 use crate::values::times::TimeBase;
 use crate::values::whole_number;
+use crate::words::folded;
+
+/// The maximum number of different cells whose reading is shown.
+const EXAMPLES_MAX: usize = 5;
+
+const RANGE_OR_LIST: &str = "can be a range such as Mon-Fri, or a list such as Mon, Fri";
 
 pub(super) enum Weekdays<'s> {
     /// All rows have the same days.
@@ -35,9 +40,47 @@ impl<'s> Weekdays<'s> {
         }
 
         let weekdays = Self::of_timetable(sheet)?;
-        day_reports::state_days(sheet, &weekdays);
-        day_reports::warn_of_restrictions(sheet);
+        weekdays.state(sheet);
         Ok(weekdays)
+    }
+
+    /// Returns whether the flights are daily only because nothing gives their days.
+    pub(super) fn are_assumed(&self, sheet: &Sheet<'_>) -> bool {
+        matches!(self, Self::Fixed(_)) && sheet.layout.days.is_none() && !sheet.has_questions()
+    }
+
+    /// Adds the days to the sheet's notice and report.
+    fn state(&self, sheet: &Sheet<'_>) {
+        let is_one_day = sheet.calendar.period.is_some_and(|(first, last)| first == last);
+        let sentence = match self {
+            _ if sheet.rows.is_empty() => return,
+            Self::Fixed(days) if sheet.layout.days.is_some() => {
+                format!("The layout gives the days of all flights: {}.", listed(*days))
+            }
+            Self::Fixed(_) if is_one_day => return,
+            Self::Fixed(_) => "No column gives days, so all flights are daily.".to_owned(),
+            Self::Listed(days) => self.examples(sheet, &[days.field]),
+            Self::Marked(marks) => self.examples(sheet, &marks.each_ref().map(|it| it.field)),
+        };
+        sheet.state_reading(sentence.clone());
+        sheet.findings.borrow_mut().days = Some(sentence);
+    }
+
+    /// Returns the reading of the first cells of `fields` in alphabetical order, which that of the rows cannot change.
+    fn examples(&self, sheet: &Sheet<'_>, fields: &[Option<&Field<'_>>]) -> String {
+        let mut examples = BTreeMap::new();
+        for &row in &sheet.rows {
+            let Ok(days @ 1..) = self.of(row) else { continue };
+            let cells: Vec<&str> = fields.iter().flatten().map(|it| it.value(row).text()).collect();
+            examples.insert(cells.join(","), days);
+            if examples.len() > EXAMPLES_MAX {
+                examples.pop_last();
+            }
+        }
+
+        let shown =
+            examples.iter().map(|(cells, days)| format!("{} as {}", quoted(cells), listed(*days)));
+        format!("Days: {}.", shown.collect::<Vec<_>>().join("; "))
     }
 
     fn of_timetable(sheet: &'s Sheet<'s>) -> Result<Self> {
@@ -53,7 +96,7 @@ impl<'s> Weekdays<'s> {
                 .or_else(|| DAYS.read_as(MIXED, text, &sheet.calendar))
                 .ok_or_else(|| invalid(&format!("{} is not {}", quoted(text), DAYS.expected)))?;
             if is_doubtful(text) {
-                sheet.doubt(|| doubt_of(text, days));
+                return Err(invalid(&format!("{} {RANGE_OR_LIST}", quoted(text))));
             }
             return Ok(Self::Fixed(days));
         }
@@ -61,21 +104,26 @@ impl<'s> Weekdays<'s> {
             sheet.choice(text, Layout { days: Some(days.to_owned()), ..Layout::default() })
         };
         let daily = on("The flights operate on every day of their periods", "daily");
-        let marks = day_reports::offer_unused_marks(sheet);
         if let Some(name) =
             sheet.name.filter(|it| it.len() > 2 && (DAYS.plain)(it, &sheet.calendar).is_some())
         {
             let choices = vec![on("The flights operate on the days in that name", name), daily];
             let text = "only the name of the sheet has days of operation".to_owned();
-            sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::NotCustomary);
+            sheet.ask(text, choices);
         } else if let Some(field) =
             sheet.field(ColumnId::PeriodFrom).filter(|_| !sheet.rows.is_empty())
         {
             let text = format!("a timetable needs the column Days beside {}", field.name());
-            let choices = marks.into_iter().chain([daily]).collect();
-            sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::NotCustomary);
-        } else if sheet.calendar.period.is_some_and(|(first, last)| first < last) {
-            check_daily(sheet);
+            sheet.ask(text, vec![daily]);
+        } else if sheet.calendar.period.is_some_and(|(first, last)| first < last)
+            && let Some(title) = sheet.name.iter().chain(&sheet.notes).find(|it| names_days(it))
+        {
+            let choices =
+                vec![on("Fill in the days, as in Mon-Fri", DAYS_PLACEHOLDER).into_example(), daily];
+            sheet.ask(
+                format!("no column has days of operation, but {} may name some", quoted(title)),
+                choices,
+            );
         }
         Ok(Self::Fixed(EVERY_DAY))
     }
@@ -111,38 +159,19 @@ fn read_list<'s>(sheet: &'s Sheet<'s>, field: &'s Field<'s>) -> Result<Parsed<'s
     check_numbering(sheet, field);
     let [mut days] = sheet.parse_together([ColumnId::DaysOfOperation], &DAYS)?;
     let notation = field.choices.notation.as_deref();
-
-    // A cell such as `2/4` shows that a slash separates weekdays.
-    let is_count = |text: &str| {
-        text.split_once('/')
-            .is_some_and(|(count, week)| count.trim().len() == 1 && week.trim() == "7")
-    };
-    let may_count = notation.is_none()
-        && field.meaning.has("frequency")
-        && field.texts().all(|it| is_count(it.text()) || !it.text().contains('/'));
-
     for value in field.texts() {
         let (text, id) = (value.text(), field.id(value.row));
         let respelled = in_timetable(text, notation.unwrap_or(MIXED), &sheet.calendar);
         days.values[id] = respelled.or(days.values[id]);
-        let Some(read) = days.values[id] else { continue };
-
-        if is_doubtful(text) {
-            days.doubt(value.row, || doubt_of(text, read));
-        }
-        if may_count && is_count(text) {
-            let (text, read) = (quoted(text), days_text(read));
-            days.doubt(value.row, || {
-                format!("{text} was read as {read}, but can be a number of days per week")
-            });
+        if days.values[id].is_some() && is_doubtful(text) {
+            days.refuse(value.row, RANGE_OR_LIST);
         }
     }
     Ok(days)
 }
 
-fn doubt_of(text: &str, days: u8) -> String {
-    let (text, days) = (quoted(text), days_text(days));
-    format!("{text} was read as {days}; write a range as \"Mon-Fri\", and a list as \"Mon, Fri\"")
+fn listed(days: u8) -> String {
+    if days == EVERY_DAY { "daily".to_owned() } else { days_text(days).replace(' ', ", ") }
 }
 
 /// Returns whether any row has more than one day of operation.
@@ -159,31 +188,13 @@ pub(super) fn has_several_days(sheet: &Sheet<'_>) -> bool {
     sheet.layout.days.is_some() || sheet.rows.iter().any(|row| days_in(*row) > 1)
 }
 
-/// Warns that all flights operate daily, if a title, a remark or an unused column could name their days.
-fn check_daily(sheet: &Sheet<'_>) {
-    let names_days = |text: &&str| {
-        text.split(|it: char| !it.is_alphabetic()).map(|it| it.trim_end_matches('s')).any(|word| {
-            word.len() > 2
-                && word.contains(char::is_lowercase)
-                && day_named(word, &LANGUAGES[0]).is_some()
-                || ["weekend", "weekday"].iter().any(|it| it.eq_ignore_ascii_case(word))
-        })
-    };
-    let warn = |source: String| {
-        sheet.doubt(|| format!("all flights were read as daily, although {source} may name days"));
-    };
-    if let Some(text) = sheet.name.iter().chain(&sheet.notes).copied().find(names_days) {
-        warn(quoted(text));
-    }
-    for field in
-        sheet.fields.iter().filter(|it| matches!(it.role, Role::Unused(_) | Role::Unfit(_)))
-    {
-        let texts = || field.texts().map(Distinct::text);
-        let has_digits = !field.is_empty() && texts().all(|it| DAYS.admits(it, &sheet.calendar));
-        if has_digits || texts().any(|it| names_days(&it)) {
-            warn(field.name());
-        }
-    }
+/// Returns whether a text such as "Sundays only" mentions a weekday. Only English names count when abbreviated.
+pub(crate) fn names_days(text: &str) -> bool {
+    text.split(|it: char| !it.is_alphabetic()).filter(|it| it.len() > 2).map(folded).any(|word| {
+        let word = word.strip_suffix('s').filter(|it| it.len() > 2).unwrap_or(&word);
+        let mut names = LANGUAGES.iter().flatten().chain(&["weekend", "weekday"]);
+        day_named(word, &LANGUAGES[0]).is_some() || names.any(|it| it.trim_end_matches('s') == word)
+    })
 }
 
 /// Returns whether a heading or a legend such as "1=Sunday" names Sunday before any other day.
@@ -200,8 +211,12 @@ fn check_numbering(sheet: &Sheet<'_>, field: &Field<'_>) {
     let Some(value) = cells().next().filter(|_| field.choices.notation.is_none()) else { return };
     let legends = sheet.notes.iter().copied().filter(|it| it.contains('='));
     let legend = legends.chain([field.heading]).find(|it| begins_with_sunday(it));
-    let is_count =
-        field.meaning.has("frequency") && cells().all(|it| whole_number(it.text()).len() <= 2);
+    let is_fraction = |text: &str| matches!(text.replace(' ', "").as_bytes(), [_, b'/', b'7']);
+    // A cell such as `2/4` shows that a slash separates weekdays.
+    let has_fractions = cells().any(|it| is_fraction(it.text()))
+        && cells().all(|it| is_fraction(it.text()) || !it.text().contains('/'));
+    let is_count = field.meaning.has("frequency")
+        && (has_fractions || cells().all(|it| whole_number(it.text()).len() <= 2));
     let text = match legend {
         Some(legend) => format!(
             "{} suggests that the week in {} begins on Sunday",
@@ -232,7 +247,7 @@ fn check_numbering(sheet: &Sheet<'_>, field: &Field<'_>) {
         is_count.then(|| sheet.choice("Ignore the column, and operate all flights daily", daily));
     let choices: Vec<_> = choices.chain(daily).collect();
     if choices.len() > 1 {
-        sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::Customary);
+        sheet.ask_as(SqlState::INVALID_TEXT_REPRESENTATION, text, choices);
     }
 }
 
@@ -259,7 +274,7 @@ impl Mark {
 }
 
 /// Returns whether a text is a valid cell in the column of a weekday.
-pub(super) fn is_mark(text: &str, day: usize) -> bool {
+pub(crate) fn is_mark(text: &str, day: usize) -> bool {
     Mark::parse(text, day).is_some()
 }
 
@@ -313,5 +328,5 @@ fn ask_about_sign(sheet: &Sheet<'_>, cells: &[(&Field<'_>, &Distinct<'_>)]) {
     let text =
         format!("the mark {} in {} can mean a flight or none", quoted(value.text()), field.name());
     let choices = vec![choice("a flight", "yes"), choice("no flight", "no")];
-    sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::Customary);
+    sheet.ask_as(SqlState::INVALID_TEXT_REPRESENTATION, text, choices);
 }

@@ -1,4 +1,4 @@
-//! Recognises the codes and names of common airliners, to judge a column without its heading and to offer IATA codes.
+//! Recognises the codes and names of common airliners, to judge a column without its heading and to translate it to IATA codes.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -111,8 +111,16 @@ pub(crate) fn without_winglets(code: &str) -> &str {
     }
 }
 
+/// Returns whether a text is a type with an IATA code, or resembles one. A maker's name alone is none.
+pub(crate) fn is_known_type(text: &str) -> bool {
+    let is_listed = || !is_digits(text) && IATA_CODES.values().any(|it| *it == text);
+    iata_code(text).is_some()
+        || is_listed()
+        || is_common_type(text) && text.contains(char::is_numeric)
+}
+
 /// Returns whether a text resembles a type such as `738`, `A320neo`, `737-800` or `ATR 72`.
-pub(crate) fn is_common_type(text: &str) -> bool {
+fn is_common_type(text: &str) -> bool {
     let text = whole_number(text).to_ascii_uppercase();
     let first_word = text.split(|it: char| !it.is_alphabetic()).next().unwrap_or_default();
     if MAKERS.split(' ').any(|it| it == first_word) {

@@ -35,6 +35,8 @@ pub(crate) struct Calendar {
     pub(crate) order: DateOrder,
     /// Whether serial dates count from 1904 instead of 1900.
     pub(crate) counts_from_1904: bool,
+    /// Whether `2027-07-06` means 7 June, because a spreadsheet has converted it in the wrong order.
+    pub(crate) swaps_iso_dates: bool,
     /// The first and the last day of the option `PERIOD`, which gives a year to the dates without one.
     pub(crate) period: Option<(i64, i64)>,
 }
@@ -131,6 +133,11 @@ impl Calendar {
         let year = |text: &str| digits(text).filter(|_| matches!(text.len(), 2 | 4)).map(Some);
         let named = if numbers.len() < 3 { Some(month(names.pop()?)?) } else { None };
         let (year, month, day) = match (numbers.as_slice(), named, self.order) {
+            ([first, day, month], None, _)
+                if self.swaps_iso_dates && first.len() == 4 && digits(month)? <= 12 =>
+            {
+                (year(first)?, digits(month)?, day)
+            }
             ([first, month, day], None, order)
                 if first.len() == 4 || order == DateOrder::Ymd && day.len() <= 2 =>
             {

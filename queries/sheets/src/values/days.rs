@@ -80,7 +80,7 @@ pub(crate) fn days_text(days: u8) -> String {
 }
 
 /// Parses the spellings that only the days of a timetable can have, such as `Daily except Sat`, with digits in a
-/// `notation`. They are not among [`DAYS`], because any other column with such values would then raise a question.
+/// `notation`. They are not among [`DAYS`], which also judges other columns.
 pub(crate) fn in_timetable(text: &str, notation: &str, calendar: &Calendar) -> Option<u8> {
     const EXCEPT: &str = "except";
     let read = |text: &str| {

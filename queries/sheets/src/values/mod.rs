@@ -15,6 +15,18 @@ pub(crate) fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+/// Returns whether a text is a quantity such as `-12`, `1,5` or `85%`.
+pub(crate) fn is_number(text: &str) -> bool {
+    let text = text.trim_start_matches(['+', '-']).trim_end_matches('%');
+    text.splitn(2, ['.', ',']).all(is_digits)
+}
+
+/// Returns whether a text can mean yes or no.
+pub(crate) fn is_flag(text: &str) -> bool {
+    let others = ["*", "ja", "nein", "oui", "non", "si", "ok"];
+    boolean(text).is_some() || others.iter().any(|it| it.eq_ignore_ascii_case(text))
+}
+
 /// Removes a fraction of zeros from a whole number, as in `145.0`.
 pub(crate) fn whole_number(text: &str) -> &str {
     let is_whole = |(whole, zeros): &(&str, &str)| {

@@ -91,7 +91,7 @@ impl Binder<'_> {
             return refuse(
                 "COPY schedule does not accept a column list or these options",
                 "Valid options are FORMAT, DELIMITER, ENCODING, TIME_MODE, DATE_ORDER, CARRIER, DATE, PERIOD, LAYOUT, \
-                 COMPLETE, PARTIAL, ACCEPT, KEEP, CANCEL_LIMIT, ON_CONFLICT, ON_ERROR, ON_AMBIGUITY, \
+                 COMPLETE, PARTIAL, ACCEPT, KEEP, CANCEL_LIMIT, ON_CONFLICT, ON_ERROR, \
                  and those of COPY ssim and COPY schedule_messages.",
             );
         }

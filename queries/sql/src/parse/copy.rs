@@ -243,9 +243,6 @@ fn sheet_option(
         "layout" => load.layout.replace(text(cursor, name)?).is_some(),
         "complete" => load.complete.replace(period(cursor)?).is_some(),
         "cancel_limit" => load.cancel_limit.replace(cancel_limit(cursor)?).is_some(),
-        "on_ambiguity" => {
-            load.assumes_answers.replace(is_first(cursor, name, ["warn", "stop"])?).is_some()
-        }
         "baseline" => load.baseline.replace(period(cursor).unwrap_or_default()).is_some(),
         _ => return Err(unrecognised(name, position)),
     })

@@ -74,9 +74,7 @@ fn only_an_administrator_sees_sql_and_an_import_hides_the_export() {
         browser.wait_for_text("Preview: the file has not been imported yet");
         browser.press("Columns");
         keep_picture(&browser, "import");
-        for hint in ["For very large files use psql", "Layout for psql"] {
-            assert_eq!(offers(&browser, hint), is_shown, "{hint}");
-        }
+        assert_eq!(offers(&browser, "For very large files use psql"), is_shown);
         assert!(!offers(&browser, "Excel") && !browser.text().contains("Horizon"));
         browser.press("Discard file");
         assert!(offers(&browser, "Excel"));

@@ -147,7 +147,7 @@ fn skipped_legs_and_questions_have_readable_dates() {
 
     let check =
         b"Registration,Start,End,Airport\nD-A,2027-11-02 20:00:00.000,2027-11-03 02:00:00.000,FRA";
-    let page = on_page(&client, "ask=true", check);
+    let page = on_page(&client, "", check);
     assert!(page.contains("2027-11-02 20:00&quot; in line 2"), "{page}");
 }
 

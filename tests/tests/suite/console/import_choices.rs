@@ -113,34 +113,26 @@ fn import_is_disabled_until_each_question_has_an_answer() {
 }
 
 #[test]
-fn one_click_applies_the_layout_of_a_warning_and_another_undoes_it() {
+fn placeholders_are_fields_and_no_layout_is_shown() {
     let (server, browser, directory) = data_page();
-    let file = include_str!("../../../data/lists/12-through-row.csv").replace("DH4", "DH8D");
-    choose(&browser, &directory, "week.csv", &file);
-    new_legs(&browser, 3);
-    keep_picture(&browser, "suggestions");
-    assert_eq!(browser.text().matches("spans several legs").count(), 1);
+    let file = "Flight,Date,From,To,STD (IST),STA (IST),Type,Market
+RB1,2026-11-02,DEL,BOM,08:00,10:00,320,DOM\nRB2,2026-11-02,BOM,DEL,11:00,13:00,Dornier 228,DOM\n";
+    choose(&browser, &directory, "week.csv", file);
+    browser.press("Ignore the marked columns");
+    browser.wait("document.querySelector('#outcome:not([inert]) .question') && !document.querySelector('.asked')");
+    keep_picture(&browser, "blanks");
+    assert_eq!(browser.run("return document.body.textContent.includes('LAYOUT')"), false);
 
-    answer(&browser, "through_rows");
-    new_legs(&browser, 2);
-    browser.click("#outcome:not([inert]) [data-answered] input[value='{}']");
-    new_legs(&browser, 3);
-
-    answer(&browser, "DH4");
-    answer(&browser, "through_rows");
+    browser.fill("[data-path*=STD]", "Asia/Kolkata");
+    browser.fill("[data-path*=STA]", "Asia/Kolkata");
+    browser.click(".blanks:has([data-path*=STD]) .fill");
+    browser.wait("document.querySelector('#outcome:not([inert]) [data-answered]')");
+    browser.fill("[data-path*=Dornier]", "D28");
+    browser.click(".blanks:has([data-path*=Dornier]) .fill");
     new_legs(&browser, 2);
     accept_first(&browser);
-    assert_eq!(asked(&server, "SELECT aircraft_type, count(*) FROM legs GROUP BY 1"), "DH4|2");
-}
-
-#[test]
-fn the_route_of_the_form_warns_of_each_assumed_answer() {
-    let (server, client) = empty();
-    for path in ["/data/load?format=auto&preview=true", "/data/load?format=auto"] {
-        let text = client.submit_form(path, WITH_STATUS).shows(&["may exclude rows"]).text();
-        assert_eq!(text.matches("was assumed").count(), 2, "{text}");
-    }
-    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "2");
+    assert_eq!(asked(&server, DEPARTURES), "1|11-02 02:30\n2|11-02 05:30");
+    assert_eq!(asked(&server, "SELECT aircraft_type FROM legs ORDER BY 1"), "320\nD28");
 }
 
 #[test]
@@ -151,18 +143,12 @@ fn an_answer_about_a_column_joins_the_layout() {
 RB1,2026-11-02,FRA,MUC,08:00,09:00,Scheduled,320\nRB2,2026-11-02,MUC,FRA,10:00,11:00,Cancelled,321\n";
     choose(&browser, &directory, "week.csv", file);
     answer(&browser, "skip");
+    browser.click(
+        "#outcome:not([inert]):has([data-answered]) [data-heading=Muster] [value=aircraft_type]",
+    );
     new_legs(&browser, 1);
-    browser.click("[data-heading=Muster] [value=aircraft_type]");
-    let layout = "document.querySelector('#outcome:not([inert]) .layout').textContent";
-    let option = browser.wait(&format!("{layout}.includes('aircraft_type') && {layout}"));
     accept_first(&browser);
-    let stored = "SELECT flight_number, aircraft_type FROM legs";
-    assert_eq!(asked(&server, stored), "1|320");
-
-    let (other, path) = (Server::start(), directory.path().join("week.csv"));
-    let option = option.as_str().unwrap();
-    asked(&other, &format!("\\copy schedule FROM '{}' WITH ({option})", path.display()));
-    assert_eq!(asked(&other, stored), "1|320");
+    assert_eq!(asked(&server, "SELECT flight_number, aircraft_type FROM legs"), "1|320");
 }
 
 #[test]
@@ -197,7 +183,7 @@ fn choices_are_offered_again_for_the_same_headings() {
     browser.wait_for_text("same headings as second.csv");
     browser.press("Forget them");
     choose(&browser, &directory, "fourth.csv", "Kiste;Reg\n321;D-RBAC\n");
-    figures(&browser, "1 row, 1 new, 0 changed, 0 unchanged");
+    browser.wait("document.querySelector('.asked [data-heading=Kiste]')");
     assert!(!is_offered());
 }
 
@@ -234,28 +220,23 @@ fn local_times_at_an_unknown_airport_ask_for_its_zone() {
 #[test]
 fn api_returns_the_questions_and_the_layout_as_data() {
     let (server, client) = empty();
-    let values = |query: &str, status: u16, is_assumed: bool| -> Vec<String> {
+    let values = |query: &str, status: u16| -> Vec<String> {
         let response = upload(&client, query, AMBIGUOUS.as_bytes());
         assert_eq!(response.status, status, "{}", response.body);
         let body = response.json();
         assert!(body["layout"].is_object(), "{body}");
         let questions = body["questions"].as_array().unwrap().iter();
-        let choices = questions
-            .filter(|it| it["assumed"] == is_assumed)
-            .flat_map(|it| it["choices"].as_array().unwrap());
+        let choices = questions.flat_map(|it| it["choices"].as_array().unwrap());
         choices.map(|it| format!("{}={}", it["parameter"], it["value"]).replace('"', "")).collect()
     };
-    assert_eq!(values("", 400, false), ["date_order=dmy", "date_order=mdy"]);
-    assert_eq!(
-        values("date_order=dmy&preview=true", 200, true),
-        ["time_mode=utc", "time_mode=local"]
-    );
-    assert_eq!(values("date_order=dmy&time_mode=utc&preview=true", 200, true), [""; 0]);
+    assert_eq!(values("time_mode=utc", 400), ["date_order=dmy", "date_order=mdy"]);
+    assert_eq!(values("date_order=dmy", 400), ["time_mode=utc", "time_mode=local"]);
+    assert_eq!(values("date_order=dmy&time_mode=utc&preview=true", 200), [""; 0]);
 
     let file = b"Flight,From,To,Foo,STA\nRB1,FRA,MUC,08:00,09:00\nRB2,FRA,MUC,soon,09:00\n";
     for query in [
-        "date=2027-01-14&mapping={%220.3%22:%22departure_time%22}",
-        "date=2027-01-15/2027-01-16&layout={%22columns%22:{%22Foo%22:%22departure_time%22}}",
+        "time_mode=utc&date=2027-01-14&mapping={%220.3%22:%22departure_time%22}",
+        "time_mode=utc&date=2027-01-15/2027-01-16&layout={%22columns%22:{%22Foo%22:%22departure_time%22}}",
     ] {
         assert_eq!(upload(&client, query, file).status, 400);
         let response = upload(&client, &format!("{query}&skip=true"), file);

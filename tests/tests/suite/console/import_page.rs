@@ -152,8 +152,7 @@ fn unknown_headings_are_mapped_and_the_preview_counts_changed_rows() {
         "fleet.csv",
         "Reg;Muster;Sitze\nD-RBAA;320;180\nD-RBAB;321;200\nD-RBAC;319;140\n",
     );
-    browser.press("How the file was read");
-    browser.wait_for_text("column B \"Muster\"");
+    browser.wait("document.querySelector('.asked [data-heading=Muster]')");
     browser.run(
         "const choice = document.querySelector('[data-maps=\"0.1\"]');
         choice.value = 'aircraft_type';

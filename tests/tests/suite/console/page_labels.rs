@@ -28,7 +28,7 @@ fn the_import_of_an_unchanged_file_is_described() {
     let (server, client) = shuttle();
     // An own export would store nothing, not even a filing.
     let file = client.get("/data/export/schedule.ssim").body.replace("ROTABASE", "PLANNING");
-    client.submit_form("/data/load?format=auto&ask=true", &file).shows(&["28 unchanged"]);
+    client.submit_form("/data/load?format=auto", &file).shows(&["28 unchanged"]);
     for path in ["/changes".to_owned(), format!("/changes/{}", asked(&server, LAST_CHANGE))] {
         client.open(&path).shows(&["No changes to the schedule"]).lacks("no rows");
     }

@@ -12,12 +12,11 @@ fn one_click_reads_the_current_stations() {
     browser.press("Data");
     let fleet = "Registration,Type,Current station\nD-RBAA,320,FRA\nD-RBAB,320,MUC\n";
     choose(&browser, &directory, "fleet.csv", fleet);
-    browser.wait_for_text("planning assumes where an aircraft without legs starts");
-    browser.click("#outcome .question input:not(:checked)");
+    browser.click(".asked [value=position]");
     browser.wait_for_text("2 new positions: D-RBAA at FRA, D-RBAB at MUC");
     keep_picture(&browser, "positions");
     let text = browser.text();
-    for absent in ["Warning", "planning assumes", "Import as", "Horizon", "since the export"] {
+    for absent in ["Warning", "may matter", "Import as", "Horizon", "since the export"] {
         assert!(!text.contains(absent), "{absent}: {text}");
     }
     assert_eq!(browser.run("return document.body.textContent.includes('rotation_id')"), false);

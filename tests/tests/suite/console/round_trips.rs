@@ -119,7 +119,10 @@ fn unedited_workbook_keeps_filed_offsets_and_leg_sequences() {
 fn longer_period_does_not_overwrite_a_leg_that_was_added_since() {
     let (_server, client) = shuttle();
     let [headings, out, back] = timetable(&client);
-    import(&client, b"Flight,Date,From,To,STD,STA\nRB100,2026-11-16,FRA,MUC,10:00,11:00");
+    import(
+        &client,
+        b"Flight,Date,From,To,STD (UTC),STA (UTC)\nRB100,2026-11-16,FRA,MUC,10:00,11:00",
+    );
     let longer = out.replacen("2026-11-15", "2026-11-22", 1);
     assert_rejected(&load(&client, "", &[&headings, &longer, &back]), "40001", "RB100");
 }

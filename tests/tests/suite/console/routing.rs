@@ -272,7 +272,7 @@ fn workbooks_and_csv_files_carry_periods_and_rules() {
     }
     import(
         &importer,
-        b"Tail;Station;From;Until;Check\nD-B;FRA;20.11.2026 22:00;21.11.2026 04:30;A check\n",
+        b"Tail;Station;From (UTC);Until (UTC);Check\nD-B;FRA;20.11.2026 22:00;21.11.2026 04:30;A check\n",
     );
     assert_eq!(
         asked(&target, &format!("{PERIODS} WHERE registration = 'D-B'")),

@@ -23,10 +23,10 @@ fn with_airports() -> (Server, Client) {
     (server, client)
 }
 
-/// Imports a file, and returns its notices.
+/// Imports a file whose unlabelled times are in UTC, and returns its notices.
 #[track_caller]
 fn notices(client: &Client, query: &str, file: impl AsRef<[u8]>) -> String {
-    let answer = upload(client, query, file.as_ref());
+    let answer = upload(client, &format!("time_mode=utc&{query}"), file.as_ref());
     assert_eq!(answer.status, 200, "{}", answer.body);
     answer.json()["notices"].to_string().replace("\\\"", "\"")
 }
@@ -186,10 +186,9 @@ fn clock_times_are_read_in_utc_or_in_the_zones_of_the_airports() {
     );
     let copied = "Carrier,Flight,Date,From,To,STD (local),STA (local),Departure UTC offset (min),Arrival UTC offset (min)
         X4,1,2026-10-27,FRA,MUC,2026-10-27 08:00,2026-10-27 09:00,120,120";
-    assert_contains(
-        &notices(&client, "", copied),
-        &["the offset 120 contradicts the time zone of FRA"],
-    );
+    let asked_offsets = upload(&client, "", copied.as_bytes());
+    assert_rejected(&asked_offsets, "22P04", "the offset 120 contradicts the time zone of FRA");
+    notices(&client, "mapping={%220.7%22:%22%22,%220.8%22:%22%22}", copied);
     asked(&server, "ALTER ROLE rotabase RESET TimeZone");
     let expected = "X1100|2026-11-03|02 23:30|03 00:40\nX1100A|2026-11-13|13 08:00|13 09:00\nX2145|2026-11-02|01 18:00|02 03:00
 X2146|2026-10-24|24 21:30|25 02:30\nX31|2026-11-02|02 08:00|02 09:00\nX41|2026-10-27|27 07:00|27 08:00";
@@ -234,7 +233,11 @@ fn registrations_and_rotations_beside_legs_assign_them_and_reimports_update() {
     notices(&client, "", file("10:00,11:00,D-RBAC,early", "10:00,11:00,,Late"));
     assert_eq!(asked(&server, assigned), "1 Early D-RBAC, 2 Late -");
     let torn = file("08:00,09:00,D-RBAA,Early", "10:00,11:00,D-RBAB,Early");
-    assert_rejected(&upload(&client, "", torn.as_bytes()), "22P02", "has another airplane");
+    assert_rejected(
+        &upload(&client, "time_mode=utc", torn.as_bytes()),
+        "22P02",
+        "has another airplane",
+    );
 }
 
 #[test]
@@ -345,29 +348,31 @@ fn through_flights_keep_their_day_and_concurrent_imports_add_them_once() {
 const ICAO_LEGS: &str = "Flight,Date,From,To,STD (UTC),STA (UTC),Type,Reg\nRB1,2026-11-02,FRA,MUC,08:00,09:00,A320,D-RBAA";
 
 #[test]
-fn a_sheet_with_an_uncertain_table_does_not_refuse_its_workbook() {
+fn a_sheet_with_an_uncertain_table_is_a_question() {
     let (_server, client) = with_airports();
     let checks =
-        "No,Reg,Type,Start,End,Hangar\n1,D-RBAA,320,2026-11-03 08:00Z,2026-11-03 18:00Z,H2";
+        "No,Reg,Type,Start,End,Remark\n1,D-RBAA,320,2026-11-03 08:00Z,2026-11-03 18:00Z,H2";
     for (rows, table) in [
-        ("Airline,Reg,Type\nRB,D-RBAA,320\nRB,D-RBAA,320".to_owned(), "airplanes"),
-        (checks.replace('Z', ""), "maintenance_periods"),
-        (checks.replace("Hangar", "Remark"), "maintenance_periods"),
-        (checks.replace("Hangar", "Lessor check"), "maintenance_periods"),
-        (checks.replace("18:00", "07:00"), "maintenance_periods"),
-        (checks.replace("2026-11-03 18", "2036-11-03 18"), "maintenance_periods"),
-        (checks.replace("RBAA", "RBAB"), "maintenance_periods"),
+        ("Airline,Reg,Type\nRB,D-RBAA,320\nRB,D-RBAA,320".to_owned(), "Fleet"),
+        (checks.to_owned(), "Maintenance"),
+        (checks.replace("Remark", "Lessor check"), "Maintenance"),
+        (
+            checks.replace("Remark", "Hangar").replace("2026-11-03 18", "2036-11-03 18"),
+            "Maintenance",
+        ),
     ] {
         let file = workbook(&[("Winter", ICAO_LEGS, &[]), ("Other", &rows, &[])]);
-        let layout = format!(r#""Other":{{"table":"{table}"}}"#);
-        assert_contains(&notices(&client, "preview=true", file), &["rows are skipped", &layout]);
+        let answer = upload(&client, "", &file);
+        assert_rejected(&answer, "22P04", "is not certain");
+        assert_contains(&answer.body, &[&format!("as {table}"), "Skip the sheet"]);
     }
 }
 
 #[test]
-fn one_layout_translates_the_types_of_all_sheets() {
-    let (_server, client) = with_airports();
+fn the_types_of_all_sheets_are_translated() {
+    let (server, client) = with_airports();
     let file = workbook(&[("Winter", ICAO_LEGS, &[]), ("Fleet", "Reg,Type\nD-RBAA,A320", &[])]);
-    let own = r#"{"columns":{"Type":{"values":{"A320":"320"}}}}"#;
-    assert_contains(&notices(&client, "", file), &[&format!(r#""Fleet":{own},"Winter":{own}"#)]);
+    notices(&client, "", file);
+    let types = "SELECT aircraft_type FROM legs UNION SELECT aircraft_type FROM airplanes";
+    assert_eq!(asked(&server, types), "320");
 }

@@ -21,5 +21,5 @@ super::transcripts! {
     known_airports, known_zones, leg_details, message_actions, message_conflicts,
     message_details, message_merging, message_reasons,
     message_times, moved_checks, night_flights, operating_carrier, other_nights, partial_sheets,
-    whole_exports,
+    sheet_questions, whole_exports,
 }

@@ -200,7 +200,7 @@ impl InputFile {
 
     /// Returns the questions that refuse the file.
     pub(super) fn open_questions(&self) -> impl Iterator<Item = &Question> {
-        self.report.iter().flat_map(|report| &report.questions).filter(|it| !it.is_assumed)
+        self.report.iter().flat_map(|report| &report.questions)
     }
 
     /// Returns the file's position in the order of loading. Tables follow those that they refer to, sheets of legs

@@ -19,7 +19,7 @@ pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
     let mut all_warnings: Vec<Value> =
         check.warnings.iter().map(|it| json!({"file": null, "message": it})).collect();
     for file in check.files.iter().filter(|file| file.is_loaded) {
-        let own = warnings(file, &check.files).into_iter();
+        let own = warnings(file).into_iter();
         all_warnings
             .extend(own.map(|it| json!({"file": file.path.to_string_lossy(), "message": it})));
     }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use rotabase_database::internal::session::Severity;
 use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_sheets::layout::ZONE_PLACEHOLDER;
-use rotabase_sheets::{Answer, Layout, Suggestion, Topic};
+use rotabase_sheets::{Answer, Layout, Topic};
 
 use super::input::InputFile;
 
@@ -72,27 +72,12 @@ pub(super) fn notices(file: &InputFile) -> impl Iterator<Item = String> {
     notices.map(|notice| message(&notice.error, None))
 }
 
-/// Returns the warnings about `file`, which is one of `files`.
-pub(super) fn warnings(file: &InputFile, files: &[InputFile]) -> Vec<String> {
-    let offers =
-        || file.report.iter().flat_map(|it| it.suggestions.iter().chain(&it.confirmations));
-    let with_hint = |warning: &SqlError| {
-        // A layout needs the shell's quotes and the name of its file.
-        let offer = offers()
-            .find(|it| it.warning.message == warning.message && it.warning.hint == warning.hint);
-        let hint = match offer {
-            Some(Suggestion { choice, .. }) => {
-                Some(format!("{} with {}", choice.text, flag(&choice.answer, file, files)))
-            }
-            None => hint(warning),
-        };
-        message(warning, hint)
-    };
-
+/// Returns the warnings about a file.
+pub(super) fn warnings(file: &InputFile) -> Vec<String> {
     let warnings = file.notices.iter().filter(|it| it.severity == Severity::Warning);
     // The report lists these errors as faults.
     let warnings = warnings.filter(|it| it.error.remedy() != Some(Remedy::SkipErrors));
-    warnings.map(|it| with_hint(&it.error)).collect()
+    warnings.map(|it| message(&it.error, hint(&it.error))).collect()
 }
 
 /// Returns the message, followed by the indented context, detail and `hint`.

@@ -297,7 +297,7 @@ impl Style {
     fn file_warnings(self, check: &Check) -> Vec<String> {
         let (mut lines, limit) = (check.warnings.clone(), self.limit(WARNING_LINES_MAX));
         for file in check.files.iter().filter(|file| file.is_loaded) {
-            for warning in warnings(file, &check.files) {
+            for warning in warnings(file) {
                 let text = format!("{}: {warning}", file.path.display());
                 lines.extend(text.lines().take(limit).map(str::to_owned));
                 let more = omitted(text.lines().count(), limit, "in this warning");

@@ -2,14 +2,10 @@
 
 use maud::{Html, html};
 use rotabase_sheets::tables::{TABLES, Table};
-use rotabase_sheets::{
-    Answer, Choice, ColumnLayout, HeadingReport, Layout, Question, Report, SheetReport,
-};
+use rotabase_sheets::{HeadingReport, Report, SheetReport};
 use serde_json::json;
 
-use crate::pages::common::wording::capitalised;
-
-/// The maximum number of headings of one sheet that the form offers.
+/// The maximum number of headings of one sheet that the form offers, and of its suspect ones.
 const HEADINGS_MAX: usize = 100;
 
 /// The maximum number of characters shown of a heading or a sample.
@@ -28,44 +24,16 @@ pub(super) fn render(report: &Report, is_unreadable: bool) -> Html {
         @if let Some(first) = sheets.first() {
             details.mapping open[is_unreadable || has_unknown] data-headings=(headings(sheets)) {
                 summary { @if first.name.is_some() { "Sheets and columns" } @else { "Columns" } }
-                @if report.questions.iter().any(|it| asks(report, it)) {
-                    p { "Choose the meaning of each marked column. " button #ignore type="button" { "Ignore the marked columns" } }
+                @if report.questions.iter().any(|it| !it.suspects.is_empty()) {
+                    p { "The marked columns are not used, but their values may matter. Choose the meaning of each, or load every row as if the file lacked them. " button #ignore type="button" { "Ignore the marked columns" } }
                 }
                 @for sheet in sheets {
                     @if let Some(name) = &sheet.name { (table_choice(sheet, name)) }
                     @if let Ok(table) = sheet.table { (column_choices(report, sheet, table)) }
                 }
-                details.psql {
-                    summary { "Layout for psql" }
-                    p.quiet { "With this option, " code { "\\copy schedule" } " reads the same columns in the same way." }
-                    pre.plan.layout { (Answer::Layout(Box::new(report.layout.clone()))) }
-                }
             }
         }
     }
-}
-
-/// Returns whether the grid asks a question, so that it needs no other place in the form.
-pub(super) fn asks(report: &Report, question: &Question) -> bool {
-    report.sheets.iter().any(|sheet| {
-        let mut headings = sheet.headings.iter().take(HEADINGS_MAX);
-        headings.any(|heading| is_choice_of_column(question, sheet, heading))
-    })
-}
-
-/// Returns whether a question is open, and each of its answers only selects a column for an unused heading or ignores it.
-fn is_choice_of_column(question: &Question, sheet: &SheetReport, heading: &HeadingReport) -> bool {
-    let selecting = |column: &str| {
-        let layout = Layout::of_column(&heading.key, ColumnLayout::named(column));
-        Answer::Layout(Box::new(layout.for_sheet(sheet.name.as_deref())))
-    };
-    let is_in_list = |choice: &Choice| {
-        let Answer::Layout(layout) = &choice.answer else { return false };
-        let own = layout.sheets.values().next().unwrap_or(layout);
-        let column = own.columns.get(&heading.key).and_then(|it| it.column.as_deref());
-        column.is_some_and(|column| choice.answer == selecting(column))
-    };
-    !question.is_assumed && heading.column.is_none() && question.choices.iter().all(is_in_list)
 }
 
 /// Returns the name and the headings of each sheet as JSON. The script finds remembered choices by them.
@@ -91,14 +59,18 @@ fn table_choice(sheet: &SheetReport, name: &str) -> Html {
     }
 }
 
-/// Renders the lists of a sheet's headings, starting with those that have a question.
+/// Renders the lists of a sheet's headings, starting with the suspect ones.
 fn column_choices(report: &Report, sheet: &SheetReport, table: &Table) -> Html {
-    let headings = sheet.headings.iter().take(HEADINGS_MAX).map(|heading| {
-        (heading, report.questions.iter().find(|it| is_choice_of_column(it, sheet, heading)))
-    });
-    let (asked, others): (Vec<_>, Vec<_>) = headings.partition(|(_, question)| question.is_some());
+    let mut questions = report.questions.iter().filter(|it| it.sheet == sheet.name);
+    let suspects =
+        questions.find(|it| !it.suspects.is_empty()).map_or_default(|it| it.suspects.as_slice());
+    let (asked, others): (Vec<_>, Vec<_>) =
+        sheet.headings.iter().partition(|it| suspects.contains(&it.at));
     html! {
-        div.fields { @for (heading, question) in asked.into_iter().chain(others) { (column_choice(sheet, table, heading, question)) } }
+        div.fields {
+            @for heading in asked.into_iter().take(HEADINGS_MAX) { (column_choice(sheet, table, heading, true)) }
+            @for heading in others.into_iter().take(HEADINGS_MAX) { (column_choice(sheet, table, heading, false)) }
+        }
     }
 }
 
@@ -106,15 +78,14 @@ fn column_choice(
     sheet: &SheetReport,
     table: &Table,
     heading: &HeadingReport,
-    question: Option<&Question>,
+    is_asked: bool,
 ) -> Html {
     let shown = |text: &str| text.chars().take(SHOWN_MAX).collect::<String>();
     html! {
-        label.asked[question.is_some()] {
-            @if let Some(question) = question { span { (capitalised(&question.text)) } }
-            @else { span { b { (shown(&heading.text)) } " " (shown(&heading.sample)) } }
+        label.asked[is_asked] {
+            span { b { (shown(&heading.text)) } " " (shown(&heading.sample)) }
             select data-maps={ (sheet.index) "." (heading.at) } data-sheet=[&sheet.name] data-heading=(heading.key) {
-                @if question.is_some() { option value="" selected disabled { "Choose…" } }
+                @if is_asked { option value="" selected disabled { "Choose…" } }
                 option value="" { "Ignore" }
                 @for column in table.columns.iter().filter(|it| it.is_imported()) {
                     option value=(column.name) selected[heading.column.is_some_and(|it| it.name == column.name)] { (column.title()) }

@@ -362,7 +362,7 @@ fn render(
         }
         @if preview.is_some() {
             // The script adds the answered questions.
-            div.questions { @for it in questions::applicable(report) { (questions::suggestion(report, it)) } }
+            div.questions {}
         }
         (conflicts::render(&conflicts::of(notices), preview.is_none() || options.overwrites()))
         @if let Some(preview) = preview { (overruled::render(&preview.overruled)) }
@@ -415,9 +415,6 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
 
 fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Preview>) -> Html {
     let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
-    let is_among_questions = |it: &TypedNotice| {
-        preview.is_some() && questions::applicable(report).any(|own| own.warning == it.notice.error)
-    };
     let about_airports = |it: &TypedNotice| match it.cause.as_deref() {
         Some(NoticeCause::UnregisteredAirports(codes)) => {
             Some(notices::unregistered_airports(codes))
@@ -443,7 +440,7 @@ fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Pre
         .iter()
         .filter(|it| it.outcome.is_none() && !notices::reports_reverted_edits(it))
         .filter(|it| !matches!(it.cause.as_deref(), Some(NoticeCause::Decisions(_))))
-        .filter(|it| about_airports(it).is_none() && !is_for_sql(it) && !is_among_questions(it))
+        .filter(|it| about_airports(it).is_none() && !is_for_sql(it))
         .partition(is_harmless);
     html! {
         @for it in shown { (notices::render(it)) }

@@ -3,10 +3,11 @@
 use maud::{Html, html};
 use rotabase_engine::schedule::AirportCode;
 use rotabase_queries::planning::merge::FileQuestion;
+use rotabase_sheets::layout::PLACEHOLDERS;
 use rotabase_sheets::tables::ColumnId;
-use rotabase_sheets::{Answer, Choice, HeadingReport, Question, Report, Suggestion};
+use rotabase_sheets::{Answer, Choice, Question, Report};
+use serde_json::{Value, json};
 
-use super::columns;
 use crate::exchange::import_options::parameter_of;
 use crate::format::{counted, time};
 use crate::pages::common::wording::capitalised;
@@ -15,11 +16,10 @@ use crate::pages::data::missing_airports::time_zone_form;
 /// The name of the question whether a file is a whole schedule.
 const VERSION: &str = "version";
 
-/// Renders the questions that the grid of columns does not ask, and then those in `last`. The script adds those that the
-/// user has answered, so the container is never omitted.
+/// Renders the questions, and then those in `last`. The script adds those that the user has answered, so the container is
+/// never omitted.
 pub(super) fn render(report: &Report, last: &Html) -> Html {
-    let questions = report.questions.iter().filter(|it| !columns::asks(report, it));
-    html! { div.questions { @for it in questions { (question(it)) } (last) } }
+    html! { div.questions { @for it in &report.questions { (question(it)) } (last) } }
 }
 
 /// Renders the question whether a file is a whole schedule, with the omitted legs that each answer cancels or keeps.
@@ -71,66 +71,62 @@ fn version_choice((parameter, value): (&str, &str), title: &str, explanation: &s
     }
 }
 
-/// Returns the warnings whose layout is complete, so that a click can apply it.
-pub(super) fn applicable(report: &Report) -> impl Iterator<Item = &Suggestion> {
-    report.suggestions.iter().filter(|it| matches!(it.choice.answer, Answer::Layout(_)))
-}
-
-/// Returns the unused heading that a correction reads, and the name of its new column.
-fn corrected<'r>(
-    report: &'r Report,
-    suggestion: &'r Suggestion,
-) -> Option<(&'r HeadingReport, &'r str)> {
-    let Answer::Layout(layout) = &suggestion.choice.answer else { return None };
+/// Returns whether an answer only ignores columns or selects their meanings, as the grid of columns does.
+fn is_in_grid(choice: &Choice) -> bool {
+    let Answer::Layout(layout) = &choice.answer else { return false };
     let own = layout.sheets.values().next().unwrap_or(layout);
-    let sheet = report.sheets.iter().find(|it| it.name == suggestion.sheet)?;
-    let mut unused = sheet.headings.iter().filter(|it| it.column.is_none());
-    unused.find_map(|it| Some((it, own.columns.get(&it.key)?.column.as_deref()?)))
+    own.columns
+        .values()
+        .all(|it| it.column.as_deref().is_some_and(|it| it != ColumnId::Position.name()))
 }
 
-/// Renders a warning as a question that needs no answer. Its second choice undoes the first. Once the correction has
-/// ended the warning, the script shows `data-applied` in its place.
-pub(super) fn suggestion(report: &Report, suggestion: &Suggestion) -> Html {
-    let name = format!("Warning: {}", capitalised(&suggestion.warning.message));
-    let (mut title, mut detail) = (name.clone(), suggestion.warning.detail.as_deref());
-    let (mut applied, mut correction) =
-        ("Correction applied".to_owned(), suggestion.choice.clone());
-
-    let corrected = corrected(report, suggestion);
-    if let Some((HeadingReport { key, .. }, column)) = corrected {
-        applied = format!("Correction applied to column \"{key}\"");
-        if column == ColumnId::Position.name() {
-            title = format!(
-                "Warning: Column \"{key}\" is ignored, but may show where each aircraft is."
-            );
-            detail = Some("Without it, planning assumes where an aircraft without legs starts.");
-            correction.text = "Read the column as aircraft positions".into();
-        }
-    }
-
-    html! {
-        fieldset.question name=(name) data-sheet=[&suggestion.sheet] data-applied=(applied)
-            data-corrects=[corrected.map(|it| &it.0.key)] {
-            legend { (title) }
-            @if let Some(detail) = detail { p.detail { (detail) } }
-            (choice(&correction, &name))
-            label {
-                input type="radio" name=(name) value="{}" data-parameter="layout" checked;
-                span { "Import the file without this correction" }
-            }
-        }
-    }
-}
-
+/// Renders a question. The grid asks that about suspect columns, so only its further answers are shown here.
 fn question(question: &Question) -> Html {
     let title = match &question.sheet {
         Some(sheet) => format!("Sheet \"{sheet}\": {}", question.text),
         None => capitalised(&question.text),
     };
+    let is_shown = |it: &&Choice| question.suspects.is_empty() || !is_in_grid(it);
+    let choices: Vec<&Choice> = question.choices.iter().filter(is_shown).collect();
     html! {
-        fieldset.question name=(title) data-sheet=[&question.sheet] {
-            legend { (title) }
-            @for it in &question.choices { (choice(it, &title)) }
+        @if !choices.is_empty() {
+            fieldset.question name=(title) data-sheet=[&question.sheet] {
+                legend { (title) }
+                @for it in choices { (choice(it, &title)) }
+            }
+        }
+    }
+}
+
+/// Returns the paths of the placeholders in a part of a layout.
+fn blanks(part: &Value) -> Vec<Vec<&str>> {
+    match part {
+        Value::String(text) if PLACEHOLDERS.contains(&text.as_str()) => vec![Vec::new()],
+        Value::Object(parts) => {
+            let paths = parts.iter().flat_map(|(key, part)| {
+                blanks(part).into_iter().map(move |path| [vec![key.as_str()], path].concat())
+            });
+            paths.collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Renders a field for each placeholder of a layout. The script puts the completed layout into the hidden radio button.
+fn blank_fields(layout: &Value, group: &str) -> Html {
+    // The last key of a replacement is its cell. Otherwise the one before it names the column or the sheet.
+    let subject = |path: &[&str]| match path {
+        [.., "values", name] | [.., name, _] => (*name).to_owned(),
+        _ => "All flights".to_owned(),
+    };
+    let paths = blanks(layout);
+    html! {
+        @if !paths.is_empty() {
+            div.fields.blanks data-layout=(layout.to_string()) {
+                @for path in &paths { label { span { (subject(path)) } input data-path=(json!(path).to_string()); } }
+                input type="radio" name=(group) data-parameter="layout" hidden;
+                button.fill type="button" { "Apply" }
+            }
         }
     }
 }
@@ -141,7 +137,7 @@ fn choice(Choice { text, answer, .. }: &Choice, group: &str) -> Html {
     html! {
         @match (answer, parameter_of(answer)) {
             (Answer::Zones(airports), _) => { p { (text) } (time_zone_form(airports.iter().map(AirportCode::as_str))) },
-            (Answer::LayoutLike(_), _) => p { (text) " " code { (answer) } },
+            (Answer::LayoutLike(layout), _) => { p { (text) } (blank_fields(&json!(layout), group)) },
             (_, (parameter, Some(value))) => label {
                 input type="radio" name=(group) value=(value) data-parameter=(parameter);
                 span { (text) }

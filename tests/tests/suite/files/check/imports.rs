@@ -27,20 +27,18 @@ fn other_cells_decide_an_ambiguous_one_in_a_mixed_column() {
     let times = "SELECT string_agg(to_char(departure_time, 'HH24:MI'), ' ' ORDER BY flight_number) FROM legs";
     let mixed = r#"(layout '{"columns": {"STD (UTC)": {"notation": "mixed"}, "STA (UTC)": {"notation": "mixed"}}}')"#;
     let dotted = schedule("01").replace("0.2951388889", "2.15").replace("0.5451388889", "2.45");
-    for options in ["(on_ambiguity warn)", mixed] {
-        for (text, expected) in [
-            (&schedule("01"), "12:05 06:00 12:00\n"),
-            (&schedule("02"), "12:05 15:36\n"),
-            (&dotted, "12:05 00:25 00:50\n"),
-        ] {
-            let loaded = load(&server, &[text], options, times);
-            assert!(loaded.out == expected && !loaded.err.contains("can also mean"), "{loaded:?}");
-        }
+    for (text, expected) in [
+        (&schedule("01"), "12:05 06:00 12:00\n"),
+        (&schedule("02"), "12:05 15:36\n"),
+        (&dotted, "12:05 00:25 00:50\n"),
+    ] {
+        let loaded = load(&server, &[text], mixed, times);
+        assert_eq!(loaded.out, expected, "{loaded:?}");
     }
 
     let both = schedule("01").replace("0.2951388889", "7.05");
-    let warning = load(&server, &[&both], mixed, times).err;
-    assert!(warning.contains("read as 06:00, but can also mean 00:25"), "{warning}");
+    let error = load(&server, &[&both], mixed, times).err;
+    assert!(error.contains("can mean 06:00 or 00:25"), "{error}");
 }
 
 #[test]

@@ -304,22 +304,21 @@ fn a_layout_can_name_its_file() {
 }
 
 #[test]
-fn the_layout_in_a_warning_can_be_pasted_into_a_shell() {
+fn the_layout_of_an_answer_can_be_pasted_into_a_shell() {
     let folder = Folder::new();
     let checks = file_starting_with("tests/data/days", "18");
     let files = r#"tests/data/days/00-first-version.csv tests/data/days/fleet.csv "it's.csv""#;
-    for (text, warning) in [
-        (checks.clone(), "may have airports"),
-        (checks.replace("Hangar", "Pilot's hangar"), "may have airports"),
+    for (text, question) in [
+        (checks.clone(), "may matter"),
+        (checks.replace("Hangar", "Pilot's hangar"), "may matter"),
         (checks.replace("Hangar", "Lessor").replace("ARN", "A bank"), "can fly"),
     ] {
         folder.write("it's.csv", &text);
-        let out = folder.check(files, 0).out;
-        assert!(out.contains(warning), "{out}");
+        let err = folder.check(files, 2).err;
+        assert!(err.contains(question), "{err}");
 
-        let flag = out.lines().find_map(|it| Some(&it[it.find("--layout")?..])).expect(&out);
-        let out = folder.check(&format!("{files} {flag}"), 0).out;
-        assert!(!out.contains(warning), "{out}");
+        let flag = err.lines().rev().find_map(|it| Some(&it[it.find("--layout")?..])).expect(&err);
+        folder.check(&format!("{files} {flag}"), 0);
     }
 }
 

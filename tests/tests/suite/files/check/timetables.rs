@@ -47,92 +47,81 @@ fn assert_findings(text: &str, flags: &str, expected: &[(&str, usize)]) {
     }
 }
 
-/// Asserts that a file loads with a warning, and returns all messages.
-fn assert_warns(server: &Server, text: &str, warning: &str) -> String {
-    let loaded = load(server, &[text], "", "SELECT count(*) > 0 FROM legs");
-    assert!(
-        loaded.out == "t\n" && loaded.err.contains(&format!("WARNING:  {warning}")),
-        "{loaded:?}"
-    );
-    loaded.err
-}
-
-/// Returns the option that a hint proposes.
-fn proposed_layout(messages: &str) -> String {
-    format!("({})", messages[messages.find("LAYOUT '").unwrap()..].lines().next().unwrap())
+/// Asserts that a file raises a question, and returns the option of the first answer that has `words`.
+#[track_caller]
+fn answer(server: &Server, text: &str, words: &str) -> String {
+    let error = load(server, &[text], "", "SELECT").err;
+    let line = error.lines().find(|it| it.contains(words)).expect(&error);
+    format!("({})", &line[line.find("LAYOUT '").expect(line)..])
 }
 
 #[test]
 fn day_changes_move_a_later_leg() {
-    let loaded = load(&Server::start(), &[&timetable("01")], "", &format!("{TIMES}; {FLEETS}"));
+    let (server, text) = (Server::start(), timetable("01"));
+    let layout = answer(&server, &text, "Ignore");
+    let loaded = load(&server, &[&text], &layout, &format!("{TIMES}; {FLEETS}"));
     assert!(loaded.out.starts_with("DOH|Tue 00:40|08:30\n"), "{loaded:?}");
-    assert!(loaded.out.ends_with("77X|1\n") && !loaded.err.contains("WARNING"), "{loaded:?}");
+    assert!(loaded.out.ends_with("77X|1\n"), "{loaded:?}");
 }
 
 #[test]
-fn a_day_change_counts_once_if_the_date_includes_it() {
+fn a_day_change_is_a_question_if_the_date_may_include_it() {
     let server = Server::start();
     let dated = timetable("02").replace("Leg", "DC out").replace("40,1\n", "40,0\n");
     let dated = dated.replace("16:30,2", "16:30,1");
+    assert!(load(&server, &[&dated], "", TIMES).out.starts_with("DOH|Tue 00:40|08:30\n"));
+
     let weekly = timetable("01").replace("1,77X,1,1", "2,77X,1,1");
-    for text in [dated.replace("07,DOH", "08,DOH"), dated, weekly] {
-        let loaded = load(&server, &[&text], "", TIMES);
+    for text in [dated.replace("07,DOH", "08,DOH"), weekly] {
+        let loaded = load(&server, &[&text], &answer(&server, &text, "Ignore"), TIMES);
         assert!(loaded.out.starts_with("DOH|Tue 00:40|08:30\n"), "{loaded:?}");
     }
 }
 
 #[test]
-fn a_column_that_contradicts_the_order_of_legs_is_a_warning_under_any_heading() {
+fn a_column_that_contradicts_the_order_of_legs_is_a_question_under_any_heading() {
     let server = Server::start();
-    assert_warns(&server, &timetable("01").replace("DC out", "Q"), "column \"Q\" suggests");
     for heading in ["Leg", "Etappe", "Leg sequence"] {
-        let text = timetable("02").replace("Leg", heading);
-        assert_warns(&server, &text, &format!("column \"{heading}\" suggests"));
+        answer(&server, &timetable("02").replace("Leg", heading), "Ignore");
     }
 
     for (old, new) in [("03:40", "03:40+1"), ("07,DOH", "08,DOH")] {
-        let loaded = load(&server, &[&timetable("02").replace(old, new)], "", TIMES);
-        assert!(loaded.out.starts_with("DOH|Tue") && !loaded.err.contains("WARNING"), "{loaded:?}");
+        let text = timetable("02").replace("Leg", "Leg sequence").replace(old, new);
+        let loaded = load(&server, &[&text], "", TIMES);
+        assert!(loaded.out.starts_with("DOH|Tue"), "{loaded:?}");
     }
 }
 
 #[test]
-fn aircraft_types_are_read_or_cause_a_warning_whose_hint_reads_them() {
+fn aircraft_types_are_read_or_offered() {
     let server = Server::start();
-    assert_eq!(load(&server, &[&timetable("04")], "", FLEETS).out, "738|1\nAT7|1\n");
+    for text in [timetable("03"), timetable("04")] {
+        assert_eq!(load(&server, &[&text], "", FLEETS).out, "738|1\nAT7|1\n");
 
-    for (text, heading) in [
-        (timetable("03"), "Type"),
-        (timetable("03").replace("Type", "Muster"), "Muster"),
-        (timetable("04").replace("ACtype", "Muster"), "Muster"),
-        (timetable("04").replacen(",738", ",737-800", 1), "ACtype"),
-    ] {
-        let warning = format!("column \"{heading}\" is ignored, but may have aircraft types");
-        let layout = proposed_layout(&assert_warns(&server, &text, &warning));
+        let text = text.replace("ACtype", "Muster").replace("Type", "Muster");
+        let layout = answer(&server, &text, "as Aircraft type");
         assert_eq!(load(&server, &[&text], &layout, FLEETS).out, "738|1\nAT7|1\n", "{layout}");
     }
 }
 
 #[test]
-fn marked_code_shares_cause_a_warning_whose_hint_skips_them() {
+fn marked_code_shares_can_be_skipped() {
     let server = Server::start();
     let remarks = timetable("05").replace("Codeshare", "Remark").replace(",Y", ",Operated by X2");
-    for (text, heading) in [(timetable("05"), "Codeshare"), (remarks, "Remark")] {
-        let warning = format!("column \"{heading}\" is ignored, but may mark code shares");
-        let layout = proposed_layout(&assert_warns(&server, &text, &warning));
-        let loaded = load(&server, &[&text], &layout, FLEETS);
-        assert!(loaded.out == "320|1\n" && !loaded.err.contains("WARNING"), "{loaded:?}");
+    for (text, words) in [(timetable("05"), "with \"Y\" in"), (remarks, "Skip")] {
+        let loaded = load(&server, &[&text], &answer(&server, &text, words), FLEETS);
+        assert_eq!(loaded.out, "320|1\n", "{loaded:?}");
     }
 }
 
 #[test]
 fn every_unused_column_is_listed() {
-    let text = timetable("05").replace("Codeshare", "Meal") + &"A note\n".repeat(60);
+    let text = timetable("05").replace("Codeshare", "Crew") + &"A note\n".repeat(60);
     let result = checked(&text, "");
     assert_eq!(result["warnings"], json!([]));
-    let line = "1 column was not loaded from file: Meal";
+    let line = "1 column was not loaded from file: Crew";
     assert!(each(&result["unchecked"], "message").contains(&line), "{result:#}");
-    assert!(result["files"][0]["notices"].to_string().contains("Meal"), "{result:#}");
+    assert!(result["files"][0]["notices"].to_string().contains("Crew"), "{result:#}");
 }
 
 #[test]
@@ -261,7 +250,7 @@ fn dotted_timestamps_and_former_airport_codes_are_read() {
 }
 
 #[test]
-fn a_further_column_of_dotted_timestamps_is_a_warning() {
+fn a_further_column_of_dotted_timestamps_is_a_question() {
     let server = Server::start();
     for (heading, cell) in [
         ("Updated", "2027-07-01 10.11.12"),
@@ -270,9 +259,8 @@ fn a_further_column_of_dotted_timestamps_is_a_warning() {
     ] {
         let text =
             format!("Flight,From,To,STD (UTC),STA (UTC),Date,{heading}\n{OUT},2027-06-07,{cell}\n");
-        let loaded = load(&server, &[&text], "", TIMES);
+        let loaded = load(&server, &[&text], &answer(&server, &text, "Ignore"), TIMES);
         assert_eq!(loaded.out, "FRA|Mon 06:00|07:20\n", "{loaded:?}");
-        assert!(loaded.err.contains("is ignored, but has dates or times"), "{loaded:?}");
     }
 }
 

@@ -38,8 +38,6 @@ pub(super) struct Report {
     pub(super) midnight: String,
     /// The detail of the notice about the changes that ASMs suppress.
     pub(super) suppressed: String,
-    /// The detail of the warning about two flights at one stop.
-    pub(super) shared_stop: String,
 }
 
 pub(super) struct Database {
@@ -88,8 +86,13 @@ impl Database {
         self.copy(&sheets::statement_for(file).unwrap_or_else(ssim), file).await
     }
 
-    pub(super) async fn import_partial(&self, sheet: &str) -> Report {
-        self.copy("COPY schedule FROM STDIN (PARTIAL, KEEP 'all')", sheet).await
+    /// Returns `None` if the sheet is refused because the flights of two days meet at a stop.
+    pub(super) async fn import_partial(&self, sheet: &str) -> Option<Report> {
+        match self.client.copy("COPY schedule FROM STDIN (PARTIAL, KEEP 'all')", sheet).await {
+            Ok(_) => Some(self.report()),
+            Err(error) if format!("{error:?}").contains("either of two days") => None,
+            Err(error) => panic!("{error:?}\n{sheet}"),
+        }
     }
 
     pub(super) async fn send(&self, messages: &str, options: &str) -> Report {
@@ -117,9 +120,8 @@ impl Database {
             "across the boundary",
             "across midnight",
             "take precedence over",
-            "either of two days",
         ];
-        let [conflicts, moves, boundary, midnight, suppressed, shared_stop] = topics.map(|topic| {
+        let [conflicts, moves, boundary, midnight, suppressed] = topics.map(|topic| {
             let own = notices.iter().filter(|it| it.message().contains(topic));
             own.filter_map(|it| it.detail()).collect::<String>()
         });
@@ -132,7 +134,6 @@ impl Database {
             boundary,
             midnight,
             suppressed,
-            shared_stop,
         }
     }
 

@@ -245,7 +245,12 @@ impl Airline {
         let sheet = without_title(&sheet);
 
         let (before, baseline) = (Before::read(&self.database).await, self.baseline().await);
-        let report = self.database.import_partial(sheet).await;
+        let Some(report) = self.database.import_partial(sheet).await else {
+            if !part.has_shared_stop() {
+                self.violate("only a shared stop refuses a partial sheet", &sheet);
+            }
+            return;
+        };
         self.absences.note(&before.legs, &before.filed);
         self.check_affected_edits(&baseline, &report).await;
 
@@ -262,8 +267,7 @@ impl Airline {
         let mut dates: Vec<Dates> = stated.map(|it| (mode.date(it), mode.date(it))).collect();
         dates.push(period);
         self.check_outside(&before, &after, mode, &dates);
-        let is_in_doubt = part.has_shared_stop() && !report.shared_stop.is_empty();
-        self.check_added(&before, &after, (mode, &[period]), mode == Mode::Local && !is_in_doubt);
+        self.check_added(&before, &after, (mode, &[period]), mode == Mode::Local);
         self.check_edits(&before, &after, report.overruled).await;
 
         self.database.import_partial(sheet).await;

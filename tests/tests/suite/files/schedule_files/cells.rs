@@ -5,6 +5,7 @@ use std::process::Command;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool::ProgramOutput;
 
+use super::lists::layouts;
 use super::{LEGS, assert_refused, path, preview, run};
 
 const FLIGHTS: &str = "SELECT carrier || flight_number FROM legs ORDER BY departure_time;";
@@ -37,7 +38,7 @@ fn count_of_flights_is_no_flight_number() {
     let server = Server::start();
     assert_eq!(preview(&server, "29-count-of-flights.csv", "", FLIGHTS).0, ["X1100", "X1102"]);
     let columns = [
-        "OP_UNIQUE_CARRIER,OP_CARRIER,OP_CARRIER_FL_NUM,ORIGIN_STATE_ABR,FLIGHTS",
+        "OP_UNIQUE_CARRIER,OP_CARRIER,OP_CARRIER_FL_NUM,ORIGIN_COUNTRY,FLIGHTS",
         "OH,OH,100,OH,1.00",
         "X1,X1,102,OH,1.00",
     ];
@@ -94,13 +95,14 @@ fn columns_are_offered_by_the_shape_of_their_cells() {
 }
 
 #[test]
-fn layout_in_a_hint_loads_the_file() {
+fn the_offered_layouts_accumulate() {
     let server = Server::start();
     let text = "Seats,Trip,Date,Pickup,Dropoff,Out (UTC),Back (UTC)\n150,X1900,2026-11-07,FRA,LHR,14:00,15:40";
-    let error = preview_text(&server, text, "", "").err;
-    let (_, layout) =
-        error.lines().find_map(|it| it.split_once("first choice of each: ")).expect(&error);
-    let output = preview_text(&server, text, &format!(", {layout}"), LEGS);
+    let mut layout = String::new();
+    for _ in 0..5 {
+        layout = format!(", {}", layouts(&preview_text(&server, text, &layout, ""))[0]);
+    }
+    let output = preview_text(&server, text, &layout, LEGS);
     assert_eq!(output.out, "X1900/07 FRA 07 14:00 LHR 07 15:40\n", "{layout}: {}", output.err);
 }
 
@@ -117,7 +119,7 @@ fn legs_are_numbered_only_on_request() {
         assert_eq!(output.out, expected, "{}", output.err);
     }
     for (columns, question) in [
-        (["Carrier,Trip", "X1,X1100", "X1,X1102"], "may be flights"),
+        (["Carrier,Trip", "X1,X1100", "X1,X1102"], "as Flight number"),
         (["Seats", "180", "180"], "has no carrier"),
     ] {
         let output = flights_with(&server, columns, numbers);
@@ -142,11 +144,11 @@ fn check_gives_each_file_its_own_flight_numbers() {
     assert_eq!(result["legs"], 3);
     assert_eq!(result["violations"].as_array().unwrap().len(), 1, "{result}");
     assert!(result["violations"].to_string().contains("MUC"), "{result}");
-    assert!(result["warnings"].to_string().contains("numbered 2 legs"), "{result}");
+    assert!(result.to_string().contains("numbered 2 legs"), "{result}");
 }
 
 #[test]
-fn block_times_decide_the_time_mode_if_only_one_fits() {
+fn block_times_can_prove_local_times() {
     let server = Server::start();
     let (legs, notices) = preview(&server, "34-block-time-proves-local.csv", "", LEGS);
     assert_eq!(legs[0], "X1100/02 FRA 02 07:00 LHR 02 08:40");
@@ -160,8 +162,8 @@ fn block_times_decide_the_time_mode_if_only_one_fits() {
             LEGS,
         )
     };
-    assert_eq!(load("X1100,FRA,LHR,23:00,00:35,95").out, "X1100/03 FRA 02 23:00 LHR 03 00:35\n");
     for rows in [
+        "X1100,FRA,LHR,23:00,00:35,95",
         "X1100,FRA,MUC,08:00,09:00,1:00",
         "X1100,FRA,LHR,08:00,09:00,1:30",
         "X1100,FRA,LHR,08:00,09:40,1:40\nX1102,FRA,LHR,10:00,10:40,1:40",
@@ -171,15 +173,8 @@ fn block_times_decide_the_time_mode_if_only_one_fits() {
 }
 
 #[test]
-fn further_times_are_a_question_only_with_a_later_date() {
-    let server = Server::start();
-    let (legs, notices) = preview(&server, "35-extra-times.csv", "", LEGS);
-    assert_eq!(legs, ["X1100/02 FRA 02 08:00 MUC 02 09:00"]);
-    assert!(notices.contains("\"Airborne\" is ignored"), "{notices}");
-    for later in ["X1102,2026-11-03", "X1102,01/12/2026"] {
-        let output = flights_with(&server, ["Flight,Jusque", "X1100,2026-11-02", later], "");
-        assert!(!output.success && output.err.contains("\"Jusque\" is not used"), "{}", output.err);
-    }
+fn further_times_are_a_question() {
+    assert_refused(&Server::start(), "35-extra-times.csv", "", &["\"Airborne\"", "may matter"]);
 }
 
 #[test]

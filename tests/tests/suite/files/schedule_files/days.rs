@@ -8,7 +8,6 @@ use super::lists::{assert_loads, copy, layouts, load};
 use super::run;
 
 const COMPLETE: &str = "COMPLETE '2027-09-06/2027-09-19'";
-const ASSUMING: &str = "COMPLETE '2027-09-06/2027-09-19', ON_AMBIGUITY warn, CANCEL_LIMIT 100";
 const COUNT: &str = "SELECT count(*) FROM legs;";
 const TIMETABLE: &str = "Flight,From,To,STD (local),STA (local),Period from,Period to";
 const OUTBOUND: &str = "RB410,ARN,CPH,07:00,08:15,2027-09-06,2027-09-19";
@@ -35,13 +34,6 @@ pub(super) fn refusal(server: &Server, text: &str, option: &str, cause: &str) ->
     output
 }
 
-#[track_caller]
-pub(super) fn assert_warns(server: &Server, text: &str, option: &str, warning: &str, legs: &str) {
-    let output = load(server, text, option, COUNT);
-    assert!(output.success && output.err.contains(warning), "{text}\n{}", output.err);
-    assert_eq!(output.out.trim_end(), legs, "{text}\n{}", output.err);
-}
-
 /// Returns the layout of the first choice that has `words`.
 #[track_caller]
 pub(super) fn answer<'o>(output: &'o ProgramOutput, words: &str) -> &'o str {
@@ -62,10 +54,10 @@ fn a_range_of_days_can_have_any_punctuation() {
 
     refusal(&server, &with("-Sat"), "", r#""-Sat" is not a list of days"#);
     for days in ["Mon÷Fri", "1..5"] {
-        assert_warns(&server, &with(days), "", "was read as Mon Fri", "8");
+        refusal(&server, &with(days), "", "can be a range");
     }
     let undated = format!("{TIMETABLE}\n{OUTBOUND}");
-    assert_warns(&server, &undated, r#"LAYOUT '{"days":"Mon*Fri"}'"#, "was read as Mon Fri", "4");
+    refusal(&server, &undated, r#"LAYOUT '{"days":"Mon*Fri"}'"#, "can be a range");
 }
 
 #[test]
@@ -79,8 +71,7 @@ fn a_weekday_under_an_unknown_heading_is_a_question() {
     let server = Server::start();
     let digits = file("01-short-weekday-headings");
     for text in [digits.replace("1,2,3,4,5,6,7", "M,T,W,T,F,S,S"), digits] {
-        let asked = refusal(&server, &text, "", "3 questions");
-        assert!(!asked.err.contains("first choice of each"), "{}", asked.err);
+        refusal(&server, &text, "", "3 questions");
 
         let layout = r#"LAYOUT '{"columns":{"M":"monday","W":"wednesday","F":"friday"}}'"#;
         assert_loads(&server, &text, layout, COUNT, "28");
@@ -90,24 +81,17 @@ fn a_weekday_under_an_unknown_heading_is_a_question() {
 }
 
 #[test]
-fn other_columns_beside_five_weekdays_are_no_question() {
+fn a_terminal_beside_five_weekdays_is_no_question() {
     let server = Server::start();
-    for (heading, cells) in [
-        ("Terminal", "X,X,X,X,X,6"),
-        ("Terminal", "1,1,1,1,1,7"),
-        ("Class", "X,X,X,X,X,S"),
-        ("Class", "1,2,3,4,5,S"),
-        ("Class", "M,T,W,T,F,Y"),
-    ] {
-        let text = timetable(&format!("Mon,Tue,Wed,Thu,Fri,{heading}"), cells);
-        assert_loads(&server, &text, "", COUNT, "10");
+    for cells in ["X,X,X,X,X,6", "1,1,1,1,1,7"] {
+        assert_loads(&server, &timetable("Mon,Tue,Wed,Thu,Fri,Terminal", cells), "", COUNT, "10");
     }
 }
 
 #[test]
 fn ditto_marks_cancel_no_flight() {
     let text = file("07-next-version-ditto-marks");
-    assert_warns(&Server::start(), &text, "", "the quoted cell in lines 4 to 5", "98");
+    refusal(&Server::start(), &text, "", "the quoted cell in lines 4 to 5");
 
     let server = server_with(&file("00-first-version"), COMPLETE);
     for text in [text.replace(',', ";"), text.replace('\n', "\r\n"), text.clone()] {
@@ -125,63 +109,41 @@ fn ditto_marks_cancel_no_flight() {
     let output = load(&server, &remark("slot requested,\nnot confirmed"), COMPLETE, "");
     assert!(output.success && !output.err.contains("WARNING"), "{}", output.err);
     let long = remark("tea, coffee, juice, water, wine,\nbeer, nuts, crisps, fruit");
-    assert_warns(&server, &long, COMPLETE, "lines 2 to 3", "112");
+    let asked = refusal(&server, &long, COMPLETE, "lines 2 to 3");
+    let options = format!("{COMPLETE}, {}", answer(&asked, "is one value"));
+    assert_loads(&server, &long, &options, COUNT, "112");
 }
 
 #[test]
-fn ditto_marks_in_any_list_are_a_warning() {
+fn ditto_marks_in_any_list_are_a_question() {
     let server = server_with(&file("fleet"), "");
-    assert_warns(&server, &file("09-checks-with-ditto-marks"), "", "lines 3 to 4", "0");
+    refusal(&server, &file("09-checks-with-ditto-marks"), "", "lines 3 to 4");
 }
 
 #[test]
-fn an_assumed_answer_cancels_no_weekday() {
+fn a_mistyped_weekday_cancels_no_flight() {
     let server = server_with(&file("00-first-version"), COMPLETE);
-    let cause = "would cancel legs that may be in the ignored column";
-    let text = file("10-next-version-thr");
-    for text in [file("02-next-version-weds"), text.replace("Thr", "Tue"), text.replace("Thr", "4")]
-    {
-        let varied = text.replacen("X,X,X,X,", "X,.,X,X,", 1);
-        refusal(&server, &varied, ASSUMING, cause);
+    for heading in ["Thr", "Tue", "4", "Cargo"] {
+        let text = file("10-next-version-thr").replace("Thr", heading);
+        let asked = refusal(&server, &text, COMPLETE, "may have days of operation");
+        let options = format!("{COMPLETE}, {}", answer(&asked, "as Thursday"));
+        assert_loads(&server, &text, &options, COUNT, "112");
     }
-
-    let refused = refusal(&server, &text, ASSUMING, cause);
-    for (choice, legs) in [("as Thursday", "112"), ("confirm the reading", "96")] {
-        let options = format!("{ASSUMING}, {}", answer(&refused, choice));
-        assert_loads(&server, &text, &options, COUNT, legs);
-    }
-
-    // The discarded column does not explain a cancellation on another day.
-    let server = server_with(&text.replace("Thr", "Cargo"), ASSUMING);
-    let shorter = text.replace("Thr", "Cargo").replacen("X,X,X,X,", ",X,X,X,", 1);
-    assert_warns(&server, &shorter, ASSUMING, "was assumed", "94");
 }
 
 #[test]
-fn an_assumed_answer_cancels_no_flight_in_further_columns() {
+fn a_flight_in_further_columns_is_not_cancelled() {
     let inbound = "RB411,CPH,ARN,09:00,10:15,2027-09-06,2027-09-19";
     let both = format!("{TIMETABLE},Days\n{OUTBOUND},daily\n{inbound},daily");
     let server = server_with(&both, COMPLETE);
     for (headings, cells) in [
         ("Flight,From,To,STD (local),STA (local)", "RB411,CPH,ARN,09:00,10:15"),
         ("Return flight,Return STD,Return STA", "411,09:00,10:15"),
+        ("Inbound,Orig,Dest,Dep,Arr", "RB411,CPH,ARN,09:00,10:15"),
     ] {
         let text = timetable(&format!("Days,{headings}"), &format!("daily,{cells}"));
-        let refused = refusal(&server, &text, ASSUMING, "may be in the ignored columns");
-        let confirmed = format!("{ASSUMING}, {}", answer(&refused, "confirm the reading"));
-        assert_eq!(load(&server, &text, &confirmed, COUNT).out.trim_end(), "14");
-
-        assert_warns(&server, &text.replace("411", "499"), ASSUMING, "was assumed", "14");
+        refusal(&server, &text, &format!("{COMPLETE}, CANCEL_LIMIT 100"), "answers each question");
     }
-}
-
-#[test]
-fn an_assumed_answer_about_other_columns_is_a_warning() {
-    let server = server_with(&file("00-first-version"), COMPLETE);
-    let headings = "Mon,Tue,Wed,Thu,Fri,Status,Approved on,Next flight";
-    let text = timetable(headings, "X,X,X,X,X,X,2027-10-01,RB411");
-    let text = format!("{text}\nRB412,ARN,OSL,11:00,12:00,2027-09-06,2027-09-19,X,X,X,X,X,C,,");
-    assert_warns(&server, &text, ASSUMING, "was assumed", "20");
 }
 
 #[test]
@@ -203,6 +165,8 @@ fn a_question_about_missing_columns_offers_other_tables() {
     assert!(!layouts(&asked).iter().any(|it| it.contains(r#""Finish Time":null"#)), "{asked:?}");
 
     let options = format!("TIME_MODE utc, {}", answer(&asked, "as End"));
+    let asked = refusal(&server, &text, &options, "\"Location\"");
+    let options = format!("TIME_MODE utc, {}", answer(&asked, "as Airport"));
     let ends = "SELECT to_char(ends_at, 'DD HH24:MI') FROM maintenance_periods ORDER BY 1;";
     assert_eq!(load(&server, &text, &options, ends).out, "07 03:00\n09 04:15\n");
 
@@ -228,5 +192,5 @@ fn a_fleet_list_asks_only_about_possible_ground_times() {
     }
 
     let visits = with("Entered,Released", "2027-09-06 21:00Z,2027-09-07 03:00Z");
-    assert_warns(&server, &visits, "", "is ignored, but has dates or times", "0");
+    refusal(&server, &visits, "", "the table of the rows is not certain");
 }

@@ -1,10 +1,11 @@
-//! Tests of the files in `tests/data/lists`, and of their variations. A valid file keeps its rows, and the layout in
-//! its warning gives those that its author meant.
+//! Tests of the files in `tests/data/lists`, and of their variations. A doubtful file is a question, and one
+//! answer gives the rows that its author meant.
 
 use rotabase_tests::files::in_repository;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::ProgramOutput;
 
+use super::days::{answer, refusal};
 use super::{LEGS, run};
 
 const ASSIGNED: &str = "UPDATE airplanes SET minimum_ground_time = '1 minute';
@@ -48,28 +49,23 @@ pub(super) fn assert_loads(server: &Server, text: &str, option: &str, query: &st
     assert_eq!(output.out.trim_end(), expected, "{text}\n{}", output.err);
 }
 
-/// Asserts the results of a file without and with the layout in its warning.
+/// Asserts that a file is a question, and the result of the first answer that has `words`.
 #[track_caller]
-fn assert_corrects(server: &Server, text: &str, query: &str, [before, after]: [&str; 2]) {
-    let output = load(server, text, "", query);
-    assert!(output.success && layouts(&output).len() == 1, "{text}\n{}", output.err);
-    assert_eq!(output.out.trim_end(), before, "{text}\n{}", output.err);
-
-    assert_loads(server, text, layouts(&output)[0], query, after);
+fn assert_answered(server: &Server, text: &str, words: &str, query: &str, expected: &str) {
+    let asked = refusal(server, text, "", words);
+    assert_loads(server, text, answer(&asked, words), query, expected);
 }
 
 #[test]
 fn a_check_gets_its_airport_under_any_heading() {
     let server = server_with(&["flights", "fleet"]);
-    assert_corrects(&server, &list("02-maintenance-station"), ASSIGNED, ["6", "4"]);
+    assert_answered(&server, &list("02-maintenance-station"), "as Airport", ASSIGNED, "4");
     for heading in ["Location", "Base", "Hangar", "Werft"] {
         let text = list("01-location").replace("Location", heading);
-        assert_corrects(&server, &text, ASSIGNED, ["6", "4"]);
+        assert_answered(&server, &text, "as Airport", ASSIGNED, "4");
     }
 
-    for (heading, cell) in
-        [("Confirmed", "YES"), ("Remark", "MLG change"), ("Hangar", "H2"), ("Check day", "MON")]
-    {
+    for (heading, cell) in [("Confirmed", "YES"), ("Remark", "MLG change"), ("Hangar", "H2")] {
         let text = list("01-location").replace("Location", heading).replace("VIE", cell);
         assert_loads(&server, &text, "", ASSIGNED, "6");
     }
@@ -81,25 +77,37 @@ fn every_table_offers_its_missing_columns() {
     let minimums = "SELECT sum(minimum_ground_time) FROM airports;";
     for heading in ["MTT", "Bodenzeit"] {
         let text = list("03-turn-times").replace("MTT", heading);
-        assert_corrects(&server, &text, minimums, ["00:00:00", "01:25:00"]);
+        assert_answered(&server, &text, "as Minimum", minimums, "01:25:00");
     }
     let zones = "SELECT time_zone FROM airports;";
-    assert_corrects(&server, "Airport,Olson\nVIE,Europe/Vienna", zones, ["", "Europe/Vienna"]);
+    assert_answered(
+        &server,
+        "Airport,Olson\nVIE,Europe/Vienna",
+        "as Time zone",
+        zones,
+        "Europe/Vienna",
+    );
 
     let minimum = "SELECT minimum_ground_time FROM airplanes;";
-    assert_corrects(&server, "Reg,MTT\nOE-XAA,35", minimum, ["00:00:00", "00:35:00"]);
+    assert_answered(&server, "Reg,MTT\nOE-XAA,35", "as Minimum", minimum, "00:35:00");
     assert_loads(&server, "Reg,Type,Seats,Age\nOE-XAA,AT7,70,15", "", minimum, "00:00:00");
 
     let leased = list("13-via").replace("Via", "Flown by").replace("SZG", "X2");
-    assert_corrects(&server, &leased, "SELECT operating_carrier FROM legs;", ["", "X2"]);
+    assert_answered(
+        &server,
+        &leased,
+        "as Operating carrier",
+        "SELECT operating_carrier FROM legs;",
+        "X2",
+    );
 }
 
 #[test]
-fn an_undecided_value_is_a_warning() {
+fn an_undecided_value_is_empty_or_a_bad_row() {
     let server = server_with(&["flights", "fleet"]);
-    assert_corrects(&server, &list("04-airport-tba"), ASSIGNED, ["0", "6"]);
-    assert_corrects(&server, "Reg,Type\nOE-XAB,tbd", TYPES, ["320 TBD", "320"]);
-    assert_corrects(&server, "Reg,Type\nOE-XAB,319\nTBA,321", TYPES, ["320 319 321", "320 319"]);
+    assert_loads(&server, &list("04-airport-tba"), "", ASSIGNED, "6");
+    assert_loads(&server, "Reg,Type\nOE-XAB,tbd", "", TYPES, "320");
+    refusal(&server, "Reg,Type\nOE-XAB,319\nTBA,321", "", "line 3, column 1");
 }
 
 #[test]
@@ -107,8 +115,14 @@ fn stated_time_zones_must_agree_with_the_used_ones() {
     let server = server_with(&["fleet"]);
     let text = list("05-zone-columns");
     let arrival = "SELECT to_char(arrival_time, 'HH24:MI') FROM legs;";
-    assert_corrects(&server, &text, arrival, ["15:30", "08:30"]);
-    assert_corrects(&server, &text.replace("Europe/Madrid", "UTC+2"), arrival, ["15:30", "08:30"]);
+    assert_answered(&server, &text, "Use the file's", arrival, "08:30");
+    assert_answered(
+        &server,
+        &text.replace("Europe/Madrid", "UTC+2"),
+        "Use the file's",
+        arrival,
+        "08:30",
+    );
     assert_loads(&server, &text.replace("PMB", "ZRH"), "", arrival, "08:30");
 
     let unknown = text.replace("PMB", "XXA");
@@ -117,18 +131,18 @@ fn stated_time_zones_must_agree_with_the_used_ones() {
     let check = "Reg,Airport,Start (local),End (local),Zone\n\
         OE-XAA,PMB,2027-06-08 10:30,2027-06-08 18:00,Europe/Madrid";
     let start = "SELECT to_char(starts_at, 'HH24:MI') FROM maintenance_periods;";
-    assert_corrects(&server, check, start, ["15:30", "08:30"]);
+    assert_answered(&server, check, "Use the file's", start, "08:30");
 
     run(&server, &copy("Airport,Time zone\nPMB,America/Chicago", "")).expect_success();
-    let output = load(&server, &text, "", "");
-    assert!(output.err.contains("ignored for PMB") && layouts(&output).is_empty(), "{output:?}");
+    assert_answered(&server, &text, "Use the file's", arrival, "08:30");
+    assert_answered(&server, &text, "read PMB in America/Chicago", arrival, "15:30");
 }
 
 #[test]
 fn a_list_of_registrations_and_stations_can_become_positions() {
     let text = "Registration,Current station\nOE-XAA,VIE";
     let counts = "SELECT count(*), (SELECT max(airport) FROM maintenance_periods) FROM airports;";
-    assert_corrects(&Server::start(), text, counts, ["1|", "0|VIE"]);
+    assert_answered(&Server::start(), text, "as a fleet", counts, "0|VIE");
 }
 
 #[test]
@@ -137,7 +151,7 @@ fn further_columns_do_not_turn_a_fleet_into_legs() {
     assert_loads(&server, &list("06-fleet-with-airline"), "", TYPES, "320");
     assert_loads(&server, &list("07-numbered-fleet"), "", TYPES, "320 320");
     let wide = "No,Reg,Type,Operator,Base,Owned,Seats,Flights\n1,OE-XAA,320,XAB,VIE,Yes,180,1234";
-    assert_corrects(&server, wide, TYPES, ["320", "320"]);
+    assert_answered(&server, wide, "Ignore", TYPES, "320");
 
     for incomplete in [
         "Flight,Date,From,To,STD (UTC),Reg,Type\nX1 10,2027-06-07,VIE,ZRH,08:00,OE-XAA,320",
@@ -165,26 +179,7 @@ fn an_uncertain_sheet_may_repeat_its_checks() {
     let file = in_repository("tests/data/lists/08-numbered-checks.xlsx");
     let import = format!("\\copy schedule from '{}' (ON_CONFLICT update)\n", file.display());
     let output = run(&Server::start(), &import.repeat(2));
-    assert!(output.success && !output.err.contains("rows are skipped"), "{output:?}");
-}
-
-#[test]
-fn an_uncertain_sheet_needs_no_privilege_and_changes_no_stored_period() {
-    let server = server_with(&["fleet"]);
-    let file = in_repository("tests/data/lists/08-numbered-checks.xlsx");
-    let stored = copy("Reg,Start,End,Airport\nOE-XAA,2027-06-07 01:00Z,2027-06-09 01:00Z,ZRH", "");
-    let role = "CREATE ROLE planner; GRANT ALL ON ALL TABLES IN SCHEMA public TO planner; \
-        REVOKE INSERT ON maintenance_periods FROM planner; SET ROLE planner;";
-
-    for (setup, option, airports) in
-        [(role, "", ""), (&stored, "", "ZRH"), ("", "(ON_CONFLICT update)", "ZRH")]
-    {
-        let import = format!("\\copy schedule from '{}' {option}", file.display());
-        let query = "SELECT airport FROM maintenance_periods;";
-        let output = run(&server, &format!("{setup}\nBEGIN;\n{import}\n{query} ROLLBACK;"));
-        assert!(output.success && output.err.contains("rows are skipped"), "{output:?}");
-        assert_eq!(output.out.trim_end(), airports);
-    }
+    assert!(output.success && !output.err.contains("is skipped"), "{output:?}");
 }
 
 #[test]
@@ -195,37 +190,42 @@ fn a_table_without_evidence_is_a_question() {
         "Airline,Reg,Type,In,Out\nX1,OE-XAA,HMV,2027-06-07 10:00Z,2027-06-08 10:00Z",
         "Reg,Type,Airline,From,To\nOE-XAA,320,X1,2020-01-01,2030-01-01",
     ] {
-        let output = load(&server, text, "ON_AMBIGUITY warn, ON_CONFLICT update", "");
+        let output = load(&server, text, "ON_CONFLICT update", "");
         let tables = ["airplanes", "maintenance_periods"]
             .map(|it| format!(r#"LAYOUT '{{"table":"{it}"}}'"#));
         assert!(!output.success && layouts(&output) == tables, "{output:?}");
     }
 
     let lease = list("01-location").replace("Location", "Lessor").replace("VIE", "A bank");
-    assert_corrects(&server, &lease, "SELECT count(*) FROM maintenance_periods;", ["1", "1"]);
-    assert_corrects(&server, "Reg,Type\nOE-XAB,C1", TYPES, ["320 C1", "320 C1"]);
+    assert_answered(
+        &server,
+        &lease,
+        "as Maintenance",
+        "SELECT count(*) FROM maintenance_periods;",
+        "1",
+    );
+    refusal(&server, "Reg,Type\nOE-XAB,C1", "", "may be that of a check");
 }
 
 #[test]
-fn the_best_column_of_airports_is_offered() {
+fn each_column_of_airports_is_offered() {
     let server = server_with(&["fleet"]);
     let text = list("01-location").replace("Location", "MRO,Location").replace("VIE", "SRT,ZRH");
+    let asked = refusal(&server, &text, "", "2 columns are not used");
+    let asked = refusal(&server, &text, answer(&asked, r#"Read column "Location""#), "\"MRO\"");
     let query = "SELECT airport FROM maintenance_periods;";
-    assert_corrects(&server, &text, query, ["", "ZRH"]);
-
-    let mistaken = load(&server, &text, r#"LAYOUT '{"columns":{"MRO":"airport"}}'"#, "");
-    assert_loads(&server, &text, layouts(&mistaken)[0], query, "ZRH");
+    assert_loads(&server, &text, answer(&asked, "Ignore it"), query, "ZRH");
 }
 
 #[test]
 fn translations_follow_the_stored_types() {
     let server = server_with(&["10-icao-flights"]);
-    let output = load(&server, &list("09-icao-fleet"), "", "");
-    assert!(output.err.contains("A320 to 320") && layouts(&output).is_empty(), "{output:?}");
-    assert_corrects(&server, &list("11-model-names"), TYPES, ["", "A320 738"]);
+    run(&server, "UPDATE legs SET aircraft_type = 'A320';").expect_success();
+    assert_loads(&server, &list("09-icao-fleet"), "", TYPES, "A320");
+    assert_loads(&server, &list("11-model-names"), "", TYPES, "A320 738");
 
     run(&server, "UPDATE legs SET aircraft_type = '73H';").expect_success();
-    assert_corrects(&server, "Reg,Type\nOE-XAA,B738", ASSIGNED, ["0", "6"]);
+    assert_loads(&server, "Reg,Type\nOE-XAA,B738", "", TYPES, "73H");
 }
 
 #[test]
@@ -238,63 +238,49 @@ fn variants_get_the_code_of_their_series() {
         ("Boeing 737-8AS", "738"),
         ("777-3DZ(ER)", "77W"),
         ("787-9 Dreamliner", "789"),
-        ("737-800BCF", "CODE"),
-        ("A330-243F", "CODE"),
     ] {
-        let output = load(&server, &format!("Reg,Model\nOE-XAA,{model}"), "", "");
-        assert!(output.err.contains(&format!(r#""{model}":"{code}""#)), "{output:?}");
+        assert_loads(&server, &format!("Reg,Model\nOE-XAA,{model}"), "", TYPES, code);
+    }
+    for freighter in ["737-800BCF", "A330-243F"] {
+        refusal(&server, &format!("Reg,Model\nOE-XAA,{freighter}"), "", "as Aircraft type");
     }
 }
 
 #[test]
 fn an_answer_keeps_the_layout_of_its_statement() {
     let server = Server::start();
-    let text = "Kennung,Type\nOE-XAA,320\nOE-XAB,Airbus A321";
+    let text = "Kennung,Type\nOE-XAA,320\nOE-XAB,Dornier 228";
     let asked = load(&server, text, r#"LAYOUT '{"columns":{"Kennung":"registration"}}'"#, "");
-    assert_loads(&server, text, layouts(&asked)[0], TYPES, "320 321");
+    assert_loads(&server, text, layouts(&asked)[0], TYPES, "320");
 }
 
 #[test]
 fn a_time_zone_for_either_end_is_compared_but_not_offered() {
     let text = list("13-via").replace("Via", "Time zone").replace("SZG", "Europe/Madrid");
     let output = load(&Server::start(), &text.replace("VIE", "PMB"), "", "");
-    assert!(output.err.contains("ignored for PMB") && layouts(&output).is_empty(), "{output:?}");
+    assert!(output.err.contains("PMB is in") && !output.err.contains("zones"), "{output:?}");
 }
 
 #[test]
-fn icao_codes_and_model_names_are_translated_on_request() {
+fn icao_codes_and_model_names_are_translated() {
     let server = server_with(&["flights"]);
-    assert_corrects(&server, &list("09-icao-fleet"), ASSIGNED, ["0", "6"]);
-    assert_corrects(&server, &list("11-model-names"), TYPES, ["", "320 738"]);
+    assert_loads(&server, &list("09-icao-fleet"), "", ASSIGNED, "6");
+    assert_loads(&server, &list("11-model-names"), "", TYPES, "320 738");
     let kept = r#"LAYOUT '{"columns":{"Type":{"values":{"A320":"A320"}}}}'"#;
     assert_loads(&server, &list("09-icao-fleet"), kept, TYPES, "A320");
 
     let mixed = "Reg,Type\nOE-XAA,B38M\nOE-XAB,Embraer 195\nOE-XAC,320";
-    assert_loads(&server, mixed, layouts(&load(&server, mixed, "", ""))[0], TYPES, "7M8 E95 320");
+    assert_loads(&server, mixed, "", TYPES, "7M8 E95 320");
 }
 
 #[test]
 fn translated_legs_are_exported() {
     let server = Server::start();
     let text = list("10-icao-flights");
-    let warned = load(&server, &text, "", "SELECT DISTINCT aircraft_type FROM legs;");
-    assert_eq!(warned.out, "A320\n");
-
-    let export = load(&server, &text, layouts(&warned)[0], "COPY ssim TO STDOUT;").out;
+    let export = load(&server, &text, "", "COPY ssim TO STDOUT;").out;
     let types: Vec<_> =
         export.lines().filter(|it| it.starts_with('3')).map(|it| &it[72..75]).collect();
     assert_eq!(types, ["320", "320"]);
-}
-
-#[test]
-fn a_hint_keeps_the_layout_of_its_statement() {
-    let server = Server::start();
-    let text = "Reg,Type,MTT\nOE-XAA,A320,35";
-    let first = load(&server, text, "", "");
-    let second = load(&server, text, layouts(&first)[0], "");
-
-    let query = "SELECT aircraft_type, minimum_ground_time FROM airplanes;";
-    assert_loads(&server, text, layouts(&second)[0], query, "320|00:35:00");
 }
 
 #[test]
@@ -302,8 +288,7 @@ fn a_through_row_can_be_skipped_where_other_rows_have_its_legs() {
     let server = Server::start();
     let text = list("12-through-row");
     let all = "VIESZG VIEZRH SZGZRH";
-    assert_corrects(&server, &text, ROUTES, [all, "VIESZG SZGZRH"]);
-    assert_corrects(&server, &text, "SELECT airplanes_needed FROM fleet_requirements;", ["2", "1"]);
+    assert_answered(&server, &text, "Skip these rows", ROUTES, "VIESZG SZGZRH");
     assert_loads(&server, &text, r#"LAYOUT '{"through_rows":true}'"#, ROUTES, all);
     assert_loads(&server, &text.replacen("X1 30", "X1 31", 1), "", ROUTES, all);
 
@@ -316,30 +301,18 @@ fn a_through_row_can_be_skipped_where_other_rows_have_its_legs() {
 }
 
 #[test]
-fn a_row_with_a_stop_is_a_warning() {
+fn a_row_with_a_stop_is_a_question() {
     let server = Server::start();
     let with = |heading, cell| list("13-via").replace("Via", heading).replace("SZG", cell);
     for (heading, cell) in [("Via", "SZG"), ("Stop 1", "Salzburg"), ("Routing", "VIE-SZG-ZRH")] {
-        assert_corrects(&server, &with(heading, cell), ROUTES, ["VIEZRH", ""]);
+        assert_answered(&server, &with(heading, cell), "Ignore it", ROUTES, "VIEZRH");
     }
-    assert!(load(&server, &list("13-via"), "", "").err.contains("Drop these flights"));
-
-    for (heading, cell) in [("Via", "Non-stop"), ("Alternate", "BSL"), ("Routing", "VIE-ZRH-GVA")] {
-        assert_loads(&server, &with(heading, cell), "", ROUTES, "VIEZRH");
-    }
-}
-
-#[test]
-fn no_hint_selects_a_time_zone() {
-    let output = load(&Server::start(), &list("16-india-time"), "", "");
-    let hint = output.err.lines().find(|it| it.starts_with("HINT")).expect(&output.err);
-    assert!(!output.success && !hint.contains("time_mode"), "{hint}");
 }
 
 #[test]
 fn placeholders_are_refused_until_they_are_filled_in() {
     let server = Server::start();
-    let india = list("16-india-time").replace("Planned", "Firm");
+    let india = list("16-india-time").replace("Status", "Remarks");
     let rare = list("11-model-names").replace("Airbus A320", "Dornier 228");
     for (text, placeholder, value, query, expected) in [
         (india, "AREA/CITY", "Asia/Kolkata", LEGS, "DEL 07 02:30"),

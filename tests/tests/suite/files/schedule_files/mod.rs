@@ -11,6 +11,7 @@ mod workbooks;
 use rotabase_tests::files::in_repository;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::ProgramOutput;
+use rotabase_tests::transcript::assert_no_import_warning;
 
 /// Lists the legs with their times in UTC, as in `X1100/02 FRA 02 08:00 MUC 02 09:00`.
 const LEGS: &str = "SELECT format('%s%s/%s %s %s %s %s', carrier, flight_number, to_char(day_of_origin, 'DD'), \
@@ -29,7 +30,9 @@ fn load(file: &str, options: &str) -> String {
 
 /// Runs a script until its first error. Only the rows of queries are printed.
 fn run(server: &Server, script: &str) -> ProgramOutput {
-    server.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], script)
+    let output = server.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], script);
+    assert_no_import_warning(script, &output.err);
+    output
 }
 
 /// Adds the airports and the airplane that the files refer to.

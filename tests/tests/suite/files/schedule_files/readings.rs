@@ -59,9 +59,6 @@ fn missing_time_modes_and_dates_are_questions() {
     assert_refused(&server, file, "", &["Dep (min)", "TIME_MODE utc", "TIME_MODE local"]);
     let legs = preview(&server, file, "time_mode utc", LEGS).0;
     assert_eq!(legs, ["X1100/02 FRA 02 09:00 MUC 02 10:05"]);
-    let (assumed, notices) = preview(&server, file, "on_ambiguity warn", LEGS);
-    assert_eq!(assumed, legs);
-    assert!(notices.contains("WARNING"), "{notices}");
 
     let file = "21-no-date.csv";
     assert_refused(&server, file, "", &["STD (UTC)", "DATE '", "PERIOD '"]);
@@ -94,12 +91,10 @@ fn maintenance_has_its_times_or_its_last_day() {
 }
 
 #[test]
-fn contradicting_block_time_is_a_warning() {
-    let server = with_base(Server::start());
-    let (legs, notices) = preview(&server, "16-block-time-disagrees.csv", "", LEGS);
-    assert_eq!(legs.len(), 2);
-    assert!(notices.contains("WARNING:  1 row contradicts column \"Block time\""), "{notices}");
-    assert!(notices.contains("line 3"), "{notices}");
+fn contradicting_block_time_is_a_bad_row() {
+    let (server, file) = (with_base(Server::start()), "16-block-time-disagrees.csv");
+    assert_refused(&server, file, "", &["line 3", "(Block time)", "contradicts"]);
+    assert_eq!(preview(&server, file, "on_error ignore", LEGS).0.len(), 1);
 }
 
 #[test]
@@ -115,8 +110,8 @@ fn no_airplane_is_invented() {
     let query = "SELECT registration, aircraft_type FROM airplanes;";
     let file = "18-registration-without-hyphen.csv";
     assert_eq!(preview(&server, file, "on_conflict update", query).0, ["D-XAAA|321"]);
-    let parts = ["\"Aircraft\"", "registrations or aircraft types", "A320neo"];
-    assert_refused(&server, "19-type-under-aircraft.csv", "", &parts);
+    let query = "SELECT aircraft_type, (SELECT count(*) FROM airplanes) FROM legs LIMIT 1;";
+    assert_eq!(preview(&server, "19-type-under-aircraft.csv", "", query).0, ["32N|1"]);
 }
 
 #[test]
@@ -165,17 +160,16 @@ fn column_that_could_change_the_days_or_the_times_is_never_ignored() {
         ("Pattern", ["135", "67"], "days_of_operation"),
         ("Weekly frequency", ["7", "14"], "Ignore"),
         ("Frequency", ["7", "14"], "numbers of flights"),
-        ("Half", ["AM", "PM"], "halves of a day"),
+        ("Half", ["AM", "PM"], "its values may matter"),
+        ("Clock", ["LT", "UTC"], "because the file has \"UTC\""),
+        ("Time zone", ["EST", "EST"], "because the file has \"EST\""),
+        ("Remark", ["Sat only", ""], "may have days of operation"),
     ] {
         let (is_loaded, messages) = load_with_column(&server, heading, cells);
         assert!(!is_loaded && messages.contains(part), "{heading}: {messages}");
     }
     for (heading, cells, part) in [
-        ("Clock", ["LT", "UTC"], "suggests UTC"),
-        ("Time zone", ["EST", "EST"], "suggests a time zone"),
-        ("TZ", ["ET", "ET"], "suggests a time zone"),
         ("Pax", ["120", "134"], "read 2 rows"),
-        ("Remark", ["Sat only", ""], "read as daily"),
         ("M,T,W,T,F,S,S", ["X,,X,,,,", ",,,X,,,"], "with 3 legs"),
     ] {
         let (is_loaded, messages) = load_with_column(&server, heading, cells);
@@ -194,7 +188,7 @@ fn legend_of_a_week_from_sunday_is_a_question() {
 }
 
 #[test]
-fn flights_of_two_days_at_one_stop_cause_a_warning_unless_their_days_are_stated() {
+fn flights_of_two_days_at_one_stop_need_their_days_of_origin() {
     let server = Server::start();
     let read = |heading: &str, rows: [&str; 4]| {
         let script = format!(
@@ -205,7 +199,6 @@ fn flights_of_two_days_at_one_stop_cause_a_warning_unless_their_days_are_stated(
             rows.join("\n")
         );
         let output = run(&server, &script);
-        assert!(output.success, "{}", output.err);
         (output.err.contains("either of two days"), output.out.trim_end().to_owned())
     };
 

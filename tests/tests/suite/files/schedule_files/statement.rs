@@ -54,9 +54,9 @@ fn one_error_has_all_questions() {
 fn mistyped_layouts_are_refused() {
     let server = Server::start();
     for (layout, cause) in [
-        ("{", "invalid LAYOUT"),
+        ("{", "invalid layout"),
         (r#"{"colums":{}}"#, "colums"),
-        (r#"{"columns":{"Seat":null}}"#, "no column \"Seat\""),
+        (r#"{"columns":{"Seat":"suffix"}}"#, "no column \"Seat\""),
         (r#"{"columns":{"Seats":"seats"}}"#, "no column \"seats\""),
         (r#"{"columns":{"Days":{"notation":"roman"}}}"#, "roman"),
     ] {

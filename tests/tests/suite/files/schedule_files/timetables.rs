@@ -1,9 +1,9 @@
-//! An import states which days it has read, and warns of the columns that may give other days.
+//! An import states which days it has read, and asks about the columns that may give other days.
 
 use rotabase_tests::server::Server;
 
-use super::days::{answer, assert_warns, refusal};
-use super::lists::{assert_loads, layouts, load};
+use super::days::{answer, refusal};
+use super::lists::{assert_loads, load};
 use super::run;
 
 const COUNT: &str = "SELECT count(*) FROM legs;";
@@ -54,7 +54,9 @@ fn the_notice_has_the_days_as_they_were_read() {
 #[test]
 fn the_heading_of_the_days_can_name_a_time_mode() {
     let server = Server::start();
-    assert_reads(&server, &week("Days (UTC)", "3"), "", DEPARTURES, "Wed 08 22:40");
+    let utc = week("Days (UTC)", "3");
+    let asked = refusal(&server, &utc, "", "can count its days in UTC or in local time");
+    assert_reads(&server, &utc, answer(&asked, "In UTC"), DEPARTURES, "Wed 08 22:40");
 
     // In UTC, the period would have the night of the following Monday instead.
     let both = week("Days (UTC),Days (local)", "7,1");
@@ -65,7 +67,7 @@ fn the_heading_of_the_days_can_name_a_time_mode() {
     assert_reads(&server, &bare, "TIME_MODE utc", DEPARTURES, "Sun 12 00:40");
 
     let unknown = week("Days (local)", "3").replace("(local),", "(UTC),").replace("ARN", "XXA");
-    assert_warns(&server, &unknown, "", "no time zone is known for XXA", "1");
+    refusal(&server, &unknown, "", "airport has no time zone: XXA");
 }
 
 #[test]
@@ -92,21 +94,25 @@ fn seven_unused_columns_of_marks_are_offered_as_weekdays() {
     for (headings, cells) in [
         ("Mondays,Tuesdays,Wednesdays,Thursdays,Fridays,Saturdays,Sundays", ",X,,X,,,X"),
         (
-            "Meal,on_sun,on_mon,on_tue,on_wed,on_thu,on_fri,on_sat",
-            "true,true,false,true,false,true,false,false",
+            "Pax,on_sun,on_mon,on_tue,on_wed,on_thu,on_fri,on_sat",
+            "1,true,false,true,false,true,false,false",
         ),
     ] {
         let text = undated(headings, cells);
-        let output = load(&server, &text, PERIOD, COUNT);
-        assert!(output.err.contains("may mark weekdays") && output.out == "7\n", "{output:?}");
-        let options = format!("{PERIOD}, {}", layouts(&output)[0]);
+        let asked = refusal(&server, &text, PERIOD, "may mark weekdays");
+        let options = format!("{PERIOD}, {}", answer(&asked, "Read them as"));
         assert_reads(&server, &text, &options, WEEKDAYS, "247");
     }
 
     let text = week("Qa,Qb,Qc,Qd,Qe,Qf,Qg", ",X,,X,,,X");
     let asked = refusal(&server, &text, "", "needs the column Days");
     assert_reads(&server, &text, answer(&asked, "as Mon to Sun"), WEEKDAYS, "247");
-    assert_reads(&server, &week("Days,Qa,Qb,Qc,Qd,Qe,Qf,Qg", "1,,X,,X,,,X"), "", WEEKDAYS, "1");
+    refusal(
+        &server,
+        &week("Days,Qa,Qb,Qc,Qd,Qe,Qf,Qg", "1,,X,,X,,,X"),
+        "",
+        "3 columns are not used",
+    );
 }
 
 #[test]
@@ -130,10 +136,9 @@ fn a_timetable_keeps_its_column_of_days() {
         let refused = refusal(&server, &text, option, r#""workdays" is not a list of days"#);
         assert!(!refused.err.contains("daily"), "{}", refused.err);
     }
-    assert_reads(&server, &week("Days,Mon,Tue", "workdays,X,"), "", WEEKDAYS, "1");
-    let given = r#"ON_AMBIGUITY warn, LAYOUT '{"days":"12"}'"#;
-    assert_eq!(load(&server, &week("Days", "workdays"), given, WEEKDAYS).out, "12\n");
-    assert_reads(&server, &undated("Date,Days", "2027-09-07,M-F"), "", WEEKDAYS, "2");
+    refusal(&server, &week("Days,Mon,Tue", "workdays,X,"), "", r#"column "Days""#);
+    let given = r#"LAYOUT '{"days":"12","columns":{"Days":null}}'"#;
+    assert_reads(&server, &week("Days", "workdays"), given, WEEKDAYS, "12");
 }
 
 #[test]
@@ -146,27 +151,21 @@ fn numbered_headings_are_no_unread_flight() {
 }
 
 #[test]
-fn cells_and_columns_that_may_restrict_the_days_cause_a_warning() {
+fn cells_and_columns_that_may_restrict_the_days_are_questions() {
     let server = Server::start();
-    assert_warns(&server, &week("Frequency", "4/7"), "", "a number of days per week", "2");
+    refusal(&server, &week("Frequency", "4/7"), "", "numbers of flights");
     assert_reads(&server, &week("Days", "6/7"), "", WEEKDAYS, "67");
-    assert_warns(&server, &week("Days,Except", "daily,Sun"), "", "may exclude days", "7");
-    assert_reads(&server, &week("Days,Except,Week interval", "2,,1"), "", WEEKDAYS, "2");
-    assert_warns(&server, &week("Days,Exceptions", "daily,Sun"), "", "may exclude days", "7");
-    for (heading, cell) in
-        [("Week interval", "weekly"), ("Interval", "45"), ("Exception code", "A")]
-    {
-        let text = week(&format!("Days,{heading}"), &format!("2,{cell}"));
-        assert_reads(&server, &text, "", WEEKDAYS, "2");
-    }
     let slashes = week("Frequency", "6/7\nRB21,CPH,ARN,09:00,10:15,2027-09-06,2027-09-12,2/4");
     assert_reads(&server, &slashes, "", WEEKDAYS, "2467");
 
-    assert_warns(&server, &week("Days,Week interval", "2,fortnightly"), "", "may skip weeks", "1");
+    assert_reads(&server, &week("Days,Except,Interval", "2,,90"), "", WEEKDAYS, "2");
+    for (heading, cell) in [("Except", "Sun"), ("Week interval", "fortnightly")] {
+        let text = week(&format!("Days,{heading}"), &format!("daily,{cell}"));
+        refusal(&server, &text, "", "is not used, but its values may matter");
+    }
     let text = week("Days,Week interval", "2,3").replace("09-12", "10-03");
-    let output = load(&server, &text, "", COUNT);
-    assert!(output.err.contains("may skip weeks") && output.out == "4\n", "{output:?}");
-    assert_reads(&server, &text, layouts(&output)[0], COUNT, "2");
+    let asked = refusal(&server, &text, "", "Week interval");
+    assert_reads(&server, &text, answer(&asked, "as Every n weeks"), COUNT, "2");
 }
 
 #[test]

@@ -65,7 +65,7 @@ fn days_that_a_format_hides_do_not_move_a_leg() {
     for file in ["hidden-days.xlsx", "hidden-days.ods"] {
         let (legs, notices) = preview(&server, file, "", LEGS);
         assert_eq!(legs, ["X1100/02 FRA 02 08:05 MUC 02 09:05"], "{file}");
-        assert!(notices.contains("WARNING") && notices.contains("E2"), "{notices}");
+        assert!(notices.contains("a format hides") && notices.contains("E2"), "{notices}");
     }
 }
 
@@ -73,11 +73,16 @@ fn days_that_a_format_hides_do_not_move_a_leg() {
 fn other_versions_of_a_schedule_are_questions() {
     let (server, file) = (Server::start(), "versions.xlsx");
     let parts = ["another version of a leg in sheet \"Plan\"", "sheet \"Cancelled\""];
-    assert_refused(&server, file, "on_conflict update", &parts);
-    let layout = r#"layout '{"sheets":{"Draft":{"table":null},"Cancelled":{"table":null}}}'"#;
-    let (legs, notices) = preview(&server, file, layout, LEGS);
+    assert_refused(&server, file, "on_conflict update", &["mixes text with dates"]);
+    assert_refused(
+        &server,
+        file,
+        r#"on_conflict update, layout '{"swapped_dates":false}'"#,
+        &parts,
+    );
+    let layout = r#"layout '{"swapped_dates":false,"sheets":{"Draft":{"table":null},"Cancelled":{"table":null}}}'"#;
+    let (legs, _) = preview(&server, file, layout, LEGS);
     assert_eq!(legs, ["X1100/02 FRA 02 08:00 MUC 02 09:00", "X1100/13 FRA 13 08:00 MUC 13 09:00"]);
-    assert!(notices.contains("mixes text with dates"), "{notices}");
 }
 
 #[test]
@@ -98,7 +103,7 @@ fn hidden_date_counts_only_without_a_visible_one() {
     for file in ["hidden-date.xlsx", "hidden-date.xls", "hidden-date.ods"] {
         let (legs, notices) = preview(&server, file, "", LEGS);
         assert_eq!(legs[1], "X1101/04 MUC 04 00:00 FRA 04 01:00", "{file}");
-        assert!(notices.contains("without the dates") && notices.contains("line 3"), "{notices}");
+        assert!(notices.contains("without their dates"), "{notices}");
         let (legs, _) = preview(&server, file, r#"layout '{"columns":{"Date":null}}'"#, LEGS);
         assert_eq!(legs[0], "X1101/02 MUC 02 00:00 FRA 02 01:00", "{file}");
     }
