@@ -20,9 +20,10 @@ mod task;
 mod turns;
 mod upkeep;
 
-use rotabase_engine::schedule::{AggregateId, LegId, RotationId};
+use rotabase_engine::schedule::{AggregateId, Leg, LegId, RotationId};
 use rotabase_projection::key::table;
 use rotabase_projection::{AirplaneRow, Snapshot};
+use rotabase_values::datetime::HOUR;
 use rotabase_values::error::Result;
 
 pub(crate) use self::automatic::POSITIONING;
@@ -124,10 +125,19 @@ fn check_facts(
     let mut turns = NewTurns::new(snapshot, minimums);
     for route in &plan.routes {
         for [one, next] in route.legs.array_windows() {
-            if one.kept_in.is_none() || next.kept_in.is_none() {
+            let is_new = one.kept_in.is_none() || next.kept_in.is_none();
+            if is_new && !is_long_ferry_stop(&one.leg, &next.leg) {
                 turns.add_flown(&route.airplane, &one.leg, &next.leg)?;
             }
         }
     }
     turns.check()
+}
+
+/// Returns whether a stop beside an automatic flight is longer than any turn takes. It needs no minimum, because planners
+/// cannot foresee the airports of such flights.
+fn is_long_ferry_stop(leg: &Leg, next: &Leg) -> bool {
+    const LONG_STOP: i64 = 6 * HOUR;
+    (is_automatic(leg) || is_automatic(next))
+        && next.block.departure().0.saturating_sub(leg.block.arrival().0) >= LONG_STOP
 }
