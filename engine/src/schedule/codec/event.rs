@@ -127,12 +127,7 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
         Event::ScenarioCreated(scenario) => scenario.encode(out),
         Event::ScenarioEntryStored(entry) => {
             entry.encode(out);
-            if entry.key.is_of_fleet() {
-                return EventKind { event_type: FLEET_ENTRY_STORED, schema_version: 1 };
-            }
-            let mut rows = entry.before.iter().chain(&entry.after);
-            let has_pin = rows.any(|it| matches!(it, RowState::Leg(_, leg) if leg.is_pinned));
-            return EventKind { schema_version: 1 + u16::from(has_pin), ..kind_of(event) };
+            return kind_of_entry(entry, kind_of(event));
         }
         Event::ScenarioEntryRemoved(key) => {
             key.encode(out);
@@ -183,6 +178,14 @@ pub(in crate::schedule) fn encode(event: &Event, out: &mut Vec<u8>) -> EventKind
     }
 
     kind_of(event)
+}
+
+/// Returns the type number and the oldest schema version that can hold an entry, given the `latest` kind of its event.
+fn kind_of_entry(entry: &ScenarioEntry, latest: EventKind) -> EventKind {
+    let mut rows = entry.before.iter().chain(&entry.after);
+    let has_pin = rows.any(|it| matches!(it, RowState::Leg(_, leg) if leg.is_pinned));
+    let event_type = if entry.key.is_of_fleet() { FLEET_ENTRY_STORED } else { latest.event_type };
+    EventKind { event_type, schema_version: 1 + u16::from(has_pin) }
 }
 
 pub(in crate::schedule) fn decode(kind: EventKind, payload: &[u8]) -> Result<Event, DecodeError> {

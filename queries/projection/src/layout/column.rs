@@ -182,7 +182,7 @@ impl Column {
                 values.push(*value);
             }
             (Values::Int4(values), ColumnKind::Bool, Datum::Bool(value)) => {
-                values.push(i32::from(*value))
+                values.push(i32::from(*value));
             }
             (Values::Uuid(values), _, Datum::Uuid(value)) => values.push(value.as_u128()),
             (Values::Code(values), _, Datum::Text(text)) => match code(text) {
