@@ -1,9 +1,10 @@
 //! Warns about statements and clauses that are accepted, but have no effect.
 
 use rotabase_queries::error::{Result, SqlState, error};
-use rotabase_queries::sql::{Bound, Remarks, no_effect};
+use rotabase_queries::sql::{Bound, CopyTarget, Remarks, no_effect};
 use rotabase_queries::types::Datum;
 
+use crate::state::session::api::Severity;
 use crate::state::session::settings::SCENARIO;
 use crate::state::session::settings::support::applies_within_statement;
 use crate::transaction::StatementContext;
@@ -17,8 +18,15 @@ pub(crate) fn report_remarks(
     bound: &Bound,
     parameters: &[Datum],
 ) -> Result<()> {
-    for warning in &remarks.warnings {
-        context.notices.warn_once(warning.clone());
+    // An import's only warning lists the rows that it has skipped.
+    let is_import =
+        matches!(bound, Bound::CopyFrom(copy) if matches!(copy.target, CopyTarget::Schedule(_)));
+    for warning in remarks.warnings.iter().cloned() {
+        if is_import {
+            context.notices.add(Severity::Notice, warning);
+        } else {
+            context.notices.warn_once(warning);
+        }
     }
 
     for call in &remarks.setting_calls {
