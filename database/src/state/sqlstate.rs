@@ -251,8 +251,12 @@ pub(crate) fn refused_row(refusal: &Refusal, table: &str) -> SqlError {
     let message = format!(
         "insert or update on table \"{table}\" violates foreign key constraint \"{constraint}\""
     );
-    let error = SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
+    let mut error = SqlError::new(SqlState::FOREIGN_KEY_VIOLATION, message)
         .with_detail(format!("Key ({column})=({id}) is not present in table \"{referred}\"."));
+    if matches!(id, AggregateId::Airplane(_)) {
+        error =
+            error.with_hint("Correct the registration, or first add the airplane to the fleet.");
+    }
     with_names(error, table, &constraint)
 }
 

@@ -5,7 +5,6 @@ use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 use crate::field::{Field, Role};
 use crate::findings::quoted;
-use crate::layout::{CODE_PLACEHOLDER, ColumnLayout};
 use crate::parsed::Parsed;
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice};
@@ -177,8 +176,6 @@ fn choice_to_replace_names(sheet: &Sheet<'_>) -> Option<Choice> {
     let has_names =
         |field: &&Field<'_>| matches!(field.role, Role::Unfit(it) if it.id == ColumnId::Carrier);
     let field = sheet.fields.iter().find(has_names)?;
-    let values = [(field.texts().next()?.text().to_owned(), CODE_PLACEHOLDER.to_owned())].into();
-    let choices = ColumnLayout { values, ..ColumnLayout::named(ColumnId::Carrier.name()) };
-    let text = format!("Replace each name in {} with its code, as in", field.name());
-    Some(sheet.choice_for(text, &[field], &choices).into_example())
+    let text = format!("Replace each name in {} with its code", field.name());
+    Some(sheet.choice_to_fill_in(text, field, ColumnId::Carrier))
 }

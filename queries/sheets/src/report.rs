@@ -202,9 +202,11 @@ impl Question {
         Self { sheet, state, text, choices, suspects: Vec::new() }
     }
 
-    /// Returns whether an answer has a choice for the column with a key.
+    /// Returns whether an answer other than an example has a choice for the column with a key.
     pub(crate) fn concerns(&self, key: &str) -> bool {
-        let layouts = self.choices.iter().filter_map(|it| it.answer.layout());
+        let answers = self.choices.iter().map(|it| &it.answer);
+        let layouts =
+            answers.filter(|it| matches!(it, Answer::Layout(_))).filter_map(Answer::layout);
         layouts.flat_map(|it| it.sheets.values().chain([it])).any(|it| it.columns.contains_key(key))
     }
 }

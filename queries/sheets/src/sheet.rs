@@ -10,12 +10,13 @@ use crate::bad_file;
 use crate::field::{Field, Role};
 use crate::findings::{Findings, quoted};
 use crate::grid::{CellKind, Grid};
-use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
+use crate::layout::{CODE_PLACEHOLDER, ColumnLayout, IGNORED, Layout, VALUES_MAX, column_letters};
 use crate::options::Options;
 use crate::parsed::{names, state_of};
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice, Question};
 use crate::tables::{Column, ColumnId, Table, TableId, Usage};
+use crate::values::codes::is_unassigned;
 use crate::values::dates::Calendar;
 
 /// The words that begin a row of totals.
@@ -24,8 +25,14 @@ const TOTALS: [&str; 6] = ["total", "totals", "subtotal", "grand total", "summe"
 /// The maximum number of titles and notes that are searched for a time mode.
 const NOTES_MAX: usize = 100;
 
+pub(crate) const REPEATED_HEADINGS: &str = "repeated headings";
+
+/// The reason to ignore a line such as `SOLD` in a fleet list, which can also be an airplane.
+pub(crate) const WORD_ROW: &str = "a single word";
+
 /// The reasons to ignore a line that may be the title of a section.
-const TEXT_ROWS: [&str; 2] = ["no value in an imported column", "a single value"];
+pub(crate) const TEXT_ROWS: [&str; 3] =
+    ["no value in an imported column", "a single value", WORD_ROW];
 
 /// The reason for which a layout skips a row.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -63,9 +70,10 @@ impl<'g> Sheet<'g> {
         let (rows, notes, findings) = Default::default();
         let mut sheet =
             Self { name, table, options, layout, grid, fields, rows, notes, calendar, findings };
-        let (mut rows, mut notes, mut text_row) = (Vec::new(), Vec::new(), None);
+        let (mut rows, mut notes, mut text_rows) = (Vec::new(), Vec::new(), Vec::new());
         let mut skipped: BTreeMap<Skip, u64> = BTreeMap::new();
         let read: Vec<&Field<'_>> = sheet.read_fields().collect();
+        let is_word_odd = sheet.lists_registrations_with_signs();
         for row in 0..grid.lines.len() {
             let is_in_head = row < head_rows;
             let is_unedited =
@@ -75,12 +83,12 @@ impl<'g> Sheet<'g> {
             }
             let ignored =
                 if is_in_head { Some("title") } else { sheet.reason_to_ignore(row, &read) };
+            let ignored =
+                ignored.or_else(|| (is_word_odd && sheet.is_word(row)).then_some(WORD_ROW));
             let is_text = ignored.is_some_and(|it| TEXT_ROWS.contains(&it));
             if let Some(reason) = ignored.filter(|_| !is_text || layout.text_rows != Some(true)) {
                 let Some((_, text)) = grid.texts(row).next() else { continue };
-                if is_text && !sheet.begins_like_total(row) && !sheet.is_skipped(row) {
-                    text_row.get_or_insert(row);
-                }
+                text_rows.extend((!sheet.is_skipped(row)).then_some((row, reason)));
                 sheet.ignore(|| format!("line {} ({reason}): {}", grid.lines[row], quoted(text)));
                 notes.extend(grid.texts(row).map(|(_, text)| text).take(NOTES_MAX - notes.len()));
             } else if let Some(skip) = sheet.reason_to_skip(row) {
@@ -88,11 +96,6 @@ impl<'g> Sheet<'g> {
             } else {
                 rows.push(row);
             }
-        }
-        if let Some(row) =
-            text_row.filter(|it| layout.text_rows.is_none() && rows.last() > Some(it))
-        {
-            sheet.ask_about_text_row(row);
         }
         for (skip, count) in skipped {
             let reason = match skip {
@@ -103,7 +106,23 @@ impl<'g> Sheet<'g> {
             sheet.ignore(|| format!("{} ({reason})", counted_plain(count, "row", "rows")));
         }
         sheet.fields.iter_mut().for_each(|field| field.count(rows.iter().copied()));
-        Self { rows, notes, ..sheet }
+        let sheet = Self { rows, notes, ..sheet };
+        sheet.check_text_rows(&text_rows);
+        sheet
+    }
+
+    /// Returns whether the sheet is a fleet list in which most registrations have a hyphen or a digit.
+    fn lists_registrations_with_signs(&self) -> bool {
+        let field = self.field(ColumnId::Registration).filter(|_| !self.is_export());
+        self.table.id == TableId::Airplanes
+            && field.is_some_and(|it| !it.is_mostly(|text| text.chars().all(char::is_alphabetic)))
+    }
+
+    /// Returns whether a row has only one word, other than `TBA`.
+    fn is_word(&self, row: usize) -> bool {
+        let mut texts = self.grid.texts(row).map(|(_, text)| text);
+        let Some(word) = texts.next() else { return false };
+        word.chars().all(char::is_alphabetic) && !is_unassigned(word) && texts.all(|it| it == word)
     }
 
     fn reason_to_skip(&self, row: usize) -> Option<Skip> {
@@ -186,7 +205,7 @@ impl<'g> Sheet<'g> {
             return Some(TEXT_ROWS[1]);
         }
         let repeats_headings = read.iter().all(|it| it.value(row).text() == it.heading);
-        (repeats_headings && self.table.id != TableId::Rotations).then_some("repeated headings")
+        (repeats_headings && self.table.id != TableId::Rotations).then_some(REPEATED_HEADINGS)
     }
 
     /// Returns whether the first value of a row begins with one of [`TOTALS`].
@@ -262,6 +281,7 @@ impl<'g> Sheet<'g> {
                 .and_then(|()| read(*row))
             {
                 Err(error) if crate::is_about_row(&error) => {
+                    self.check_later_headings(*row);
                     self.findings.borrow_mut().bad_row(self.grid.lines[*row], error);
                 }
                 other => other?,
@@ -337,6 +357,19 @@ impl<'g> Sheet<'g> {
         choices: &ColumnLayout,
     ) -> Choice {
         self.choice(text, layout_for(fields, choices))
+    }
+
+    /// Returns an example that reads a field as a column, with a blank for each of its values.
+    pub(crate) fn choice_to_fill_in(
+        &self,
+        text: String,
+        field: &Field<'_>,
+        id: ColumnId,
+    ) -> Choice {
+        let texts = field.texts().take(VALUES_MAX);
+        let values = texts.map(|it| (it.text().to_owned(), CODE_PLACEHOLDER.to_owned())).collect();
+        let choices = ColumnLayout { values, ..ColumnLayout::named(id.name()) };
+        self.choice_for(text, &[field], &choices).into_example()
     }
 
     /// The `consequence` completes "Ignore the column, and …".

@@ -5,10 +5,12 @@
 //! and one answer ignores them. That answer is easily given, so the columns whose loss would add legs keep a question
 //! of their own.
 
+use std::ops::RangeInclusive;
+
 use rotabase_values::datetime::{MINUTE, zone};
 use rotabase_values::wording::counted_plain;
 
-use crate::field::{Field, Role, any_moment};
+use crate::field::{Distinct, Field, Role, any_moment};
 use crate::findings::{listed, quoted};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
 use crate::legs::{is_mark, names_days};
@@ -17,6 +19,7 @@ use crate::rivals::is_clearly_registration;
 use crate::sheet::Sheet;
 use crate::tables::{Column, ColumnId, Kind, Table, TableId, Usage, WEEKDAY_COLUMNS};
 use crate::values::aircraft_types::is_known_type;
+use crate::values::dates::mentions_date;
 use crate::values::days::{DAYS, LANGUAGES, days_text};
 use crate::values::times::TIMES;
 use crate::values::{codes, is_digits, is_flag, is_number, whole_number};
@@ -42,6 +45,17 @@ fn is_days(text: &str, sheet: &Sheet<'_>) -> bool {
     let is_pattern = is_digits(text)
         && (text.len() == 7 || text.as_bytes().is_sorted() && !text.starts_with('0'));
     DAYS.admits(text, &sheet.calendar) && (is_pattern || !is_number(text)) || names_days(text)
+}
+
+/// Returns whether a text consists of times or of dates without a year, as `08:30-10:10` and `6/12;6/13` do.
+fn is_series(text: &str, sheet: &Sheet<'_>) -> bool {
+    let is_part = |text: &str| match text.split_once(['/', '.']) {
+        Some((one, other)) if !text.contains(':') => {
+            [one, other].iter().all(|it| matches!(it.parse::<u8>(), Ok(1..=31)))
+        }
+        _ => text.split('/').all(|it| it.len() >= 4 && TIMES.admits(it, &sheet.calendar)),
+    };
+    text.split(['-', '–', ',', ';', '&', ' ']).filter(|it| !it.is_empty()).all(is_part)
 }
 
 impl Sheet<'_> {
@@ -118,9 +132,16 @@ impl Sheet<'_> {
     /// Returns whether the heading explains the cells, or they record how the flights went.
     fn is_harmless(&self, field: &Field<'_>) -> bool {
         let meaning = &field.meaning;
+        // `08:30-10:10` would pass as a time with a UTC offset.
+        let is_range = |text: &str| {
+            text.split_once('-').is_some_and(|(first, last)| {
+                first.contains(':') && first.len() <= 6 && last.contains(':')
+            })
+        };
         let is_time = |text: &str| {
             is_number(text) && (text.len() > 1 || meaning.has_any(&["time", "delay"]))
-                || any_moment(text, &self.calendar).is_some_and(|it| it.clock.is_some())
+                || !is_range(text)
+                    && any_moment(text, &self.calendar).is_some_and(|it| it.clock.is_some())
         };
         if meaning.stage >= Stage::Estimated || meaning.has("delay") {
             return field.is_mostly(is_time);
@@ -128,8 +149,8 @@ impl Sheet<'_> {
 
         let has_days = || {
             if self.is_periodic() {
-                field.texts().any(|it| {
-                    it.text().len() > 4 && is_days(it.text(), self) || names_days(it.text())
+                field.texts().map(Distinct::text).any(|it| {
+                    it.len() > 4 && is_days(it, self) || names_days(it) || mentions_date(it)
                 })
             } else {
                 field.is_mostly(|it| it.len() > 2 && (DAYS.plain)(it, &self.calendar).is_some())
@@ -182,6 +203,8 @@ impl Sheet<'_> {
                     || is_flag(text)
                     || any_moment(text, calendar).is_some()
                     || is_days(text, self)
+                    || mentions_date(text)
+                    || is_series(text, self)
                     || codes::designator(text).is_some()
                     || codes::route(text).is_some()
             }
@@ -267,7 +290,7 @@ impl Sheet<'_> {
                 || field.texts().any(|it| names_days(it.text()));
             ids.extend((is_named || has_days).then_some(ColumnId::DaysOfOperation));
         }
-        let end = self.missing_end().filter(|_| self.has_dates(field));
+        let end = self.missing_end(field);
         if end.is_some() {
             consequence = "let no period end on its dates";
         } else if ids.is_empty() {
@@ -290,17 +313,32 @@ impl Sheet<'_> {
         true
     }
 
-    /// Returns the column for the last day of each period, if the sheet lacks it.
-    fn missing_end(&self) -> Option<ColumnId> {
+    /// Returns the missing column as which a field would give each period its last day.
+    fn missing_end(&self, field: &Field<'_>) -> Option<ColumnId> {
         let has_both = |field: &Field<'_>| field.is_mostly(|it| self.calendar.dates(it).is_some());
-        let (id, is_needed) = match self.table.id {
-            TableId::MaintenancePeriods => (ColumnId::EndsAt, true),
-            _ => (
-                ColumnId::PeriodTo,
-                self.is_periodic() && !self.field(ColumnId::PeriodFrom).is_some_and(has_both),
-            ),
+        let id = match self.table.id {
+            TableId::MaintenancePeriods if !has_both(field) => ColumnId::EndsAt,
+            _ if !self.is_periodic() || self.has(ColumnId::PeriodTo) => return None,
+            _ if self.field(ColumnId::PeriodFrom).is_some_and(has_both) => return None,
+            _ if has_both(field) => ColumnId::PeriodFrom,
+            _ => ColumnId::PeriodTo,
         };
-        (is_needed && !self.has(id)).then_some(id)
+        (!self.has(id) && self.has_dates(field)).then_some(id)
+    }
+
+    /// Returns a choice for each unused column of words, which can be days in an unknown language.
+    pub(crate) fn choices_to_spell_days(&self) -> impl Iterator<Item = Choice> {
+        let has_words = |field: &&Field<'_>| {
+            matches!(field.role, Role::Unused(None))
+                && !field.is_empty()
+                && field.is_mostly(|it| it.starts_with(char::is_alphabetic))
+                && !self.is_harmless(field)
+                && !field.is_mostly(|it| is_days(it, self))
+        };
+        self.fields.iter().filter(has_words).take(OFFERED_MAX).map(|field| {
+            let text = format!("If {} has the days, write each value as in 135", field.name());
+            self.choice_to_fill_in(text, field, ColumnId::DaysOfOperation)
+        })
     }
 
     /// Asks one question about seven adjacent columns of marks, if the flights have no days.
@@ -397,6 +435,11 @@ impl Sheet<'_> {
         let is_named =
             matches!(field.role, Role::Unfit(it) | Role::Unused(Some(it)) if it.id == column.id);
         let fits = || field.fits(column, &self.calendar);
+        let is_within = |range: RangeInclusive<i8>| {
+            field
+                .texts()
+                .all(|it| whole_number(it.text()).parse().is_ok_and(|it| range.contains(&it)))
+        };
         match (column.kind, column.id) {
             (Kind::AircraftType, _) => is_named || field.is_typically(is_known_type),
             (Kind::Registration | Kind::Flight, id) => is_named || field.has_shape_of(id),
@@ -410,9 +453,11 @@ impl Sheet<'_> {
             (Kind::Clock, _) => self.has_clocks(field),
             (Kind::Days, _) => self.is_periodic() && fits(),
             (Kind::BlockTime, _) => field.is_mostly(|it| it.contains(':')) && fits(),
-            (_, ColumnId::FrequencyRate) => fits() && field.texts().all(|it| it.text() != "0"),
+            (_, ColumnId::FrequencyRate | ColumnId::LegSequence) => is_within(1..=99),
             (_, ColumnId::Revision | ColumnId::ItineraryVariation) => false,
-            (Kind::Letter | Kind::Number | Kind::Date, _) | (_, ColumnId::TimeZone) => fits(),
+            (Kind::Number, _) => is_within(-9..=9),
+            (Kind::Letter, _) | (_, ColumnId::TimeZone | ColumnId::PeriodFrom) => fits(),
+            (Kind::Date, _) => fits() && field.is_dated(&self.calendar),
             _ => false,
         }
     }

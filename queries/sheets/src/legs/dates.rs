@@ -1,7 +1,7 @@
 //! Reads the dates of a row of legs: one date, a date in several columns, a period, or the days that the user gives.
 
 use rotabase_ssim::PERIOD_DAYS_MAX;
-use rotabase_values::error::{Result, SqlState};
+use rotabase_values::error::{Remedy, Result, SqlState};
 
 use super::weekdays::Weekdays;
 use crate::bad_file;
@@ -295,10 +295,9 @@ impl<'s> Dates<'s> {
                 "{}: the dates depend on whether weeks begin on Monday or with the period",
                 self.weeks.place(row)
             ));
-            return Err(error.with_hint(
-                "Begin the period on a Monday, or give each weekday its own row. \
-                 ON_ERROR ignore skips such rows.",
-            ));
+            let hint = "Begin the period on a Monday, or give each weekday its own row. \
+                ON_ERROR ignore skips such rows.";
+            return Err(error.with_hint(hint).with_remedy(Remedy::SkipErrors));
         }
         if dates.is_empty() && !self.is_given {
             let place = self.first.place(row);

@@ -5,6 +5,7 @@ mod checks;
 mod dates;
 mod fitting_mode;
 mod leg_order;
+mod private_codes;
 mod through_rows;
 mod timing;
 mod unnumbered;
@@ -15,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checks::{Checks, ReadLeg};
 use dates::Dates;
 pub(crate) use dates::date;
+use private_codes::PrivateCodes;
 use rotabase_engine::schedule::AirportCode;
 use rotabase_values::Datum;
 use rotabase_values::datetime::HOUR;
@@ -64,19 +66,26 @@ fn days_around(((first, last), date): ((i64, i64), i64)) -> [i32; 2] {
     [date - first, last - date].map(|days| i32::try_from(days).unwrap_or_default())
 }
 
+fn leg_sequence(text: &str) -> Option<i32> {
+    whole_number(text).parse().ok()
+}
+
+fn empty_rows(sheet: &Sheet<'_>, flights: &Flights<'_>, plain: &PlainColumns<'_>) -> Rows {
+    let mut rows = Rows::new(sheet.table, LEG_COLUMNS.into_iter().chain(plain.ids()).collect());
+    rows.has_suffixes = flights.have_suffixes() || !sheet.has(ColumnId::Id);
+    rows.is_edit = sheet.has_edits();
+    rows
+}
+
 pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>) -> Result<Rows> {
     let flights = Flights::read(sheet)?;
     let times = TimeColumns::read(sheet, known)?;
     let dates = Dates::read(sheet, &times.times[0], known.horizon)?;
     let plain = PlainColumns::read(sheet, known, is_plain)?;
-    let sequences = sheet.parse(ColumnId::LegSequence, "a whole number", |text| {
-        whole_number(text).parse::<i32>().ok()
-    });
+    let sequences = sheet.parse(ColumnId::LegSequence, "a whole number", leg_sequence);
     let stamps = stamps::parse(sheet);
     let mut checks = Checks::new(sheet, &times, &dates)?;
-    let mut rows = Rows::new(sheet.table, LEG_COLUMNS.into_iter().chain(plain.ids()).collect());
-    rows.has_suffixes = flights.have_suffixes() || !sheet.has(ColumnId::Id);
-    rows.is_edit = sheet.has_edits();
+    let mut rows = empty_rows(sheet, &flights, &plain);
     sheet.ask_zones(times.missing_zones());
     if sheet.has_questions() {
         return Ok(rows);
@@ -84,6 +93,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     let no_sequence = if sequences.field.is_some() { Value::Empty } else { Value::Absent };
     let (mut legs, mut values, mut days, mut without_zone) =
         (Vec::new(), Vec::new(), Vec::new(), BTreeSet::new());
+    let mut private_codes = PrivateCodes::default();
     sheet.each_row(|row| {
         values.clear();
         let (flight, mut cells, sequence) = (flights.of(row)?, times.of(row)?, sequences.get(row)?);
@@ -95,6 +105,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
         let timings: Vec<_> =
             days.iter().map(|date| times.timing(row, &cells, *date)).collect::<Result<_>>()?;
         check_count(legs.len() + timings.len())?;
+        private_codes.add(&cells, timings.first(), &times.zones);
         budget
             .charge(size_of_val(values.as_slice()) + timings.len() * 2 * size_of::<DatedLeg>())?;
         for (timing, date) in timings.into_iter().zip(&days) {
@@ -123,6 +134,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     })?;
     remove_rows(sheet, checks.finish(), &mut rows, &mut legs);
     state_missing_zones(sheet, &without_zone);
+    private_codes.ask(sheet, &times.zones);
     number_flights(sheet, &flights, &mut legs, &rows, known)?;
     sort_by_flight(&mut legs, &rows);
     through_rows::check(sheet, &mut legs, &rows);

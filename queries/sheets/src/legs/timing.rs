@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 use rotabase_engine::schedule::AirportCode;
 use rotabase_ssim::needs_arrival_day;
 use rotabase_values::datetime::{DAY, MINUTE, SECOND, zone};
-use rotabase_values::error::{Result, bail, error};
+use rotabase_values::error::{Remedy, Result, bail, error};
 
 use super::dates::date;
 use super::{cell_dates, fitting_mode, weekdays};
@@ -398,10 +398,9 @@ impl<'s> TimeColumns<'s> {
                 BAD_COPY_FILE_FORMAT,
                 "{column}: the leg would take {duration} hours, and its arrival has no day"
             );
-            return Err(error.with_hint(
-                "Correct the times, or state the day of the arrival, as in 07:30+1. \
-                 ON_ERROR ignore skips such rows.",
-            ));
+            let hint = "Correct the times, or state the day of the arrival. ON_ERROR ignore skips such rows.";
+            let error = error.with_detail("An arrival on the next day is written as in 07:30+1.");
+            return Err(error.with_hint(hint).with_remedy(Remedy::SkipErrors));
         }
         Ok(())
     }

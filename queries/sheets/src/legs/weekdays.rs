@@ -114,7 +114,7 @@ impl<'s> Weekdays<'s> {
             sheet.field(ColumnId::PeriodFrom).filter(|_| !sheet.rows.is_empty())
         {
             let text = format!("a timetable needs the column Days beside {}", field.name());
-            sheet.ask(text, vec![daily]);
+            sheet.ask(text, [daily].into_iter().chain(sheet.choices_to_spell_days()).collect());
         } else if sheet.calendar.period.is_some_and(|(first, last)| first < last)
             && let Some(title) = sheet.name.iter().chain(&sheet.notes).find(|it| names_days(it))
         {
@@ -188,9 +188,28 @@ pub(super) fn has_several_days(sheet: &Sheet<'_>) -> bool {
     sheet.layout.days.is_some() || sheet.rows.iter().any(|row| days_in(*row) > 1)
 }
 
-/// Returns whether a text such as "Sundays only" mentions a weekday. Only English names count when abbreviated.
+/// Returns whether a text such as "Sundays only" mentions a weekday.
 pub(crate) fn names_days(text: &str) -> bool {
-    text.split(|it: char| !it.is_alphabetic()).filter(|it| it.len() > 2).map(folded).any(|word| {
+    let words: Vec<&str> =
+        text.split(|it: char| !it.is_alphabetic()).filter(|it| !it.is_empty()).collect();
+    has_short_day(&words) || has_long_day(&words)
+}
+
+/// Returns whether an English or German day has two letters, as in "nur Sa". These also begin "Do not move" and
+/// "Di Maria", so they count only in pairs, at the end of a phrase, or before its only other word.
+fn has_short_day(words: &[&str]) -> bool {
+    let is_day = |word: &&str| {
+        matches!(word.as_bytes(), [b'A'..=b'Z', b'a'..=b'z'])
+            && LANGUAGES[..2].iter().any(|names| day_named(word, names).is_some())
+    };
+    let is_phrase = words.iter().any(|it| it.starts_with(char::is_lowercase));
+    words.windows(2).any(|pair| pair.iter().all(is_day))
+        || is_phrase && (words.last().is_some_and(is_day) || words.len() == 2 && is_day(&words[0]))
+}
+
+/// Only English names count when abbreviated to three letters or more.
+fn has_long_day(words: &[&str]) -> bool {
+    words.iter().copied().filter(|it| it.len() > 2).map(folded).any(|word| {
         let word = word.strip_suffix('s').filter(|it| it.len() > 2).unwrap_or(&word);
         let mut names = LANGUAGES.iter().flatten().chain(&["weekend", "weekday"]);
         day_named(word, &LANGUAGES[0]).is_some() || names.any(|it| it.trim_end_matches('s') == word)

@@ -3,7 +3,7 @@
 use rotabase_values::datetime::calendar;
 
 use super::days::is_name_of;
-use super::{digits, is_digits, whole_number};
+use super::{digits, is_digits, is_number, whole_number};
 use crate::options::DateOrder;
 use crate::words::folded;
 
@@ -74,6 +74,36 @@ pub(crate) fn has_order(text: &str) -> bool {
         text.find(|it: char| !it.is_ascii_digit() && !"./- ".contains(it)).unwrap_or(text.len());
     let mut numbers = parts(&text[..end]);
     numbers.next().is_some_and(|first| first.len() <= 2) && numbers.count() >= 2
+}
+
+/// Returns whether a text such as "until 14 June" or `10.06.-15.06.` has a date anywhere.
+pub(crate) fn mentions_date(text: &str) -> bool {
+    const ENGLISH: &str =
+        "january february march april may june july august september october november december";
+    if !text.contains(|it: char| it.is_ascii_digit()) {
+        return false;
+    }
+
+    // `month` alone would also accept "2 junior", "1 set" and "gate 5 may change".
+    let is_month = |word: &str| {
+        let is_english = || ENGLISH.split(' ').any(|it| it.starts_with(&word.to_lowercase()));
+        let is_short = word.len() <= 4 && word.starts_with(char::is_uppercase);
+        word != "may" && month(word).is_some() && (is_short || is_english())
+    };
+    let is_day = |word: &str| word.len() <= 2 && matches!(digits(word), Some(1..=31));
+    let words: Vec<&str> = parts(text).filter(|it| !FILLERS.contains(it)).collect();
+    let is_named = |day, name| is_day(day) && is_month(name);
+
+    let is_numeric = |run: &str| {
+        let year = if run.ends_with('.') && parts(run).count() == 2 { "2000" } else { "" };
+        let reads = |order| Calendar::default().with(order).date(&format!("{run}{year}")).is_some();
+        run.len() > 3 && !is_number(run) && (reads(DateOrder::Dmy) || reads(DateOrder::Mdy))
+    };
+    let mut runs = text.split(|it: char| !it.is_ascii_digit() && !"./-".contains(it));
+    words.array_windows().any(|&[one, next]| is_named(one, next) || is_named(next, one))
+        || runs.any(|run| {
+            is_numeric(run) || ['-', '/'].iter().any(|sign| run.split(*sign).any(is_numeric))
+        })
 }
 
 pub(crate) fn date_text(day: i64) -> String {
@@ -202,6 +232,17 @@ mod tests {
             "1.3.5..",
         ] {
             assert_eq!(read(text), "", "{text}");
+        }
+    }
+
+    #[test]
+    fn dates_are_found_among_other_words() {
+        for text in ["No ops 12JUN", "from June 3rd", "ab 1. Juli", "ends 2027-06-12.", "1.6.-5.6."]
+        {
+            assert!(mentions_date(text), "{text}");
+        }
+        for text in ["2 junior crew", "gate 5 may change", "open 24/7", "1.3.5..", "order 46349"] {
+            assert!(!mentions_date(text), "{text}");
         }
     }
 
