@@ -76,7 +76,7 @@ pub fn plan_season(
         fleet::solve_all(snapshot, &selection, &airplanes, &minimums, limits)?
     };
 
-    check_facts(snapshot, legs, &minimums, &plan)?;
+    check_facts(snapshot, &selection, &minimums, &plan)?;
 
     let mut commands = Commands::new(snapshot, legs, new_id);
     for route in &plan.routes {
@@ -112,10 +112,11 @@ pub fn plan_season(
 /// Fails if a plan relies on a closure that matches no airplane, or on a missing minimum ground time.
 fn check_facts(
     snapshot: &Snapshot,
-    legs: &SeasonLegs,
+    selection: &Selection<'_>,
     minimums: &GroundMinimums,
     plan: &Plan,
 ) -> Result<()> {
+    let legs = selection.legs;
     let selected = legs.all().iter().enumerate().filter(|(at, leg)| {
         legs.window.contains(leg) && (legs.options.replan || !legs.has_airplane(*at))
     });
@@ -126,7 +127,10 @@ fn check_facts(
     for route in &plan.routes {
         for [one, next] in route.legs.array_windows() {
             let is_new = one.kept_in.is_none() || next.kept_in.is_none();
-            if is_new && !is_long_ferry_stop(&one.leg, &next.leg) {
+            // The schedule itself states the turn before an onward flight, or within a flight.
+            let linked = one.index.and_then(|at| selection.links.next[at]);
+            let is_stated = linked.is_some() && linked == next.index;
+            if is_new && !is_stated && !is_long_ferry_stop(&one.leg, &next.leg) {
                 turns.add_flown(&route.airplane, &one.leg, &next.leg)?;
             }
         }
