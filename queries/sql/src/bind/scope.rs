@@ -52,7 +52,8 @@ pub(crate) struct NamedRelation {
     /// a row.
     pub(crate) scalar: bool,
     /// On the nullable side of an outer join, a column that is null exactly when the row is null-extended. For a join's
-    /// alias, it is a constant that is never null. For a temporary table, it is always its `ctid`.
+    /// alias, it is a constant that is never null. For a temporary table, it is always its `ctid`. For a pinned
+    /// reference to `legs`, it is always the hidden column `is_pinned`.
     pub(crate) presence: Option<Expr>,
 }
 

@@ -30,8 +30,10 @@ pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr
         "xmin" => {
             let columns = relation.schema().columns.iter().enumerate();
             let written = columns.filter(|(_, column)| !column.maintained);
-            let written = written.filter_map(|(place, _)| at(place)).collect();
-            Some(call(&XMIN, vec![Expr::Row(written)]))
+            // A pinned reference has the table's last column only as its `presence`.
+            let written =
+                written.filter_map(|(place, _)| at(place).or_else(|| named.presence.clone()));
+            Some(call(&XMIN, vec![Expr::Row(written.collect())]))
         }
         name => {
             let value = Datum::Oid(if name == "tableoid" { oid } else { 0 });

@@ -269,7 +269,7 @@ const FORMER_COLUMNS: &str = "id rotation_id carrier flight_number suffix day_of
 
 /// Views of 0.1.7: the name, the columns, the query, and a select list with its result. `*` among the columns is
 /// [`FORMER_COLUMNS`].
-const VIEWS_WITHOUT_PINS: [[&str; 5]; 12] = [
+const VIEWS_WITHOUT_PINS: [[&str; 5]; 13] = [
     [
         "gaps",
         "* gap",
@@ -304,6 +304,13 @@ const VIEWS_WITHOUT_PINS: [[&str; 5]; 12] = [
         "SELECT to_jsonb(l) FROM legs FOR SYSTEM_TIME AS OF now() AS l",
         "bool_or(leg ? 'is_pinned')",
         "f",
+    ],
+    [
+        "guarded",
+        "was * n",
+        "SELECT l.xmin, l.*, other.n FROM rotations r FULL JOIN legs l ON r.id = l.rotation_id, (SELECT 7 n) other",
+        "bool_and(was = (SELECT xmin FROM legs WHERE legs.id = guarded.id)), max(n)",
+        "t|7",
     ],
     ["named", "n", "SELECT is_pinned FROM legs, (SELECT 7 AS is_pinned) own", "max(n)", "7"],
     ["open_legs", "own", "SELECT 'hiding'", "own", "hiding"],

@@ -24,7 +24,7 @@ use crate::bind::parameters::Parameters;
 use crate::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace, TableName};
 use crate::bind::text::StatementText;
 use crate::catalog::house_rules::is_rule_breaches;
-use crate::catalog::{Entry, PUBLIC, View};
+use crate::catalog::{Entry, PUBLIC, View, is_table};
 use crate::parse::limits::too_complex;
 use crate::parse::rewrite::{MARK, ROWS_FROM};
 use crate::view_references::PINNED;
@@ -411,7 +411,7 @@ impl Binder<'_> {
                 .with_hint(format!("For example, FROM ({example} ...) [AS] foo."))
                 .at(self.text.at_before(query.span().start, "(")));
         };
-        let plan = if lateral {
+        let mut plan = if lateral {
             self.bind_query(query, true)?
         } else {
             self.without_lateral(|binder| binder.bind_query(query, true))?
@@ -419,7 +419,13 @@ impl Binder<'_> {
         let mut relation = NamedRelation::of_plan(alias.name.value.clone(), &plan)
             .with_fields(&self.last_columns.fields);
         relation.relation = pinned_relation(&plan);
-        self.finish(plan, relation, Some(alias))
+        if relation.relation.as_ref().is_some_and(is_table) {
+            relation.presence = append_hidden_column(&mut plan);
+        }
+
+        let (plan, mut names) = self.finish(plan, relation, Some(alias))?;
+        names.width = plan.columns.len();
+        Ok((plan, names))
     }
 
     /// Applies the alias to a relation and returns it as a `FROM` item.
@@ -475,6 +481,17 @@ fn pinned_relation(plan: &Plan) -> Option<Arc<dyn Relation>> {
     let mut columns = expressions.iter().enumerate();
     let is_prefix = columns.all(|(at, it)| matches!(it, Expr::Column(column, _) if *column == at));
     (&**alias == PINNED && is_prefix).then(|| Arc::clone(relation))
+}
+
+/// Appends the column that a pinned reference to a table omits, because `xmin` depends on it. Only `legs` has one, which
+/// is `is_pinned`. Returns its expression.
+fn append_hidden_column(plan: &mut Plan) -> Option<Expr> {
+    let PlanNode::Project { input, expressions } = &mut plan.node else { return None };
+    let column = input.columns.get(expressions.len())?;
+    let hidden = Expr::Column(expressions.len(), column.ty);
+    expressions.push(hidden.clone());
+    plan.columns = plan.columns.iter().chain([column]).cloned().collect();
+    Some(hidden)
 }
 
 /// Returns a full scan of all columns of a relation, and the [`NamedRelation`] that brings those columns into scope.
