@@ -68,13 +68,14 @@ export class Card {
         const rotation = leg.rotation === null ? null : board.schedule.rotations.get(leg.rotation);
         const { before, after } = staysOf(board, leg);
         const isUnassigned = !isSurface(leg) && (leg.rotation === null || (line !== null && !line.registration));
+        const pinEffect = line?.registration ? 'Planning keeps its aircraft' : 'No effect without an aircraft';
         /** @type {[string, Node|string|null][]} */
         const facts = [
             ['Block time', duration((leg.arrival - leg.departure) / MINUTE)],
             ['Aircraft type', leg.type || 'None'],
             ['Service type', serviceOf(leg)],
             ['Aircraft', leg.rotation === null ? poolStatusOf(leg) : line?.registration ?? 'None'],
-            ['Pinned', leg.isPinned ? 'Planning keeps its aircraft' : null],
+            ['Pinned', leg.isPinned ? pinEffect : null],
             ['Reason', isUnassigned ? make('span', { class: 'unassigned-reason' }) : null],
             ['Rotation', leg.rotation === null ? null : rotation?.name ?? 'Unnamed'],
             ['Inbound turn', before && this.#stay(before)],

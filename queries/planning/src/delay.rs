@@ -125,15 +125,6 @@ pub(super) fn departing(leg: &Leg, departure: i64, time_zones: &TimeZones) -> Re
     Ok(moved)
 }
 
-/// Returns whether a leg is pinned after a procedure has opened it or given it another airplane. A leg that is taken from
-/// an airplane loses its pin.
-pub(super) fn stays_pinned(snapshot: &Snapshot, row: &LegRow) -> Result<bool> {
-    match row.rotation() {
-        Some(rotation) if row.leg.is_pinned => Ok(snapshot.first_airplane_of(rotation)?.is_none()),
-        _ => Ok(row.leg.is_pinned),
-    }
-}
-
 fn out_of_range() -> SqlError {
     error!(DATETIME_FIELD_OVERFLOW, "timestamp out of range")
 }
@@ -200,8 +191,7 @@ impl Propagation<'_> {
         while let Some((_, (row, is_delayed))) = waiting.pop_first() {
             cancel.check()?;
             if !is_delayed {
-                let is_pinned = stays_pinned(self.snapshot, &row)?;
-                delayed.opened.push((row, Leg { is_pinned, ..row.leg }));
+                delayed.opened.push((row, Leg { is_pinned: false, ..row.leg }));
             }
 
             let Some(rotation) = row.rotation() else { continue };

@@ -55,7 +55,7 @@ impl OccupiedTimes {
 }
 
 /// Applies `changes` to a rotation that has `legs`. If two legs would overlap, the re-timed one becomes open, or the
-/// later one if both were re-timed.
+/// later one if both were re-timed. It loses its pin.
 pub(super) fn replan(
     rotation: RotationId,
     legs: &[Leg],
@@ -90,7 +90,7 @@ pub(super) fn replan(
         times.remove(&before);
         replanned.requests.push((record, request(id, remove(&before))));
         if let Some(leg) = after {
-            let leg = Leg { revision: before.next_revision(), ..leg };
+            let leg = Leg { revision: before.next_revision(), is_pinned: false, ..leg };
             let open = Command::ScheduleOpenLeg(Box::new(leg));
             replanned.requests.push((record, request(leg.flight(), open)));
             replanned.released.push(leg);
@@ -115,6 +115,7 @@ impl Replanned {
 
         let add = |(record, leg): (u64, Leg)| {
             if opens_overlaps && !times.is_free_for(&leg) {
+                let leg = Leg { is_pinned: false, ..leg };
                 self.released.push(leg);
                 return (record, add_leg(&leg, None));
             }

@@ -17,7 +17,7 @@ use rotabase_values::error::{Result, SqlError};
 
 use super::line::Line;
 use crate::check::ShortenedStop;
-use crate::delay::{departing, stays_pinned};
+use crate::delay::departing;
 use crate::ground::GroundMinimums;
 use crate::new_turns::NewTurns;
 
@@ -148,9 +148,7 @@ impl Rerouting {
                 0 => row.leg,
                 _ => departing(&row.leg, placement.departure(), &time_zones)?,
             };
-            if placement.leaves_airplane() {
-                leg.is_pinned = stays_pinned(snapshot, row)?;
-            }
+            leg.is_pinned &= !placement.leaves_airplane();
 
             let (leg, from) = (&leg, row.rotation());
             let to = match destination {

@@ -299,11 +299,10 @@ impl<'c> Commands<'c> {
         Ok(())
     }
 
-    /// Moves a leg, which loses its pin if it is taken from an airplane.
+    /// Moves a leg, which loses its pin unless it stays on its airplane.
     fn move_to(&mut self, at: usize, rotation: Option<RotationId>, keeps_airplane: bool) {
         let leg = &self.legs.all()[at];
-        let is_pinned = leg.is_pinned && (keeps_airplane || !self.legs.has_airplane(at));
-        let moved = Leg { is_pinned, ..*leg };
+        let moved = Leg { is_pinned: leg.is_pinned && keeps_airplane, ..*leg };
         let [removal, addition] = move_leg(leg, self.legs.rotations[at], &moved, rotation);
         self.take_out(at, removal);
         self.rerouting.commands.push(addition);

@@ -85,6 +85,18 @@ pub(super) fn check_route([found, left, now, back]: [&PlacedLeg; 4]) -> Result<(
     Ok(())
 }
 
+/// Returns whether a leg is pinned after an undo or a merge from `now` to `back`. A pin refers to the rotation in which
+/// it was set, so it must not pass to the rotation that the other side has chosen.
+pub(super) fn is_pinned([found, now, back]: [&PlacedLeg; 3], tolerance: Tolerance) -> bool {
+    if back.rotation != now.rotation {
+        found.leg.is_pinned && (tolerance.merges() || back.leg.is_pinned)
+    } else if back.rotation != found.rotation && tolerance.merges() {
+        now.leg.is_pinned
+    } else {
+        back.leg.is_pinned
+    }
+}
+
 /// An airport, an airplane or a rotation, with its ground time rules, or its assignments and maintenance periods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OwnerRow {

@@ -31,7 +31,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use fields::{Conflict, Tolerance, check_route, revert};
+use fields::{Conflict, Tolerance, check_route, is_pinned, revert};
 use moved_periods::AddedPeriods;
 use obstacle::differs;
 pub use obstacle::{Changed, Culprit, Obstacle};
@@ -167,11 +167,13 @@ pub(crate) fn back(
             State::Owner(revert(found.as_ref(), left.as_ref(), now.as_ref(), tolerance)?)
         }
         (State::Leg(found), State::Leg(left), State::Leg(now)) => {
-            let back = revert(found.as_deref(), left.as_deref(), now.as_deref(), tolerance)?;
-            if !tolerance.merges()
-                && let (Some(found), Some(left), Some(now), Some(back)) = (found, left, now, &back)
+            let mut back = revert(found.as_deref(), left.as_deref(), now.as_deref(), tolerance)?;
+            if let (Some(found), Some(left), Some(now), Some(back)) = (found, left, now, &mut back)
             {
-                check_route([found, left, now, back])?;
+                back.leg.is_pinned = is_pinned([found, now, back], tolerance);
+                if !tolerance.merges() {
+                    check_route([found, left, now, back])?;
+                }
             }
             State::Leg(back.map(Box::new))
         }

@@ -123,7 +123,9 @@ impl MovedLegs {
                     CommandRequests::new()
                 }
                 Some((before, from)) => {
-                    legs::change_leg(&before, from, &Leg { revision: before.revision, ..leg }, None)
+                    let is_pinned = leg.is_pinned && from.is_none();
+                    let leg = Leg { revision: before.revision, is_pinned, ..leg };
+                    legs::change_leg(&before, from, &leg, None)
                 }
             };
         }
