@@ -32,7 +32,7 @@ pub enum Decision {
 pub enum ConflictKind {
     /// The input changes or cancels a flight whose leg a planner has renumbered or moved.
     Moved,
-    /// A deleted flight may return under another number, day or route, or gains a leg. Or a whole part is deleted.
+    /// A deleted flight may return under another number, day or route, or gains a leg.
     Returning,
     /// An edit, a deletion, an ASM or an operating carrier would pass to another route or night.
     Carried,

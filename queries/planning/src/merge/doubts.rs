@@ -66,7 +66,6 @@ impl<'a> Arbiter<'a> {
         conflicts: &mut Conflicts,
     ) -> Result<()> {
         let mut case = self.case(flight, merged, conflicts);
-        case.deleted_part()?;
         case.ad_hoc_days()?;
         for doubt in std::mem::take(&mut case.merged.compared.doubts) {
             case.doubt(&doubt)?;
@@ -184,26 +183,6 @@ impl FlightCase<'_, '_> {
     fn claim(&mut self, id: LegId) -> Result<Option<LegRow>> {
         let row = self.import.snapshot.leg(id)?;
         Ok(row.filter(|_| *self.claimed.entry(id).or_insert(self.flight) == self.flight))
-    }
-
-    /// Decides about the deleted legs of a part that has no stored leg left. A planner may have cancelled its flights, or
-    /// may have deleted the whole schedule and loaded another part first.
-    fn deleted_part(&mut self) -> Result<()> {
-        if !self.import.absent_parts.contains(&self.flight.carrier) {
-            return Ok(());
-        }
-        let (snapshot, mut decision) = (self.import.snapshot, None);
-        for leg in self.merged.compared.kept_deleted.clone() {
-            // A new leg that KEEP has withheld has no history, and its conflict must not return.
-            if snapshot.leg(leg.id)?.is_none() && snapshot.has_leg_history(leg.id)? {
-                let cause = |leg, _| format!("{leg} is deleted, and no leg of the file is stored.");
-                decision = self.decide(ConflictKind::Returning, [&leg, &leg], cause)?;
-            }
-        }
-        if decision == Some(Accept) {
-            *self.merged = self.import.reloaded_flight(self.flight)?;
-        }
-        Ok(())
     }
 
     /// Merges the flight again without the ASMs that `ACCEPT` ends.

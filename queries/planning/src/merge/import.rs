@@ -24,7 +24,7 @@ use super::flight::{FlightMerge, LegChange, compare, free_id, is_elsewhere};
 use super::known::{Slot, StoredFlight, movement, slot};
 use super::moves::{self, Move};
 use super::options::{FileOptions, MergeOptions};
-use super::wiped::{flights_have_legs, has_legs};
+use super::wiped::is_wiped;
 use crate::filing_history::never_filed;
 use crate::missed_changes::{ReturnedLeg, returned_legs};
 use crate::season::is_automatic;
@@ -34,8 +34,6 @@ pub(super) struct Import<'a> {
     pub(super) snapshot: &'a Snapshot,
     pub(super) cancel: &'a Cancel,
     carriers: BTreeMap<Carrier, MergeOptions>,
-    /// The carriers that have legs on the dates of a part, but none of the part's own flights.
-    pub(super) absent_parts: BTreeSet<Carrier>,
     records: BTreeMap<FlightId, &'a [SsimRecord]>,
     /// The flights of a sheet, which has no records.
     dated: BTreeMap<FlightId, DatedFlight>,
@@ -151,14 +149,10 @@ impl<'a> Import<'a> {
         listed: &[FlightId],
     ) -> Result<Self> {
         let FileOptions { overwrite, replace } = options;
-        let (mut carriers, mut absent_parts) = (BTreeMap::new(), BTreeSet::new());
+        let mut carriers = BTreeMap::new();
         for (carrier, coverage) in coverages {
-            let is_wiped = !has_legs(snapshot, cancel, carrier, &coverage)?;
-            let flights = listed.iter().copied().filter(|it| it.carrier == carrier);
-            if !is_wiped && !replace && !flights_have_legs(snapshot, cancel, flights, &coverage)? {
-                absent_parts.insert(carrier);
-            }
-
+            let is_wiped =
+                is_wiped(snapshot, cancel, (carrier, &coverage), listed.iter().copied())?;
             let options = MergeOptions {
                 overwrite,
                 replace,
@@ -173,7 +167,6 @@ impl<'a> Import<'a> {
             snapshot,
             cancel,
             carriers,
-            absent_parts,
             records: BTreeMap::new(),
             dated: BTreeMap::new(),
             other_flights: BTreeSet::new(),
@@ -323,12 +316,6 @@ impl<'a> Import<'a> {
     ) -> Result<MergedFlight> {
         let options = self.carriers[&flight.carrier].for_flight(self.records_of(flight));
         self.merge(flight, &MergeOptions { withdrawn_days, ..options.into_owned() })
-    }
-
-    /// Like [`Self::flight`], but loads the deleted legs again.
-    pub(super) fn reloaded_flight(&self, flight: FlightId) -> Result<MergedFlight> {
-        let options = self.carriers[&flight.carrier].for_flight(self.records_of(flight));
-        self.merge(flight, &MergeOptions { is_wiped: true, ..options.into_owned() })
     }
 
     fn merge(&self, flight: FlightId, options: &MergeOptions) -> Result<MergedFlight> {

@@ -2,34 +2,71 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{Carrier, FlightId, UtcTime};
+use rotabase_engine::schedule::{Carrier, FlightId, LegId, UtcTime};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
+use rotabase_projection::history::Subject;
+use rotabase_projection::history::read::states_at;
+use rotabase_projection::history::state::HistoricalState;
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
 
-use super::coverage::{Coverage, Period, flight_dates};
+use super::coverage::{Coverage, Period, dates_of, flight_dates};
+use super::filing;
+use crate::filing_history::history_rows;
 
-/// Returns whether one of `flights` has a stored leg on a file's dates.
-pub(super) fn flights_have_legs(
+/// Returns whether all legs of a carrier on a file's dates have been deleted. The file has the flights `listed`.
+///
+/// Another part of the schedule, such as a second fleet, may have been loaded again since. The result therefore does not
+/// depend on the order of the parts.
+pub(super) fn is_wiped(
     snapshot: &Snapshot,
     cancel: &Cancel,
-    flights: impl IntoIterator<Item = FlightId>,
-    coverage: &Coverage,
+    (carrier, coverage): (Carrier, &Coverage),
+    listed: impl Iterator<Item = FlightId>,
 ) -> Result<bool> {
-    for flight in flights {
-        cancel.check()?;
-        let rows = snapshot.legs_of_flight(flight)?;
-        let dates = flight_dates(rows.iter().map(|row| &row.leg));
-        if dates.into_iter().any(|it| coverage.periods.is_empty() || coverage.has_date(it)) {
-            return Ok(true);
+    if !has_legs(snapshot, cancel, carrier, coverage)? {
+        return Ok(true);
+    }
+
+    let mut deleted_at = None;
+    for flight in listed.filter(|it| it.carrier == carrier) {
+        if !stored_legs(snapshot, flight, coverage)?.is_empty() {
+            return Ok(false);
+        }
+        let filed = filing::dated(&snapshot.filing(flight)?)?;
+        for (it, _) in filed.iter().zip(dates_of(&filed)).filter(|it| coverage.has_date(it.1)) {
+            let history = history_rows(snapshot, cancel, Subject::Leg(it.leg.id))?;
+            deleted_at = deleted_at.max(history.last().map(|row| row.first.timestamp));
         }
     }
-    Ok(false)
+    let plan = snapshot.plan();
+    let Some((deleted_at, feed)) = deleted_at.zip(plan.feed()) else { return Ok(false) };
+
+    // Each remaining leg must have been deleted by then too. A newer one may replace a flight of the file.
+    for flight in snapshot.flights_of_carrier(carrier)? {
+        for leg in stored_legs(snapshot, flight, coverage)?.into_iter().map(Subject::Leg) {
+            let history = history_rows(snapshot, cancel, leg)?;
+            let then = states_at(plan, &**feed, [(leg, deleted_at)].into_iter())?;
+            if history.first().is_none_or(|row| row.first.timestamp > deleted_at)
+                || then.values().any(|it| *it != HistoricalState::unknown(leg))
+            {
+                return Ok(false);
+            }
+        }
+    }
+    Ok(true)
+}
+
+/// Returns the stored legs that a flight has on a file's dates.
+fn stored_legs(snapshot: &Snapshot, flight: FlightId, coverage: &Coverage) -> Result<Vec<LegId>> {
+    let rows = snapshot.legs_of_flight(flight)?;
+    let dated = rows.iter().zip(flight_dates(rows.iter().map(|row| &row.leg)));
+    Ok(dated.filter(|(_, date)| coverage.has_date(*date)).map(|(row, _)| row.leg.id).collect())
 }
 
 /// Returns whether a carrier has a stored leg in the periods of a file, or any leg if the file has no period.
-pub(super) fn has_legs(
+fn has_legs(
     snapshot: &Snapshot,
     cancel: &Cancel,
     carrier: Carrier,
@@ -64,5 +101,11 @@ pub(super) fn has_legs(
             cancel.check()
         })?;
     }
-    flights_have_legs(snapshot, cancel, flights, coverage)
+    for flight in flights {
+        cancel.check()?;
+        if !stored_legs(snapshot, flight, coverage)?.is_empty() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

@@ -75,9 +75,8 @@ fn an_import_reports_if_most_of_its_legs_stay_deleted() {
     let server = Server::start();
     import_both(&server);
     server.run("DELETE FROM legs");
-    assert!(import_both(&server).contains("add ACCEPT 'RB200'"));
-    server.run("TRUNCATE legs");
     import_both(&server);
+    assert_eq!(server.run(COUNTS), "28|28\n");
 
     server.run("DELETE FROM legs WHERE day_of_origin > '2026-11-08'");
     let notices = import_both(&server);
