@@ -322,7 +322,7 @@ async fn replacement(session: &mut Session, name: &str) -> SqlResult<String> {
     Ok(statements.join("; "))
 }
 
-fn check_name(name: &str) -> SqlResult<()> {
+pub(super) fn check_name(name: &str) -> SqlResult<()> {
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
         return Err(error!(
             INVALID_NAME,

@@ -86,6 +86,8 @@ async fn check_namesake(request: &AuthenticatedRequest, fields: &mut Fields) -> 
         "SELECT rolname FROM pg_roles WHERE rolcanlogin AND lower(rolname) = lower($1)
         AND NOT EXISTS (SELECT 1 FROM pg_roles WHERE rolname::text = $1)";
     let name = fields.name.trim();
+    accounts::check_name(name)?;
+
     fields.namesake = request.within(None).first(NAMESAKE, &[name]).await?;
     match &fields.namesake {
         Some(other) if fields.confirmed != name => {
