@@ -103,5 +103,5 @@ fn bad_options_are_refused() {
         assert_fails(&printed, "42601", "only be used to export the schedule");
     }
     let messages = "COPY schedule_messages TO STDOUT (SINCE '2000-01-01', STATUS confirmed);";
-    assert_fails(&verbose(&server, messages), "0A000", "CONFIGURATIONS and TERMINALS");
+    assert_fails(&verbose(&server, messages), "0A000", "CONFIGURATIONS, TERMINALS and ENCODING");
 }
