@@ -35,6 +35,13 @@ with psycopg.connect(sys.argv[1]) as connection:
     except psycopg.errors.UniqueViolation as error:
         assert str(rotation) in str(error)
 
+    # A string is sent as text, and a write accepts no duration without a unit.
+    try:
+        connection.execute("INSERT INTO airports (code, minimum_ground_time) VALUES ('VIE', %s)", ("60",))
+        raise SystemExit("a duration without a unit was accepted")
+    except psycopg.errors.InvalidDatetimeFormat as error:
+        assert "has no unit" in str(error)
+
     with connection.transaction():
         connection.execute("UPDATE rotations SET name = %s WHERE id = %s", ("R10", rotation))
     assert connection.execute("SELECT name FROM rotations WHERE id = %s", (rotation,)).fetchone() == ("R10",)

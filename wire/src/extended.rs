@@ -383,6 +383,9 @@ pub(crate) fn read_bind<S: SessionApi>(
                 let is_binary = parameter_formats.formats.is_binary(index);
                 body.take(length)
                     .and_then(|bytes| {
+                        if !is_binary {
+                            prepared.check_text_parameter(*ty, bytes)?;
+                        }
                         read_parameter(*ty, is_binary, bytes, context, &mut reserve, meter)
                     })
                     .map_err(|error| at_parameter(error, names.portal, index, is_binary))?

@@ -20,6 +20,7 @@ use rotabase_queries::exec::{Batch, Settings};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::Effect;
+use rotabase_queries::types::datetime::interval::require_unit;
 use rotabase_queries::types::{Datum, PgType, text};
 
 use super::notices::TypedNotice;
@@ -150,6 +151,17 @@ pub struct Prepared<S> {
     pub command: &'static str,
     /// The session's own representation of the statement.
     pub statement: S,
+}
+
+impl<S> Prepared<S> {
+    /// Fails if the statement writes, and `text` is the value of an `interval` parameter without a unit.
+    pub fn check_text_parameter(&self, ty: PgType, text: &[u8]) -> Result<()> {
+        if ty == PgType::Interval && matches!(self.command, "INSERT" | "UPDATE" | "DELETE" | "CALL")
+        {
+            require_unit(&String::from_utf8_lossy(text))?;
+        }
+        Ok(())
+    }
 }
 
 /// Options for one execution of a statement.

@@ -1,9 +1,12 @@
 //! Tests of parsing and binding utility statements and Rotabase's extensions to SQL.
 
+use std::sync::Arc;
+
+use rotabase_queries::catalog::{View, ViewComments};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::sql::{
     BeginWord, Bound, CopyFormat, CopyHeader, CopyTarget, Discard, Fetch, FetchDirection,
-    Isolation, RoleName, Set, TransactionModes, Utility, bind, parse,
+    Isolation, RoleName, Set, TransactionModes, Utility, bind, parse, view_columns,
 };
 
 use rotabase_queries::types::PgType;
@@ -284,4 +287,25 @@ fn invalid_and_unsupported_statements_fail_with_specific_errors() {
         let (sql, expected) = line.split_once("  --> ").unwrap();
         assert_eq!(refused(sql).lines().next(), Some(expected), "{sql}");
     }
+}
+
+#[test]
+fn only_a_stored_view_can_have_the_syntax_of_other_dialects() {
+    let query = "WITH a (x text) AS (SELECT 'a'::varchar(2 octets))
+        SELECT count(DISTINCT *) FROM a WHERE x LIKE ANY (ARRAY['a']) ESCAPE '#'";
+    let catalog = catalog();
+    let settings = settings(&catalog);
+    assert!(answer(&catalog, &settings, query).starts_with("error 42601"));
+
+    let view = Arc::new(View {
+        oid: 100_000,
+        schema: "public".to_owned(),
+        name: "stored".to_owned(),
+        columns: Vec::new(),
+        query: query.to_owned(),
+        owner: "rotabase".to_owned(),
+        built_in: None,
+        comments: ViewComments::default(),
+    });
+    assert_eq!(view_columns(&catalog, &settings, &view).unwrap()[0].ty, PgType::Int8);
 }

@@ -291,7 +291,8 @@ impl Worker {
             let value = match parameter {
                 Parameter::Null => Ok(Datum::Null),
                 Parameter::Binary(bytes) => binary::read(*ty, bytes),
-                Parameter::Text(bytes) => (settings.encoding.decode(bytes))
+                Parameter::Text(bytes) => (plan.check_text_parameter(*ty, bytes))
+                    .and_then(|()| settings.encoding.decode(bytes))
                     .and_then(|value| text::read(*ty, &value, &context)),
             };
             values.push(value.map_err(|mut error| {

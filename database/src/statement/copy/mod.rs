@@ -26,7 +26,7 @@ mod storing;
 pub(crate) use commands::chunk::CarrierPeriod;
 pub(crate) use commands::leg_warnings::{LegList, SuspiciousLegs};
 pub(crate) use commands::sink::CommandSink;
-pub(crate) use commands::warnings::{MaintenanceAirports, ground_times_given};
+pub(crate) use commands::unregistered_airports::MaintenanceAirports;
 pub(crate) use copy_in::{CopyIn, complete_copy, copy_from, finish_copy};
 pub(crate) use export::output::copy_to;
 pub(crate) use storing::parts::CompleteCopy;

@@ -15,7 +15,7 @@ use crate::context::api::Severity;
 use crate::context::parts::Recomputation;
 use crate::context::submit_error::SubmitError;
 use crate::node::sqlstate;
-use crate::statement::copy::{MaintenanceAirports, SuspiciousLegs, ground_times_given};
+use crate::statement::copy::{MaintenanceAirports, SuspiciousLegs};
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::{self, Commands, WriteMode, is_confirmed, resubmit};
 
@@ -145,14 +145,8 @@ impl WriteRun<'_> {
         }
     }
 
-    /// Warns about the inserted or updated values that are probably wrong: minimum ground times in the wrong unit, days of
-    /// origin and UTC offsets.
+    /// Warns about the inserted or updated legs that are probably wrong.
     pub(super) fn warn_of_suspicious_values(&mut self, changes: &StatementCommands) {
-        let requests = changes.rows.iter().flat_map(|row| &row.change.requests);
-        if let Some(notice) = ground_times_given(requests.map(|it| &it.command)) {
-            self.context.notices.add(notice.severity, notice.error);
-        }
-
         let mut suspicious = SuspiciousLegs::default();
         suspicious.ignores_seconds = self.context.has_written_seconds;
         for row in &changes.rows {

@@ -6,7 +6,7 @@ use rotabase_executor::budget::PlanningBudget;
 use rotabase_executor::exec::Settings;
 use rotabase_executor::instant::Instant;
 use rotabase_executor::plan::{Plan, size};
-use rotabase_values::error::{Result, SqlError};
+use rotabase_values::error::{Result, SqlError, syntax};
 use rotabase_values::functions::row_fields::RowFields;
 
 use super::parameters::Parameters;
@@ -34,6 +34,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) enclosing_queries: usize,
     /// Records the clauses that have no effect.
     pub(crate) remarks: RemarkRecorder,
+    /// Whether a write has begun to be bound, in which each literal duration needs a unit.
+    pub(crate) requires_units: bool,
     /// The statement text, for error positions.
     pub(crate) text: StatementText,
     pub(crate) parameters: Parameters,
@@ -100,6 +102,7 @@ impl<'a> Binder<'a> {
             budget,
             enclosing_queries: 0,
             remarks: RemarkRecorder::default(),
+            requires_units: false,
             text,
             parameters: Parameters::default(),
             slots: None,
@@ -110,6 +113,15 @@ impl<'a> Binder<'a> {
             locks: None,
             last_columns: QueryColumns::default(),
         }
+    }
+
+    /// Fails with 42601 for syntax of another SQL dialect that the parser accepts. Stored views can contain it, and
+    /// ignore it.
+    pub(crate) fn reject_foreign_syntax(&self, clause: &str) -> Result<()> {
+        if self.view.depth > 0 {
+            return Ok(());
+        }
+        Err(syntax(format!("{clause} is not allowed")))
     }
 
     /// Rejects a plan that is too deep for the optimiser and the executor, which recurse over it. The parser limits the

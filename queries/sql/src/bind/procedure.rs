@@ -24,9 +24,9 @@ impl Binder<'_> {
         if list.duplicate_treatment == Some(ast::DuplicateTreatment::Distinct)
             || !list.clauses.is_empty()
         {
-            self.remarks
-                .ignore("a clause in the arguments of CALL", "A procedure is not an aggregate.");
+            self.reject_foreign_syntax("a clause in the arguments of CALL")?;
         }
+        self.requires_units = true;
         let name = self.call_name(&function.name)?;
         let level = Level::new(Namespace::default(), Clause::Call);
         let bind = |binder: &mut Self| binder.bind_procedure(&name, list);

@@ -8,6 +8,7 @@
 
 use rotabase_executor::exec::Settings;
 use rotabase_executor::plan::Expr;
+use rotabase_values::datetime::interval;
 use rotabase_values::text::{self, ReadContext};
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{self, Value};
@@ -35,6 +36,7 @@ impl Slot {
         };
         match self.ty {
             PgType::Unknown => Some(Datum::text(string)),
+            PgType::Interval if interval::require_unit(&string).is_err() => None,
             ty if needs_clock(&string, ty) || !text::Expansion::is_cheap_text(ty, &string) => None,
             ty => text::read(ty, &string, &ReadContext { settings, now: 0 }).ok(),
         }

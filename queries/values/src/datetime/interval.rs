@@ -37,6 +37,16 @@ pub fn read(text: &str, fields: IntervalFields, style: IntervalStyle) -> Result<
     })
 }
 
+/// Fails with 22007 for a number without a unit, other than zero. [`read`] takes it for seconds, but the durations of a
+/// schedule are usually meant as minutes.
+pub fn require_unit(text: &str) -> Result<()> {
+    if text.trim().parse().is_ok_and(f64::is_normal) {
+        return Err(error!(INVALID_DATETIME_FORMAT, "duration \"{text}\" has no unit")
+            .with_hint("Write minutes as 00:45, or as 45 minutes."));
+    }
+    Ok(())
+}
+
 /// Returns the "interval out of range" error.
 pub(crate) fn out_of_range() -> SqlError {
     error!(DATETIME_FIELD_OVERFLOW, "interval out of range")

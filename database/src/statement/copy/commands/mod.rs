@@ -4,4 +4,4 @@ pub(super) mod chunk;
 pub(super) mod leg_warnings;
 mod refusals;
 pub(super) mod sink;
-pub(super) mod warnings;
+pub(super) mod unregistered_airports;

@@ -19,7 +19,7 @@ use tokio::sync::mpsc;
 
 use super::chunk::{CHUNK_COMMANDS, CarrierPeriod, Chunk, with_line};
 use super::refusals::RefusalFinder;
-use super::warnings::Airports;
+use super::unregistered_airports::Airports;
 use crate::context::api::{Notice, Severity};
 use crate::context::cause::{Cause, LastCause};
 use crate::context::notice_cause::NoticeCause;

@@ -6,10 +6,10 @@ use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::{Cancel, Settings};
 use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 use rotabase_queries::types::context::{MemoryShare, Meter, MeteredStatement};
+use rotabase_queries::types::datetime::interval::require_unit;
 use rotabase_queries::types::datetime::{DateForm, DateOrder};
 use rotabase_queries::types::{Datum, PgType, text};
 
-use crate::statement::copy::commands::warnings::MINUTES_HINT;
 use crate::statement::copy::formats::field::{read_binary, read_text};
 use crate::statement::copy::formats::record::Record;
 
@@ -64,10 +64,7 @@ impl FieldDecoder {
                          first, and 'SQL, MDY' for the month first.",
                     ))
             }
-            PgType::Interval if text.trim().parse().is_ok_and(f64::is_normal) => {
-                Err(error!(INVALID_DATETIME_FORMAT, "duration \"{text}\" has no unit")
-                    .with_hint(MINUTES_HINT))
-            }
+            PgType::Interval => require_unit(text),
             _ => Ok(()),
         }
     }

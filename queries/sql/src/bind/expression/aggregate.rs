@@ -68,7 +68,7 @@ impl Binder<'_> {
         let distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
         let mut values = self.convert_arguments(&resolved, arguments)?;
         if distinct && values.is_empty() {
-            self.remarks.ignore("DISTINCT before *", "The aggregate counts all rows.");
+            self.reject_foreign_syntax("DISTINCT before *")?;
         }
         let mut order = Vec::new();
         if function.ordered_set {

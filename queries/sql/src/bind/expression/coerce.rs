@@ -209,6 +209,9 @@ impl Binder<'_> {
         let at = |error: SqlError, binder: &Self| {
             error.at(origin.and_then(|it| binder.text.at_expr(it)))
         };
+        if to == PgType::Interval && self.requires_units {
+            interval::require_unit(literal).map_err(|error| at(error, self))?;
+        }
         let literal = match &mut self.view_literals {
             Some(literals) => literals
                 .note(literal, to, self.settings, |it, context| text::read(to, it, context))?,
@@ -257,6 +260,10 @@ impl Binder<'_> {
         typmod: i32,
         origin: Option<&ast::Expr>,
     ) -> Result<Expr> {
+        if typmod < 0 && self.requires_units {
+            interval::require_unit(text)
+                .map_err(|error| error.at(origin.and_then(|it| self.text.at_expr(it))))?;
+        }
         let settings = self.settings;
         let read =
             |text: &str| interval::read(text, IntervalFields::of(typmod), settings.interval_style);

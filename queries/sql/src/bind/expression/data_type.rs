@@ -20,8 +20,8 @@ impl Binder<'_> {
     pub(crate) fn data_type(&self, data_type: &DataType) -> Result<(PgType, i32)> {
         use DataType as D;
         let plain = |ty: PgType| Ok((ty, NONE));
-        if let Some(reason) = ignored_modifier(data_type) {
-            self.remarks.ignore(&format!("a modifier of type {data_type}"), reason);
+        if has_foreign_modifier(data_type) {
+            self.reject_foreign_syntax(&format!("the modifier of type {data_type}"))?;
         }
         match data_type {
             D::Array(element) => self.array_type(element),
@@ -159,23 +159,21 @@ fn time_modifier(precision: Option<u64>) -> i32 {
     precision.map_or(NONE, |precision| i32::try_from(precision.min(6)).unwrap_or(6))
 }
 
-/// Returns the reason why a modifier from another SQL dialect has no effect, if the type has one.
-fn ignored_modifier(data_type: &DataType) -> Option<&'static str> {
+/// Returns whether a type has a modifier from another SQL dialect.
+fn has_foreign_modifier(data_type: &DataType) -> bool {
     use DataType as D;
     use ExactNumberInfo::{Precision, PrecisionAndScale};
     match data_type {
-        D::Float(PrecisionAndScale(..)) | D::Double(Precision(_) | PrecisionAndScale(..)) => {
-            Some("The type is double precision.")
-        }
+        D::Float(PrecisionAndScale(..)) | D::Double(Precision(_) | PrecisionAndScale(..)) => true,
         D::Character(length)
         | D::Char(length)
         | D::CharacterVarying(length)
         | D::CharVarying(length)
-        | D::Varchar(length) => {
-            let CharacterLength::IntegerLength { unit, .. } = length.as_ref()? else { return None };
-            (*unit == Some(CharLengthUnits::Octets)).then_some("The length counts characters.")
-        }
-        _ => None,
+        | D::Varchar(length) => matches!(
+            length,
+            Some(CharacterLength::IntegerLength { unit: Some(CharLengthUnits::Octets), .. })
+        ),
+        _ => false,
     }
 }
 

@@ -219,7 +219,7 @@ impl Binder<'_> {
         any: bool,
     ) -> Result<Expr> {
         if escape.is_some() && (any || all_argument(pattern_ast).is_some()) {
-            self.remarks.ignore("ESCAPE with ANY or ALL", "The escape character is the backslash.");
+            self.reject_foreign_syntax("ESCAPE with ANY or ALL")?;
         }
         if any {
             return self.bind_quantified_named(input_ast, name, pattern_ast, false);

@@ -41,7 +41,7 @@ impl Binder<'_> {
                 );
             }
             if cte.alias.columns.iter().any(|it| it.data_type.is_some()) {
-                self.remarks.ignore("a column type in WITH", "The query determines the types.");
+                self.reject_foreign_syntax("a column type in WITH")?;
             }
             if cte.from.is_some() {
                 return Err(unsupported("FROM after a common table expression")

@@ -45,6 +45,7 @@ impl Binder<'_> {
     /// Binds an INSERT; the parameters' types are filled in by the caller.
     pub(crate) fn bind_insert(&mut self, insert: &ast::Insert) -> Result<Insert> {
         check_insert(insert)?;
+        self.requires_units = true;
         let TableObject::TableName(name) = &insert.table else {
             return Err(unsupported("INSERT into a function"));
         };
@@ -123,7 +124,7 @@ impl Binder<'_> {
             && query.fetch.is_none()
         {
             if !query.locks.is_empty() || query.for_clause.is_some() {
-                self.remarks.ignore("FOR after VALUES", "The clause applies only to SELECT.");
+                self.reject_foreign_syntax("FOR after VALUES")?;
             }
             let rows: Vec<&[Ast]> = values.rows.iter().map(|row| row.content.as_slice()).collect();
             return self.bind_rows(&rows, schema, places, listed);

@@ -31,6 +31,7 @@ struct TargetRows {
 impl Binder<'_> {
     /// Binds an UPDATE; the parameters' types are filled in by the caller.
     pub(crate) fn bind_update(&mut self, update: &ast::Update) -> Result<Update> {
+        self.requires_units = true;
         let ast::Update {
             update_token: _,
             optimizer_hints: _,
@@ -93,6 +94,7 @@ impl Binder<'_> {
 
     /// Binds a DELETE; the parameters' types are filled in by the caller.
     pub(crate) fn bind_delete(&mut self, delete: &ast::Delete) -> Result<Delete> {
+        self.requires_units = true;
         let ast::Delete {
             delete_token: _,
             optimizer_hints: _,
@@ -171,7 +173,7 @@ impl Binder<'_> {
             return Err(unsupported("this target of a data-modifying statement"));
         };
         if !with_hints.is_empty() || !partitions.is_empty() || !index_directives.is_empty() {
-            self.remarks.ignore("a table option", "Tables have no hints or partitions.");
+            self.reject_foreign_syntax("a hint or partition of a table")?;
         }
         let relation = self.writable(name, verb)?;
         let (plan, mut victim) = scan(&relation);

@@ -1,60 +1,18 @@
-//! Warnings and notices about valid but suspicious input: ground times without a unit, and unregistered airports.
+//! The notices about airports that a statement uses, but that are not registered.
 
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AirportCode, ChildRow, Command, Leg};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::tables::interval;
-use rotabase_queries::types::{Datum, Interval, PgType};
 
-use crate::context::api::{Notice, Severity};
 use crate::context::notice_cause::NoticeCause;
 use crate::context::notices::TypedNotice;
-use crate::node::sqlstate;
 
 /// The maximum number of airports listed in a notice.
 const AIRPORTS_NAMED: usize = 20;
 
 const LETTERS: usize = 26;
-const MINUTE: i64 = 60_000_000;
-
-/// Returns whether a minimum ground time is positive but below one minute. This suggests minutes written without a
-/// unit, which are parsed as seconds.
-fn is_suspicious(ground_time: &Datum) -> bool {
-    let Datum::Interval(Interval { months: 0, days: 0, microseconds }) = ground_time else {
-        return false;
-    };
-    (1..MINUTE).contains(microseconds)
-}
-
-/// The hint for a ground time without a unit.
-pub(crate) const MINUTES_HINT: &str = "Write minutes as 00:45, or as 45 minutes.";
-
-/// Returns a warning if any of `commands` sets a minimum ground time that probably lacks a unit.
-pub(crate) fn ground_times_given<'a>(
-    commands: impl Iterator<Item = &'a Command>,
-) -> Option<Notice> {
-    let given = commands.filter_map(|command| match command {
-        Command::RegisterAirport(time)
-        | Command::ChangeAirportMinimumGroundTime(time)
-        | Command::RegisterAirplane { minimum_ground_time: time, .. }
-        | Command::ChangeAirplane { minimum_ground_time: Some(time), .. } => Some(interval(*time)),
-        Command::AddChild(row) | Command::ChangeChild(row) => match &**row {
-            ChildRow::Rule(rule) => Some(interval(rule.minimum_ground_time)),
-            ChildRow::Period(_) => None,
-        },
-        _ => None,
-    });
-    let mut doubtful = given.filter(is_suspicious);
-    let first = doubtful.next()?;
-    let more = doubtful.count();
-    let read = sqlstate::text_of(&first, PgType::Interval);
-    let mut error =
-        error!(WARNING, "minimum ground time was read as {read}").with_hint(MINUTES_HINT);
-    error.detail = (more > 0).then(|| format!("This applies to {} values.", more + 1));
-    Some(Notice { severity: Severity::Warning, error })
-}
 
 /// The airports of the maintenance periods that a statement writes.
 #[derive(Debug, Default)]
