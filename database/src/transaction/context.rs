@@ -80,6 +80,13 @@ pub(crate) struct KeyProgress {
     pub(crate) is_spent: bool,
 }
 
+impl KeyProgress {
+    /// Returns whether the current transaction has had no use for its key.
+    pub(crate) fn is_unused(&self) -> bool {
+        !self.is_spent && !self.transaction_writes
+    }
+}
+
 /// The kinds of statements whose result can depend on an earlier attempt of their transaction.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RunningWrite {
@@ -233,7 +240,7 @@ impl StatementContext {
         Ok(())
     }
 
-    /// Warns that the session's scenario does not contain a change of roles or grants.
+    /// Warns that the session's scenario does not contain a change of a role.
     fn warn_of_shared_definition(&mut self) {
         let Some(scenario) = self.settings.scenario() else { return };
 

@@ -48,6 +48,11 @@ pub(crate) async fn define(
         Utility::DropRole { roles, if_exists } => {
             roles::drop_roles(context, roles, *if_exists, statement).await?;
         }
+        Utility::Grant(_) | Utility::GrantRole(_) if context.settings.scenario().is_some() => {
+            return Err(SqlError::unsupported("cannot grant or revoke in a scenario")
+                .with_detail("The plan and all scenarios share their roles and grants.")
+                .with_hint("To change them for everyone, run SET rotabase.scenario = '' first."));
+        }
         Utility::Grant(grant) => grants::grant(context, grant, statement).await?,
         Utility::GrantRole(grant) => memberships::grant_role(context, grant, statement).await?,
         Utility::AlterView { view, change, .. } => {

@@ -5,14 +5,14 @@ use std::sync::atomic::Ordering;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::CATALOG_PAIR_PREFIX;
-use rotabase_queries::error::{Result, SqlError, SqlState, bail};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::exec::{Batch, RequestedSetting};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::{Set, Utility, no_effect, show_hint};
 use rotabase_queries::types::{Datum, PgType};
 
 use crate::context::api::{Execution, ResultRows, RowsTag, Severity};
-use crate::context::settings::SessionSettings;
+use crate::context::settings::{SCENARIO, SessionSettings};
 use crate::node::replica::{
     BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, REPLICA_APPLICATION,
 };
@@ -23,7 +23,6 @@ use crate::node::settings::support::{
 use crate::node::settings::table::IDEMPOTENCY_KEY;
 use crate::node::settings::{is_fixed, is_removed, normalised};
 use crate::transaction::StatementContext;
-use crate::transaction::idempotency::statements::warn_if_unused;
 use crate::transaction::{follow_defaults, set_mode};
 
 /// The name under which `SHOW` returns the number of damaged aggregates to a backup.
@@ -32,6 +31,7 @@ pub(crate) const DAMAGED_AGGREGATES: &str = "rotabase.damaged_aggregates";
 /// Executes SET.
 pub(crate) fn set(context: &mut StatementContext, Set { name, values, local }: &Set) -> Result<()> {
     if *local && !context.settings.in_transaction() && !is_transaction_mode(name) {
+        check_may_ignore_local(name)?;
         context.notices.warn(
             SqlState::NO_ACTIVE_SQL_TRANSACTION,
             "SET LOCAL can only be used in transaction blocks",
@@ -42,6 +42,20 @@ pub(crate) fn set(context: &mut StatementContext, Set { name, values, local }: &
     let value = values.as_ref().map(|values| SessionSettings::joined(name, values));
     change(context, name, value.as_deref(), *local)
         .map_err(|error| with_name_hint(context, error, name))
+}
+
+/// Fails with 25P01 for a local setting outside a transaction, if the next statement would read or write the wrong data
+/// without it. PostgreSQL only warns, which many drivers do not show.
+fn check_may_ignore_local(name: &str) -> Result<()> {
+    if ![SCENARIO, "rotabase.as_of", IDEMPOTENCY_KEY].contains(&name) {
+        return Ok(());
+    }
+    Err(error!(
+        NO_ACTIVE_SQL_TRANSACTION,
+        "cannot set \"{name}\" locally outside a transaction block"
+    )
+    .with_detail("The value would not apply to the next statement.")
+    .with_hint("Run BEGIN first."))
 }
 
 /// Executes RESET of one setting.
@@ -88,10 +102,13 @@ fn set_config(context: &mut StatementContext, requested: RequestedSetting) -> Re
         return change(context, &name, value.as_deref(), local);
     }
     if name == IDEMPOTENCY_KEY && value.as_ref().is_some_and(|key| !key.is_empty()) {
-        warn_if_unused(context);
+        if context.key.is_unused() {
+            check_may_ignore_local(&name)?;
+        }
     } else if !applies_within_statement(&name)
         && context.settings.get(&name).ok() != value.as_deref()
     {
+        check_may_ignore_local(&name)?;
         let reason =
             "The value applies from the next statement, but the transaction ends with this one.";
         let warning = no_effect(&format!("local set_config of \"{name}\""), reason);

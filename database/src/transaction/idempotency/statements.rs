@@ -97,9 +97,9 @@ pub(crate) async fn record_key(
     }
 }
 
-/// Warns that a local key ends with a statement or an implicit transaction that has not written.
+/// Warns that a local key ends with an implicit transaction that has not written.
 pub(crate) fn warn_if_unused(context: &mut StatementContext) {
-    if !context.key.is_spent && !context.key.transaction_writes {
+    if context.key.is_unused() {
         let message =
             "the idempotency key was not used, because a local setting ends with its transaction";
         let warning = SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
