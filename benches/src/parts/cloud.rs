@@ -57,7 +57,7 @@ pub(super) fn run(options: &Options) -> Section {
         contest.finish();
     }
 
-    let headlines = THREE_NODES.iter().map(|cluster| worst(&rows, *cluster)).collect();
+    let headlines = vec![worst(&rows)];
     let rows = rows.map(|Row { request, cells }| {
         std::array::from_fn(|column| match column {
             0 => request.label().to_owned(),
@@ -67,8 +67,10 @@ pub(super) fn run(options: &Options) -> Section {
     Section { headlines, ..table(TITLES, &rows).into() }
 }
 
-/// Returns the lowest ratio of a cluster, over all requests and both placements of the clients.
-fn worst(rows: &[Row], cluster: Topology) -> Headline {
+/// Returns the lowest ratio of three nodes with the default shard count, over all requests and both placements of the
+/// clients.
+fn worst(rows: &[Row]) -> Headline {
+    let cluster = THREE_NODES[0];
     let cells = rows.iter().flat_map(|row| {
         let cells = row.cells.iter().zip(&TITLES[1..]).filter(|((it, _), _)| *it == cluster);
         cells.map(|((_, ratios), title)| (ratios, row.request, title))
@@ -87,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_cluster_has_its_own_worst_case() {
+    fn the_worst_case_is_that_of_the_default_cluster() {
         let row = |request, ratios: [f64; 5]| {
             let topologies = LINEUPS.iter().flat_map(|(topologies, _)| topologies.iter().copied());
             Row { request, cells: topologies.zip(ratios.map(|it| vec![it])).collect() }
@@ -97,9 +99,8 @@ mod tests {
             row(Request::List, [1.0, 0.9, 0.4, 0.8, 0.2]),
         ];
 
-        let [recommended, default] = [0, 1].map(|index| worst(&rows, THREE_NODES[index]));
-        assert!(recommended.workload.contains("1 shard: Five UPDATEs"), "{recommended:?}");
-        assert!(default.workload.contains("16 shards, clients in 3 zones: SELECT"), "{default:?}");
-        assert_eq!([&recommended.ratios[0], &default.ratios[0]], ["0.50", "0.20"]);
+        let headline = worst(&rows);
+        assert!(headline.workload.contains("1 shard: Five UPDATEs"), "{headline:?}");
+        assert_eq!(headline.ratios[0], "0.50");
     }
 }

@@ -1,7 +1,7 @@
-//! Rewrites the figures of the performance page and the README, and keeps them from mixing setups.
+//! Rewrites the figures of the performance pages and the README, and keeps them from mixing setups.
 //!
-//! A *block* is the text between `<!-- measured: NAME -->` and `<!-- end -->`. The page has one for the setup and one
-//! per part. The README has one table, in which each row links to the section of its part.
+//! A *block* is the text between `<!-- measured: NAME -->` and `<!-- end -->`. The pages have one for the setup and
+//! one per part. The README has one table, in which each row links to the section of its part.
 
 use std::io::ErrorKind;
 use std::ops::Range;
@@ -12,6 +12,7 @@ use super::{Headline, RELATIVE, Section, WITH_TRIGGERS, table};
 use crate::parts::{PARTS, Part};
 
 const PAGE: &str = "docs/reference/performance.md";
+const SCALING_PAGE: &str = "docs/reference/scaling.md";
 const README: &str = "README.md";
 
 const NOT_MEASURED: &str = "Not measured.\n";
@@ -31,7 +32,7 @@ impl Pages {
         self.replace(README, "headlines", NOT_MEASURED)?;
         self.replace(README, "summary", "")?;
         for part in PARTS.iter().filter(|part| part.anchor.is_some()) {
-            self.replace(PAGE, part.name, NOT_MEASURED)?;
+            self.replace(self.page_of(part), part.name, NOT_MEASURED)?;
 
             let chart = self.chart_path(part);
             if let Err(error) = std::fs::remove_file(&chart)
@@ -59,24 +60,23 @@ impl Pages {
 
     /// Replaces the tables, the chart, the headlines and the summary of a part.
     pub(crate) fn publish(&self, part: &Part, section: &Section) -> Result<(), String> {
-        let Some(own_anchor) = part.anchor else { return Ok(()) };
+        let Some(own_link) = self.link(part) else { return Ok(()) };
 
         let mut markdown = section.markdown.clone();
         if let Some(chart) = &section.chart {
             write(&self.chart_path(part), &chart.svg)?;
             markdown = format!("{markdown}\n![{}](../{}.svg)\n", chart.description, part.name);
         }
-        self.replace(PAGE, part.name, &markdown)?;
+        self.replace(self.page_of(part), part.name, &markdown)?;
 
         if let Some(summary) = &section.summary {
-            self.replace_summary(own_anchor, summary)?;
+            self.replace_summary(&own_link, summary)?;
         }
 
         let (readme, block) = self.find(README, "headlines")?;
         let mut headlines = table(["Workload", RELATIVE, WITH_TRIGGERS], &[]);
-        for anchor in PARTS.iter().filter_map(|part| part.anchor) {
-            let link = format!("({PAGE}#{anchor})");
-            if anchor == own_anchor {
+        for link in PARTS.iter().filter_map(|part| self.link(part)) {
+            if link == own_link {
                 headlines.extend(section.headlines.iter().map(|Headline { workload, ratios }| {
                     format!("| [{workload}]{link} | {} |\n", ratios.join(" | "))
                 }));
@@ -88,13 +88,12 @@ impl Pages {
         self.replace(README, "headlines", &headlines)
     }
 
-    /// Replaces the README's paragraph that links to `own_anchor`, and keeps those of the other parts.
-    fn replace_summary(&self, own_anchor: &str, summary: &str) -> Result<(), String> {
+    /// Replaces the README's paragraph that has `own_link`, and keeps those of the other parts.
+    fn replace_summary(&self, own_link: &str, summary: &str) -> Result<(), String> {
         let (readme, block) = self.find(README, "summary")?;
         let mut paragraphs = Vec::new();
-        for anchor in PARTS.iter().filter_map(|part| part.anchor) {
-            let link = format!("({PAGE}#{anchor})");
-            if anchor == own_anchor {
+        for link in PARTS.iter().filter_map(|part| self.link(part)) {
+            if link == own_link {
                 paragraphs.push(format!("{summary} See the [method]{link}.\n"));
             } else {
                 let lines = readme[block.clone()].split_inclusive('\n');
@@ -102,6 +101,16 @@ impl Pages {
             }
         }
         self.replace(README, "summary", &paragraphs.join("\n"))
+    }
+
+    /// Returns the page that has the block of a part.
+    fn page_of(&self, part: &Part) -> &'static str {
+        if self.find(SCALING_PAGE, part.name).is_ok() { SCALING_PAGE } else { PAGE }
+    }
+
+    /// Returns the README's link to the section of a part, unless the part is unpublished.
+    fn link(&self, part: &Part) -> Option<String> {
+        Some(format!("({}#{})", self.page_of(part), part.anchor?))
     }
 
     fn chart_path(&self, part: &Part) -> PathBuf {
@@ -152,7 +161,7 @@ mod tests {
     fn checkout() -> (TempDir, Pages) {
         let root = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(root.path().join(PAGE).parent().unwrap()).unwrap();
-        for file in [PAGE, README] {
+        for file in [PAGE, SCALING_PAGE, README] {
             std::fs::copy(own_file("..").join(file), root.path().join(file)).unwrap();
         }
 
