@@ -20,7 +20,7 @@ select_area() {
             ;;
         console)
             crates+=(rotabase-console)
-            packages+=(nginx openssl "${BROWSER_PACKAGES[@]}")
+            packages+=(nginx openssl "${BROWSER_PACKAGES[@]}" "${SPREADSHEET_PACKAGES[@]}")
             ;;
         files)
             crates+=(rotabase-{airports,merge,sheets,ssim})
@@ -49,6 +49,7 @@ select_area() {
 
 BROWSER_PACKAGES=('chromium|chromium-browser' 'chromium-driver|chromium-chromedriver' fonts-liberation)
 JAVA_PACKAGES=(default-jdk-headless libpostgresql-jdbc-java)
+SPREADSHEET_PACKAGES=('libreoffice-calc-nogui|libreoffice-calc' python3-uno)
 
 # Prints the filter that omits the black-box tests of other areas. The tests of their harness belong to `project`.
 area_filter() {

@@ -96,7 +96,7 @@ else
     selection=(${filter:+--filterset "$filter"})
     packages=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} xz-utils
         "${BROWSER_PACKAGES[@]}" "${JAVA_PACKAGES[@]}")
-    if $includes_slow; then packages+=(haproxy nginx); fi
+    if $includes_slow; then packages+=(haproxy nginx "${SPREADSHEET_PACKAGES[@]}"); fi
 fi
 
 # cargo-nextest runs neither the examples nor the Python tests, so its arguments and sizes cannot apply to them.

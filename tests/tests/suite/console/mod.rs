@@ -18,6 +18,7 @@ mod forms;
 mod house_rules;
 mod import_choices;
 mod import_page;
+mod libreoffice;
 mod live;
 mod modules;
 mod move_model;
