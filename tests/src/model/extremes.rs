@@ -68,6 +68,7 @@ fn extremes(ty: &str) -> Vec<String> {
             "178000000 years",
             "-71582788 months +2147483647 days",
         ],
+        "bool" => &["false", "true"],
         _ => panic!("the type {ty} needs extreme values"),
     };
     let lengths =
