@@ -52,11 +52,10 @@ fn relkind_distinguishes_tables_from_views() {
 #[test]
 fn columns_have_their_types_and_defaults() {
     let rows = Database::new().rows(
-        "SELECT a.attname, format_type(a.atttypid, a.atttypmod), a.attnotnull,
-                (SELECT pg_get_expr(d.adbin, d.adrelid, true) FROM pg_attrdef d
-                 WHERE d.adrelid = a.attrelid AND d.adnum = a.attnum AND a.atthasdef)
-         FROM pg_attribute a WHERE a.attrelid = 'legs'::regclass AND a.attnum > 0 \
-         ORDER BY a.attnum LIMIT 5",
+        "SELECT attname, format_type(atttypid, atttypmod), attnotnull,
+                CASE WHEN atthasdef THEN pg_get_expr(adbin, attrelid, true) END
+         FROM pg_attribute LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
+         WHERE attrelid = 'legs'::regclass AND attnum BETWEEN 1 AND 5 ORDER BY attnum",
     );
     let expected = [
         "id|uuid|t|gen_random_uuid()",
