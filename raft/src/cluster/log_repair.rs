@@ -4,7 +4,8 @@
 //!
 //! If the end of its log is unreadable, however, a node no longer knows which entries it has acknowledged, and only one
 //! other node may have them. It therefore queries all replicas and copies from the newest log, which contains every entry
-//! that reached a quorum. The same follows if a later leader has replaced the entry after a gap.
+//! that reached a quorum. The same follows if a later leader has replaced the entry after a gap. That entry is
+//! given up only if all replicas lack it, and one has an entry of a later leader, which shows that it was not committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};

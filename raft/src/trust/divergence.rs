@@ -3,6 +3,7 @@
 //! That happens only after a quorum has forgotten its log, as when two of three disks are restored from snapshots. The
 //! [comparison](super::comparison) of a new connection or the check of an append finds the difference. Neither member
 //! can know which history is right, so both only reject each other, and store nothing. The side with a quorum continues.
+//! A finding stands even after an election has overwritten the entry, because a client may have got its acknowledgement.
 
 use std::collections::BTreeMap;
 use std::fmt;

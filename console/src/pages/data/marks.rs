@@ -51,7 +51,7 @@ impl Mark {
         Self { since: time.to_owned(), until: time.to_owned(), asm_until, ..mark }
     }
 
-    /// Missing fields are empty.
+    /// Missing fields are empty, because stored cookies can have fewer.
     fn parse(text: &str) -> Self {
         let [until, asm_until, since, time_mode, partner, selection @ .., source, ferries] =
             split_fields::<11>(text);
