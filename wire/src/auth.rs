@@ -22,7 +22,7 @@ use crate::link::Link;
 pub enum AuthMethod {
     /// No password is required.
     Trust,
-    /// SCRAM is required for roles that have a password, and for all roles once `rotabase` has one.
+    /// SCRAM is required for roles that have a password, and for all roles once the database requires passwords.
     PasswordIfSet,
     /// SCRAM is always required, so a role without a password cannot log in.
     Scram,
@@ -30,12 +30,10 @@ pub enum AuthMethod {
 
 impl AuthMethod {
     /// Whether a client must prove a password to log in as a role, which may not exist.
-    fn requires_password(self, login: Option<&Login>, bootstrap: Option<&Login>) -> bool {
+    fn requires_password(self, login: Option<&Login>, of_all_roles: bool) -> bool {
         match self {
             Self::Trust => false,
-            Self::PasswordIfSet => {
-                login.into_iter().chain(bootstrap).any(|it| it.verifier.is_some())
-            }
+            Self::PasswordIfSet => of_all_roles || login.is_some_and(|it| it.verifier.is_some()),
             Self::Scram => true,
         }
     }
@@ -78,6 +76,8 @@ pub(crate) struct AuthRequest<'a> {
     pub(crate) login: Option<Login>,
     /// The role that every new database has, if it still exists.
     pub(crate) bootstrap: Option<Login>,
+    /// Whether `password-if-set` requires a password of every role.
+    pub(crate) requires_passwords: bool,
     /// Whether the client connects through loopback or the Unix socket.
     pub(crate) is_local: bool,
     /// Whether the connection is safe from eavesdropping: it uses TLS or the Unix socket.
@@ -92,7 +92,8 @@ pub(crate) async fn authenticate(
     policy: &AuthPolicy,
     claim: AuthRequest<'_>,
 ) -> Outcome<bool> {
-    let AuthRequest { user, login, bootstrap, is_local, is_private, bound } = claim;
+    let AuthRequest { user, login, bootstrap, requires_passwords, is_local, is_private, bound } =
+        claim;
     if policy.tls_required && !is_private {
         let message = "this server accepts only encrypted connections";
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message);
@@ -102,7 +103,7 @@ pub(crate) async fn authenticate(
     }
 
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
-    if policy.method(is_local).requires_password(login.as_ref(), bootstrap.as_ref()) {
+    if policy.method(is_local).requires_password(login.as_ref(), requires_passwords) {
         // This precedes the exchange, because a client without a password disconnects at its start.
         if login.is_some() && verifier.is_none() {
             log_missing_password(user);

@@ -351,7 +351,9 @@ async fn open<B: Backend>(
     // Traffic on the Unix socket never leaves the host.
     let is_private = start.tls || start.peer.is_none();
     let bootstrap = shared.backend.login(rotabase_database::internal::roles::BOOTSTRAP_ROLE);
-    let claim = AuthRequest { user: &start.user, login, bootstrap, is_local, is_private, bound };
+    let (user, requires_passwords) = (&start.user, shared.backend.requires_passwords());
+    let claim =
+        AuthRequest { user, login, bootstrap, requires_passwords, is_local, is_private, bound };
     let superuser = authenticate(link, &config.auth, claim).await?;
     if !(shared.backend.is_replication(&start) && link.registration.admit_replication()) {
         link.registration.admit(superuser).map_err(Failure::fatal)?;

@@ -11,7 +11,7 @@ use rotabase_database::internal::{log_missing_password, log_refused_login};
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 
-use super::logins::{LOGIN_LIFETIME, Login, Proof, superuser_has_password};
+use super::logins::{LOGIN_LIFETIME, Login, Proof};
 use super::network::Peer;
 use super::request::AuthenticatedRequest;
 use super::state::{ConsoleState, PasswordPolicy, token};
@@ -101,7 +101,7 @@ pub(crate) fn end(request: &AuthenticatedRequest, answer: impl IntoResponse) -> 
 pub(crate) fn admits_without_password(console: &ConsoleState) -> bool {
     match console.options().proofs[0] {
         PasswordPolicy::Nothing => true,
-        PasswordPolicy::PasswordIfSet => !superuser_has_password(&console.database),
+        PasswordPolicy::PasswordIfSet => !console.database.requires_passwords(),
         PasswordPolicy::Password => false,
     }
 }
@@ -121,7 +121,7 @@ async fn check(console: &ConsoleState, peer: &Peer, claim: &LoginForm) -> Result
     console.database.prepare_login().await;
     let login = console.database.login(&claim.user);
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
-    let is_password_set = verifier.is_some() || superuser_has_password(&console.database);
+    let is_password_set = verifier.is_some() || console.database.requires_passwords();
 
     let has_key = claim.key == console.key;
     let proof = match proof_with_key(console.options().proofs, peer) {

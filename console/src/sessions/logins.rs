@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use rotabase_database::Database;
 use rotabase_database::internal::login_revision;
-use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::scram::ScramVerifier;
 use rotabase_database::internal::session::{Backend as _, ClientInfo, Session};
 use tokio::sync::Semaphore;
@@ -59,11 +58,6 @@ pub(crate) enum Proof {
     NoPasswordSet,
     /// The client knew the password with this verifier.
     Password(ScramVerifier),
-}
-
-/// Returns whether the role `rotabase` has a password, after which `password-if-set` requires one of every role.
-pub(crate) fn superuser_has_password(database: &Database) -> bool {
-    database.login(BOOTSTRAP_ROLE).is_some_and(|it| it.verifier.is_some())
 }
 
 /// A browser that is logged in.
@@ -123,7 +117,7 @@ impl Login {
         let Some(role) = database.login(&self.role) else { return false };
         let is_proof_valid = match &self.proof {
             Proof::Trusted => true,
-            Proof::NoPasswordSet => !superuser_has_password(database),
+            Proof::NoPasswordSet => !database.requires_passwords(),
             Proof::Password(verifier) => {
                 role.verifier.as_ref() == Some(verifier) && !role.is_expired
             }

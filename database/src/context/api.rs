@@ -50,6 +50,11 @@ pub trait Backend: Send + Sync + 'static {
     /// Returns the login attributes of the role `name`, or `None` if it does not exist.
     fn login(&self, name: &str) -> Option<Login>;
 
+    /// Returns whether `password-if-set` also requires a password of the roles that have none.
+    fn requires_passwords(&self) -> bool {
+        false
+    }
+
     /// Returns whether an authenticated client is a read replica or a backup, which have their own connection slots.
     fn is_replication(&self, _start: &SessionStart) -> bool {
         false

@@ -103,6 +103,10 @@ impl Backend for Database {
         })
     }
 
+    fn requires_passwords(&self) -> bool {
+        self.shared().objects.current().requires_passwords()
+    }
+
     fn is_replication(&self, start: &SessionStart) -> bool {
         clients::is_replication(&self.shared().objects.current(), &start.user, &start.settings)
     }

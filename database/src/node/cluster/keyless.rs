@@ -14,7 +14,6 @@ use tokio::net::TcpStream;
 
 use super::security::{INCOMING, close_after_alert};
 use crate::node::Database;
-use crate::node::roles::BOOTSTRAP_ROLE;
 
 /// The first byte of a TLS handshake.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -71,16 +70,13 @@ pub(crate) fn guard_changes(database: &Database, cluster: &Cluster) {
 
 async fn check(database: &Database) -> Result<(), String> {
     database.update_roles().await;
-    let objects = database.shared().objects.current();
-    if objects.roles.get(BOOTSTRAP_ROLE).is_none_or(|role| role.verifier.is_none()) {
+    if !database.shared().objects.current().requires_passwords() {
         return Ok(());
     }
 
-    let reason = format!(
-        "the role \"{BOOTSTRAP_ROLE}\" has a password, so joins and changes of the cluster need a \
-         cluster key: restart all nodes with --cluster-key and the same file, such as cluster.key in \
-         the first node's data directory, and pass it here too"
-    );
+    let reason = "a superuser has a password, so joins and changes of the cluster need a cluster \
+        key: restart all nodes with --cluster-key and the same file, such as cluster.key in the \
+        first node's data directory, and pass it here too";
     tracing::warn!(reason, "refused a request on the peer port");
-    Err(reason)
+    Err(reason.to_owned())
 }

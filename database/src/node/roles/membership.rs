@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rotabase_queries::error::{Result, bail, error};
 
 use super::role::{Attribute, Membership, Role};
-use super::{Objects, no_role};
+use super::{BOOTSTRAP_ROLE, Objects, no_role};
 
 /// The name of the pseudo-role whose grants and settings apply to all roles.
 pub const PUBLIC_ROLE: &str = "public";
@@ -20,12 +20,24 @@ impl Objects {
         }
     }
 
-    /// Applies `change`, and fails with 55000 if it removes the last superuser that can log in.
+    /// Returns whether `password-if-set` requires a password of every role, and a keyless node refuses changes.
+    ///
+    /// The bootstrap role's password decides. If that role has neither a password nor LOGIN, any other superuser's does.
+    pub(crate) fn requires_passwords(&self) -> bool {
+        match self.roles.get(BOOTSTRAP_ROLE) {
+            Some(role) if role.login || role.verifier.is_some() => role.verifier.is_some(),
+            _ => self.roles.values().any(|it| it.superuser && it.login && it.verifier.is_some()),
+        }
+    }
+
+    /// Applies `change`, and fails with 55000 if it removes the last superuser that can log in, or the last password
+    /// that protects a database with a locked bootstrap role.
     pub(crate) fn keeping_a_superuser(
         &mut self,
         change: impl FnOnce(&mut Self) -> Result<()>,
     ) -> Result<()> {
         let had_superuser = self.has_login_superuser();
+        let required_passwords = self.requires_passwords();
         change(self)?;
         if had_superuser && !self.has_login_superuser() {
             return Err(error!(
@@ -34,6 +46,17 @@ impl Objects {
             )
             .with_detail("No client could administer the database afterwards.")
             .with_hint("Create another role with SUPERUSER and LOGIN first."));
+        }
+
+        let is_locked = self.roles.get(BOOTSTRAP_ROLE).is_some_and(|role| !role.login);
+        if required_passwords && is_locked && !self.requires_passwords() {
+            return Err(error!(
+                OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "cannot remove the last superuser password while role \"{BOOTSTRAP_ROLE}\" \
+                 cannot log in"
+            )
+            .with_detail("Local clients could log in as any role that has no password.")
+            .with_hint("Give a password to another role with SUPERUSER and LOGIN first."));
         }
         Ok(())
     }

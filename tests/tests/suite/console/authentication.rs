@@ -382,3 +382,21 @@ fn every_login_needs_a_password_once_the_superuser_has_one() {
     });
     assert_eq!(Client::with_key(&primary, "leaver").get("/api/me").status, 200);
 }
+
+#[test]
+fn locking_the_bootstrap_role_opens_no_other_role() {
+    let server = Server::start_with(&[]);
+    server.run(
+        "CREATE USER admin SUPERUSER PASSWORD 'secret'; CREATE USER other SUPERUSER;
+        ALTER ROLE rotabase PASSWORD 'secret'; ALTER ROLE rotabase NOLOGIN PASSWORD NULL",
+    );
+    let psql = |user: &str| {
+        let conninfo = format!("{} user={user} password=secret", server.conninfo());
+        tool::run(Command::new("psql").args(["-X", &conninfo]), "")
+    };
+
+    assert!(psql("admin").success);
+    assert!(psql("other").err.contains("password authentication failed"));
+    let refused = Client::claim(&server, &format!("user=other&key={}", key(&server)));
+    assert_eq!(refused.err().unwrap().json()["sqlstate"], "28P01");
+}
