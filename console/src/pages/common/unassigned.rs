@@ -1,8 +1,4 @@
-//! The unassigned legs on all pages. Queries name the schema `rotabase`, because any role's view can hide the one in
-//! `public`.
-//!
-//! Both relations ignore grants on their name, because the owner of such a view could otherwise open the legs to other
-//! roles.
+//! The unassigned legs on all pages. Queries name the schema `rotabase`, because a view can hide the one in `public`.
 
 use maud::{Html, html};
 

@@ -41,10 +41,11 @@ static SETS: &[SetFunction] =
     &[rows(16925, BREACHES_OF, &[Text], BREACH_COLUMNS, |_, _| only_in_from())];
 
 impl View {
-    /// Returns the name of the house rule that this view defines, if any. Names with `__` are dbt's intermediate views.
+    /// Returns the name of the house rule that this view defines, if any. dbt's intermediate views, such as
+    /// `house_rule_curfew__dbt_tmp`, define none.
     pub fn house_rule(&self) -> Option<&str> {
         let rule = self.name.strip_prefix(PREFIX)?;
-        let is_rule = self.schema == PUBLIC && !rule.is_empty() && !self.name.contains("__");
+        let is_rule = self.schema == PUBLIC && !rule.is_empty() && !self.name.contains("__dbt_");
         is_rule.then_some(rule)
     }
 }
@@ -67,7 +68,7 @@ impl Catalog {
     }
 }
 
-/// Whether `name` is `house_rules` or `rule_breaches`. They need no grant, so any role's view may shadow them.
+/// Whether `name` is `house_rules` or `rule_breaches`.
 pub fn is_house_rule_relation(name: &str) -> bool {
     matches!(name, HOUSE_RULES | RULE_BREACHES)
 }

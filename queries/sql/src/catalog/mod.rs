@@ -44,7 +44,7 @@ pub use functions::registered::FunctionReaders;
 pub use house_rules::{house_rule_relations, is_house_rule_relation};
 pub(crate) use objects::is_table;
 pub use planning_views::{PlanningView, is_read_with_legs};
-pub use privileges::{KNOWN_AIRPORTS, any_role_may_hide, needs_grant_on_legs, needs_no_grant};
+pub use privileges::{KNOWN_AIRPORTS, needs_grant_on_legs, needs_no_grant};
 pub(crate) use procedures::{FIX_PARAMETERS, PROCEDURES};
 pub use procedures::{ProcedureDefinition, ProcedureId};
 pub use rotabase_executor::names::quote;

@@ -33,11 +33,6 @@ pub fn needs_grant_on_legs(relation: &str) -> bool {
     relation == UNASSIGNED_LEGS
 }
 
-/// Whether any role's view may hide this built-in relation. Grants are stored by name, so such a relation ignores them.
-pub fn any_role_may_hide(relation: &str) -> bool {
-    is_house_rule_relation(relation) || needs_grant_on_legs(relation)
-}
-
 /// Returns the role `name` and the roles whose privileges it inherits. With `all`, also includes the roles that it can
 /// reach only through `SET ROLE`.
 pub(crate) fn effective_roles(state: &dyn SystemState, name: &str, all: bool) -> Vec<String> {

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_queries::catalog::{
-    Entry, PUBLIC, any_role_may_hide, needs_grant_on_legs, needs_no_grant,
-};
+use rotabase_queries::catalog::{Entry, PUBLIC, needs_grant_on_legs, needs_no_grant};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{self, Grant, GrantObjects, pgbench_hint};
 
@@ -27,9 +25,7 @@ pub(super) fn resolve(
     let grantees: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
     let built_in = &context.database.shared().base;
     let is_built_in = |target: &&AclObject| match target {
-        AclObject::Relation(name) => {
-            built_in.find(Some(PUBLIC), name, &[]).is_some() && !any_role_may_hide(name)
-        }
+        AclObject::Relation(name) => built_in.find(Some(PUBLIC), name, &[]).is_some(),
         _ => false,
     };
     let change = GrantChange {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_queries::budget::PlanningBudget;
-use rotabase_queries::catalog::{Entry, PUBLIC, View, any_role_may_hide};
+use rotabase_queries::catalog::{Entry, PUBLIC, View};
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql;
@@ -250,9 +250,9 @@ impl<'a> ViewEditor<'a> {
     }
 
     /// Only a superuser may own a view that shadows a built-in relation. The view replaces it for every role, and
-    /// shares its grants, which are stored by name. Some relations use no such grants, and are exempt.
+    /// shares its grants, which are stored by name.
     fn check_may_own(&self, name: &str, role: &str) -> Result<()> {
-        if self.objects.is_superuser(role) || !self.is_built_in(name) || any_role_may_hide(name) {
+        if self.objects.is_superuser(role) || !self.is_built_in(name) {
             return Ok(());
         }
         Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied to hide built-in relation {name}")
