@@ -19,6 +19,9 @@ use crate::selection::{RecoveryTarget, Selection, Survey};
 pub struct RestoreTarget {
     /// The recovery target.
     pub until: RecoveryTarget,
+    /// Whether `until` is a position from `SHOW rotabase.barrier`. Other positions can cover each shard up to a different
+    /// time, so a restore takes all shards up to the latest of those times.
+    pub is_barrier: bool,
     /// An upper bound for timestamps, in microseconds since 2000-01-01 UTC. Later timestamps are moved back to it,
     /// which repairs a log written while a clock was ahead.
     pub latest_time: Option<i64>,
@@ -101,7 +104,7 @@ impl Backup {
         let latest = shards.iter().map(|shard| shard.after.latest).max().filter(|it| *it > 0);
         let last = latest.map(|latest| Timestamp(latest).microseconds());
         let events = shards.iter().map(|shard| shard.after.events).sum();
-        let catalog = select_catalog(self, &wanted.until, last, None)?.map(|it| it.text);
+        let catalog = select_catalog(self, wanted, last, None)?.map(|it| it.text);
         Ok(RestoreSummary { events, last, catalog })
     }
 
@@ -131,6 +134,7 @@ impl Backup {
     async fn survey(&self, wanted: &RestoreTarget) -> Result<Survey, BackupError> {
         let until = if wanted.until == RecoveryTarget::End { &self.end } else { &wanted.until };
         let mut survey = Survey::new(until.clone(), wanted.latest_time);
+        survey.is_by_time = !wanted.is_barrier && self.shards() > 1;
         let mut shards = vec![ShardProgress::default(); usize::from(self.shards())];
         self.each(|shard, rows| {
             for row in rows {
@@ -154,11 +158,11 @@ impl Backup {
 /// restored event, and `revision` is the revision of the roles and views in a position token.
 pub fn select_catalog(
     backup: &Backup,
-    until: &RecoveryTarget,
+    wanted: &RestoreTarget,
     last: Option<i64>,
     revision: Option<u64>,
 ) -> Result<Option<SelectedCatalog>, BackupError> {
-    catalog::select(&backup.catalogs(), until, last, revision)
+    catalog::select(&backup.catalogs(), wanted, last, revision)
 }
 
 /// Fails if `position` is at the entry `row`, but was issued in another history.

@@ -36,6 +36,8 @@ struct LoggedStep {
 #[derive(Debug)]
 pub(crate) struct Survey {
     until: RecoveryTarget,
+    /// Whether a position stands for the latest timestamp that it covers.
+    pub(crate) is_by_time: bool,
     steps: Vec<LoggedStep>,
     /// The latest timestamp that the target position covers in the shards that it lists.
     latest_named: u64,
@@ -57,7 +59,14 @@ fn end_of(microseconds: i64) -> u64 {
 
 impl Survey {
     pub(crate) fn new(until: RecoveryTarget, latest: Option<i64>) -> Self {
-        Self { until, steps: Vec::new(), latest_named: 0, latest, late: BTreeSet::new() }
+        Self {
+            until,
+            is_by_time: false,
+            steps: Vec::new(),
+            latest_named: 0,
+            latest,
+            late: BTreeSet::new(),
+        }
     }
 
     /// Records a valid event entry.
@@ -89,6 +98,9 @@ impl Survey {
         let rule = match &self.until {
             RecoveryTarget::End => Rule::All,
             RecoveryTarget::Instant(at) => Rule::Named(Positions::default(), end_of(*at)),
+            RecoveryTarget::Position(_) if self.is_by_time => {
+                Rule::Named(Positions::default(), self.latest_named)
+            }
             RecoveryTarget::Position(positions) => {
                 Rule::Named(positions.clone(), self.latest_named)
             }

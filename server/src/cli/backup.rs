@@ -13,7 +13,7 @@ use rotabase_database::internal::backup::{
 use rotabase_database::internal::env::{SystemClock, SystemRandom};
 use rotabase_database::internal::{Reread, backup_error, restore_with_revision};
 use rotabase_engine::env::Clock as _;
-use rotabase_engine::position::{SHARDS_MAX, catalog_revision};
+use rotabase_engine::position::{CATALOG_PAIR_PREFIX, SHARDS_MAX, catalog_revision};
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::types::wording::counted_plain;
 use rotabase_queries::types::wording::grouped;
@@ -258,7 +258,9 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
     let until = arguments.until.as_deref().map(until).transpose()?.unwrap_or_default();
     let place = open_existing(&arguments.from)?;
     let revision = arguments.until.as_deref().and_then(catalog_revision);
-    let options = restore_options(RestoreTarget { until, latest_time }, &arguments.data);
+    let is_barrier = arguments.until.as_ref().is_some_and(|it| it.starts_with(CATALOG_PAIR_PREFIX));
+    let options =
+        restore_options(RestoreTarget { until, is_barrier, latest_time }, &arguments.data);
 
     runtime::new()?.block_on(async {
         let copy = select_backup(&place, arguments).await?;
@@ -380,6 +382,7 @@ mod tests {
         assert!(until("yesterday evening").is_err());
         assert!(until("14:00").is_err() && until("0:30").is_err());
         assert!(until("65535:3").is_err() && until("0:77,65535:3").is_ok());
+        assert!(until("65535:3,0:77").is_ok());
         let position_of_new_session = until("0").unwrap_err().to_string();
         assert!(position_of_new_session.contains("rotabase.barrier"), "{position_of_new_session}");
     }

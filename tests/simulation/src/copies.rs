@@ -231,7 +231,7 @@ pub(crate) async fn restore(
     random: &SeededRandom,
 ) -> Result<Vec<CommittedEvent>, String> {
     let host = Host::alone(None, site, random.split());
-    let wanted = RestoreTarget { until, latest_time: None };
+    let wanted = RestoreTarget { until, ..RestoreTarget::default() };
     let restored = host.convert_to_single_node(|store| {
         Box::pin(async move {
             let restored = copy.restore(&wanted, |shard, rows| {

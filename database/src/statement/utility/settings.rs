@@ -177,7 +177,8 @@ pub(crate) async fn show_barrier(
     statement.wait(database.catalog_barrier()).await??;
     Ok(match database.catalog_revision() {
         0 => shown(BARRIER, token),
-        revision => shown(BARRIER, format!("{token},{CATALOG_PAIR_PREFIX}{revision}")),
+        // The revision comes first, by which a restore distinguishes this token from a session's.
+        revision => shown(BARRIER, format!("{CATALOG_PAIR_PREFIX}{revision},{token}")),
     })
 }
 

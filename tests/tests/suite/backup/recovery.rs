@@ -121,6 +121,26 @@ fn torn_directory_and_backup_of_91ed30c_keep_all_later_writes() {
     }
 }
 
+#[tokio::test]
+async fn a_session_token_restores_the_earlier_writes_of_other_sessions() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let location = path("backup").to_str().unwrap().to_owned();
+    make_sharded(&path("original"));
+    let server = Server::start_on(&path("original"), &[]);
+
+    let session = server.connect().await;
+    session.batch_execute(&format!("CREATE ROLE anna; {}", insert("early"))).await.unwrap();
+    query(&server, &"INSERT INTO rotations (name) VALUES ('other');".repeat(20));
+    session.batch_execute("INSERT INTO rotations (name) VALUES ('last')").await.unwrap();
+    let token: String = session.query_one("SHOW rotabase.position", &[]).await.unwrap().get(0);
+    query(&server, &insert("later"));
+
+    back_up(&server, &location);
+    offline(&["restore", "--from", &location, "--until", &token], &path("new")).expect_success();
+    assert_eq!(query(&Server::start_on(&path("new"), &[]), NAMES), "early|60\nlast|1\nother|20\n");
+}
+
 #[test]
 fn restore_refuses_a_target_outside_the_backup() {
     let directory = tempfile::tempdir().unwrap();
