@@ -382,6 +382,15 @@ impl Db {
         path.join("CURRENT").exists()
     }
 
+    /// Returns whether a database creates files of this name in its directory.
+    pub fn is_own_file(name: &str) -> bool {
+        let is_digit = |it: char| it.is_ascii_digit();
+        matches!(name, "CURRENT" | "IDENTITY" | "LOCK" | "LOG" | "DURABLE" | "DURABLE-MANIFEST")
+            || matches!(name.trim_start_matches(is_digit), ".sst" | ".log" | ".blob")
+            || matches!(name.trim_end_matches(is_digit), "MANIFEST-" | "OPTIONS-" | "LOG.old.")
+            || name.strip_suffix(".dbtmp").is_some()
+    }
+
     /// Like [`Db::exists`], but checks the in-memory disk if `options` has one.
     pub(crate) fn exists_with(path: &Path, options: &DbOptions) -> bool {
         match &options.memory {

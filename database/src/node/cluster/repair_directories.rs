@@ -60,7 +60,9 @@ impl Directories {
             self.rename(&self.repaired, &self.log)?;
         }
         let is_repaired = self.corrupt.exists();
-        remove(&self.corrupt)?;
+        if is_repaired {
+            self.remove_corrupt()?;
+        }
         remove(&self.repaired)?;
         Ok(is_repaired)
     }
@@ -85,6 +87,22 @@ impl Directories {
     pub(super) fn exchange(&self) -> Result<()> {
         self.rename(&self.log, &self.corrupt)?;
         self.rename(&self.repaired, &self.log)?;
+        self.remove_corrupt()
+    }
+
+    /// Deletes the corrupt log. Any other files in its directory move back to their paths first.
+    fn remove_corrupt(&self) -> Result<()> {
+        let move_back = || {
+            for entry in fs::read_dir(&self.corrupt)? {
+                let name = entry?.file_name();
+                if !name.to_str().is_some_and(Db::is_own_file) {
+                    fs::rename(self.corrupt.join(&name), self.log.join(&name))?;
+                }
+            }
+            sync_directory(&self.log)
+        };
+        let what = format!("move other files out of \"{}\"", self.corrupt.display());
+        move_back().map_err(|error| failed(&what, &error))?;
         remove(&self.corrupt)
     }
 

@@ -253,20 +253,23 @@ fn a_linked_log_stays_on_its_disk() {
     let (link, target) = (cluster.data(1).join("log"), move_log(&cluster, 1));
     symlink("../disk/events.1/", &link).unwrap();
     std::fs::set_permissions(&target, std::fs::Permissions::from_mode(0o700)).unwrap();
+    std::fs::write(target.join("server.log"), "").unwrap();
 
     (1..=3).for_each(|node| cluster.restart(node));
     find_corruption(cluster.node(1));
     assert_repaired(&mut cluster, 1);
     assert_eq!(link.canonicalize().unwrap(), target.canonicalize().unwrap());
     assert_eq!(target.metadata().unwrap().permissions().mode() & 0o777, 0o700);
+    assert!(target.join("server.log").exists());
 
     // A crash between the two renames leaves the link without its target.
     std::fs::write(cluster.data(1).join("DAMAGED"), "").unwrap();
     std::fs::rename(&target, target.with_added_extension("rotabase-mended")).unwrap();
     std::fs::create_dir(target.with_added_extension("rotabase-damaged")).unwrap();
+    std::fs::write(target.with_added_extension("rotabase-damaged").join("notes"), "").unwrap();
     cluster.restart(1);
     assert_repaired(&mut cluster, 1);
-    assert!(link.is_symlink());
+    assert!(link.is_symlink() && target.join("notes").exists());
     assert_eq!(std::fs::read_dir(cluster.directory().join("disk")).unwrap().count(), 1);
 
     std::fs::write(cluster.data(1).join("DAMAGED"), "").unwrap();
