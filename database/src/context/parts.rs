@@ -33,7 +33,7 @@ pub(crate) struct StatementParts {
     pub(crate) drafted: Option<DraftedCommands>,
     /// The rows that the statement has written, if it has to lock them.
     pub(crate) to_lock: Option<RowsToLock>,
-    /// The values that the query of a `WITH` has read in the statement's latest run. Only that run returns them.
+    /// The values that `RETURNING` and the query of a `WITH` have read in the statement's latest run. Only that run returns them.
     pub(crate) queried: Option<Arc<Reads>>,
 }
 

@@ -15,7 +15,7 @@ pub(crate) use query::{READ_AHEAD_DURATION_MAX, Stream, collect, permit_if, quer
 pub(crate) use row_locks::{query_locking, run_locking_queries};
 pub(crate) use snapshot::{
     base_snapshot, exec_context, exec_context_on, leg_lookup_context, legs_snapshot,
-    match_versions, matched_versions, read_snapshot, reading, wait_until_current,
+    match_versions, matched_versions, read_snapshot, reading, returned_reads, wait_until_current,
     wait_until_readable,
 };
 pub(crate) use write_input::{

@@ -83,13 +83,18 @@ fn query_context(
     parameters: Vec<Datum>,
 ) -> Result<ExecContext> {
     let mut exec = exec_context(context, statement, parameters)?;
-    exec.reads = context.transaction.open().and_then(OpenTransaction::query_reads);
-
-    if exec.reads.is_some() && context.parts.to_lock.is_some() && context.transaction.is_locking() {
-        context.parts.queried = Some(Arc::new(Reads::of_values(Vec::new())));
-        exec.reads.clone_from(&context.parts.queried);
-    }
+    exec.reads = returned_reads(context);
     Ok(exec)
+}
+
+/// Returns the set that records the reads of values that reach the client. A write that can run again has its own.
+pub(crate) fn returned_reads(context: &mut StatementContext) -> Option<Arc<Reads>> {
+    let reads = context.transaction.open()?.query_reads()?;
+    if context.parts.to_lock.is_none() || !context.transaction.is_locking() {
+        return Some(reads);
+    }
+    let of_run = || Arc::new(Reads::of_values(Vec::new()));
+    Some(Arc::clone(context.parts.queried.get_or_insert_with(of_run)))
 }
 
 /// Like [`exec_context`], for a statement that reads only time zones and the legs with `keys`. A transaction that has

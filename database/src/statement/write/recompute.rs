@@ -87,6 +87,7 @@ impl Repeatable for WriteStatement<'_> {
         context: &mut StatementContext,
         statement: &running::StatementGuard,
     ) -> Result<Execution> {
+        context.parts.queried = None;
         let mut run = WriteRun::begin(context, statement);
         if let Bound::Truncate(tables) = &self.bound.bound {
             return Box::pin(run.truncate(tables, self.bound)).await;

@@ -22,6 +22,7 @@ use rotabase_raft::{Decided, Request, Row, Subject};
 use crate::context::api::{Execution, RowsTag};
 use crate::context::result_memory::ResultMemory;
 use crate::node::leg_ids::LegIdSource;
+use crate::statement::read::returned_reads;
 use crate::transaction::StatementContext;
 use crate::transaction::locked_writes::new_key;
 use crate::transaction::open::OpenTransaction;
@@ -133,6 +134,7 @@ impl StatementCommands {
     /// Builds the statement's result: the command tag and the RETURNING rows.
     pub(super) fn into_execution(
         self,
+        context: &mut StatementContext,
         command: &str,
         decided: &Decided,
         returning: Option<&Returning>,
@@ -142,6 +144,9 @@ impl StatementCommands {
         let Some(returning) = returning else { return Ok(Execution::Done(tag)) };
 
         let mut exec = exec.clone();
+        if returning.expressions.iter().any(has_subquery) {
+            exec.reads = returned_reads(context);
+        }
         let may_fail = is_computed(returning);
         if !may_fail {
             // The rows may already be stored, so a cancellation must no longer fail the statement.

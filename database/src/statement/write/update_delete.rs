@@ -5,8 +5,9 @@ use std::sync::Arc;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::Command;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{ExecContext, evaluate};
+use rotabase_queries::exec::{ExecContext, evaluate, is_derived_from_legs};
 use rotabase_queries::plan::Expr;
+use rotabase_queries::plan::references::columns;
 use rotabase_queries::projection::TimeZones;
 use rotabase_queries::sql::{Bound, Delete, Returning, Update};
 use rotabase_queries::tables::{KeyCheck, Target};
@@ -20,7 +21,7 @@ use crate::context::api::Execution;
 use crate::node::bound::BoundStatement;
 use crate::statement::read::{
     PastReads, WriteInput, collect, exec_context, leg_lookup_context, load_past_snapshots,
-    match_versions,
+    match_versions, returned_reads,
 };
 use crate::transaction::StatementContext;
 use crate::transaction::locked_writes::note_written;
@@ -66,6 +67,13 @@ impl<'a> UpdateOrDelete<'a> {
         let mut returned = self.returning.into_iter().flat_map(|it| &it.expressions);
         self.target.rules().key_check == KeyCheck::KeyLocks
             && returned.all(|it| matches!(it, Expr::Column(..)))
+    }
+
+    /// Returns whether RETURNING shows values of other rows from the plan: joined columns, or a rotation's summaries.
+    fn returns_other_rows(&self) -> bool {
+        let width = self.target.columns().len();
+        let returned = self.returning.into_iter().flat_map(|it| &it.expressions);
+        returned.flat_map(columns).any(|it| it >= width || is_derived_from_legs(self.target, it))
     }
 
     /// Builds the commands for one row of the statement's plan.
@@ -134,6 +142,9 @@ impl WriteRun<'_> {
                 }
                 _ => exec_context(self.context, self.statement, parameters)?,
             };
+            if self.mode.is_locking() && work.returns_other_rows() {
+                exec.reads = returned_reads(self.context);
+            }
             let past = PastReads::of_write(&bound.bound, planned);
             load_past_snapshots(self.context, past, &mut exec, self.statement).await?;
 
@@ -169,10 +180,10 @@ impl WriteRun<'_> {
 
         if work.update.is_none() {
             self.report_open_legs(&changes);
-            return changes.into_execution("DELETE", &decided, work.returning, &exec);
+            return changes.into_execution(self.context, "DELETE", &decided, work.returning, &exec);
         }
         self.report_values(&changes, &exec.snapshot);
-        changes.into_execution("UPDATE", &decided, work.returning, &exec)
+        changes.into_execution(self.context, "UPDATE", &decided, work.returning, &exec)
     }
 
     /// Raises a notice with the number of legs that became open because their rotation was deleted.

@@ -71,7 +71,7 @@ impl WriteRun<'_> {
 
         self.context.parts.note_written_to(target, false);
         self.report_values(&changes, &exec.snapshot);
-        changes.into_execution("INSERT 0", &decided, insert.returning.as_ref(), &exec)
+        changes.into_execution(self.context, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
     }
 
     /// Builds the commands of an upsert: an update for each existing row and an insert for each other row. In a
