@@ -3,16 +3,13 @@
 //! A file stores its newest version whole, and each earlier one as the difference from its successor. No version
 //! depends on another file.
 //!
-//! One lost file therefore cannot make later roles unreadable.
-//!
-//! If the version of a recovery target is unknown, a restore takes the next one. The previous one could revive a dropped
-//! role or a revoked grant, and show it newer rows. The next one applied when the database had all the restored events.
+//! One lost file therefore cannot make later roles unreadable. If a backup lacks a token's catalog revision, a restore
+//! takes the next one, because the previous one could revive a dropped role.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::error::BackupError;
-use crate::restore::RestoreTarget;
 use crate::selection::RecoveryTarget;
 
 /// One version of the roles and views, with the versions that are stored as differences from it.
@@ -166,7 +163,7 @@ fn versions<'c>(catalogs: &[&'c Catalog]) -> Result<Vec<Version<'c>>, BackupErro
 /// position token.
 pub(crate) fn select(
     catalogs: &[&Catalog],
-    RestoreTarget { until, is_barrier, .. }: &RestoreTarget,
+    until: &RecoveryTarget,
     last: Option<i64>,
     revision: Option<u64>,
 ) -> Result<Option<SelectedCatalog>, BackupError> {
@@ -181,22 +178,17 @@ pub(crate) fn select(
         RecoveryTarget::Position(_) => last.unwrap_or(i64::MIN),
     };
     let by_time = versions.iter().rposition(|it| it.at <= time).unwrap_or(0);
-    let next = versions.get(by_time + 1);
-    let may_have_ended =
-        versions[by_time].at < time && next.is_some_and(|it| it.after < Some(time));
-    let safe = by_time + usize::from(may_have_ended);
 
     let (version, is_exact) = if let Some(revision) = revision {
-        // The revision of a session's token omits the later changes of other sessions.
-        let first = if *is_barrier { by_time } else { safe };
-        let version = versions[first..].iter().find(|it| it.revision >= revision);
+        // If the backup lacks the revision, a later one at least revives no dropped role or revoked grant.
+        let version = versions[by_time..].iter().find(|it| it.revision >= revision);
         let reason = "the backup ends before the roles and views of the requested position: run `rotabase backup` again first";
         let version = version.ok_or_else(|| BackupError::OutOfReach(reason.to_owned()))?;
         (version, version.revision == revision)
     } else {
         // A position can be from any time after its last event.
         let is_time = matches!(until, RecoveryTarget::Instant(_));
-        let version = &versions[safe];
+        let (version, next) = (&versions[by_time], versions.get(by_time + 1));
         let has_begun = version.at <= time || version.revision == 1;
         (version, has_begun && next.is_none_or(|next| is_time && next.after >= Some(time)))
     };
@@ -229,8 +221,7 @@ mod tests {
 
         let [stored]: [Catalog; 1] = serde_json::from_value(json!(older)).unwrap();
         for (at, value) in (0..).zip(&values) {
-            let wanted = RestoreTarget { until: RecoveryTarget::Instant(at), ..Default::default() };
-            let selected = select(&[&stored], &wanted, None, None);
+            let selected = select(&[&stored], &RecoveryTarget::Instant(at), None, None);
             let selected = selected.unwrap().unwrap();
             assert_eq!(serde_json::from_str::<Value>(&selected.text).unwrap(), *value);
             assert!(selected.is_exact);

@@ -104,7 +104,7 @@ impl Backup {
         let latest = shards.iter().map(|shard| shard.after.latest).max().filter(|it| *it > 0);
         let last = latest.map(|latest| Timestamp(latest).microseconds());
         let events = shards.iter().map(|shard| shard.after.events).sum();
-        let catalog = select_catalog(self, wanted, last, None)?.map(|it| it.text);
+        let catalog = select_catalog(self, &wanted.until, last, None)?.map(|it| it.text);
         Ok(RestoreSummary { events, last, catalog })
     }
 
@@ -158,11 +158,11 @@ impl Backup {
 /// restored event, and `revision` is the revision of the roles and views in a position token.
 pub fn select_catalog(
     backup: &Backup,
-    wanted: &RestoreTarget,
+    until: &RecoveryTarget,
     last: Option<i64>,
     revision: Option<u64>,
 ) -> Result<Option<SelectedCatalog>, BackupError> {
-    catalog::select(&backup.catalogs(), wanted, last, revision)
+    catalog::select(&backup.catalogs(), until, last, revision)
 }
 
 /// Fails if `position` is at the entry `row`, but was issued in another history.

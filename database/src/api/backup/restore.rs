@@ -125,7 +125,7 @@ pub async fn restore_with_revision(
         progress(ReshardProgress::Restoring);
     }
     let (mut restored, mut losses, mut repair) = write_log(copy, options, &log).await?;
-    let mut objects = choose_catalog(copy, &options.wanted, revision, &mut restored)?;
+    let mut objects = choose_catalog(copy, &options.wanted.until, revision, &mut restored)?;
     let has_origin = objects.as_ref().is_some_and(|it| !it.origins.is_empty());
     if has_origin && options.wanted.until != RecoveryTarget::End {
         add_corrected(copy, &mut repair).await?;
@@ -182,11 +182,11 @@ pub async fn restore_with_revision(
 /// Selects the roles and views of the restored database. Logs a warning if they may not be those of the target.
 fn choose_catalog(
     backup: &Backup,
-    wanted: &RestoreTarget,
+    until: &RecoveryTarget,
     revision: Option<u64>,
     restored: &mut RestoreSummary,
 ) -> Result<Option<Objects>> {
-    let selected = select_catalog(backup, wanted, restored.last, revision).map_err(backup_error)?;
+    let selected = select_catalog(backup, until, restored.last, revision).map_err(backup_error)?;
     let Some(selected) = selected else {
         tracing::warn!(
             "the backup has no roles or views, so the database has only the default superuser, \

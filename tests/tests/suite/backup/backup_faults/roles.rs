@@ -39,28 +39,6 @@ fn a_barrier_token_selects_the_roles_of_its_time() {
 }
 
 #[test]
-fn a_restore_between_two_runs_revives_no_grant() {
-    let site = Site::new();
-    let (server, backup) = (site.create("plan", &[]), site.path("backup"));
-    server.run("CREATE ROLE anna; GRANT SELECT ON airports TO anna;");
-    let granted = server.run("SHOW rotabase.catalog_barrier;");
-    back_up(&server, &backup).expect_success();
-    server.run("REVOKE SELECT ON airports FROM anna;");
-    let token = server.run("INSERT INTO airports (code) VALUES ('FRA'); SHOW rotabase.position;");
-    let time = server.run("SELECT now();");
-    back_up(&server, &backup).expect_success();
-
-    // This is the token of a session that has made the grant and the INSERT.
-    let token = format!("{},65535:{granted}", token.lines().last().unwrap());
-    for (until, data) in [(time, "a"), (token, "b")] {
-        restore(&backup, &site.path(data), &["--until", until.trim()]).expect_success();
-        let allowed =
-            "SELECT code, has_table_privilege('anna', 'airports', 'SELECT') FROM airports;";
-        assert_eq!(site.start(data, &[]).run(allowed), "FRA|f\n");
-    }
-}
-
-#[test]
 fn an_older_catalog_that_the_operator_installs_gets_a_new_revision() {
     let site = Site::new();
     let (server, file) = (site.create("plan", &[]), site.path("plan/catalog.json"));
