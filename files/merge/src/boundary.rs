@@ -1,7 +1,7 @@
 //! Finds the flights whose merge can depend on where a file's period ends.
 //!
 //! A flight that is retimed past midnight has two dates. If a period ends between them, law 3 of "Laws" in
-//! `docs/reference/ssim.md` cannot hold, so the import warns. After a carrier's retiming, the earlier period alone
+//! `docs/reference/merging.md` cannot hold, so the import warns. After a carrier's retiming, the earlier period alone
 //! looks like a cancellation. After a planner's delay, it cannot show whether the carrier cancels or agrees, so the leg
 //! stays. Treating the delay as a move would make the flight miss even a whole season's cancellation. The test of law 3
 //! accepts a difference only for a flight that the warning names.

@@ -1,4 +1,4 @@
-//! The laws of SSIM reloads in `docs/reference/ssim.md`, on generated schedules and on real seasons.
+//! The laws of SSIM reloads in `docs/reference/merging.md`, on generated schedules and on real seasons.
 
 mod absences;
 mod affected_edits;
