@@ -129,7 +129,7 @@ impl AdHocDays {
         let scope = coverage.scope(&dates);
         let (mut held, filed) = take_held(&mut stored.filed);
         let stated = departures(&*file);
-        let retimed = retimings(&filed, &stated, stored);
+        let retimed = retimings(options, &filed, &stated, stored);
         let mut flights = BasicFlights { options, scope, filed, stated, retimed };
         if !held.is_empty() && !stored.is_mirrored {
             flights.follow_agreed(&held);

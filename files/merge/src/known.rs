@@ -175,7 +175,7 @@ pub(crate) fn known_legs<'a>(
     }
 
     follow_redated(options, file, stored, &mut known);
-    follow_retimed(&options.coverage, file, stored, &mut known);
+    follow_retimed(options, file, stored, &mut known);
     known.sort_by_key(|known| (known.date.day, known.now.is_none(), !known.is_imported));
     known
 }
@@ -359,9 +359,9 @@ fn drop_displacing_moves(
         .collect()
 }
 
-/// Gives a filed flight its new day of origin if a file retimes it across local midnight, within its UTC date.
+/// Gives a filed flight its new day of origin if a file retimes it across local midnight.
 fn follow_retimed(
-    coverage: &Coverage,
+    options: &MergeOptions,
     file: &[FileLeg],
     stored: &StoredFlight,
     known: &mut [KnownLeg<'_>],
@@ -369,7 +369,8 @@ fn follow_retimed(
     if stored.filed.is_empty() || dates_of(&stored.filed) == dates_of(file) {
         return;
     }
-    let retimed = retimings(&departures(&stored.filed), &departures(file), stored);
+    let coverage = &options.coverage;
+    let retimed = retimings(options, &departures(&stored.filed), &departures(file), stored);
 
     for leg in known.iter_mut().filter(|it| it.filed.is_some() && it.reach == Reach::Inside) {
         let Some(&date) = retimed.get(&leg.date).filter(|_| !coverage.may_omit(leg.date)) else {

@@ -10,7 +10,9 @@ use rotabase_ssim::is_retimed_across_midnight;
 
 use crate::coverage::{FlightDate, first_legs};
 use crate::filing::FileLeg;
+use crate::flight::is_elsewhere;
 use crate::known::StoredFlight;
+use crate::options::MergeOptions;
 
 /// The first leg of each flight, by its date.
 pub(crate) type Departures = BTreeMap<FlightDate, Leg>;
@@ -37,6 +39,7 @@ pub(crate) fn departures_on(departures: &Departures, day: i32) -> impl Iterator<
 
 /// Pairs the `filed` departures that a file lacks with the `stated` ones that are new, regardless of its period.
 pub(crate) fn retimings(
+    options: &MergeOptions,
     filed: &Departures,
     stated: &Departures,
     stored: &StoredFlight,
@@ -65,6 +68,31 @@ pub(crate) fn retimings(
                 && !is_anticipated(*it)
         });
         pairs.extend(new.map(|new| (*date, new)));
+
+        // If the UTC dates change too, each leg of a daily series would match the flight of an adjacent night.
+        for step in [-1, 1].into_iter().filter(|_| new.is_none()) {
+            let next = |it: &FlightDate| FlightDate { day: it.day + step, utc: it.utc + step };
+            let continues = |old: &FlightDate, new: &FlightDate| {
+                filed
+                    .get(old)
+                    .zip(stated.get(new))
+                    .is_some_and(|(old, new)| !is_elsewhere(old, new))
+            };
+            let series = std::iter::successors(Some(*date), |it| Some(next(it)))
+                .map(|old| (old, next(&old)))
+                .take_while(|(old, new)| continues(old, new) && !continues(new, new));
+            let series: Vec<_> = series.collect();
+            let Some((_, end)) = series.last().filter(|_| filed.contains_key(&next(date))) else {
+                continue;
+            };
+
+            // A part cancels no leg, so its first night stays a conflict, and its last one needs a free day.
+            let is_whole = options.replace && options.coverage.is_complete_on(*date);
+            let fits = if filed.contains_key(end) { is_whole } else { !is_anticipated(*end) };
+            if fits {
+                pairs.extend(series.into_iter().skip(usize::from(!is_whole)));
+            }
+        }
     }
     pairs
 }
