@@ -32,7 +32,7 @@ pub enum Decision {
 pub enum ConflictKind {
     /// The input changes or cancels a flight whose leg a planner has renumbered or moved.
     Moved,
-    /// A deleted flight may return under another number, day or route, or gains a leg.
+    /// A deleted flight may return under another number, day or route, or gains a leg. Or all legs of a file are deleted.
     Returning,
     /// An edit, a deletion, an ASM or an operating carrier would pass to another route or night.
     Carried,
@@ -115,7 +115,7 @@ pub struct FileQuestion {
     pub is_sheet: bool,
     /// The carriers of the changed and the omitted legs.
     pub carriers: Vec<String>,
-    /// The period that the rows of a sheet state, as `2027-06-07/2027-06-20`.
+    /// The period that the rows of a sheet state, with the last days that it drops, as `2027-06-07/2027-06-20`.
     pub period: Option<String>,
     /// The number of stored legs that the file changes.
     pub changed: Option<u64>,

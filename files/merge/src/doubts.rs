@@ -66,6 +66,7 @@ impl<'a> Arbiter<'a> {
         conflicts: &mut Conflicts,
     ) -> Result<()> {
         let mut case = self.case(flight, merged, conflicts);
+        case.deleted_part()?;
         case.ad_hoc_days()?;
         for doubt in std::mem::take(&mut case.merged.compared.doubts) {
             case.doubt(&doubt)?;
@@ -183,6 +184,24 @@ impl FlightCase<'_, '_> {
     fn claim(&mut self, id: LegId) -> Result<Option<LegRow>> {
         let row = self.import.snapshot.leg(id)?;
         Ok(row.filter(|_| *self.claimed.entry(id).or_insert(self.flight) == self.flight))
+    }
+
+    /// Decides about the deleted legs of a file that has no stored leg.
+    fn deleted_part(&mut self) -> Result<()> {
+        if !self.import.doubted_deletions.contains(&self.flight.carrier) {
+            return Ok(());
+        }
+        let mut decision = None;
+        for leg in self.merged.compared.kept_deleted.clone() {
+            if self.import.snapshot.leg(leg.id)?.is_none() {
+                let cause = |leg, _| format!("{leg} is deleted, like the file's other legs.");
+                decision = self.decide(ConflictKind::Returning, [&leg, &leg], cause)?;
+            }
+        }
+        if decision == Some(Accept) {
+            *self.merged = self.import.reloaded_flight(self.flight)?;
+        }
+        Ok(())
     }
 
     /// Merges the flight again without the ASMs that `ACCEPT` ends.
@@ -444,7 +463,7 @@ impl FlightCase<'_, '_> {
 
     fn doubled(&mut self, new: &Leg, other: LegRow) -> Result<()> {
         self.claimed.insert(other.leg.id, self.flight);
-        // A period without legs loads its deleted legs again, which must not repeat a conflict that KEEP has decided.
+        // A carrier without legs loads its deleted legs again, which must not repeat a conflict that KEEP has decided.
         let before = filing::dated(&self.merged.before)?;
         let was_filed =
             on_day(&before, day(new)).iter().any(|it| movement(&it.leg) == movement(new));

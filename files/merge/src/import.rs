@@ -26,13 +26,15 @@ use crate::known::{Slot, StoredFlight, movement, slot};
 use crate::missed_changes::{ReturnedLeg, returned_legs};
 use crate::moves::{self, Move};
 use crate::options::{FileOptions, MergeOptions};
-use crate::wiped::is_wiped;
+use crate::wiped::{Deletions, deletions};
 
 /// The inputs of one import.
 pub(crate) struct Import<'a> {
     pub(crate) snapshot: &'a Snapshot,
     pub(crate) cancel: &'a Cancel,
     carriers: BTreeMap<Carrier, MergeOptions>,
+    /// The carriers whose deleted legs are a conflict.
+    pub(crate) doubted_deletions: BTreeSet<Carrier>,
     records: BTreeMap<FlightId, &'a [SsimRecord]>,
     /// The flights of a sheet, which has no records.
     dated: BTreeMap<FlightId, DatedFlight>,
@@ -135,27 +137,29 @@ impl<'a> Import<'a> {
                 .entry(flight.carrier)
                 .or_insert_with(|| Coverage { utc, ..Coverage::default() });
         }
-        let listed: Vec<FlightId> = records.keys().copied().collect();
-        Ok(Self { records, ..Self::covering(snapshot, cancel, options, coverages, &listed)? })
+        let listed =
+            records.iter().map(|(flight, it)| (*flight, it.iter().flat_map(SsimRecord::legs)));
+        let import = Self::covering(snapshot, cancel, options, coverages, &listed)?;
+        Ok(Self { records, ..import })
     }
 
-    /// Prepares the import of the flights `listed`, which it does not have yet.
+    /// Prepares the import of the flights `listed` with their legs, which it does not have yet.
     pub(crate) fn covering(
         snapshot: &'a Snapshot,
         cancel: &'a Cancel,
         options: FileOptions,
         coverages: BTreeMap<Carrier, Coverage>,
-        listed: &[FlightId],
+        listed: &(impl Iterator<Item = (FlightId, impl Iterator<Item = Leg>)> + Clone),
     ) -> Result<Self> {
         let FileOptions { overwrite, replace } = options;
-        let mut carriers = BTreeMap::new();
+        let (mut carriers, mut doubted_deletions) = (BTreeMap::new(), BTreeSet::new());
         for (carrier, coverage) in coverages {
-            let is_wiped =
-                is_wiped(snapshot, cancel, (carrier, &coverage), listed.iter().copied())?;
+            let deletions = deletions(snapshot, cancel, (carrier, &coverage), listed.clone())?;
+            doubted_deletions.extend((deletions == Deletions::AreInDoubt).then_some(carrier));
             let options = MergeOptions {
                 overwrite,
                 replace,
-                is_wiped,
+                is_wiped: deletions == Deletions::End,
                 coverage,
                 withdrawn_days: BTreeSet::new(),
             };
@@ -166,6 +170,7 @@ impl<'a> Import<'a> {
             snapshot,
             cancel,
             carriers,
+            doubted_deletions,
             records: BTreeMap::new(),
             dated: BTreeMap::new(),
             other_flights: BTreeSet::new(),
@@ -243,7 +248,7 @@ impl<'a> Import<'a> {
         self.carriers[&flight.carrier].overwrite
     }
 
-    /// Returns whether all legs of the flight's carrier on the file's dates have been deleted.
+    /// Returns whether all legs of the flight's carrier have been deleted.
     pub(crate) fn is_wiped(&self, flight: FlightId) -> bool {
         self.carriers[&flight.carrier].is_wiped
     }
@@ -332,6 +337,12 @@ impl<'a> Import<'a> {
     ) -> Result<MergedFlight> {
         let options = self.carriers[&flight.carrier].for_flight(self.records_of(flight));
         self.merge(flight, &MergeOptions { withdrawn_days, ..options.into_owned() })
+    }
+
+    /// Like [`Self::flight`], but loads the deleted legs again.
+    pub(crate) fn reloaded_flight(&self, flight: FlightId) -> Result<MergedFlight> {
+        let options = self.carriers[&flight.carrier].for_flight(self.records_of(flight));
+        self.merge(flight, &MergeOptions { is_wiped: true, ..options.into_owned() })
     }
 
     fn merge(&self, flight: FlightId, options: &MergeOptions) -> Result<MergedFlight> {

@@ -13,12 +13,12 @@
 //! [`merge_file`], [`SheetMerge`] and [`merge_messages`] send their commands to a [`MergeSink`], and report the effects. The caller parses
 //! the input, checks privileges and stores the commands. Exports read the filings through [`FiledAttributes`].
 //!
-//! "Laws" in `docs/reference/ssim.md` lead to these choices:
+//! "Laws" in `docs/reference/merging.md` lead to these choices:
 //!
 //! - A renumbered leg counts as a deletion and an entry, so that a file can reuse its number.
 //! - A cancelled flight leaves the filing, so a leg that stays is a planner's. A derived id that no filing has ever
 //!   contained counts as imported, because it comes from a dump or an old release.
-//! - In a period without any legs, a file's deleted legs load again, because programs start afresh with DELETE.
+//! - For a carrier without any legs, a file's deleted legs load again, because programs start afresh with DELETE.
 //!
 //! # Stability
 //!

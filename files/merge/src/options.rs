@@ -23,7 +23,7 @@ pub(crate) struct MergeOptions {
     pub(crate) overwrite: bool,
     /// Whether legs from earlier files that this one lacks are cancelled.
     pub(crate) replace: bool,
-    /// Whether all legs of the carrier in the file's periods have been deleted, so that the file's legs load again.
+    /// Whether all legs of the carrier have been deleted, so that the file's legs load again.
     pub(crate) is_wiped: bool,
     /// The days of origin whose ASMs `ACCEPT` ends.
     pub(crate) withdrawn_days: BTreeSet<i32>,

@@ -79,7 +79,7 @@ pub struct SheetMerge<'a> {
     first_date: i32,
     /// The rotations of the stored legs that rows match.
     rotations: FxHashMap<(FlightId, Slot), RotationId>,
-    /// The slots of the rows that match no leg, unless their carrier has no leg on the sheet's dates.
+    /// The slots of the rows that match no leg, unless all legs of their carrier were deleted.
     new_slots: FxHashSet<Slot>,
     /// The warnings about the values that rows take from stored legs.
     inherited: LegWarnings,
@@ -107,8 +107,8 @@ impl<'a> SheetMerge<'a> {
             ..Coverage::default()
         };
         let flights = || sheet.legs.chunk_by(|one, next| one.leg.flight() == next.leg.flight());
-        let listed: Vec<FlightId> = flights().map(|it| it[0].leg.designator.flight).collect();
-        let carriers: BTreeSet<Carrier> = listed.iter().map(|it| it.carrier).collect();
+        let listed = flights().map(|it| (it[0].leg.designator.flight, it.iter().map(|it| it.leg)));
+        let carriers: BTreeSet<Carrier> = flights().map(|it| it[0].leg.carrier()).collect();
         let coverages = carriers.iter().map(|it| (*it, coverage.clone())).collect();
 
         let options = FileOptions { overwrite, replace: sheet.period.is_some() };
@@ -344,6 +344,39 @@ impl<'a> SheetMerge<'a> {
                 .for_each(|it| omitted.add(&it));
             Ok(())
         })
+    }
+
+    /// Adds the legs with which the flights of a timetable continue after its dates, and returns their last date. Only
+    /// legs that were loaded together with those on its dates count, because the others belong to a later period's file.
+    pub fn add_dropped_days(&self, omitted: &mut FlightList) -> Result<Option<i32>> {
+        let Import { snapshot, cancel, .. } = self.import;
+        let mut last = None;
+        for flight in self.import.flights()? {
+            cancel.check()?;
+            let mut filed = filing::dated(&snapshot.filing(flight)?)?;
+            filed.retain(|it| it.layer().is_effective());
+            let dates = dates_of(&filed).into_iter();
+            let dates: Vec<_> =
+                dates.map(|it| if self.stated.utc { it.utc } else { it.day }).collect();
+            if dates.iter().all(|it| *it <= self.stated.to) || self.import.series(flight).is_empty()
+            {
+                continue;
+            }
+
+            let ids: Vec<LegId> = filed.iter().map(|it| it.leg.id).collect();
+            let created = snapshot.legs_created(ids.iter().copied())?;
+            let loads = || dates.iter().zip(&created);
+            let own =
+                loads().filter(|(date, _)| (self.stated.from..=self.stated.to).contains(date));
+            let own: BTreeSet<_> = own.map(|(_, at)| at).collect();
+            for ((date, at), row) in loads().zip(snapshot.legs(&ids)?) {
+                if let Some(row) = row.filter(|_| *date > self.stated.to && own.contains(at)) {
+                    omitted.add(&row.leg);
+                    last = last.max(Some(*date));
+                }
+            }
+        }
+        Ok(last)
     }
 
     /// Sends the commands that merge the sheet into the schedule.

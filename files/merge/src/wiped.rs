@@ -1,115 +1,101 @@
-//! Finds the carriers whose legs on a file's dates have all been deleted, so that the file's legs load again.
+//! Decides whether a file's deleted legs were cancelled, or removed so that the schedule can be loaded again.
+//!
+//! The evidence is a *survivor*: a leg of the carrier that was stored throughout the deletion. Only the committed log
+//! shows survivors. Within a transaction or a scenario, a leg that was deleted and loaded again looks like one.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{Carrier, FlightId, LegId, UtcTime};
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{Carrier, FlightId, Leg};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_projection::history::Subject;
-use rotabase_projection::history::read::states_at;
-use rotabase_projection::history::state::HistoricalState;
-use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
 
-use crate::coverage::{Coverage, Period, dates_of, flight_dates};
+use crate::coverage::{Coverage, flight_dates};
 use crate::filing;
-use crate::filing_history::histories;
+use crate::log_reader::LogReader;
 
-/// Returns whether all legs of a carrier on a file's dates have been deleted. The file has the flights `listed`.
-///
-/// Another part of the schedule, such as a second fleet, may have been loaded again since. The result therefore does not
-/// depend on the order of the parts.
-pub(crate) fn is_wiped(
+/// The fate of the deleted legs that a file has for one carrier.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Deletions {
+    /// A leg of the file is still stored, or the carrier has a survivor on the file's dates.
+    Stay,
+    /// All legs of the carrier were deleted. Other parts of its schedule may have been loaded again since.
+    End,
+    /// Either can be meant, so the legs are a conflict.
+    AreInDoubt,
+}
+
+/// Returns the fate of a carrier's deleted legs. The file has the flights `listed`, each with its legs.
+pub(crate) fn deletions(
     snapshot: &Snapshot,
     cancel: &Cancel,
     (carrier, coverage): (Carrier, &Coverage),
-    listed: impl Iterator<Item = FlightId>,
-) -> Result<bool> {
-    if !has_legs(snapshot, cancel, carrier, coverage)? {
-        return Ok(true);
+    listed: impl Iterator<Item = (FlightId, impl Iterator<Item = Leg>)>,
+) -> Result<Deletions> {
+    if !snapshot.has_legs_between(carrier, i32::MIN, i32::MAX)? {
+        return Ok(Deletions::End);
     }
 
-    let mut deleted_at = None;
-    for flight in listed.filter(|it| it.carrier == carrier) {
-        if !stored_legs(snapshot, flight, coverage)?.is_empty() {
-            return Ok(false);
-        }
+    let (log, committed) = (LogReader::new(snapshot, cancel), snapshot.committed_plan());
+    let (mut deleted_at, mut is_uncommitted) = (None, false);
+    for (flight, legs) in listed.filter(|(flight, _)| flight.carrier == carrier) {
+        cancel.check()?;
+        let days: BTreeSet<i32> = legs.map(|it| it.designator.day_of_origin.0).collect();
         let filed = filing::dated(&snapshot.filing(flight)?)?;
-        let covered = filed.iter().zip(dates_of(&filed)).filter(|it| coverage.has_date(it.1));
-        let legs: BTreeSet<Subject> = covered.map(|(it, _)| Subject::Leg(it.leg.id)).collect();
-        for history in histories(snapshot, cancel, legs) {
-            deleted_at = deleted_at.max(history?.last().map(|row| row.first.timestamp));
+        let is_new = committed.filing(flight)?.is_empty();
+        for id in filed.iter().filter(|it| days.contains(&it.day())).map(|it| it.leg.id) {
+            match snapshot.leg(id)? {
+                Some(row) if row.leg.carrier() == carrier => return Ok(Deletions::Stay),
+                Some(_) => continue,
+                None => is_uncommitted |= is_new || committed.leg(id)?.is_some(),
+            }
+            // A new leg that KEEP has withheld has no history, so its conflict does not return.
+            let history = log.rows(Subject::Leg(id))?;
+            deleted_at = deleted_at.max(history.last().map(|row| row.first.timestamp));
         }
     }
-    let plan = snapshot.plan();
-    let Some((deleted_at, feed)) = deleted_at.zip(plan.feed()) else { return Ok(false) };
 
-    // Each remaining leg must have been deleted by then too. A newer one may replace a flight of the file.
+    match deleted_at {
+        _ if is_uncommitted => Ok(Deletions::AreInDoubt),
+        Some(at) => by_survivors(snapshot, &log, (carrier, coverage), at),
+        None => Ok(Deletions::Stay),
+    }
+}
+
+/// Judges a deletion that was committed at `deleted_at` by the stored legs of the carrier.
+fn by_survivors(
+    snapshot: &Snapshot,
+    log: &LogReader,
+    (carrier, coverage): (Carrier, &Coverage),
+    deleted_at: Timestamp,
+) -> Result<Deletions> {
+    let mut is_in_doubt = false;
     for flight in snapshot.flights_of_carrier(carrier)? {
-        let legs: BTreeSet<Subject> =
-            stored_legs(snapshot, flight, coverage)?.into_iter().map(Subject::Leg).collect();
-        for history in histories(snapshot, cancel, legs.iter().copied()) {
-            if history?.first().is_none_or(|row| row.first.timestamp > deleted_at) {
-                return Ok(false);
+        let rows = snapshot.legs_of_flight(flight)?;
+        let legs = || rows.iter().map(|row| &row.leg);
+        let dated = legs().zip(flight_dates(legs()));
+        let (inside, outside): (Vec<_>, Vec<_>) =
+            dated.partition(|(_, date)| coverage.periods.is_empty() || coverage.has_date(*date));
+
+        // The commit of the deletion can also have loaded a leg again, with its first revision.
+        let is_survivor = |leg: &Leg| -> Result<bool> {
+            let versions = log.versions(leg)?;
+            Ok(versions.first().is_some_and(|it| it.at < deleted_at)
+                && versions.iter().all(|it| it.at != deleted_at || it.leg.revision > 1))
+        };
+        for (leg, _) in &inside {
+            if is_survivor(leg)? {
+                return Ok(Deletions::Stay);
             }
         }
 
-        let then = states_at(plan, &**feed, legs.into_iter().map(|leg| (leg, deleted_at)))?;
-        if then.iter().any(|((leg, _), state)| *state != HistoricalState::unknown(*leg)) {
-            return Ok(false);
-        }
+        // A new leg may replace a deleted one, and a survivor on another date shows that only these dates were cleared.
+        let created = snapshot.plan().legs_created(inside.iter().map(|(leg, _)| leg.id))?;
+        is_in_doubt = is_in_doubt
+            || created.iter().any(|it| it.is_none_or(|at| at >= deleted_at))
+            || outside.first().map_or(Ok(false), |(leg, _)| is_survivor(leg))?;
     }
-    Ok(true)
-}
-
-/// Returns the stored legs that a flight has on a file's dates.
-fn stored_legs(snapshot: &Snapshot, flight: FlightId, coverage: &Coverage) -> Result<Vec<LegId>> {
-    let rows = snapshot.legs_of_flight(flight)?;
-    let dated = rows.iter().zip(flight_dates(rows.iter().map(|row| &row.leg)));
-    Ok(dated.filter(|(_, date)| coverage.has_date(*date)).map(|(row, _)| row.leg.id).collect())
-}
-
-/// Returns whether a carrier has a stored leg in the periods of a file, or any leg if the file has no period.
-fn has_legs(
-    snapshot: &Snapshot,
-    cancel: &Cancel,
-    carrier: Carrier,
-    coverage: &Coverage,
-) -> Result<bool> {
-    if coverage.periods.is_empty() {
-        return Ok(snapshot.has_legs_between(carrier, i32::MIN, i32::MAX)?);
-    }
-
-    // A UTC date can differ from the day of origin by one, so only the legs show the dates at the ends of a period.
-    let mut has_legs_at_ends = false;
-    for &Period { from, to, utc, .. } in coverage.stated_periods() {
-        cancel.check()?;
-        let margin = i32::from(utc);
-        if snapshot.has_legs_between(carrier, from + margin, to - margin)? {
-            return Ok(true);
-        }
-        has_legs_at_ends |= utc && snapshot.has_legs_between(carrier, from - 1, to + 1)?;
-    }
-    if !has_legs_at_ends {
-        return Ok(false);
-    }
-
-    // Only the flights that depart within the periods can have such legs.
-    let mut flights = BTreeSet::new();
-    for &Period { from, to, .. } in coverage.stated_periods() {
-        let midnight = |day: i32| UtcTime(i64::from(day) * DAY);
-        snapshot.visit_departures((midnight(from), midnight(to + 1)), &mut |ids| {
-            let legs = snapshot.legs(ids)?.into_iter().flatten().map(|row| row.leg);
-            let near = legs.filter(|it| it.carrier() == carrier);
-            flights.extend(near.map(|it| it.designator.flight));
-            cancel.check()
-        })?;
-    }
-    for flight in flights {
-        cancel.check()?;
-        if !stored_legs(snapshot, flight, coverage)?.is_empty() {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    Ok(if is_in_doubt { Deletions::AreInDoubt } else { Deletions::End })
 }

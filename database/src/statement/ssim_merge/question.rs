@@ -11,11 +11,12 @@ use super::output::CARRIERS_LISTED_MAX;
 use crate::context::cause::Cause;
 use crate::statement::copy::CommandSink;
 
-/// Fails with the question unless both lists are empty. A sheet offers the `period` of its rows.
+/// Fails with the question unless both lists are empty. A sheet offers the period of its rows, and a longer one if it
+/// ends before the former version.
 pub(super) fn ask(
     changed: &FlightList,
     omitted: &FlightList,
-    period: Option<String>,
+    periods: Option<(String, Option<String>)>,
     output: &CommandSink,
 ) -> Result<()> {
     let flights = changed.flights().chain(omitted.flights());
@@ -37,16 +38,20 @@ pub(super) fn ask(
             format!("the file changes {}, and omits {}", of_carriers(changed), grouped(omitted))
         }
     };
-    let (whole, edits) = match &period {
-        Some(period) => {
-            (format!("COMPLETE '{period}'"), "\n- Its rows are my own edits: ON_CONFLICT update")
-        }
-        None => ("REPLACE".to_owned(), ""),
+    let whole = match &periods {
+        Some((own, Some(former))) => format!(
+            "COMPLETE '{former}'\n- It is the whole schedule only on its own dates: COMPLETE '{own}'"
+        ),
+        Some((own, None)) => format!("COMPLETE '{own}'"),
+        None => "REPLACE".to_owned(),
     };
+    let period = periods.map(|(own, former)| former.unwrap_or(own));
+    let edits =
+        if period.is_some() { "\n- Its rows are my own edits: ON_CONFLICT update" } else { "" };
     let detail = format!(
         "- It is the whole schedule: {whole}\n- It is a part of the next version: PARTIAL{edits}"
     );
-    let hint = "Add one of these options. Only the first cancels the legs that the file omits.";
+    let hint = "Add one of these options. Only a whole schedule cancels the legs that it omits.";
     let error = Topic::Question.message(SqlState::BAD_COPY_FILE_FORMAT, message);
     let error = error.with_detail(detail).with_hint(hint);
 

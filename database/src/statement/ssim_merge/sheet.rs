@@ -16,7 +16,7 @@ use crate::context::notice_cause::NoticeCause;
 use crate::context::outcome::Outcome;
 use crate::statement::copy::{CarrierPeriod, CommandSink, SuspiciousLegs};
 
-/// By default, a file may cancel one leg of a carrier for this number of legs that it has.
+/// By default, a file may cancel one leg of a carrier for this number of legs that it has, and at least one.
 const LEGS_PER_CANCELLATION: u64 = 4;
 
 /// The options with which a sheet is merged, apart from its period.
@@ -72,8 +72,11 @@ impl CompleteFlights {
         let mut report = merge.merge(threads, &mut sink)?;
         sink.finish(&report);
         if !self.mode.is_stated && merge.survey.has_stored_leg {
-            merge.add_omitted(&mut report.omissions.omitted)?;
-            ask(&report.changed, &report.omissions.omitted, Some(self.period()), output)?;
+            let omitted = &mut report.omissions.omitted;
+            merge.add_omitted(omitted)?;
+            let first = date(self.sheet.stated_dates.0);
+            let former = merge.add_dropped_days(omitted)?.map(|it| format!("{first}/{}", date(it)));
+            ask(&report.changed, omitted, Some((self.period(), former)), output)?;
         }
         self.check_cancellations(&report.omissions.cancelled, self.mode.cancel_limit, may_read)?;
 
@@ -144,7 +147,7 @@ impl CompleteFlights {
         for legs in self.sheet.legs.chunk_by(|one, next| one.leg.carrier() == next.leg.carrier()) {
             let carrier = legs[0].leg.carrier();
             let stated = u64::try_from(legs.len()).unwrap_or(u64::MAX);
-            let limit = limit.unwrap_or(stated / LEGS_PER_CANCELLATION);
+            let limit = limit.unwrap_or((stated / LEGS_PER_CANCELLATION).max(1));
             let cancelled = cancelled.of_carrier(carrier);
             if cancelled.legs() <= limit {
                 continue;
