@@ -125,23 +125,10 @@ impl ExportOptions {
             .map_err(|error| HttpError::malformed(format!("invalid filter: {error}")))
     }
 
-    /// Returns whether only carriers and days are selected. Any other SSIM file lacks cancellations: it marks the days
-    /// with omitted legs as incomplete, and its period does not cover the days that have lost all legs.
+    /// Returns whether whole days are selected, apart from ferry flights. Any other SSIM file lacks cancellations: it marks
+    /// the days with omitted legs as incomplete, and its period does not cover the days that have lost all legs.
     pub(crate) fn selects_whole_days(&self) -> Result<bool> {
-        Ok(!self.omit_ferries
-            && self.omissions.is_empty()
-            && selects_whole_carriers(&self.filter_terms()?))
-    }
-
-    /// Returns whether ferry flights are the only legs that an SSIM file omits from its period. A UTC date at the end
-    /// of a period also has legs of the adjacent day.
-    pub(crate) fn omits_only_ferries(&self) -> Result<bool> {
-        let has_period = !self.from.is_empty() || !self.to.is_empty();
-        let cuts_dates = has_period && self.time_mode()?.is_some_and(|it| it.name() == "utc");
-        Ok(self.omit_ferries
-            && self.omissions.is_empty()
-            && !cuts_dates
-            && selects_whole_carriers(&self.filter_terms()?))
+        Ok(self.omissions.is_empty() && selects_whole_carriers(&self.filter_terms()?))
     }
 
     /// Returns the session settings for an SSIM file or for messages.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{Carrier, DAY_MINUTES, Leg, UtcTime};
+use rotabase_engine::schedule::{Carrier, DAY_MINUTES, Leg, POSITIONING, UtcTime};
 use rotabase_ssim::{CarrierBlock, ExportScope, SsimExportError};
 
 use crate::filing::FileLeg;
@@ -158,6 +158,8 @@ pub(crate) struct Coverage {
     pub(crate) has_export_headings: bool,
     /// Whether the file lacks the legs that SSIM cannot represent.
     pub(crate) omits_unwritable: bool,
+    /// Whether it lacks positioning flights.
+    pub(crate) omits_ferries: bool,
     /// Whether a flight outside the periods can lack legs, as the rows of a sheet can.
     pub(crate) is_partial_outside: bool,
     /// The dates that the rows of a partial sheet state. Its period has all dates.
@@ -173,6 +175,7 @@ impl Coverage {
             coverage.utc |= record.utc;
             coverage.is_export |= export.is_some();
             coverage.omits_unwritable |= export.is_some_and(|it| it.omits_unwritable);
+            coverage.omits_ferries |= export.is_some_and(|it| it.omits_ferries);
             if let Some((from, to)) = record.period {
                 let complete_days = export.map_or(ExportScope::ALL_DAYS, |it| it.complete_days);
                 coverage.periods.push(Period {
@@ -227,11 +230,14 @@ impl Coverage {
         self.is_export && !self.is_complete_on(date)
     }
 
-    /// Returns whether the file is an export that had to omit a leg with these values.
+    /// Returns whether the file is an export that omits a leg with these values.
     pub(crate) fn omits(&self, leg: &Leg) -> bool {
-        self.omits_unwritable
-            && (SsimExportError::reason_for(leg).is_some()
-                || (self.utc && SsimExportError::utc_reason_for(leg).is_some()))
+        let is_unwritable = || {
+            SsimExportError::reason_for(leg).is_some()
+                || (self.utc && SsimExportError::utc_reason_for(leg).is_some())
+        };
+        (self.omits_ferries && leg.service_type.as_str() == POSITIONING)
+            || (self.omits_unwritable && is_unwritable())
     }
 
     /// Returns the dates on which the file can change a flight that it has on `dates`.

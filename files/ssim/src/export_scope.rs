@@ -21,6 +21,9 @@ const SELECTED_FLIGHTS: &[u8] = b"INCOMPLETE SELECTED FLIGHTS";
 /// The text at byte 149 of an export by release 0.1.
 const OMITS_UNWRITABLE: &[u8] = b"OMITS NON-SSIM LEGS";
 
+/// The text at byte 149 of an export without positioning flights.
+const OMITS_FERRIES: &[u8] = b"OMITS FERRY FLIGHTS";
+
 /// The part of its period for which a carrier block that Rotabase has written is complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ExportScope {
@@ -28,6 +31,8 @@ pub struct ExportScope {
     pub complete_days: Option<(i32, i32)>,
     /// Whether the carrier has further legs, which SSIM cannot represent.
     pub omits_unwritable: bool,
+    /// Whether the carrier has further legs with the service type `P`.
+    pub omits_ferries: bool,
     /// Whether the file has only selected flights, each with all its legs. `complete_days` is then `None`.
     pub selects_flights: bool,
     /// The first and the last day of origin for which the file is the complete schedule of its selected flights.
@@ -54,14 +59,18 @@ impl ExportScope {
             Self::ALL_DAYS
         };
         let omits_unwritable = record.bytes(149, 168).starts_with(OMITS_UNWRITABLE);
+        let omits_ferries = record.bytes(149, 168).starts_with(OMITS_FERRIES);
         let flight_days = days.filter(|_| remark.starts_with(FLIGHT_DAYS));
         let selects_flights = flight_days.is_some() || remark.starts_with(SELECTED_FLIGHTS);
-        Some(Self { complete_days, omits_unwritable, selects_flights, flight_days })
+        Some(Self { complete_days, omits_unwritable, omits_ferries, selects_flights, flight_days })
     }
 
     /// Writes the creator reference and the remark into a carrier record.
     pub(super) fn put(self, line: &mut Line) {
         line.put(73, CREATOR);
+        if self.omits_ferries {
+            line.put(149, OMITS_FERRIES);
+        }
         match (self.complete_days, self.flight_days) {
             (Self::ALL_DAYS, _) => {}
             (Some(days), _) => put_days(line, COMPLETE_DAYS, days),

@@ -30,6 +30,8 @@ pub(super) struct Sections {
     pub(super) covered: BTreeSet<(i32, i32)>,
     /// The days of origin of the legs that are not selected.
     pub(super) omitted: BTreeSet<i32>,
+    /// Whether a receiver must keep its positioning flights, even on complete days.
+    pub(super) omits_ferries: bool,
 }
 
 impl Sections {
@@ -75,6 +77,7 @@ impl Sections {
         let scope = ExportScope {
             complete_days,
             omits_unwritable: false,
+            omits_ferries: self.omits_ferries,
             selects_flights,
             flight_days: (selects_flights && section.is_complete).then_some(section.days),
         };

@@ -285,6 +285,11 @@ impl SsimWriter {
         self.sections.entry(carrier).or_default().omitted.insert(day.0);
     }
 
+    /// Declares that the file lacks positioning flights of an airline, so that a receiver cancels none of those.
+    pub fn omit_ferries(&mut self, carrier: Carrier) {
+        self.sections.entry(carrier).or_default().omits_ferries = true;
+    }
+
     /// Declares that the file has only selected flights, so that a receiver cancels no others. [`Self::omit`] is then
     /// needed only for the legs of these flights. Call this before adding legs.
     pub fn omit_other_flights(&mut self) {
@@ -349,6 +354,7 @@ impl SsimWriter {
             let scope = ExportScope {
                 complete_days: None,
                 omits_unwritable: false,
+                omits_ferries: false,
                 selects_flights: false,
                 flight_days: None,
             };

@@ -193,11 +193,6 @@ async fn check(
     let mut response = if is_messages || needs_review {
         let skipped =
             marks.sent_until(&mark).filter(|it| is_messages && *it < options.since.as_str());
-        let notice = if options.omits_only_ferries()? {
-            notices::render_without_ferries
-        } else {
-            notices::render
-        };
         let warnings = html! {
             @if form.reviewed.is_some() { p.notice { "The schedule has changed since your review. Review the export again." } }
             @if let Some(time) = skipped {
@@ -206,7 +201,7 @@ async fn check(
             @if is_messages { (mark_warnings(request, marks, &mark)) }
             @if let Some(mark) = &file_mark { (file_mark_notice(request, marks, mark, kept_time)) }
             @if is_forgotten { p.notice { "The options apply to this download, but are too long for the browser to remember." } }
-            @for it in &tried.notices { (notice(it)) }
+            @for it in &tried.notices { (notices::render(it)) }
             @for it in &breaches { (it) }
         };
         let body = confirmation(request, (&options, &mark), &tried.value, &warnings, query);

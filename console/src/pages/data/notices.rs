@@ -67,19 +67,6 @@ pub(super) fn render(typed: &TypedNotice) -> Html {
     }
 }
 
-/// Like [`render`], for an export that omits only ferry flights from its period.
-pub(super) fn render_without_ferries(typed: &TypedNotice) -> Html {
-    if !matches!(typed.cause.as_deref(), Some(NoticeCause::IncompletePeriod)) {
-        return render(typed);
-    }
-    html! {
-        div.notice {
-            p { "The file omits the ferry flights." }
-            p.hint { "A system other than Rotabase may cancel those that it has received before." }
-        }
-    }
-}
-
 /// Returns whether a notice reports planners' work that the import may revert.
 pub(super) fn reports_reverted_edits(notice: &TypedNotice) -> bool {
     matches!(notice.cause.as_deref(), Some(NoticeCause::UncheckedEdits(_)))
@@ -134,10 +121,7 @@ fn of_cause(cause: &NoticeCause, detail: &str, hint: &str) -> Text {
                  To protect the others, export without a filter.",
             )
         }
-        NoticeCause::OmittedFerries => {
-            Text::new("The file omits the ferry flights that \"Plan season\" has added.")
-                .advice(detail)
-        }
+        NoticeCause::OmittedFerries => Text::new("The file omits ferry flights.").advice(detail),
         NoticeCause::ExportReview { problems, types_without_seats } => {
             of_review(problems, types_without_seats)
         }

@@ -182,11 +182,14 @@ impl Binder<'_> {
     }
 }
 
-/// Returns whether a condition on `legs` refers only to carriers and times. Its export is then a complete schedule, with
-/// which a receiver can replace its own.
+/// Returns whether a condition on `legs` refers only to carriers, times and service types. Its export is then a complete
+/// schedule, with which a receiver can replace its own.
 pub fn selects_schedule(condition: &Expr) -> bool {
     let is_scope = |name: &str| {
-        matches!(name, "carrier" | "day_of_origin" | "departure_time" | "arrival_time")
+        matches!(
+            name,
+            "carrier" | "day_of_origin" | "departure_time" | "arrival_time" | "service_type"
+        )
     };
     columns(condition).iter().all(|column| is_scope(Target::Legs.columns()[*column]))
 }

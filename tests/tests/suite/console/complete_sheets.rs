@@ -239,7 +239,7 @@ fn an_export_without_automatic_ferry_flights_has_complete_days() {
     // Another system's copy files the ferry flights, so a later file could cancel them.
     reload(&exported("").out.replace("ROTABASE", "PARTNER "));
     let output = exported("WHERE service_type <> 'P'");
-    assert!(output.out.contains("INCOMPLETE"), "{output:?}");
+    assert!(output.out.contains("OMITS FERRY FLIGHTS"), "{output:?}");
     reload(&output.out);
     assert_eq!(legs(), before);
 }

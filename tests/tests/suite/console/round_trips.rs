@@ -325,26 +325,22 @@ fn messages_continue_from_the_partners_ssim_file() {
 }
 
 #[test]
-fn a_file_without_ferry_flights_sets_only_a_partners_first_mark() {
+fn a_file_without_ferry_flights_sets_a_partners_mark() {
     const AGENT: &str = "partner=Agent&omit_ferries=true";
     const AIRPORT: &str = "partner=Airport&omit_ferries=true";
     let (server, mut client) = shuttle();
     asked(&server, "UPDATE legs SET service_type = 'P' WHERE flight_number = 101");
     publish(&mut client, "ssim", "partner=Airport");
     let (review, file) = publish(&mut client, "ssim", AGENT);
-    assert!(review.contains("omits the ferry flights") && !review.contains("local time"));
-    assert!(file.contains("INCOMPLETE") && !file.contains("\n3 RB  101"), "{file}");
+    assert!(review.contains("omits ferry flights") && !review.contains("local time"));
+    assert!(file.contains("OMITS FERRY FLIGHTS") && !file.contains("\n3 RB  101"), "{file}");
     assert!(client.get("/data").body.contains("Agent: All flights, without ferry flights"));
 
-    asked(&server, "DELETE FROM legs WHERE day_of_origin = '2026-11-03'");
     for query in [AGENT, AIRPORT] {
-        assert!(publish(&mut client, "ssim", query).0.contains("lacks cancellations"));
-        assert_eq!(
-            publish(&mut client, "ssm", query).1,
-            "SSM\nUTC\nCNL\nRB100\n03NOV26 03NOV26 2\n"
-        );
+        assert!(publish(&mut client, "ssim", query).0.contains("continue from this file"));
     }
 
+    asked(&server, "DELETE FROM legs WHERE day_of_origin = '2026-11-03'");
     let (page, messages) = publish(&mut client, "ssm", "partner=Agent");
     assert!(page.contains("omitted ferry flights") && messages.contains("RB101"), "{page}");
 }

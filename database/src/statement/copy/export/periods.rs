@@ -1,13 +1,13 @@
 //! Finds the dates for which an SSIM export is the complete schedule: it covers the dates that legs have left, but no day
 //! of a leg that its condition omits.
 //!
-//! A condition on the service type can omit automatic ferry flights without a filing, because no import cancels those.
-//! Otherwise each day with a ferry flight would begin a new carrier record.
+//! A condition on the service type can omit ferry flights, because the receiver must still get the other cancellations of
+//! their days. No import cancels an automatic one without a filing, and a remark protects the others.
 
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
-    Carrier, DayOfOrigin, FlightId, Leg, LegId, UtcTime, is_automatic,
+    Carrier, DayOfOrigin, FlightId, Leg, LegId, POSITIONING, UtcTime, is_automatic,
 };
 use rotabase_merge::filed_legs;
 use rotabase_queries::error::{Result, SqlError, error};
@@ -55,6 +55,8 @@ pub(super) struct SelectedDates {
     spares_ferries: bool,
     /// The days of the ferry flights that do not count.
     ferries: BTreeSet<(Carrier, DayOfOrigin)>,
+    /// The carriers with such a flight that an import could cancel.
+    protected: BTreeSet<Carrier>,
     /// Whether the condition selects flights by number. The dates are then unknown.
     pub(super) selects_flights: bool,
 }
@@ -78,27 +80,27 @@ impl SelectedDates {
         Ok(())
     }
 
-    /// Records an omitted leg if it is a ferry flight that leaves its day complete. Returns whether it is.
+    /// Records an omitted leg if it is a ferry flight, which leaves its day complete. Returns whether it is.
     fn spare_ferry(&mut self, exec: &ExecContext, leg: &Leg) -> Result<bool> {
-        let is_spared = self.spares_ferries
-            && is_automatic(leg)
-            && filed_legs(&exec.snapshot.filing(leg.designator.flight)?)?
-                .iter()
-                .all(|it| it.id != leg.id);
-        if is_spared {
-            self.ferries.insert((leg.carrier(), leg.designator.day_of_origin));
+        if !self.spares_ferries || leg.service_type.as_str() != POSITIONING {
+            return Ok(false);
         }
-        Ok(is_spared)
+        self.ferries.insert((leg.carrier(), leg.designator.day_of_origin));
+        let filed = || filed_legs(&exec.snapshot.filing(leg.designator.flight)?);
+        if !is_automatic(leg) || filed()?.iter().any(|it| it.id == leg.id) {
+            self.protected.insert(leg.carrier());
+        }
+        Ok(true)
     }
 
-    /// Returns the notice for a file that omits automatic ferry flights within its carriers' days.
+    /// Returns the notice for a file that omits ferry flights within its carriers' days.
     pub(super) fn ferry_notice(&self) -> Option<TypedNotice> {
         let days = &self.selected.days;
         let is_within = |ferry: &(Carrier, DayOfOrigin)| {
             let neighbours = [days.range(..=ferry).next_back(), days.range(ferry..).next()];
             neighbours.iter().all(|it| it.is_some_and(|(carrier, _)| *carrier == ferry.0))
         };
-        let error = error!(SUCCESSFUL_COMPLETION, "the file omits automatic ferry flights")
+        let error = error!(SUCCESSFUL_COMPLETION, "the file omits ferry flights")
             .with_detail("A receiver may cancel such flights that it has from earlier files.");
         let notice = TypedNotice::new(error, Some(NoticeCause::OmittedFerries));
         self.ferries.iter().any(is_within).then_some(notice)
@@ -117,7 +119,7 @@ impl SelectedDates {
 
 /// Passes the dates of omitted legs to `writer`. `selection` has the condition and the plan of the selected legs. A
 /// condition that selects whole flights by number needs no scan, because only the `exported` flights count as complete.
-/// If it refers only to carriers and times, also passes the dates of former legs.
+/// If it refers only to carriers, times and service types, also passes the dates of former legs.
 pub(super) fn declare_periods(
     exec: &ExecContext,
     relation: &dyn Relation,
@@ -166,6 +168,7 @@ pub(super) fn declare_periods(
     for (carrier, day) in &dates.omitted.days {
         writer.omit(*carrier, *day);
     }
+    dates.protected.iter().for_each(|carrier| writer.omit_ferries(*carrier));
     Ok(dates)
 }
 
