@@ -182,6 +182,7 @@ pub fn read(
         fleet: Fleet::new(&stored.registrations),
         flight_numbers: BTreeSet::new(),
         has_numbered: false,
+        lookup: stored.lookup,
         horizon: horizon.map(|(_, last)| last),
     };
     let file = File::load(input, options, u32::MAX, budget)?;
@@ -197,7 +198,7 @@ pub fn read(
         return Err(asked.unwrap_or_else(|| nothing_recognised(report.format, skipped)));
     }
     found.sort_by_key(|it| it.table().map(Table::rank));
-    let types = UsedTypes::find(&found, stored.lookup.as_deref())?;
+    let types = UsedTypes::find(&found, known.lookup.as_deref())?;
 
     let (mut errors, mut names, mut period) = (Vec::new(), Vec::new(), PeriodUse::default());
     for found in found {

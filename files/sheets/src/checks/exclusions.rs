@@ -2,10 +2,10 @@
 
 use rotabase_values::wording::counted_plain;
 
-use crate::cells::folded;
+use crate::cells::{folded, has_word, mentions_date, names_days};
 use crate::columns::{OFFERED_MAX, Sheet, is_cancelled, words};
-use crate::headings::{Distinct, Field};
-use crate::options::layout::{ColumnLayout, Layout, VALUES_MAX};
+use crate::headings::{Distinct, Field, Role};
+use crate::options::layout::{ColumnLayout, IGNORED, Layout, VALUES_MAX};
 use crate::report::{Choice, listed, quoted};
 use crate::tables::ColumnId;
 
@@ -72,12 +72,17 @@ pub(crate) fn ask_to_load(sheet: &Sheet<'_>, text: String) {
 }
 
 /// Asks which rows apply, if an unused column has statuses that matter. Returns whether it has asked.
+///
+/// A layout can stem from a file without cancellations, so ignoring a column does not settle these. Their answer
+/// therefore replaces each such value.
 pub(crate) fn check_status(sheet: &Sheet<'_>, field: &Field<'_>) -> bool {
-    let (meaning, is_open) = (&field.meaning, field.choices.skip.is_empty());
+    let is_ignored = matches!(field.role, Role::Ignored);
+    let (meaning, is_open) = (&field.meaning, field.choices.skip.is_empty() && !is_ignored);
     let is_suspect = |value: &&Distinct<'_>| match () {
         () if is_open && meaning.has_any(&["cancelled", "stops"]) => !is_false(value.text()),
         () if is_open && meaning.has("active") => is_false(value.text()),
-        () => is_cancelled(value.text()) || is_code_share(sheet, value.text()),
+        () if cancels_row(sheet, value.text()) => true,
+        () => !is_ignored && is_code_share(sheet, value.text()),
     };
     let suspects: Vec<_> = field.texts().filter(is_suspect).take(VALUES_MAX).collect();
     let groups: Vec<Vec<&Distinct<'_>>> = match suspects.len() {
@@ -88,11 +93,27 @@ pub(crate) fn check_status(sheet: &Sheet<'_>, field: &Field<'_>) -> bool {
         _ => vec![suspects],
     };
 
-    let mut choices = vec![sheet.choice_to_ignore(field, "load all rows")];
+    let cancelling = field.texts().filter(|it| cancels_row(sheet, it.text())).take(VALUES_MAX);
+    let values = cancelling.map(|it| (it.text().to_owned(), String::new())).collect();
+    let ignoring = ColumnLayout { values, ..ColumnLayout::named(IGNORED) };
+    let text = format!("Ignore {}, and load all rows", field.name());
+    let mut choices = vec![sheet.choice_for(text, &[field], &ignoring)];
     choices.extend(groups.iter().map(|it| choice_to_skip_rows(sheet, field, it)));
     let (name, example) = (field.name(), sheet.example(field, groups[0][0].row));
     sheet.ask(format!("{name} may exclude rows, such as that with {example}"), choices);
     true
+}
+
+/// Returns whether a value marks its row as not operating. In a timetable, "no ops 5 May" concerns only some days.
+fn cancels_row(sheet: &Sheet<'_>, text: &str) -> bool {
+    let words: Vec<String> = words(text).map(folded).collect();
+    let is_negation = |word: &String| matches!(&**word, "no" | "not" | "non" | "t" | "nicht");
+    let denies = (1..words.len()).any(|at| {
+        (has_word(&words[at], "operat flown fly") || matches!(&*words[at], "op" | "ops"))
+            && words[at.saturating_sub(2)..at].iter().any(is_negation)
+    });
+    let has_days = || sheet.is_periodic() && (mentions_date(text) || names_days(text));
+    is_cancelled(text) || denies && sheet.table.has_legs() && !has_days()
 }
 
 /// Returns whether a value marks a flight as another airline's, which would otherwise need an airplane.

@@ -68,6 +68,10 @@ pub(crate) fn check_unused(sheet: &Sheet<'_>) {
             suspects.push(field);
         }
     }
+    let ignored = sheet.fields.iter().filter(|it| matches!(it.role, Role::Ignored));
+    for field in ignored.filter(|_| sheet.table.has_legs()).take(QUESTIONS_MAX) {
+        check_status(sheet, field);
+    }
     if !suspects.is_empty() {
         ask_about_suspects(sheet, &suspects);
     }
@@ -204,6 +208,7 @@ fn has_facts_of_flights(sheet: &Sheet<'_>, field: &Field<'_>) -> bool {
     field.is_mostly(is_fact)
         || has_dates(sheet, field)
         || singles_rows_out(sheet, field)
+        || has_two_words(field)
         || meaning.has_any(&STOP_WORDS)
         || skips_weeks
 }
@@ -213,6 +218,13 @@ fn singles_rows_out(sheet: &Sheet<'_>, field: &Field<'_>) -> bool {
     let mut values = field.texts();
     let (Some(only), None) = (values.next(), values.next()) else { return false };
     only.count < sheet.rows.len() && only.text().chars().all(char::is_alphabetic)
+}
+
+/// Returns whether a field with an unknown heading divides the rows by two words. That is a status in any language.
+fn has_two_words(field: &Field<'_>) -> bool {
+    field.meaning.unknown >= field.meaning.words.len()
+        && field.texts().take(3).count() == 2
+        && field.texts().all(|it| it.text().chars().all(char::is_alphabetic))
 }
 
 /// Without a heading about places, only known codes count, because any three letters are a valid one.
@@ -416,7 +428,9 @@ fn uses_of(sheet: &Sheet<'_>, field: &Field<'_>) -> Vec<Choice> {
         let position = ColumnLayout::named(ColumnId::Position.name());
         uses.push(sheet.choice_for(text, &[airports], &position));
     }
-    if sheet.table.has_legs() && field.texts().all(|it| is_flag(it.text())) {
+    if sheet.table.has_legs()
+        && (has_two_words(field) || field.texts().all(|it| is_flag(it.text())))
+    {
         let flags = field.texts().take(OFFERED_MAX).filter(|it| it.count < sheet.rows.len());
         uses.extend(flags.map(|it| choice_to_skip_rows(sheet, field, &[it])));
     }

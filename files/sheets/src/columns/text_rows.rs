@@ -17,7 +17,7 @@ pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
 /// Returns whether a word of a text marks rows as not operating.
 pub(crate) fn is_cancelled(text: &str) -> bool {
     const WORDS: [&str; 7] = ["cnl", "cnx", "cxl", "xld", "deleted", "inactive", "suspended"];
-    const STEMS: [&str; 4] = ["cancel", "annul", "anulad", "gestrichen"];
+    const STEMS: [&str; 6] = ["cancel", "annul", "anulad", "gestrichen", "withdrawn", "noop"];
     words(text).any(|word| {
         let begins =
             |stem: &&str| word.get(..stem.len()).is_some_and(|it| it.eq_ignore_ascii_case(stem));

@@ -5,7 +5,9 @@ pub mod layout;
 use std::collections::{BTreeMap, BTreeSet};
 
 use layout::Layout;
-use rotabase_engine::schedule::{AircraftType, AirportCode, Registration, TimeZoneName};
+use rotabase_engine::schedule::{
+    AircraftType, AirportCode, Carrier, FlightNumber, Registration, TimeZoneName,
+};
 use rotabase_values::error::Result;
 
 /// The options of `COPY schedule` that concern sheets.
@@ -50,6 +52,13 @@ pub struct Stored {
 pub trait Lookup {
     /// Returns the aircraft types of all legs and airplanes.
     fn aircraft_types(&self) -> Result<BTreeSet<AircraftType>>;
+
+    /// Returns the flight numbers that a carrier uses. A flight that only a sheet of edits has created on one route
+    /// comes with that route.
+    fn flight_numbers(
+        &self,
+        carrier: Carrier,
+    ) -> Result<Vec<(FlightNumber, Option<[AirportCode; 2]>)>>;
 }
 
 /// The clock in which times are written.

@@ -16,8 +16,8 @@ use rotabase_values::error::SqlError;
 use crate::cells::index;
 use crate::headings::Fleet;
 use crate::headings::stamps::Export;
-use crate::options::Options;
 use crate::options::layout::Layout;
+use crate::options::{Lookup, Options};
 use crate::tables::{ColumnId, Table};
 
 /// The columns that the rows of legs begin with.
@@ -251,6 +251,7 @@ pub(crate) struct Known {
     pub(crate) flight_numbers: BTreeSet<FlightNumber>,
     /// Whether any leg got its flight number from the layout.
     pub(crate) has_numbered: bool,
+    pub(crate) lookup: Option<Box<dyn Lookup>>,
     /// The last day of open-ended periods.
     pub(crate) horizon: Option<i64>,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AircraftType, UtcTime};
+use rotabase_engine::schedule::{AircraftType, AirportCode, Carrier, FlightNumber, Leg, UtcTime};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
@@ -12,6 +12,7 @@ use rotabase_sheets::tables::TableId;
 
 use crate::node::roles::Privilege;
 use crate::node::running;
+use crate::statement::copy::conversion::sheets::complete::edit_id;
 use crate::transaction::StatementContext;
 
 pub(crate) struct SheetLookup {
@@ -52,5 +53,28 @@ impl Lookup for SheetLookup {
             }
         }
         Ok(types)
+    }
+
+    fn flight_numbers(
+        &self,
+        carrier: Carrier,
+    ) -> Result<Vec<(FlightNumber, Option<[AirportCode; 2]>)>> {
+        let mut flights = self.snapshot.flights_of_carrier(carrier)?;
+        flights.retain(|_| self.readable.contains(&TableId::Legs));
+        let route = |leg: &Leg| [leg.designator.departure_airport, leg.arrival_airport];
+
+        let mut numbers = Vec::new();
+        for flight in flights {
+            self.cancel.check()?;
+            if !self.snapshot.filing(flight)?.is_empty() {
+                numbers.push((flight.number, None));
+                continue;
+            }
+            let rows = self.snapshot.legs_of_flight(flight)?;
+            let is_draft = rows.iter().any(|row| row.leg.id == edit_id(&row.leg.designator));
+            let routes: BTreeSet<_> = rows.iter().map(|row| route(&row.leg)).collect();
+            numbers.extend(routes.into_iter().map(|it| (flight.number, is_draft.then_some(it))));
+        }
+        Ok(numbers)
     }
 }

@@ -190,7 +190,7 @@ fn number_flights(
 ) -> Result<()> {
     known.flight_numbers.extend(flights.numbers());
     known.has_numbered |= sheet.rows.iter().any(|row| flights.is_unnumbered(*row));
-    unnumbered::number(sheet, flights, legs, rows, &mut known.flight_numbers)
+    unnumbered::number(sheet, flights, legs, rows, known)
 }
 
 /// Completes the rows with their legs, in the order of their flights.

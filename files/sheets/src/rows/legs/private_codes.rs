@@ -1,7 +1,7 @@
 //! Asks about known time zones that make a block time implausible. An operator's private code for an airstrip can be the
 //! IATA code of an airport on another continent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_airports as known_airports;
 use rotabase_engine::schedule::AirportCode;
@@ -26,10 +26,15 @@ const SPEED_MAX: i64 = 1400;
 
 /// The airports whose known zones are in doubt, each with the block time of one of its legs.
 #[derive(Default)]
-pub(super) struct PrivateCodes(BTreeMap<AirportCode, i64>);
+pub(super) struct PrivateCodes {
+    distant: BTreeMap<AirportCode, i64>,
+    /// Those with similar zones. A mistyped time looks alike, so they count only if no leg of theirs is `plausible`.
+    near: BTreeMap<AirportCode, i64>,
+    plausible: BTreeSet<AirportCode>,
+}
 
 impl PrivateCodes {
-    /// Notes a leg that is written as a short hop, if its distant airports are too far apart or one has no IATA code.
+    /// Notes a leg that is written as a short hop, if its airports are too far apart or one has no IATA code.
     pub(super) fn add(&mut self, cells: &RowTimes<'_>, timing: Option<&Timing>, zones: &Zones) {
         let Some(Timing { times, offsets: [Value::Derived(one), Value::Derived(other)], .. }) =
             timing
@@ -39,27 +44,30 @@ impl PrivateCodes {
         let (block_time, shift) = (times[1] - times[0], i64::from(other - one) * MINUTE);
         let is_local = [0, 1].into_iter().all(|end| *cells.base(end) == TimeBase::Local);
         let is_hop = (1..=HOP_MAX).contains(&(block_time + shift).rem_euclid(DAY));
-        if !is_local || !is_hop || shift.abs() < DISTANT_OFFSETS_MIN {
-            return;
+        let airports = cells.places.map(|it| it.airport);
+        let is_distant = shift.abs() >= DISTANT_OFFSETS_MIN;
+        let speed_max = if is_distant { SPEED_MAX } else { 2 * SPEED_MAX };
+        let is_implausible = || match known_airports::distance(airports[0], airports[1]) {
+            Some(distance) => i64::from(distance) * HOUR / speed_max > block_time,
+            None => is_distant && airports.iter().any(|it| known_airports::find(*it).is_none()),
+        };
+        if !is_local || !is_hop || !is_implausible() {
+            return self.plausible.extend(airports);
         }
 
-        let airports = cells.places.map(|it| it.airport);
-        let is_implausible = match known_airports::distance(airports[0], airports[1]) {
-            Some(distance) => i64::from(distance) * HOUR / SPEED_MAX > block_time,
-            None => airports.iter().any(|it| known_airports::find(*it).is_none()),
-        };
         let is_guessed = |code: &AirportCode| {
             known_airports::find(*code).is_some()
                 && zones.get(*code).is_some_and(|it| !it.is_binding)
         };
-        if is_implausible {
-            self.0.extend(airports.into_iter().filter(is_guessed).map(|it| (it, block_time)));
-        }
+        let doubted = if is_distant { &mut self.distant } else { &mut self.near };
+        doubted.extend(airports.into_iter().filter(is_guessed).map(|it| (it, block_time)));
     }
 
-    pub(super) fn ask(&self, sheet: &Sheet<'_>, zones: &Zones) {
-        let Some(block_time) = self.0.values().next() else { return };
-        let known = self.0.keys().filter_map(|it| Some((it.to_string(), zones.name(*it)?)));
+    pub(super) fn ask(self, sheet: &Sheet<'_>, zones: &Zones) {
+        let Self { distant: mut doubted, near, plausible } = self;
+        doubted.extend(near.into_iter().filter(|(code, _)| !plausible.contains(code)));
+        let Some(block_time) = doubted.values().next() else { return };
+        let known = doubted.keys().filter_map(|it| Some((it.to_string(), zones.name(*it)?)));
         let layout = Layout { zones: known.collect(), ..Layout::default() };
         let names = listed(layout.zones.iter().map(|(code, zone)| format!("{code} ({zone})")));
         let text = format!(
@@ -67,7 +75,7 @@ impl PrivateCodes {
             clock_text(*block_time)
         );
 
-        let answer = Answer::Zones(self.0.keys().copied().collect());
+        let answer = Answer::Zones(doubted.keys().copied().collect());
         let own = Choice {
             text: "The codes denote other places, with these time zones".to_owned(),
             answer,

@@ -2,6 +2,8 @@
 //!
 //! The first leg of each day on a route gets one number, the second another, and so on. A daily flight thus forms a
 //! series, and no two legs share a designator. A leg skips a number whose previous leg is still in the air.
+//!
+//! A stored number is used again only for the route that an earlier sheet gave it, so that a repeated import adds no leg.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,15 +14,15 @@ use rotabase_values::wording::counted_plain;
 use crate::cells::index;
 use crate::columns::{Flights, Sheet};
 use crate::rows::plain::compare_values;
-use crate::rows::{DatedLeg, Rows};
+use crate::rows::{DatedLeg, Known, Rows};
 
-/// Numbers the legs of the unnumbered rows, and adds their numbers to those that are `taken`.
+/// Numbers the legs of the unnumbered rows, and adds their numbers to those that are `known`.
 pub(super) fn number(
     sheet: &Sheet<'_>,
     flights: &Flights<'_>,
     legs: &mut [DatedLeg],
     rows: &Rows,
-    taken: &mut BTreeSet<FlightNumber>,
+    known: &mut Known,
 ) -> Result<()> {
     let Some(first) = sheet.layout.number_flights_from.map(i64::from) else { return Ok(()) };
     let unnumbered = sheet.rows.iter().filter(|row| flights.is_unnumbered(**row));
@@ -35,11 +37,19 @@ pub(super) fn number(
             .then_with(|| compare_values(rows.own(one.row), rows.own(other.row)))
     });
 
+    let mut stored = BTreeMap::new();
+    for carrier in legs.iter().map(|it| it.flight.carrier).collect::<BTreeSet<_>>() {
+        let numbers = known.lookup.as_ref().map(|it| it.flight_numbers(carrier)).transpose()?;
+        for (number, route) in numbers.into_iter().flatten() {
+            stored.entry(number).or_insert(route).take_if(|it| Some(*it) != route);
+        }
+    }
+
     // After the highest number, the search continues with 1.
     let candidates = (first.max(1)..)
         .map_while(FlightNumber::new)
         .chain((1..first).map_while(FlightNumber::new));
-    let mut free = candidates.filter(|number| taken.insert(*number));
+    let mut free = candidates.filter(|number| !stored.contains_key(number));
     let mut numbers_of_routes: BTreeMap<_, Vec<FlightNumber>> = BTreeMap::new();
     // The day of origin and the arrival of the latest leg with each of those numbers.
     let mut latest_legs: BTreeMap<_, Vec<(i32, i64)>> = BTreeMap::new();
@@ -55,7 +65,12 @@ pub(super) fn number(
 
         let numbers = numbers_of_routes.entry(leg.airports).or_default();
         if at == numbers.len() {
-            numbers.push(free.next().ok_or_else(too_many)?);
+            let own = stored.iter().filter(|(number, route)| {
+                i64::from(number.get()) >= first && **route == Some(leg.airports)
+            });
+            let mut candidates = own.map(|(number, _)| *number).chain(&mut free);
+            numbers
+                .push(candidates.find(|it| known.flight_numbers.insert(*it)).ok_or_else(too_many)?);
         }
         leg.flight.number = numbers[at];
     }

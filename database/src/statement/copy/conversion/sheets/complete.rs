@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{Leg, LegField, LegId, RotationId};
+use rotabase_engine::schedule::{FlightDesignator, Leg, LegField, LegId, RotationId};
 use rotabase_merge::{Assignment, CompleteSheet, SheetLeg};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::Cancel;
@@ -90,8 +90,13 @@ pub(crate) fn take_flights(
         stated_dates,
         has_export_headings,
         bad_rows: skipper.bad_rows,
-        edit_id: |designator| LegId(leg_id(designator, 0)),
+        edit_id,
     })
+}
+
+/// Returns the id that a sheet of edits gives to a new leg.
+pub(crate) fn edit_id(designator: &FlightDesignator) -> LegId {
+    LegId(leg_id(designator, 0))
 }
 
 /// Orders legs by flight and departure. A row that repeats a leg, as in overlapping periods, is a bad row.
