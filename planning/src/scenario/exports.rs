@@ -78,7 +78,7 @@ pub fn may_be_stale_export(
         }
 
         if columns.iter().any(Column::loses_edit) {
-            may_lose_edit = may_lose_edit || !predates_row(plan, &version, cancel)?;
+            may_lose_edit = true;
         } else if columns.iter().all(|it| !differ(it.given, &it.shown)) {
             return Ok(false);
         }
@@ -91,27 +91,6 @@ fn is_export_of_plan(columns: &[Column<'_>]) -> bool {
     let distinct = || columns.iter().filter(|it| differ(&it.shown, it.stored));
     distinct().any(|it| !differ(it.given, it.stored))
         && distinct().all(|it| differ(it.given, &it.shown))
-}
-
-/// Returns whether the plan has created the entry's row after the entry ended, which restarts the row's revisions.
-fn predates_row(plan: &Snapshot, version: &EntryVersion, cancel: &Cancel) -> Result<bool> {
-    let (Some(ended_at), Some(feed)) = (version.ended_at, plan.feed()) else { return Ok(false) };
-    let (key, stopped) = (version.entry.key, || cancel.check().is_err());
-    let subject = subject_of(key);
-    let [from, to] = [ended_at.0 + 1, u64::MAX].map(|time| subject.key().uint8(time));
-    for event in read::own_rows(plan, &Range { from, to: Some(to) })? {
-        let place = [(subject, event.first)].into_iter();
-        let before = read::states_before(plan, &**feed, place, &stopped)?;
-        let before = before.ok_or_else(cancelled)?.remove(&subject);
-        // A leg's events in two shards have no order, but only an insertion gives it revision 1.
-        if (matches!(key, RowKey::Leg(_)) || before.and_then(|it| State::of(it).row(key)).is_none())
-            && row_at(plan, key, event.first.timestamp, cancel)?
-                .is_some_and(|it| it.revision() == 1)
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 /// Returns the plan's row at a past time, if it existed and the snapshot can read the log.
