@@ -21,6 +21,7 @@ use rotabase_projection::rows::{Range, ReadRows as _};
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
+use super::edits::is_dropped;
 use super::rows::{filing_of, planned_legs};
 use super::shared_imports::SharedImports;
 use super::{Edits, moved_legs, old_entries};
@@ -151,7 +152,9 @@ fn deleted_legs(
             Range { from, ..until(subject, Timestamp(u64::MAX)) }
         });
         for (leg, change) in added.iter().zip(plan.firsts(later, |_, _| Ok(()))?) {
-            if filed[&leg.designator] == leg.id || change.is_none() {
+            if (filed[&leg.designator] == leg.id || change.is_none())
+                && !is_dropped(plan, scenario, RowKey::Leg(leg.id))?
+            {
                 deleted.push(*leg);
             }
         }

@@ -34,6 +34,8 @@ pub(super) enum Reason {
     Renumbered,
     /// The rival has given the leg's new designator to this other leg.
     Designator(LegId),
+    /// One side has added a leg to a flight, and the other has deleted one. The rival's leg is named.
+    PartialFlight(String),
     /// The leg would not arrive after it departs.
     Times,
     /// The row refers to this rotation, which is gone.
@@ -82,6 +84,10 @@ impl EntryConflict {
             Reason::Designator(other) => {
                 format!("{rival} has given the designator of {row} to another leg (id {other}).")
             }
+            Reason::PartialFlight(other) => format!(
+                "{rival} has added or removed {other}, so the change to {row} \
+                 would leave only part of that flight."
+            ),
             Reason::Times => {
                 format!("With the plan's new times, {row} would not arrive after it departs.")
             }

@@ -24,6 +24,10 @@ pub(super) fn enforce(
     plan: &Snapshot,
     limits: &Limits,
 ) -> Result<()> {
+    // A deletion that the plan prevents leaves its row visible, so other entries may refer to it.
+    reject_all(scenario, plan, remaining_child, limits)?;
+    reject_all(scenario, plan, remaining_reference, limits)?;
+
     reject_all(scenario, plan, missing_rotation, limits)?;
     reject_all(scenario, plan, missing_owner, limits)?;
     reject_overlaps(scenario, plan, limits)?;

@@ -1,8 +1,8 @@
 //! Finds the entries whose effect can depend on a changed row, and the entries that those depend on in turn.
 //!
-//! This module mirrors [`super::constraints`], [`super::adoption`], [`super::renumbered_legs`] and
-//! [`super::designators`]: it must reach every entry that they look up. The earlier view serves as the index of the
-//! entries' targets. It lacks the entries in conflict, so the caller lists those as changed.
+//! This module mirrors [`super::constraints`], [`super::adoption`], [`super::renumbered_legs`],
+//! [`super::partial_flights`] and [`super::designators`]: it must reach every entry that they look up. The earlier view
+//! serves as the index of the entries' targets. It lacks the entries in conflict, so the caller lists those as changed.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::constraints::reference;
+use super::partial_flights::related_legs;
 use super::placements::{airplanes, is_placed};
 use super::rows::{child_keys, leg_in, read_row};
 use super::{AppliedScenario, adoption, target};
@@ -96,7 +97,14 @@ fn neighbours(
         return Ok(keys);
     }
 
+    let former = read_row(view.plan(), key)?;
+    let legs: Vec<_> = rows.iter().chain([&former]).map(|row| leg_in(row.as_ref())).collect();
+    let is_moved =
+        legs.iter().any(|leg| leg.map(|it| it.designator) != legs[0].map(|it| it.designator));
     for snapshot in [plan, view] {
+        for leg in legs.iter().flatten().filter(|_| is_moved) {
+            keys.extend(related_legs(snapshot, &[leg])?);
+        }
         for row in rows.iter().flatten() {
             let RowState::Leg(rotation, leg) = row else { continue };
             keys.push(RowKey::Filing(leg.designator.flight));

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, RowKey, ScenarioEntry};
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
@@ -72,7 +73,7 @@ pub fn record_edits(
             None if scenario.entries == 0 => None,
             None => plan.scenario_entry(scenario.id(), key)?,
         };
-        // Removing the entry first renews its time, which makes a duplicate of the designator a deliberate one.
+        // Removing the entry first renews its time, which makes a duplicate or a partial flight a deliberate one.
         let is_renewed = conflict.is_some_and(|it| repeats_designator(&current, it));
         events.extend(is_renewed.then_some(Event::ScenarioEntryRemoved(key)));
 
@@ -103,11 +104,11 @@ pub fn record_edits(
     Ok(events)
 }
 
-/// Returns whether an edit gives a leg the new designator that its entry in `conflict` has.
+/// Returns whether an edit gives a leg the new designator that its entry in `conflict` has, or deletes it as that does.
 fn repeats_designator(edit: &ScenarioEntry, conflict: &ScenarioEntry) -> bool {
     let [planned, edited, own] = [&edit.before, &edit.after, &conflict.after]
         .map(|row| leg_in(row.as_ref()).map(|leg| leg.designator));
-    own.is_some() && edited == own && planned != own
+    edited == own && planned != own
 }
 
 /// Returns an airplane's revisions in `plan` and `view` if its assignments differ. Its entry must then count their edits, even
@@ -220,7 +221,8 @@ pub fn drop_entry(
     {
         let find = |key| Ok(plan.scenario_entry(scenario.id(), key)?);
         let companions = drop_companions(plan, &entry, &find)?;
-        return Ok(Some([(key, None)].into_iter().chain(companions).map(event).collect()));
+        let edits = [(key, None)].into_iter().chain(companions).map(event);
+        return Ok(Some(drop_mark(&entry).into_iter().chain(edits).collect()));
     }
     let adoption::Adoption { entries, mut edits, ids } = adoption::entries(plan, scenario, limits)?;
     if let Some(RowKey::Leg(id)) = &mut parsed {
@@ -239,6 +241,7 @@ pub fn drop_entry(
     };
     edits.extend(drop_companions(plan, &entry, &find)?);
     edits.insert(key, None);
+    let mark = drop_mark(&entry);
     if let RowKey::Filing(flight) = key {
         let now = plan.filing(flight)?;
         let (_, days) = merge_filing(&entry, filing_row(now.clone()).as_ref());
@@ -253,7 +256,27 @@ pub fn drop_entry(
             .filter(|it| !days.is_empty() && it.is_change());
         edits.insert(key, rest);
     }
-    Ok(Some(edits.into_iter().map(event).chain(backdated).collect()))
+    Ok(Some(mark.into_iter().chain(edits.into_iter().map(event)).chain(backdated).collect()))
+}
+
+/// Returns the events that precede the removal of a dropped entry. They give a leg's former entry the time zero, which
+/// distinguishes the drop from an edit that reverts an import.
+fn drop_mark(entry: &ScenarioEntry) -> Vec<Event> {
+    let RowKey::Leg(id) = entry.key else { return Vec::new() };
+    // The projections keep no former entry of a deletion.
+    let restored = ScenarioEntry { after: entry.before.clone(), ..entry.clone() };
+    let restored = entry.after.is_none().then(|| event((entry.key, Some(restored))));
+    restored
+        .into_iter()
+        .chain([Event::ScenarioEntryBackdated { id, as_of: Timestamp(0) }])
+        .collect()
+}
+
+/// Returns whether the latest entry of a leg was [dropped](drop_mark). The leg then follows the plan's imports.
+pub(super) fn is_dropped(plan: &Snapshot, scenario: &ScenarioRow, key: RowKey) -> Result<bool> {
+    let versions = plan.entry_versions(key)?;
+    let latest = versions.iter().rfind(|it| it.created_at == scenario.created_at);
+    Ok(latest.is_some_and(|it| it.since == Timestamp(0) && it.ended_at.is_some() && !it.is_merged))
 }
 
 /// Returns the keys of the `entries` that only apply the change of the entry `filing` on `days`. An entry in conflict is

@@ -25,6 +25,7 @@ mod exports;
 mod filed_change;
 mod moved_legs;
 mod old_entries;
+mod partial_flights;
 mod placements;
 mod renumbered_legs;
 pub mod replay;
@@ -236,7 +237,14 @@ impl AppliedScenario {
         entries: Vec<ScenarioEntry>,
         limits: &Limits,
     ) -> Result<Self> {
+        let partial = partial_flights::find(plan, scenario, &entries, limits)?;
+        let partial: BTreeMap<_, _> = partial.into_iter().collect();
         let mut applied = Self::compared(plan, entries, Tolerance::Merge, limits)?;
+        for it in applied.entries.iter_mut().filter(|it| it.target != it.now) {
+            if let Some(ScenarioEntry { key, before, after }) = partial.get(&it.entry.key) {
+                it.reject(Reason::PartialFlight(name(*key, [before.as_ref(), after.as_ref()])));
+            }
+        }
         designators::reject_duplicates(&mut applied, plan, scenario, limits)?;
         constraints::enforce(&mut applied, plan, limits)?;
         Ok(applied)

@@ -11,7 +11,7 @@ use super::constraints::{enforce, reference};
 use super::filed_change::FiledChange;
 use super::placements::without_airplane;
 use super::rows::{child_keys, filing_of, filing_row, read_row, row_in, states};
-use super::{AppliedScenario, adoption, merge_filing, renumbered_legs};
+use super::{AppliedScenario, adoption, merge_filing, partial_flights, renumbered_legs};
 use crate::undo::Limits;
 use crate::undo::fields::{PlacedLeg, Tolerance};
 use crate::undo::offsets::RestoredZones;
@@ -51,8 +51,10 @@ impl Replay {
                 let edited: BTreeSet<RowKey> = entries.iter().map(|it| it.key).collect();
                 let is_chosen =
                     |key: RowKey| keys.contains(&(key.table().to_owned(), key.to_string()));
+                let partial = partial_flights::find(view.plan(), scenario, &entries, limits)?;
                 entries.retain(|it| is_chosen(it.key));
                 entries.extend(reverted_imports(view, &entries, &edited)?);
+                entries.extend(partial.into_iter().filter(|it| is_chosen(it.0)).map(|it| it.1));
                 (
                     with_consequences(view, entries, limits)?,
                     Tolerance::Any,

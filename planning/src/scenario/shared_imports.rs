@@ -16,6 +16,7 @@ use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::Edits;
+use super::edits::is_dropped;
 use super::filed_change::FiledChange;
 use super::rows::{filing_of, filing_row, subject_of};
 use crate::undo::filing::{
@@ -132,8 +133,10 @@ impl SharedImports<'_> {
             let planned = planned.map(|row| RowState::Leg(row.owner.rotation(), Box::new(row.leg)));
 
             let key = change.key();
-            let entry =
-                self.entry(key)?.unwrap_or(ScenarioEntry { key, before: None, after: None });
+            let entry = match self.entry(key)? {
+                None if is_dropped(self.plan, self.scenario, key)? => continue,
+                entry => entry.unwrap_or(ScenarioEntry { key, before: None, after: None }),
+            };
             let is_identical = filed.get(&change.leg().id) == Some(change.leg());
             let is_own_move = matches!(&change, FiledChange::Changed { before, after }
                 if !after.has_flight_and_day_of(before)

@@ -69,6 +69,21 @@ fn keeping_a_file_over_an_ad_hoc_message_files_each_leg_once() {
 }
 
 #[test]
+fn keeping_a_change_to_a_flight_keeps_the_whole_flight() {
+    const CANCEL: &str = "DELETE FROM legs WHERE carrier = 'XY' AND day_of_origin = '2026-11-02'";
+    const EXTEND: &str = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
+        VALUES ('XY', 1, '2026-11-02', 'MUC', 'VIE', '2026-11-02 09:00Z', '2026-11-02 10:00Z')";
+    for (own, planned, legs) in [(CANCEL, EXTEND, "2"), (EXTEND, CANCEL, "4")] {
+        let (server, client) = with_import();
+        asked_in(&server, "s", own);
+        asked(&server, planned);
+        decide(&client, "keep");
+        asked(&server, "CALL merge_scenario('s')");
+        assert_eq!(asked(&server, "SELECT count(*) FROM legs WHERE carrier = 'XY'"), legs);
+    }
+}
+
+#[test]
 fn only_a_deliberate_deletion_of_an_imported_leg_leaves_an_entry() {
     // The id is one that a sheet's leg could have.
     const ADD: &str = "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
