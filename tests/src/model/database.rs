@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::schedule::Schedule;
-use super::schema::{Column, Key, project};
+use super::schema::{Column, Key, Table, project};
 use super::statement::{Errors, Label, Prediction, Reply, Statement, Write};
 use super::undo::{Change, Step};
 use super::violations::count;
@@ -16,6 +16,8 @@ pub(super) struct Database {
     pub(super) changes: Vec<Arc<Change>>,
     /// The columns that the latest committed transaction has set, even if it has changed nothing.
     pub(super) assigned: BTreeSet<(Key, Column)>,
+    /// Whether the latest committed transaction has truncated `legs`, which also empties the filings.
+    pub(super) has_truncated_legs: bool,
     transaction: Option<Transaction>,
 }
 
@@ -93,6 +95,12 @@ impl Database {
 
     fn commit(&mut self, change: Change) {
         self.assigned.clone_from(&change.assigned);
+        self.has_truncated_legs = change.steps.iter().any(|step| {
+            matches!(
+                step.statement,
+                Statement::Write(Write::Truncate(Table::Legs | Table::Rotations))
+            )
+        });
         if !change.touched.is_empty() {
             self.committed = change.after.clone();
             self.changes.push(Arc::new(change));

@@ -36,6 +36,10 @@ struct Run {
     /// The plan's row at the last edit, and the scenario's row.
     entries: BTreeMap<Key, [EntryRow; 2]>,
     conflicts: BTreeSet<Key>,
+    /// Whether the scenario has an entry that deletes the plan's only filing.
+    deletes_filing: bool,
+    /// Each leg that the plan has had, in all its versions.
+    planned_legs: BTreeSet<(Key, Row)>,
     /// The plan at the latest comparison.
     compared: Schedule,
     /// The scenario's version, with the plan's rows and the entries when it got that version.
@@ -67,6 +71,8 @@ pub async fn run(topology: Topology, seed: u64, steps: u32) -> Result<Coverage, 
         scenario,
         entries: BTreeMap::new(),
         conflicts: BTreeSet::new(),
+        deletes_filing: false,
+        planned_legs: BTreeSet::new(),
         compared: Schedule::default(),
         written: Default::default(),
     };
@@ -117,6 +123,9 @@ impl Run {
         if !agree(&prediction, &outcome) {
             return Err(format!("the model expected {prediction:?} from the last statement"));
         }
+        if std::mem::take(&mut self.scenario.has_truncated_legs) {
+            self.deletes_filing |= !self.plan.session.query("TABLE filed_legs").await?.is_empty();
+        }
         let assigned = std::mem::take(&mut self.scenario.assigned);
         let mut keys = self.scenario.changes.pop().map_or_default(|it| it.touched.clone());
         keys.extend(
@@ -150,6 +159,7 @@ impl Run {
         self.plan.note(&format!("CALL merge_scenario('model'); -- {merged:?}"));
         if self.conflicts.is_empty() {
             coverage.merges += u32::from(!std::mem::take(&mut self.entries).is_empty());
+            self.deletes_filing = false;
             self.plan.model = Database::new(self.scenario.committed.clone());
             return merged.and(self.plan.compare().await);
         }
@@ -219,10 +229,38 @@ impl Run {
         schedule
     }
 
+    /// Returns whether an entry deletes a leg of a flight that has another in the plan, or adds one to a flight that has lost
+    /// another there.
+    fn may_divide_flight(&self, key: &Key) -> bool {
+        use Column::{Carrier, DayOfOrigin, DepartureAirport, FlightNumber};
+        let [before, after] = &self.entries[key];
+        let Some(leg) = before.as_ref().xor(after.as_ref()).filter(|_| key.0 == Table::Legs) else {
+            return false;
+        };
+        self.planned_legs.iter().any(|(id, other)| {
+            let is_part = |row: &Row| {
+                [Carrier, FlightNumber, DayOfOrigin].iter().all(|it| leg[it] == row[it])
+            };
+            is_part(other)
+                && leg[&DepartureAirport] != other[&DepartureAirport]
+                && self.plan.model.committed.rows.get(id).is_some_and(is_part) == after.is_none()
+        })
+    }
+
     /// Compares the scenario with the model's entries, applied to the plan.
     async fn check(&mut self, coverage: &mut Coverage) -> Result<(), Failure> {
         const ENTRIES: &str = "SELECT relation, key, conflict FROM scenario_changes('model')";
-        let (listed, mut conflicts) = (self.client.query(ENTRIES).await?, BTreeSet::new());
+        let (mut listed, mut conflicts) = (self.client.query(ENTRIES).await?, BTreeSet::new());
+        let filings: Vec<_> =
+            listed.extract_if(.., |row| row[0].as_deref() == Some("filed_legs")).collect();
+        if filings.len() != usize::from(self.deletes_filing)
+            || filings.iter().any(|it| it[2].is_some())
+        {
+            return Err(format!("the entries of filings are {filings:?}"));
+        }
+        let legs = self.plan.model.committed.rows.iter().filter(|(key, _)| key.0 == Table::Legs);
+        self.planned_legs.extend(legs.map(|(key, row)| (key.clone(), row.clone())));
+
         let mut keys = BTreeSet::new();
         for row in listed.iter().filter(|row| row[0].as_deref() == Some("legs")) {
             keys.insert(self.key(row).await?);
@@ -256,7 +294,8 @@ impl Run {
             let mut others = self.plan.model.committed.rows.iter().filter(|it| it.0 != *key);
             let is_duplicate =
                 others.any(|(_, other)| row.as_ref().is_some_and(|it| are_twins(it, other)));
-            if alone.broken_constraints().is_empty() && !meets_other && !is_duplicate {
+            let has_reason = meets_other || is_duplicate || self.may_divide_flight(key);
+            if alone.broken_constraints().is_empty() && !has_reason {
                 return Err(format!("entry {key:?} is in conflict without a reason: {listed:?}"));
             }
             coverage.constraint_conflicts += 1;
