@@ -18,7 +18,8 @@ use super::route::utc_date;
 use super::selection::SeasonLegs;
 use crate::open_legs::is_flown;
 
-/// The first flight number of a ferry flight.
+/// The first flight number of a ferry flight. If it and all higher numbers are taken on the local day, numbering continues
+/// downwards from 9000.
 const FIRST_NUMBER: i64 = 9001;
 
 /// The memory for the flight number of a leg, and for its UTC offsets.

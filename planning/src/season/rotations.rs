@@ -206,10 +206,13 @@ impl<'c> Commands<'c> {
         Ok(id)
     }
 
-    /// Makes legs open, unless they already are.
+    /// Makes legs open. A rotation without an airplane stays whole unless one of its legs was [assigned](Self::assign).
     pub(super) fn open(&mut self, legs: impl Iterator<Item = usize>) {
-        for leg in legs.filter(|leg| self.legs.rotations[*leg].is_some()) {
-            self.move_to(leg, None, false);
+        for leg in legs {
+            let is_dissolved = self.legs.rotations[leg].is_some_and(|it| self.moves.changes(it));
+            if is_dissolved || self.legs.has_airplane(leg) {
+                self.move_to(leg, None, false);
+            }
         }
     }
 
