@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId};
+use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId, RotationId, UtcTime};
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::rows::{Direction, Range, ReadRows as _};
 use rotabase_projection::{AirplaneRow, LegRow, RotationLeg, Snapshot};
@@ -38,6 +38,20 @@ impl Restrictions {
         leg.is_pinned || self.keep.contains(&leg.id)
     }
 
+    /// Fails with 22023 if `keep` names a rotation. Other unknown ids can be those of deleted legs.
+    pub fn check_keep(&self, snapshot: &Snapshot) -> Result<()> {
+        for id in &self.keep {
+            if snapshot.rotation(RotationId(id.0))?.is_some() && snapshot.leg(*id)?.is_none() {
+                return Err(error!(
+                    INVALID_PARAMETER_VALUE,
+                    "keep contains the id of rotation {id}"
+                )
+                .with_hint("Pass the ids of the rotation's legs."));
+            }
+        }
+        Ok(())
+    }
+
     /// Describes each closure that names an aircraft type or a registration, and matches no airplane.
     pub fn unmatched_closures(&self, snapshot: &Snapshot) -> Result<Vec<String>> {
         let describe = |closure: &Closure| {
@@ -64,6 +78,42 @@ fn unmatched(snapshot: &Snapshot, closures: &[Closure]) -> Result<Vec<Closure>> 
         named.retain(|it| !airplanes.iter().any(|row| it.matches(row)));
     }
     Ok(named)
+}
+
+/// Describes each departure and arrival that enters a curfew if some legs shift by their microseconds. A movement that is
+/// scheduled within a curfew may stay in that one.
+pub(crate) fn entered_curfews(
+    snapshot: &Snapshot,
+    rows: &[Closure],
+    shifts: &[(LegRow, i64)],
+    cancel: &Cancel,
+) -> Result<Vec<String>> {
+    let times =
+        shifts.iter().map(|(row, by)| row.leg.block.departure().0.saturating_add(0.min(*by)));
+    let Some(first) = times.min().filter(|_| rows.iter().any(|it| it.hours.is_some())) else {
+        return Ok(Vec::new());
+    };
+    let closures = Closures::of(snapshot, rows, &Clocks::read(snapshot, UtcTime(first))?, cancel)?;
+
+    let mut entered = Vec::new();
+    for (row @ LegRow { leg, .. }, by) in shifts {
+        let airplanes = row.rotation().map(|it| snapshot.airplanes_of_rotation(it)).transpose()?;
+        let flown_type = airplanes.and_then(|it| it.first()?.aircraft_type).or(leg.aircraft_type);
+        for (verb, airport, UtcTime(old)) in [
+            ("departs", leg.designator.departure_airport, leg.block.departure()),
+            ("arrives", leg.arrival_airport, leg.block.arrival()),
+        ] {
+            let closed_until = |it: &Curfew, time| Some(it.opening(time)).filter(|end| *end > time);
+            let is_entered = |it: &Curfew| {
+                closed_until(it, old.saturating_add(*by))
+                    .is_some_and(|end| Some(end) != closed_until(it, old))
+            };
+            if closures.curfews_at(airport, flown_type).iter().any(is_entered) {
+                entered.push(format!("leg {} {verb} during the curfew of {airport}", leg.label()));
+            }
+        }
+    }
+    Ok(entered)
 }
 
 /// Fails with 22023 if the airport of a closure is neither known, registered nor used by a leg.

@@ -19,6 +19,7 @@ use rotabase_values::error::{Result, SqlError, error};
 use rustc_hash::FxHashMap;
 
 use crate::check::ShortenedStop;
+use crate::closures::{Closure, entered_curfews};
 use crate::ground::{GroundMinimums, continues};
 
 /// The number of a rotation's legs that are read at a time. Most delays end within them.
@@ -69,6 +70,19 @@ impl Delayed {
         let mut stops = ShortenedStop::find(snapshot, &shifts.collect::<Vec<_>>(), cancel)?;
         stops.retain(ShortenedStop::is_impossible);
         Ok(stops)
+    }
+
+    /// Describes the departures and arrivals that the delay moves into a curfew.
+    pub fn entered_curfews(
+        &self,
+        snapshot: &Snapshot,
+        closures: &[Closure],
+        cancel: &Cancel,
+    ) -> Result<Vec<String>> {
+        let shifts = self.legs.iter().map(|(row, after)| {
+            (*row, after.block.departure().0.saturating_sub(row.leg.block.departure().0))
+        });
+        entered_curfews(snapshot, closures, &shifts.collect::<Vec<_>>(), cancel)
     }
 
     /// Returns the airports at which the delay leaves a turn of zero minutes, because they lack a minimum ground time.

@@ -13,7 +13,7 @@ use super::line::Line;
 use super::rerouting::{
     Destination, LegChange, Placement, Rerouting, check_new_turns, shortened_stops,
 };
-use crate::closures::{Closure, Closures};
+use crate::closures::{Closure, Closures, entered_curfews};
 use crate::ground::GroundMinimums;
 
 /// The maximum number of violations that an error describes.
@@ -105,7 +105,7 @@ impl Fix {
     }
 
     /// Builds the fix's commands. Fails with 55000 if one of its legs has changed, or if it would add a violation, an
-    /// impossible through stop, the breach of a ban or a turn without a minimum ground time.
+    /// impossible through stop, the breach of a closure or a turn without a minimum ground time.
     pub fn apply(
         &self,
         snapshot: &Snapshot,
@@ -114,7 +114,7 @@ impl Fix {
         new_id: &mut dyn FnMut() -> RotationId,
     ) -> Result<Rerouting> {
         let (mut changes, mut airplanes) = (Vec::new(), BTreeSet::new());
-        let mut rotations = BTreeSet::new();
+        let (mut rotations, mut delays) = (BTreeSet::new(), Vec::new());
         for step in &self.0 {
             cancel.check()?;
             let row = snapshot.leg(step.leg)?;
@@ -124,8 +124,10 @@ impl Fix {
                 let what = if now.times == step.times { "another rotation" } else { "other times" };
                 return Err(outdated(format!("Leg {} has {what} now.", row.leg.label())));
             }
-            if let LegChange::Move(airplane) = step.change {
-                airplanes.insert(airplane);
+            match step.change {
+                LegChange::Move(airplane) => airplanes.extend([airplane]),
+                LegChange::Delay(by) => delays.push((row, by)),
+                LegChange::Open => {}
             }
             rotations.extend(step.rotation);
             changes.push(Placement::of(&(row, step.change)));
@@ -150,6 +152,9 @@ impl Fix {
         }
 
         check_bans(&Closures::bans_of(snapshot, closures, cancel)?, &lines, &changes)?;
+        if let Some(breach) = entered_curfews(snapshot, closures, &delays, cancel)?.first() {
+            return Err(outdated(format!("With the delay, {breach}.")));
+        }
         check_new_turns(snapshot, &GroundMinimums::read(snapshot)?, lines.iter(), &changes)?;
 
         let stops = shortened_stops(snapshot, &changes, cancel)?;

@@ -34,13 +34,17 @@ const FIXES_PER_ACTION: usize = 5;
 /// fails only if its airplane has conflicting rotations.
 const TRIALS_MAX: usize = 16;
 
+/// The age up to which a violation belongs to the day of operation. Fixes of an older one correct or study the past.
+const RECENT: i64 = 24 * HOUR;
+
 /// The arguments of `suggest_fixes`.
 pub(super) struct Wanted<'a> {
     pub(super) kind: &'a str,
     pub(super) leg: LegId,
     /// In microseconds.
     pub(super) max_delay: i64,
-    pub(super) not_before: UtcTime,
+    pub(super) not_before: Option<UtcTime>,
+    pub(super) now: UtcTime,
     /// The rows of `planning_closures`.
     pub(super) closures: Vec<Closure>,
 }
@@ -87,11 +91,25 @@ pub(super) fn suggest(
     let Some(rotation) = row.rotation() else { return Err(no_violation(wanted)) };
     let is_wanted = |it: &Violation| it.kind() == wanted.kind && it.leg() == wanted.leg;
     let violations: Vec<Violation> = violations_of(snapshot, rotation)?.filter(is_wanted).collect();
-    let registration = match violations.first().ok_or_else(|| no_violation(wanted))? {
-        Violation::Turn(it) => it.registration,
-        Violation::Maintenance(it) => Some(it.period.registration),
+    let (registration, due) = match violations.first().ok_or_else(|| no_violation(wanted))? {
+        Violation::Turn(it) => {
+            (it.registration, snapshot.leg(it.next_leg)?.unwrap_or(row).leg.block.departure())
+        }
+        Violation::Maintenance(it) if it.problem == MaintenanceProblem::Overlap => {
+            (Some(it.period.registration), it.departure)
+        }
+        Violation::Maintenance(it) => {
+            (Some(it.period.registration), it.departure.max(it.period.starts()))
+        }
         Violation::Designator(_) | Violation::Airplane(_) => return Ok(Vec::new()),
     };
+    // A leg that a violation holds up has not departed, even if its time has passed.
+    let is_recent = due.0 > wanted.now.0 - RECENT;
+    let not_before = wanted.not_before.unwrap_or(if is_recent {
+        due.min(wanted.now)
+    } else {
+        UtcTime(i64::MIN)
+    });
     let airplanes = snapshot.airplanes_of_rotation(rotation)?;
     let airplane =
         airplanes.into_iter().find(|it| registration.is_none_or(|own| own == it.registration));
@@ -104,9 +122,18 @@ pub(super) fn suggest(
     };
     let minimums = GroundMinimums::read(snapshot)?;
     let closures = Closures::bans_of(snapshot, &wanted.closures, limits.cancel())?;
-    let own = CheckedLine::new(&line, &minimums, &closures, wanted.not_before);
+    let own = CheckedLine::new(&line, &minimums, &closures, not_before);
     let targets = violations.iter().map(Identity::of).collect();
-    let search = Search { snapshot, wanted, limits, minimums: &minimums, closures, targets, own };
+    let search = Search {
+        snapshot,
+        wanted,
+        not_before,
+        limits,
+        minimums: &minimums,
+        closures,
+        targets,
+        own,
+    };
     let mut fixes = search.exchanges(window)?;
     let moved = fixes.iter().flat_map(|it| &it.changes);
     search.closures.check_legs(moved.map(|(row, _)| &row.leg))?;
@@ -129,6 +156,7 @@ fn no_violation(wanted: &Wanted<'_>) -> SqlError {
 struct Search<'a> {
     snapshot: &'a Snapshot,
     wanted: &'a Wanted<'a>,
+    not_before: UtcTime,
     limits: &'a Limits,
     minimums: &'a GroundMinimums,
     closures: Closures,
@@ -183,8 +211,7 @@ impl Search<'_> {
             if line.has_conflict {
                 continue;
             }
-            let other =
-                CheckedLine::new(&line, self.minimums, &self.closures, self.wanted.not_before);
+            let other = CheckedLine::new(&line, self.minimums, &self.closures, self.not_before);
             let lines = [(airplane.registration, own), (row.registration, &line)];
             let found = self.own.smallest_exchanges(&other, &self.targets, self.limits)?;
             let [swap, reassignment] = found.map(|runs| runs.map(|runs| exchange(lines, runs)));
@@ -235,10 +262,17 @@ impl Search<'_> {
                 Err(error) if error.state == SqlState::DATETIME_FIELD_OVERFLOW => None,
                 delayed => delayed?,
             };
+        let Some(delayed) = delayed else { return Ok(None) };
+        if !delayed
+            .entered_curfews(self.snapshot, &self.wanted.closures, self.limits.cancel())?
+            .is_empty()
+        {
+            return Ok(None);
+        }
         let mut changes = Vec::new();
-        for (before, after) in delayed.iter().flat_map(|it| &it.legs) {
+        for (before, after) in &delayed.legs {
             let (was, is) = (before.leg.block.departure(), after.block.departure());
-            if was < self.wanted.not_before || is.0 - was.0 > self.wanted.max_delay {
+            if was < self.not_before || is.0 - was.0 > self.wanted.max_delay {
                 return Ok(None);
             }
             changes.push((*before, LegChange::Delay(is.0 - was.0)));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AggregateId, AirportCode, Leg, LegId};
 use rotabase_planning::check::ShortenedStop;
-use rotabase_planning::{Delay, Delayed, delay};
+use rotabase_planning::{Closure, Delay, Delayed, delay};
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::{Cancel, Part, Reads};
 use rotabase_queries::projection::Snapshot;
@@ -23,9 +23,11 @@ use crate::transaction::open::OpenTransaction;
 const LEGS_SHOWN: usize = 10;
 
 /// Re-times a leg, and delays the following legs as far as minimum ground times require, or opens the missed ones.
+/// A delay is a fact, so neither a curfew nor an error in the `closures` prevents it.
 pub(super) fn delay_leg(
     context: &StatementContext,
     arguments: &[Datum],
+    closures: Result<Vec<Closure>>,
     cancel: Cancel,
 ) -> Result<ComputedChange> {
     let [Datum::Uuid(leg), Datum::Interval(by), optional @ ..] = arguments else {
@@ -61,8 +63,11 @@ pub(super) fn delay_leg(
 
         let stops = delayed.impossible_stops(snapshot, &cancel)?;
         let turns = turn_caution(&delayed.zero_turns(snapshot)?);
-        let cautions =
-            stop_caution(&stops).into_iter().chain(turns).chain(origin_cautions(&delayed));
+        let entered =
+            closures.clone().and_then(|it| delayed.entered_curfews(snapshot, &it, &cancel));
+        cancel.check()?;
+        let cautions = [stop_caution(&stops), turns, curfew_caution(entered)];
+        let cautions = cautions.into_iter().flatten().chain(origin_cautions(&delayed));
         let notices = std::iter::once(outcome.into()).chain(cautions.map(TypedNotice::caution));
         Ok(Computation { notices: notices.collect(), ..commands.into() })
     }))
@@ -79,6 +84,16 @@ fn stop_caution(stops: &[ShortenedStop]) -> Option<SqlError> {
         .with_detail(lines.join("\n"))
         .with_hint("Call delay_leg for the flight's other leg at this stop too.");
     Some(caution)
+}
+
+/// Returns the caution about the movements that have `entered` a curfew, or about the failure to find them.
+fn curfew_caution(entered: Result<Vec<String>>) -> Option<SqlError> {
+    let (message, lines) = match entered {
+        Ok(lines) => ("the delay breaks a curfew", lines),
+        Err(error) => ("the delay was not checked for curfews", vec![error.message]),
+    };
+    let lines = Listed::first(LEGS_SHOWN, lines.into_iter()).lines(String::clone);
+    (!lines.is_empty()).then(|| error!(WARNING, "{message}").with_detail(lines.join("\n")))
 }
 
 /// Returns the caution about turns of zero minutes at these airports, if there are any.

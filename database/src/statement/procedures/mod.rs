@@ -57,7 +57,10 @@ pub(crate) async fn call(
     let name = call.procedure.signature.name;
     let change = match call.procedure.id {
         ProcedureId::Undo => undo::undo(context, &arguments)?,
-        ProcedureId::DelayLeg => delay::delay_leg(context, &arguments, statement.cancel())?,
+        ProcedureId::DelayLeg => {
+            let closures = restrictions::closures(context, statement).await;
+            delay::delay_leg(context, &arguments, closures, statement.cancel())?
+        }
         ProcedureId::ChainOpenLegs => {
             chain::chain_open_legs(context, &arguments, statement.cancel())?
         }

@@ -40,11 +40,18 @@ pub(super) async fn read(
     Ok(restrictions)
 }
 
-/// Reads the view `planning_closures` as the caller, if it exists.
+/// Reads the view `planning_closures` as the caller, if it exists. Fails with 55000 if a temporary relation hides it.
 pub(super) async fn closures(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
 ) -> Result<Vec<Closure>> {
+    let (names, _) = context.names.catalog_with_temporary();
+    if names.find(Some("pg_temp"), "planning_closures", &[]).is_some() {
+        let message = "planning cannot obey the temporary relation planning_closures";
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+            .with_hint("Drop it, and create the view without TEMPORARY."));
+    }
+
     let (catalog, generation) = context.names.catalog();
     let Some(view) = catalog.closures().cloned() else { return Ok(Vec::new()) };
 

@@ -58,6 +58,7 @@ pub(super) fn repair_routing(
     };
     let new_id = rotation_ids(context);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
+        restrictions.check_keep(snapshot)?;
         let (rerouting, repaired) =
             repair(snapshot, &wanted, &restrictions, &cancel, &mut &new_id)?;
         let cautions = cautions(snapshot, &restrictions, &repaired.changes.taken_kept_legs)?;
@@ -75,6 +76,7 @@ pub(super) fn fit_open_legs(
 ) -> Result<ComputedChange> {
     let (window, new_id) = (window(procedure, "fit", arguments)?, rotation_ids(context));
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
+        restrictions.check_keep(snapshot)?;
         let (rerouting, changes) = fit(snapshot, &window, &restrictions, &cancel, &mut &new_id)?;
         let outcome = FitOutcome {
             assigned: count(changes.assigned),

@@ -66,6 +66,7 @@ pub(super) fn plan_season(
     let new_leg_id = move || LegId(random.uuid_v7(clock.now_microseconds()));
 
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, limits| {
+        restrictions.check_keep(snapshot)?;
         let legs = SeasonLegs::read(snapshot, &window, options, &restrictions, limits)?;
         let (rerouting, report) =
             season::plan_season(snapshot, &legs, limits, &new_id, &new_leg_id)?;
