@@ -147,15 +147,8 @@ async fn scram(
     verifier: &ScramVerifier,
     bound: Option<&ScramServerAuth>,
 ) -> Outcome<bool> {
-    link.output.message(b'R', |body| {
-        body.extend_from_slice(&10_i32.to_be_bytes());
-        if bound.is_some() {
-            body.extend_from_slice(SCRAM_SHA_256_PLUS.as_bytes());
-            body.push(0);
-        }
-        body.extend_from_slice(SCRAM_SHA_256.as_bytes());
-        body.extend_from_slice(&[0, 0]);
-    });
+    let plus = bound.map_or_default(|_| format!("{SCRAM_SHA_256_PLUS}\0"));
+    link.output.authentication(10, &format!("{plus}{SCRAM_SHA_256}\0\0"));
 
     let first = password_message(link).await?;
     let mut body = Body::new(&first);
@@ -183,18 +176,12 @@ async fn scram(
     let (server_first, exchange) = server
         .on_client_first_message_with_secret(client_first, secret_of(verifier))
         .map_err(|error| malformed(&error.to_string()))?;
-    link.output.message(b'R', |body| {
-        body.extend_from_slice(&11_i32.to_be_bytes());
-        body.extend_from_slice(server_first.as_bytes());
-    });
+    link.output.authentication(11, &server_first);
 
     let last = password_message(link).await?;
     match exchange.on_client_final_message(&last) {
         Ok(server_final) => {
-            link.output.message(b'R', |body| {
-                body.extend_from_slice(&12_i32.to_be_bytes());
-                body.extend_from_slice(server_final.as_bytes());
-            });
+            link.output.authentication(12, &server_final);
             Ok(true)
         }
         Err(PgWireError::InvalidPassword(_)) => Ok(false),

@@ -280,24 +280,26 @@ impl<'a> Body<'a> {
 
     /// Reads a signed 16-bit integer.
     pub(crate) fn int16(&mut self) -> Result<i16> {
-        Ok(i16::from_be_bytes(self.take(2)?.try_into().expect("the slice has two bytes")))
+        self.array().map(i16::from_be_bytes)
     }
 
     /// Reads an unsigned 16-bit count.
     pub(crate) fn count(&mut self) -> Result<usize> {
-        Ok(usize::from(u16::from_be_bytes(
-            self.take(2)?.try_into().expect("the slice has two bytes"),
-        )))
+        Ok(usize::from(u16::from_be_bytes(self.array()?)))
     }
 
     /// Reads a signed 32-bit integer.
     pub(crate) fn int32(&mut self) -> Result<i32> {
-        Ok(i32::from_be_bytes(self.take(4)?.try_into().expect("the slice has four bytes")))
+        self.array().map(i32::from_be_bytes)
     }
 
     /// Reads an OID.
     pub(crate) fn oid(&mut self) -> Result<u32> {
-        Ok(u32::from_be_bytes(self.take(4)?.try_into().expect("the slice has four bytes")))
+        self.array().map(u32::from_be_bytes)
+    }
+
+    fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
+        Ok(self.take(N)?.try_into().expect("the slice has N bytes"))
     }
 
     /// Reads a zero-terminated UTF-8 string.

@@ -1,7 +1,7 @@
 //! A connection's socket with its input and output buffers. It waits for input, flushes output, and detects a
 //! disconnect while a statement runs.
 
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
@@ -224,28 +224,23 @@ impl Link {
 
         self.convert_output();
         let written = {
-            let mut write = pin!(self.stream.write(self.output.bytes()));
-            if self.slot.is_terminated() {
-                tokio::time::timeout(LAST_WRITE, write)
-                    .await
-                    .unwrap_or_else(|late| Err(late.into()))
-            } else {
-                tokio::select! {
-                    biased;
-                    written = &mut write => written,
-                    () = self.slot.wakeup.notified() => {
-                        tokio::time::timeout(LAST_WRITE, write).await.unwrap_or_else(|late| Err(late.into()))
-                    }
+            let write = self.stream.write(self.output.bytes());
+            let last_chance = async {
+                if !self.slot.is_terminated() {
+                    self.slot.wakeup.notified().await;
                 }
+                tokio::time::sleep(LAST_WRITE).await;
+            };
+            tokio::select! {
+                biased;
+                written = write => written.is_ok(),
+                () = last_chance => false,
             }
         };
 
         self.metrics.bytes_sent.add(self.output.len());
         self.output.clear(BUFFER_BYTES_KEPT);
-        match written {
-            Ok(()) => Ok(()),
-            Err(_) => self.lose(),
-        }
+        if written { Ok(()) } else { self.lose() }
     }
 
     /// Sends the remaining output and closes the connection, ignoring errors.

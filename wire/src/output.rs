@@ -1,5 +1,6 @@
 //! The output buffer, and the encoders that append server messages to it.
 
+use std::fmt::NumBuffer;
 use std::sync::OnceLock;
 
 use rotabase_database::internal::session::{Notification, Severity};
@@ -9,7 +10,6 @@ use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Encoding;
 
 use crate::encoding::outgoing;
-use crate::values::type_length;
 
 /// The messages that wait to be sent to the client.
 #[derive(Debug, Default)]
@@ -146,7 +146,7 @@ impl Output {
         self.message(b'C', |body| {
             body.extend_from_slice(word.as_bytes());
             body.push(b' ');
-            put_decimal(body, rows);
+            body.extend_from_slice(rows.format_into(&mut NumBuffer::new()).as_bytes());
             body.push(0);
         });
     }
@@ -164,6 +164,14 @@ impl Output {
         self.message(b'K', |body| {
             body.extend_from_slice(&pid.to_be_bytes());
             body.extend_from_slice(key);
+        });
+    }
+
+    /// Appends the authentication message with the protocol's `code`.
+    pub(crate) fn authentication(&mut self, code: i32, data: &str) {
+        self.message(b'R', |body| {
+            body.extend_from_slice(&code.to_be_bytes());
+            body.extend_from_slice(data.as_bytes());
         });
     }
 
@@ -199,7 +207,7 @@ impl Output {
                 body.extend_from_slice(&column.origin.0.to_be_bytes());
                 body.extend_from_slice(&column.origin.1.to_be_bytes());
                 body.extend_from_slice(&column.ty.oid().to_be_bytes());
-                body.extend_from_slice(&type_length(column.ty).to_be_bytes());
+                body.extend_from_slice(&column.ty.row().length.to_be_bytes());
                 body.extend_from_slice(&column.typmod.to_be_bytes());
                 body.extend_from_slice(&format(index).to_be_bytes());
             }
@@ -315,21 +323,6 @@ pub(crate) fn put_count(out: &mut Vec<u8>, count: usize) {
     let count =
         u16::try_from(count).expect("the binder limits the number of columns and parameters");
     out.extend_from_slice(&count.to_be_bytes());
-}
-
-/// Writes a number in decimal digits.
-fn put_decimal(out: &mut Vec<u8>, mut number: u64) {
-    let mut digits = [0; 20];
-    let mut start = digits.len();
-    loop {
-        start -= 1;
-        digits[start] = b'0' + u8::try_from(number % 10).expect("the value is a single digit");
-        number /= 10;
-        if number == 0 {
-            break;
-        }
-    }
-    out.extend_from_slice(&digits[start..]);
 }
 
 #[cfg(test)]

@@ -308,7 +308,7 @@ mod tests {
     use super::*;
 
     fn registry() -> Arc<Registry> {
-        Registry::new(3, 1, Arc::new(SystemRandom::new()))
+        Registry::new(3, 1, Arc::new(SystemRandom::default()))
     }
 
     #[test]

@@ -257,16 +257,10 @@ async fn reject_when_full<B>(shared: &ServerState<B>, config: &ServerConfig, str
     if shared.registry.is_out_of_descriptors() {
         return refuse(shared, stream, &full).await;
     }
-    let mut refused = None;
-    let tls = (config.tls.as_ref(), config.nodes.as_ref());
-    let greeting = greet(stream, tls, &shared.registry, &mut refused);
-    match tokio::time::timeout(REJECTION_TIMEOUT, greeting).await {
-        Ok(Ok(Some(greeting))) => refuse(shared, greeting.stream, &full).await,
-        Ok(Err(Failure::Fatal(error))) => {
-            if let Some(stream) = refused {
-                refuse(shared, stream, &error).await;
-            }
-        }
+    let greeting = tokio::time::timeout(REJECTION_TIMEOUT, greet(stream, config, &shared.registry));
+    match greeting.await {
+        Ok(Ok(greeting)) => refuse(shared, greeting.stream, &full).await,
+        Ok(Err(Some((stream, error)))) => refuse(shared, stream, &error).await,
         _ => {}
     }
 }
@@ -280,23 +274,20 @@ async fn begin<B: Backend>(
     peer: Option<SocketAddr>,
     registration: Registration,
 ) -> Option<Connection<B::Session>> {
-    let mut refused = None;
-    let tls = (config.tls.as_ref(), config.nodes.as_ref());
-    let greeting = match greet(stream, tls, &shared.registry, &mut refused).await {
-        Ok(greeting) => greeting?,
-        Err(Failure::Fatal(error)) => {
-            if let Some(stream) = refused {
-                refuse(shared, stream, &error).await;
-            }
+    let greeting = match greet(stream, config, &shared.registry).await {
+        Ok(greeting) => greeting,
+        Err(refusal) => {
+            let (stream, error) = refusal?;
+            refuse(shared, stream, &error).await;
             return None;
         }
-        Err(_) => return None,
     };
 
     let StartedConnection { stream, input, packet, is_node } = greeting;
     let encrypted = matches!(stream, Stream::Tls(_));
     // Channel binding works only with the certificate that is presented to clients, not with the node certificate.
-    let bound = tls.0.filter(|_| encrypted && !is_node).and_then(|tls| tls.scram.as_ref());
+    let bound =
+        config.tls.as_ref().filter(|_| encrypted && !is_node).and_then(|tls| tls.scram.as_ref());
     let mut link = Link::new(stream, input, registration, Arc::clone(&shared.metrics));
     if packet.negotiate {
         put_negotiation(&mut link.output, &packet);
@@ -389,7 +380,7 @@ impl<S: SessionApi> Connection<S> {
     /// Completes startup by sending AuthenticationOk, the parameter statuses and the cancel key.
     fn greet(&mut self, key_bytes: usize) {
         let output = &mut self.link.output;
-        output.message(b'R', |body| body.extend_from_slice(&0_i32.to_be_bytes()));
+        output.authentication(0, "");
         for (name, value) in self.session.reported_parameters() {
             output.parameter_status(&name, &value);
         }

@@ -1,16 +1,14 @@
 //! Connection startup before authentication: TLS negotiation, cancel requests and the startup packet.
 
-use std::sync::Arc;
-
 use rotabase_queries::error::{SqlError, SqlState, error};
 use tokio::net::TcpStream;
-use tokio_rustls::rustls::ServerConfig;
 
 use crate::failure::{Failure, Outcome};
 use crate::input::{Body, Input};
 use crate::limits::{SMALL_MESSAGE_BYTES_MAX, STARTUP_BYTES_MAX};
 use crate::output::{Output, put_text};
 use crate::registry::Registry;
+use crate::server::ServerConfig;
 use crate::stream::Stream;
 use crate::tls::{Tls, accept_direct};
 
@@ -49,33 +47,31 @@ pub(crate) struct StartedConnection {
     pub(crate) is_node: bool,
 }
 
-/// Negotiates encryption and reads the startup packet. Returns `None` for a cancel request. If reading the packet
-/// fails, the stream is moved to `refused`, so that the caller can send the error.
+/// Negotiates encryption and reads the startup packet. If the packet is invalid, fails with the stream
+/// and the error to send on it. Fails with `None` after a cancel request, or if the client is gone.
 pub(crate) async fn greet(
     stream: Stream,
-    (tls, nodes): (Option<&Tls>, Option<&Arc<ServerConfig>>),
+    config: &ServerConfig,
     registry: &Registry,
-    refused: &mut Option<Stream>,
-) -> Outcome<Option<StartedConnection>> {
+) -> Result<StartedConnection, Option<(Stream, Box<SqlError>)>> {
+    let (tls, nodes) = (config.tls.as_ref(), config.nodes.as_ref());
     let (mut stream, is_node) = match stream {
         Stream::Plain(socket) if begins_with_tls(&socket).await => {
-            let accepted = accept_direct(socket, tls, nodes).await.map_err(not_negotiated)?;
+            let accepted = accept_direct(socket, tls, nodes).await;
+            let accepted = accepted.map_err(not_negotiated).or(Err(None))?;
             (Stream::Tls(Box::new(accepted.0)), accepted.1)
         }
         stream => (stream, false),
     };
-    let greeted = negotiate(&mut stream, tls, registry).await;
-    match greeted {
-        Ok(Some((input, packet))) => Ok(Some(StartedConnection { stream, input, packet, is_node })),
+    match negotiate(&mut stream, tls, registry).await {
+        Ok(Some((input, packet))) => Ok(StartedConnection { stream, input, packet, is_node }),
         Ok(None) => {
             // A client that sent its cancel request over TLS waits for a clean shutdown.
             let _ = stream.shutdown().await;
-            Ok(None)
+            Err(None)
         }
-        Err(failure) => {
-            *refused = Some(stream);
-            Err(failure)
-        }
+        Err(Failure::Fatal(error)) => Err(Some((stream, error))),
+        Err(_) => Err(None),
     }
 }
 

@@ -14,11 +14,6 @@ use rotabase_raft::offload;
 
 use crate::output::{Output, put_count};
 
-/// Returns the type's `pg_type.typlen`.
-pub(crate) fn type_length(ty: PgType) -> i16 {
-    ty.row().length
-}
-
 /// Reads a parameter of a Bind message. It passes the size of the value to `reserve`, and calls `meter` only for a value
 /// that can take long.
 pub(crate) fn read_parameter<'a>(
