@@ -424,10 +424,13 @@ impl Config {
         Consistency::built_in(self.peer.is_some()).name()
     }
 
+    fn table(&self) -> toml::Table {
+        toml::Table::try_from(self).expect("the configuration contains only plain values")
+    }
+
     /// Returns the value of each setting as text, by name, for `rotabase.settings`.
     pub fn values(&self) -> BTreeMap<String, String> {
-        let mut table =
-            toml::Table::try_from(self).expect("the configuration contains only plain values");
+        let mut table = self.table();
         table.entry("node_type").or_insert(NodeType::Full.as_str().into());
         table.entry("consistency").or_insert(self.built_in_consistency().into());
         let text = |value: toml::Value| match value {
@@ -440,10 +443,7 @@ impl Config {
     /// Returns the configuration that results from reloading `new`. Settings that need a restart keep their current
     /// values, and the names of those that differ are also returned.
     pub(crate) fn changed_to(&self, new: &Self) -> (Self, Vec<&'static str>) {
-        let table = |config: &Self| {
-            toml::Table::try_from(config).expect("the configuration contains only plain values")
-        };
-        let (running, mut next) = (table(self), table(new));
+        let (running, mut next) = (self.table(), new.table());
         let mut kept = Vec::new();
         for setting in SETTINGS.iter().filter(|setting| setting.needs_restart) {
             let name = setting.name;
@@ -494,8 +494,7 @@ pub fn template() -> String {
          ROTABASE_<NAME> overrides a setting in this file, and a flag overrides both.\n# Relative paths start at the \
          data directory. Apply changes with `SELECT pg_reload_conf()` or SIGHUP.\n\n",
     );
-    let defaults = toml::Table::try_from(Config::default())
-        .expect("the configuration contains only plain values");
+    let defaults = Config::default().table();
     for setting in SETTINGS {
         let example = setting.example.map(|example| toml::Value::String(example.to_owned()));
         let value = defaults.get(setting.name).cloned().or(example);

@@ -5,15 +5,11 @@ use std::time::Duration;
 
 use rotabase_database::internal::env::SystemClock;
 use rotabase_engine::env::Clock as _;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, invalid};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::types::context::ReadContext;
 use rotabase_queries::types::datetime::{self, DAY, zone};
 use rotabase_queries::types::{Datum, PgType};
-
-fn invalid(message: String) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-}
 
 /// Parses a timestamp with a time zone into microseconds since 2000-01-01 UTC.
 pub(crate) fn instant(text: &str) -> Result<i64> {

@@ -1,7 +1,6 @@
 //! `rotabase backup` and `restore`.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -175,9 +174,9 @@ async fn verify_database(place: &Location, database: &str) -> Result<(), CliErro
     let backup = Backup::open(place.clone(), Some(database)).await?;
     let found = backup.verify().await?;
 
-    let scratch = TemporaryDirectory::new("verify", &SystemRandom::new())?;
-    let options = restore_options(RestoreTarget::default(), scratch.path());
-    let done = restore_with_revision(&backup, &options, None, backup.shards(), &|_| ()).await?;
+    let scratch = TemporaryDirectory::new("verify", &SystemRandom::default())?;
+    let options = RestoreOptions::new(scratch.path());
+    let done = rotabase_database::backup::restore(&backup, &options).await?;
     print_changes(&done, "a restore reports: ")?;
     check_whole(&done)?;
 
@@ -259,8 +258,8 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
     let place = open_existing(&arguments.from)?;
     let revision = arguments.until.as_deref().and_then(catalog_revision);
     let is_barrier = arguments.until.as_ref().is_some_and(|it| it.starts_with(CATALOG_PAIR_PREFIX));
-    let options =
-        restore_options(RestoreTarget { until, is_barrier, latest_time }, &arguments.data);
+    let wanted = RestoreTarget { until, is_barrier, latest_time };
+    let options = RestoreOptions { wanted, ..RestoreOptions::new(&arguments.data) };
 
     runtime::new()?.block_on(async {
         let copy = select_backup(&place, arguments).await?;
@@ -306,11 +305,6 @@ fn show_progress(progress: ReshardProgress) {
         ReshardProgress::Verifying => announce("restore: indexing and verifying the new shards"),
         _ => {}
     }
-}
-
-fn restore_options(wanted: RestoreTarget, data: &Path) -> RestoreOptions {
-    let (clock, random) = (Arc::new(SystemClock), Arc::new(SystemRandom::new()));
-    RestoreOptions { wanted, data: data.to_owned(), clock, random }
 }
 
 /// Prints each repair and each dropped transaction of a restore.

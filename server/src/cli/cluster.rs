@@ -1,7 +1,6 @@
 //! `rotabase cluster`: sends administrative requests to a cluster member's peer port.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -14,7 +13,7 @@ use tokio::time::Instant;
 
 use super::cluster_warnings::{how_to_remove, warnings};
 use super::error::CliError;
-use super::{peer_security, print, runtime};
+use super::{peer_security, print, runtime, warn};
 use crate::address;
 use crate::config::{Config, PEER_PORT};
 
@@ -145,42 +144,32 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         | ClusterCommand::MoveShard { no_wait, .. } => !no_wait,
         _ => false,
     };
-    let security = peer_security::of_command(&config, &arguments.data, &peer)?;
+    let security = &*peer_security::of_command(&config, &arguments.data, &peer)?;
     let runtime = runtime::new()?;
     let answer = runtime.block_on(async {
         let answer = match request {
-            AdminRequest::Remove(node_id) => remove(&peer, &security, node_id).await?,
-            _ => put(&peer, Arc::clone(&security), &request).await?,
+            AdminRequest::Remove(node_id) => remove(&peer, security, node_id).await?,
+            _ => put(&peer, security, &request).await?,
         };
         if waits {
-            check_moves(&request, &wait_for_moves(&peer, &security).await?)?;
+            check_moves(&request, &wait_for_moves(&peer, security).await?)?;
         } else if matches!(request, AdminRequest::Voters(_)) {
-            check_moves(&request, &status(&peer, &security).await?)?;
+            check_moves(&request, &status(&peer, security).await?)?;
         }
         Ok::<_, CliError>(answer)
     })?;
-    match answer {
-        AdminResponse::Status(status) => {
-            describe(&status).iter().try_for_each(|line| print(line))?;
-            runtime.block_on(warn_of_outages(&peer, &*security, &status));
-            Ok(())
-        }
-        AdminResponse::Done
-        | AdminResponse::Admitted(_)
-        | AdminResponse::Starting
-        | AdminResponse::Condition(_)
-        | AdminResponse::Report(_)
-        | AdminResponse::Members(_)
-        | AdminResponse::Rows(_) => print("done"),
-    }
+    let AdminResponse::Status(status) = answer else { return print("done") };
+    describe(&status).iter().try_for_each(|line| print(line))?;
+    runtime.block_on(warn_of_outages(&peer, security, &status));
+    Ok(())
 }
 
 async fn put(
     peer: &str,
-    security: Arc<dyn Security>,
+    security: &dyn Security,
     request: &AdminRequest,
 ) -> Result<AdminResponse, CliError> {
-    match ask(peer, &*security, request).await {
+    match ask(peer, security, request).await {
         Ok(response) => response.map_err(CliError::Cluster),
         // Another protocol has answered.
         Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
@@ -192,35 +181,34 @@ async fn put(
 }
 
 /// Removes a node and waits for its votes to move. Warns if the shards then lack voters.
-#[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
 async fn remove(
     peer: &str,
-    security: &Arc<dyn Security>,
+    security: &dyn Security,
     node_id: NodeId,
 ) -> Result<AdminResponse, CliError> {
     // The contacted node can be the removed one, which may have no status afterwards.
     let ClusterStatus { members, voters, .. } = status(peer, security).await?;
-    let answer = put(peer, Arc::clone(security), &AdminRequest::Remove(node_id)).await?;
+    let answer = put(peer, security, &AdminRequest::Remove(node_id)).await?;
 
     if members.iter().filter(|it| it.node_id != node_id && !it.draining).count() < voters.into() {
-        eprintln!(
-            "WARNING: the undrained nodes are now too few for {voters} voters per shard. The shards tolerate fewer \
+        warn(&format!(
+            "the undrained nodes are now too few for {voters} voters per shard. The shards tolerate fewer \
              failures, and none with two voters or one. Add a node, or run `rotabase cluster undrain` for a drained one."
-        );
+        ));
     }
 
     let moved = tokio::time::timeout(REMOVAL_TIMEOUT, wait_for_removal(peer, security, node_id));
     if moved.await != Ok(true) {
-        eprintln!(
-            "WARNING: the votes of node {node_id} may still be moving. Stop no other node while \
+        warn(&format!(
+            "the votes of node {node_id} may still be moving. Stop no other node while \
              `rotabase cluster status` on a remaining node shows a target."
-        );
+        ));
     }
     Ok(answer)
 }
 
 /// Waits until other nodes have the votes of a removed one. Returns false if `peer` is removed or sends no status.
-async fn wait_for_removal(peer: &str, security: &Arc<dyn Security>, node_id: NodeId) -> bool {
+async fn wait_for_removal(peer: &str, security: &dyn Security, node_id: NodeId) -> bool {
     while let Ok(status) = status(peer, security).await
         && !status.removed
     {
@@ -237,18 +225,15 @@ fn can_move(status: &ClusterStatus) -> bool {
     status.pending_targets().any(|it| it.iter().all(|id| status.is_connected(*id)))
 }
 
-async fn status(peer: &str, security: &Arc<dyn Security>) -> Result<ClusterStatus, CliError> {
-    match put(peer, Arc::clone(security), &AdminRequest::Status).await? {
+async fn status(peer: &str, security: &dyn Security) -> Result<ClusterStatus, CliError> {
+    match put(peer, security, &AdminRequest::Status).await? {
         AdminResponse::Status(status) => Ok(status),
         _ => Err(CliError::Cluster(format!("{peer} sent an unexpected response"))),
     }
 }
 
 /// Waits until voters and leaders match the placement, or until only unreachable nodes prevent that.
-async fn wait_for_moves(
-    peer: &str,
-    security: &Arc<dyn Security>,
-) -> Result<ClusterStatus, CliError> {
+async fn wait_for_moves(peer: &str, security: &dyn Security) -> Result<ClusterStatus, CliError> {
     let started = Instant::now();
     let mut last_moving = started;
     while started.elapsed() < MOVE_TIMEOUT {
@@ -269,7 +254,6 @@ async fn wait_for_moves(
 
 /// Reports an unreachable node that keeps shards from their target voters. It is an error if the request was to take a
 /// vote from a node that still has it.
-#[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
 fn check_moves(request: &AdminRequest, status: &ClusterStatus) -> Result<(), CliError> {
     let Some(absent) = status.pending_targets().flatten().find(|it| !status.is_connected(**it))
     else {
@@ -293,9 +277,9 @@ fn check_moves(request: &AdminRequest, status: &ClusterStatus) -> Result<(), Cli
             "the request was accepted, but node {node} stays a voter while node {absent} is unreachable\nhint: {remedy}"
         )));
     }
-    eprintln!(
-        "WARNING: node {absent} is unreachable, so shards keep other voters in its place. {remedy}"
-    );
+    warn(&format!(
+        "node {absent} is unreachable, so shards keep other voters in its place. {remedy}"
+    ));
     Ok(())
 }
 
@@ -318,8 +302,8 @@ fn describe_voters(status: &ClusterStatus) -> String {
     }
 }
 
-fn list(node_ids: &[NodeId]) -> String {
-    let sorted: std::collections::BTreeSet<_> = node_ids.iter().collect();
+fn list<'a>(node_ids: impl IntoIterator<Item = &'a NodeId>) -> String {
+    let sorted = std::collections::BTreeSet::from_iter(node_ids);
     sorted.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
@@ -329,19 +313,18 @@ fn describe_system_shard(status: &ClusterStatus) -> String {
     let leader = shard.leader.as_ref().map_or("-".to_owned(), |it| it.id.to_string());
     let voters = list(&shard.voters);
 
-    let target = list(&Vec::from_iter(status.placement.system.clone()));
+    let target = list(&status.placement.system);
     let is_moving = !target.is_empty() && target != voters;
     let moving = if is_moving { format!(" (target {target})") } else { String::new() };
     format!("; system shard: voters {voters}{moving}, leader {leader}")
 }
 
 /// Prints the causes of unreachable nodes, and their remedies.
-#[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
 async fn warn_of_outages(peer: &str, security: &dyn Security, status: &ClusterStatus) {
     let is_whole = status.members.iter().all(|it| it.connected);
     let report = if is_whole { None } else { report(peer, security).await };
     for warning in warnings(status, &report.unwrap_or_default()) {
-        eprintln!("WARNING: {warning}");
+        warn(&warning);
     }
 }
 
@@ -389,19 +372,12 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
         let leader = shard.leader.as_ref().map_or("-".to_owned(), |it| it.id.to_string());
         let (voters, learners) = (list(&shard.voters), list(&shard.learners));
         let (number, term, last) = (shard.shard.0, shard.term, shard.last_index.0);
-        let placed: Option<Vec<_>> =
-            status.placement.of(shard.shard).map(|it| it.iter().copied().collect());
-        let moving = match placed {
-            Some(placed) if list(&placed) != voters => format!("  (target {})", list(&placed)),
-            _ => String::new(),
-        };
-        lines.push(
-            format!(
-                "{number:>5}  {leader:>6} {term:>6} {last:>10}  {voters:<10} {learners}{moving}"
-            )
-            .trim_end()
-            .to_owned(),
+        let target = status.placement.of(shard.shard).map(list).filter(|it| *it != voters);
+        let moving = target.map_or_default(|target| format!("  (target {target})"));
+        let line = format!(
+            "{number:>5}  {leader:>6} {term:>6} {last:>10}  {voters:<10} {learners}{moving}"
         );
+        lines.push(line.trim_end().to_owned());
     }
     lines
 }

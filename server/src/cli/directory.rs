@@ -38,9 +38,10 @@ impl TemporaryDirectory {
     pub(super) fn new(command: &str, random: &dyn Random) -> Result<Self, CliError> {
         let path =
             std::env::temp_dir().join(format!("rotabase-{command}-{:016x}", random.next_u64()));
-        std::fs::DirBuilder::new().mode(DIRECTORY_MODE).create(&path).map_err(|error| {
-            CliError::io(format!("create directory \"{}\"", path.display()), error)
-        })?;
+        std::fs::DirBuilder::new()
+            .mode(DIRECTORY_MODE)
+            .create(&path)
+            .map_err(CliError::of_path("create directory", &path))?;
         Ok(Self { path, existed: false, is_kept: false })
     }
 
@@ -105,8 +106,7 @@ pub(crate) fn prepare(data: &Path, config: Option<&Config>) -> Result<(), CliErr
     if file.exists() {
         return Ok(());
     }
-    std::fs::write(&file, config::template())
-        .map_err(|error| CliError::io(format!("write \"{}\"", file.display()), error))
+    std::fs::write(&file, config::template()).map_err(CliError::of_path("write", &file))
 }
 
 /// Returns whether the directory contains a database, or the beginning of one that its next start completes.
@@ -137,7 +137,7 @@ fn refuse_other_files(data: &Path) -> Result<(), CliError> {
     if !data.exists() || is_database(data) || data.join(config::FILE_NAME).exists() {
         return Ok(());
     }
-    let failed = |error| CliError::io(format!("read directory \"{}\"", data.display()), error);
+    let failed = CliError::of_path("read directory", data);
     let mut others = Vec::new();
     for entry in std::fs::read_dir(data).map_err(failed)? {
         let entry = entry.map_err(failed)?;
@@ -163,8 +163,7 @@ fn refuse_other_files(data: &Path) -> Result<(), CliError> {
 /// Removes access for group and others, because the directory contains password verifiers. Only warns if the Unix
 /// socket is inside it or another user owns it.
 fn restrict_permissions(data: &Path, config: Option<&Config>) -> Result<(), CliError> {
-    let failed =
-        |error| CliError::io(format!("set permissions of directory \"{}\"", data.display()), error);
+    let failed = CliError::of_path("set permissions of directory", data);
     let found = std::fs::metadata(data).map_err(failed)?;
     let mode = found.mode() & 0o7777;
     if mode & OTHERS == 0 {

@@ -22,10 +22,6 @@ impl Endpoints {
         let quote = if host.contains(' ') { "'" } else { "" };
         format!("host={quote}{host}{quote} port={port} user=rotabase dbname=rotabase")
     }
-
-    pub(super) fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("the fields are plain values")
-    }
 }
 
 /// Formats a psql command, and the console's URL on a second line.

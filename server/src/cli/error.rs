@@ -1,5 +1,7 @@
 //! The error type of the subcommands.
 
+use std::path::Path;
+
 use rotabase_database::internal::backup::{BackupError, LocationError};
 use rotabase_database::internal::backup_error;
 use rotabase_database::internal::cluster::TlsError;
@@ -55,6 +57,11 @@ impl CliError {
     /// Creates the error "could not `what`" from an I/O error.
     pub(crate) fn io(what: impl Into<String>, error: std::io::Error) -> Self {
         Self::Io { what: what.into(), error }
+    }
+
+    /// Returns the conversion of an I/O error to the message "could not `action` `path`".
+    pub(crate) fn of_path(action: &str, path: &Path) -> impl Fn(std::io::Error) -> Self + Copy {
+        move |error| Self::io(format!("{action} \"{}\"", path.display()), error)
     }
 }
 

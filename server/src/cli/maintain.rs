@@ -30,9 +30,9 @@ pub(crate) fn init(data: &Path, shards: u16, password: Option<&str>) -> Result<(
         )));
     }
     directory::prepare(data, None)?;
-    ClusterKey::generate().store_in(data).map_err(|error| {
-        CliError::io(format!("write the cluster key to \"{}\"", data.display()), error)
-    })?;
+    ClusterKey::generate()
+        .store_in(data)
+        .map_err(CliError::of_path("write the cluster key to", data))?;
     if password.is_some() {
         password::mark_pending(data)?;
     }

@@ -326,6 +326,16 @@ fn announce(line: &str) {
     let _ = print(line);
 }
 
+/// Prints a warning to standard error, because scripts read the results from standard output.
+#[expect(clippy::print_stderr, reason = "these commands have no log")]
+fn warn(message: &str) {
+    eprintln!("WARNING: {message}");
+}
+
+fn to_json(value: &impl serde::Serialize) -> String {
+    serde_json::to_string(value).expect("the fields are plain values")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

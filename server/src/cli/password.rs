@@ -15,8 +15,7 @@ const PENDING_MARKER: &str = "INITIALIZING";
 
 /// Reads a password from the first line of a file. Fails if that line is empty.
 pub(super) fn read(file: &Path) -> Result<String, CliError> {
-    let text = std::fs::read_to_string(file)
-        .map_err(|error| CliError::io(format!("read \"{}\"", file.display()), error))?;
+    let text = std::fs::read_to_string(file).map_err(CliError::of_path("read", file))?;
     match text.lines().next() {
         Some(password) if !password.is_empty() => Ok(password.to_owned()),
         _ => Err(CliError::Directory(format!("password file \"{}\" is empty", file.display()))),
@@ -34,7 +33,7 @@ pub(super) async fn set(database: &Database, password: &str) -> Result<(), CliEr
 /// Durably records that the database in `data` must not be served before it has its password.
 pub(super) fn mark_pending(data: &Path) -> Result<(), CliError> {
     let created = File::create(data.join(PENDING_MARKER)).and_then(|_| sync_directory(data));
-    created.map_err(|error| CliError::io(format!("write to \"{}\"", data.display()), error))
+    created.map_err(CliError::of_path("write to", data))
 }
 
 pub(super) fn is_pending(data: &Path) -> bool {
@@ -47,7 +46,7 @@ pub(super) fn clear_pending(data: &Path) -> Result<(), CliError> {
     }
     let marker = data.join(PENDING_MARKER);
     let removed = std::fs::remove_file(&marker).and_then(|()| sync_directory(data));
-    removed.map_err(|error| CliError::io(format!("remove \"{}\"", marker.display()), error))
+    removed.map_err(CliError::of_path("remove", &marker))
 }
 
 /// Fails if `rotabase init` was interrupted before it had set the password.

@@ -50,79 +50,70 @@ struct ConversionArguments {
 
 /// Converts a read replica into a writable single-node database.
 pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
-    let data = maintain::existing(&arguments.data.data)?.to_owned();
-    match kind_of(&data)? {
-        SurvivorKind::Replica => {}
-        SurvivorKind::Member => {
-            let message =
-                format!("\"{}\" belongs to a cluster member: use rotabase recover", data.display());
-            return Err(CliError::Directory(message));
-        }
-        SurvivorKind::SingleNode => return Err(already_a_database(&data)),
-    }
-
-    let log = check_log(&data, &arguments.conversion)?;
-    let survivor = inspect_directory(&data)?;
-    let archive = required_archive(&data, &survivor, arguments.backup.as_deref())?;
-    print_data_loss(&data, &survivor, "the upstream node")?;
-    convert(
-        &data,
-        archive.as_ref(),
-        log,
-        arguments.conversion.yes,
-        "the old database and its replicas can no longer connect to it",
-    )?;
-
-    match log {
-        LogState::Intact => print_start(&data, ""),
-        LogState::Salvaged => print_salvage_steps(&data),
-    }
+    let PromoteArguments { data, backup, conversion } = arguments;
+    run(SurvivorKind::Replica, &data.data, backup.as_deref(), conversion)
 }
 
 /// Converts a cluster member into a single-node database after permanent quorum loss.
 pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
-    let data = maintain::existing(&arguments.data.data)?.to_owned();
-    match kind_of(&data)? {
-        SurvivorKind::Member => {}
-        SurvivorKind::Replica => {
-            let message =
-                format!("\"{}\" belongs to a read replica: use rotabase promote", data.display());
-            return Err(CliError::Directory(message));
-        }
-        SurvivorKind::SingleNode => return Err(already_a_database(&data)),
-    }
-
-    let log = check_log(&data, &arguments.conversion)?;
-    let survivor = inspect_directory(&data)?;
-    let archive = required_archive(&data, &survivor, None)?;
-    print_data_loss(&data, &survivor, "other members")?;
-    convert(
-        &data,
-        archive.as_ref(),
-        log,
-        arguments.conversion.yes,
-        "the other members can no longer connect to it; never start them again",
-    )?;
-
-    match log {
-        LogState::Intact => {
-            print_start(&data, " --peer HOST:PORT")?;
-            print(
-                "use this node's peer address and omit --join; then add nodes with empty \
-                 directories",
-            )
-        }
-        LogState::Salvaged => print_salvage_steps(&data),
-    }
+    run(SurvivorKind::Member, &arguments.data.data, None, &arguments.conversion)
 }
 
-/// Returns the kind of a directory, and prints any truncation of its log. No later run can report it.
-fn kind_of(data: &Path) -> Result<SurvivorKind, CliError> {
+/// Converts the data directory of a read replica or a cluster member, and prints the next steps.
+fn run(
+    kind: SurvivorKind,
+    data: &Path,
+    backup: Option<&str>,
+    arguments: &ConversionArguments,
+) -> Result<(), CliError> {
+    check_kind(maintain::existing(data)?, kind)?;
+    let log = check_log(data, arguments)?;
+    let survivor = inspect_directory(data)?;
+    let archive = required_archive(data, &survivor, backup)?;
+
+    let (others, consequence) = if kind == SurvivorKind::Replica {
+        ("the upstream node", "the old database and its replicas can no longer connect to it")
+    } else {
+        ("other members", "the other members can no longer connect to it; never start them again")
+    };
+    print_data_loss(data, &survivor, others)?;
+    convert(data, archive.as_ref(), log, arguments.yes, consequence)?;
+
+    let start = format!("start it with: rotabase start --data {}", data.display());
+    print(&match (log, kind) {
+        (LogState::Salvaged, _) => format!(
+            "{start}\nthen dump its tables with `pg_dump -a -T changes`, and load them into a new database; \
+             backups, new nodes and new replicas would fail on the corrupt log"
+        ),
+        (LogState::Intact, SurvivorKind::Member) => format!(
+            "{start} --peer HOST:PORT\nuse this node's peer address and omit --join; then add nodes with empty \
+             directories"
+        ),
+        (LogState::Intact, _) => start,
+    })
+}
+
+/// Fails unless the directory belongs to a node of the `expected` kind. Prints any truncation of its log, which no later
+/// run can report.
+fn check_kind(data: &Path, expected: SurvivorKind) -> Result<(), CliError> {
     let (kind, torn) = survivor_kind(data)?;
     if let Some(torn) = torn {
         print(&format!("warning: {torn}; another node may have more writes"))?;
     }
-    Ok(kind)
+
+    let data = data.display();
+    Err(CliError::Directory(match kind {
+        _ if kind == expected => return Ok(()),
+        SurvivorKind::Member => {
+            format!("\"{data}\" belongs to a cluster member: use rotabase recover")
+        }
+        SurvivorKind::Replica => {
+            format!("\"{data}\" belongs to a read replica: use rotabase promote")
+        }
+        SurvivorKind::SingleNode => format!(
+            "\"{data}\" is already a single-node database: start it with rotabase start --data {data}"
+        ),
+    }))
 }
 
 /// Reads the whole local log, with a progress bar on a terminal. Fails if it is corrupt, unless it is to be salvaged.
@@ -143,25 +134,6 @@ fn check_log(data: &Path, arguments: &ConversionArguments) -> Result<LogState, C
     let cause = corruption.cause;
     print(&format!("warning: the log is corrupt, and a conversion makes that permanent: {cause}"))?;
     Ok(LogState::Salvaged)
-}
-
-fn print_start(data: &Path, options: &str) -> Result<(), CliError> {
-    print(&format!("start it with: rotabase start --data {}{options}", data.display()))
-}
-
-fn print_salvage_steps(data: &Path) -> Result<(), CliError> {
-    print_start(data, "")?;
-    print(
-        "then dump its tables with `pg_dump -a -T changes`, and load them into a new database; \
-         backups, new nodes and new replicas would fail on the corrupt log",
-    )
-}
-
-fn already_a_database(data: &Path) -> CliError {
-    let data = data.display();
-    CliError::Directory(format!(
-        "\"{data}\" is already a single-node database: start it with rotabase start --data {data}"
-    ))
 }
 
 /// Opens and checks the archive if the log has dropped entries. `backup` overrides the `log_archive` setting.
@@ -221,13 +193,7 @@ fn convert(
         ))?;
         return Err(CliError::Directory("add --yes to continue".to_owned()));
     }
-    let random = SystemRandom::new();
-    runtime::new()?.block_on(convert_to_single_node(
-        data,
-        archive,
-        log,
-        Arc::new(SystemClock),
-        &random,
-    ))?;
+    let (clock, random) = (Arc::new(SystemClock), SystemRandom::default());
+    runtime::new()?.block_on(convert_to_single_node(data, archive, log, clock, &random))?;
     print(&format!("\"{}\" is now a single-node database; {consequence}", data.display()))
 }

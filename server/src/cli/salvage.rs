@@ -36,7 +36,7 @@ pub(super) fn rehearse(data: &Path, archive: Option<&ArchiveOptions>) -> Result<
 
 /// Returns whether the projections of the converted database reach the end of its log.
 async fn convert_and_open(copy: &Path, archive: Option<&ArchiveOptions>) -> Result<bool, SqlError> {
-    let (clock, random) = (Arc::new(SystemClock), SystemRandom::new());
+    let (clock, random) = (Arc::new(SystemClock), SystemRandom::default());
     convert_to_single_node(copy, archive, LogState::Salvaged, clock, &random).await?;
 
     let archive = archive.cloned().map(|it| ArchiveOptions { keep: Duration::MAX, ..it });

@@ -26,9 +26,8 @@ pub(super) struct Scratch<'d> {
 impl<'d> Scratch<'d> {
     /// Copies `original` for the subcommand `command`.
     pub(super) fn of(original: &'d Path, command: &str) -> Result<Self, CliError> {
-        let failed =
-            |error| CliError::io(format!("read directory \"{}\"", original.display()), error);
-        let directory = TemporaryDirectory::new(command, &SystemRandom::new())?;
+        let failed = CliError::of_path("read directory", original);
+        let directory = TemporaryDirectory::new(command, &SystemRandom::default())?;
         let path = directory.path().canonicalize().map_err(failed)?;
 
         let projections = Path::new(PROJECTIONS_DIRECTORY);

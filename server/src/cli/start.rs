@@ -21,7 +21,9 @@ use super::error::CliError;
 use super::reload::Source;
 use super::serve::{Probes, Serving, check_listeners, listen};
 use super::signals::{hangups, stop_signal_or_end_of_input};
-use super::{StartArguments, announce, directory, logging, password, peer_security, runtime};
+use super::{
+    StartArguments, announce, directory, logging, password, peer_security, runtime, to_json,
+};
 use crate::address;
 use crate::config::{Config, PEER_PORT};
 use crate::descriptors::DescriptorBudget;
@@ -63,7 +65,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     let served = runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_end_of_input(arguments.stop_on_stdin_close)?;
         let hangups = hangups()?;
-        let random = Arc::new(SystemRandom::new());
+        let random = Arc::new(SystemRandom::default());
         let mut asked_to_stop = std::pin::pin!(asked_to_stop);
         let database_config = DatabaseConfig {
             replica: replica.options(&mut certificates)?,
@@ -100,7 +102,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             Serving::start(opened, listeners, &config, &source, certificates, random).await?;
         addresses = Some(serving.addresses());
         let endpoints = serving.endpoints();
-        announce(&if arguments.json { endpoints.to_json() } else { endpoints.to_string() });
+        announce(&if arguments.json { to_json(&endpoints) } else { endpoints.to_string() });
         let served = serving.run(asked_to_stop.as_mut(), Some(hangups)).await;
         // A stop signal that arrived while the database closed cancels the restart. The next start repairs the data.
         if served.is_err() && tokio::time::timeout(Duration::ZERO, asked_to_stop).await.is_ok() {

@@ -244,7 +244,7 @@ async fn send(session: &mut Session, file: &InputFile, sql: &str) -> Result<Stri
     loop {
         match content.read(&mut piece).map_err(read_error)? {
             0 => return session.finish_copy().await,
-            bytes => session.copy_piece(&piece[..bytes]).await?,
+            bytes => session.copy_data(&piece[..bytes])?,
         }
         // Signals and progress share this task.
         tokio::task::yield_now().await;

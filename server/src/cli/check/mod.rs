@@ -138,7 +138,7 @@ impl Check {
         self.rules_file = arguments.rules.as_deref().map(read_rules).transpose()?;
         let runtime = runtime::new()?;
         let stop = runtime.block_on(async { stop_signal_or_hangup() })?;
-        let random = Arc::new(SystemRandom::new());
+        let random = Arc::new(SystemRandom::default());
         let mut directory = arguments.new_directory(&random)?;
         let flags = vec![
             ("log_level".to_owned(), "error".to_owned()),

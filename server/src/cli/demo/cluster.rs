@@ -233,8 +233,7 @@ impl DemoCluster<'_> {
     fn prepare_pgbench(&self, day: i64) -> Result<String, CliError> {
         let write = |name: &str, script: &str| {
             let path = self.root.join(name);
-            std::fs::write(&path, script)
-                .map_err(|error| CliError::io(format!("write \"{}\"", path.display()), error))?;
+            std::fs::write(&path, script).map_err(CliError::of_path("write", &path))?;
             Ok::<_, CliError>(path)
         };
         let edits =

@@ -13,7 +13,7 @@ use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use rotabase_database::internal::database::{Database, DatabaseConfig};
 use rotabase_database::internal::env::SystemRandom;
-use rotabase_database::internal::session::Session;
+use rotabase_database::internal::session::{Session, SessionApi as _};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::datetime::calendar;
 use rotabase_raft::cluster::control::MEMBERS_MAX;
@@ -93,7 +93,7 @@ fn today() -> i64 {
 pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
     let DemoArguments { day, nodes, replicas, server: arguments } = demo;
     let day = day.unwrap_or_else(today);
-    let random = Arc::new(SystemRandom::new());
+    let random = Arc::new(SystemRandom::default());
     let directory = TemporaryDirectory::new("demo", random.as_ref())?;
     let data = directory.path();
     let mut flags = arguments.settings();
@@ -147,7 +147,7 @@ async fn load(database: &Database, day: i64) -> Result<(), SqlError> {
             None => _ = session.run_text(&step.sql, &[], 0).await?,
             Some(rows) => {
                 session.begin_copy(&step.sql).await?;
-                session.copy_piece(rows.as_bytes()).await?;
+                session.copy_data(rows.as_bytes())?;
                 session.finish_copy().await?;
             }
         }

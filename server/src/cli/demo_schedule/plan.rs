@@ -41,24 +41,11 @@ impl Schedule {
             self.rotations
                 .push(Rotation { name: format!("Charter {}", place + 1), airplane: None });
             let rotation = Some(self.rotations.len() - 1);
-            let leg = |number, from, to, departure, minutes, service| {
-                let arrival = departure + minutes;
-                DutyLeg {
-                    number,
-                    day: 0,
-                    from,
-                    to,
-                    departure,
-                    arrival,
-                    service,
-                    rests_on_saturdays: false,
-                }
-            };
             for leg in [
-                leg(980, HUB, "HAM", 330, 65, 'P'),
-                leg(981, "HAM", "PMI", 450, 165, 'C'),
-                leg(982, "PMI", "HAM", 675, 170, 'C'),
-                leg(983, "HAM", HUB, 900, 65, 'P'),
+                DutyLeg::new(980, HUB, "HAM", 330, 65, 'P'),
+                DutyLeg::new(981, "HAM", "PMI", 450, 165, 'C'),
+                DutyLeg::new(982, "PMI", "HAM", 675, 170, 'C'),
+                DutyLeg::new(983, "HAM", HUB, 900, 65, 'P'),
             ] {
                 self.add_leg(rotation, day, &leg, "321");
             }
@@ -76,17 +63,7 @@ impl Schedule {
             for (number, from, to, departure) in
                 [(numbers[0], HUB, to, out), (numbers[1], to, HUB, back)]
             {
-                let (arrival, service) = (departure + minutes, 'G');
-                let leg = DutyLeg {
-                    number,
-                    day: 0,
-                    from,
-                    to,
-                    departure,
-                    arrival,
-                    service,
-                    rests_on_saturdays: false,
-                };
+                let leg = DutyLeg::new(number, from, to, departure, minutes, 'G');
                 self.add_leg(None, day, &leg, "320");
             }
         }

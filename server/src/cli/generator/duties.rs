@@ -34,6 +34,19 @@ pub(in crate::cli) struct DutyLeg {
 }
 
 impl DutyLeg {
+    /// Returns a daily leg of `minutes` whose day of origin is that of its duty.
+    pub(in crate::cli) fn new(
+        number: usize,
+        from: &'static str,
+        to: &'static str,
+        departure: i64,
+        minutes: i64,
+        service: char,
+    ) -> Self {
+        let arrival = departure + minutes;
+        Self { number, day: 0, from, to, departure, arrival, service, rests_on_saturdays: false }
+    }
+
     /// Whether the leg is flown in the duty of `day`, in days since 2000-01-01.
     pub(super) fn operates_on(&self, day: i64) -> bool {
         !(self.rests_on_saturdays && calendar::weekday(day) == 6)
@@ -64,11 +77,8 @@ pub(in crate::cli) fn flight(
     let day = (departure + airport(from).hours_ahead * 60).div_euclid(1440);
     let (mut from, mut departure) = (from, departure);
     let leg = |&(to, minutes, ground): &(&'static str, i64, i64)| {
-        let arrival = departure + minutes;
-        let (service, rests_on_saturdays) = ('J', false);
-        let leg =
-            DutyLeg { number, day, from, to, departure, arrival, service, rests_on_saturdays };
-        (from, departure) = (to, arrival + ground);
+        let leg = DutyLeg { day, ..DutyLeg::new(number, from, to, departure, minutes, 'J') };
+        (from, departure) = (to, leg.arrival + ground);
         leg
     };
     legs.iter().map(leg).collect()

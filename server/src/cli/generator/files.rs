@@ -64,17 +64,14 @@ struct Output {
 
 impl Output {
     fn create(path: PathBuf, header: &str) -> Result<Self, CliError> {
-        let file = File::create(&path)
-            .map_err(|error| CliError::io(format!("create \"{}\"", path.display()), error))?;
+        let file = File::create(&path).map_err(CliError::of_path("create", &path))?;
         let mut output = Self { file, path };
         output.write(header)?;
         Ok(output)
     }
 
     fn write(&mut self, bytes: impl AsRef<[u8]>) -> Result<(), CliError> {
-        self.file
-            .write_all(bytes.as_ref())
-            .map_err(|error| CliError::io(format!("write \"{}\"", self.path.display()), error))
+        self.file.write_all(bytes.as_ref()).map_err(CliError::of_path("write", &self.path))
     }
 }
 

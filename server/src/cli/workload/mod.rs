@@ -17,7 +17,7 @@ use super::build_info::RELEASE_HINT;
 use super::error::CliError;
 use super::generator::files;
 use super::generator::season::{LEGS_MAX, LEGS_MIN, Season};
-use super::{print, runtime};
+use super::{print, runtime, warn};
 
 /// The default length of a rotation in days.
 const ROTATION_DAYS: u16 = 7;
@@ -145,13 +145,12 @@ async fn connect(conninfo: &str, consistency: &str) -> Result<Client, SqlError> 
 }
 
 /// Prints a warning if the server is too slow for a load test.
-#[expect(clippy::print_stderr, reason = "standard output has the pgbench commands")]
 async fn warn_if_development_build(client: &Client) -> Result<(), CliError> {
     let sql = "SELECT count(*) WHERE current_setting('debug_assertions') = 'on'";
     if client.query_integer(sql).await? > 0 {
-        eprintln!(
-            "WARNING: the server is an unoptimised development build, and several times slower; {RELEASE_HINT}"
-        );
+        warn(&format!(
+            "the server is an unoptimised development build, and several times slower; {RELEASE_HINT}"
+        ));
     }
     Ok(())
 }
@@ -174,8 +173,7 @@ fn generate(arguments: &GenerateArguments) -> Result<(), CliError> {
 }
 
 fn create_directory(path: &Path) -> Result<(), CliError> {
-    std::fs::create_dir_all(path)
-        .map_err(|error| CliError::io(format!("create directory \"{}\"", path.display()), error))
+    std::fs::create_dir_all(path).map_err(CliError::of_path("create directory", path))
 }
 
 /// Shows a progress bar if standard error is a terminal. The returned function advances it by a number of legs, and

@@ -53,8 +53,7 @@ pub(super) fn write(directory: &Path, season: &Season, extent: Extent) -> Result
     for (name, template, _) in SCRIPTS {
         let text = values.iter().fold(template.to_owned(), |text, (key, it)| text.replace(key, it));
         let path = directory.join(name);
-        std::fs::write(&path, text)
-            .map_err(|error| CliError::io(format!("write \"{}\"", path.display()), error))?;
+        std::fs::write(&path, text).map_err(CliError::of_path("write", &path))?;
     }
     Ok(())
 }

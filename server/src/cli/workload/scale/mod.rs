@@ -26,7 +26,7 @@ use self::writer::Writer;
 use super::{connect, warn_if_development_build};
 use crate::address;
 use crate::cli::error::CliError;
-use crate::cli::{print, signals};
+use crate::cli::{print, signals, to_json, warn};
 use crate::config::LISTEN_PORT;
 
 /// The share of one replica's capacity that each replica is offered.
@@ -124,11 +124,6 @@ impl ScaleArguments {
     }
 }
 
-#[expect(clippy::print_stderr, reason = "standard output has the results")]
-fn warn(message: &str) {
-    eprintln!("WARNING: {message}");
-}
-
 pub(super) async fn run(arguments: &ScaleArguments) -> Result<(), CliError> {
     match arguments.rate {
         Some(rate) => run_on_nodes(arguments, rate).await,
@@ -144,7 +139,7 @@ async fn run_on_nodes(arguments: &ScaleArguments, rate: u32) -> Result<(), CliEr
 
     let duration = Duration::from_secs(arguments.seconds.into());
     let result = nodes::measure(primary, &nodes, arguments.clients.into(), rate, duration).await?;
-    print(&if arguments.json { result.to_json() } else { format!("{WRITE_HEADER}\n{result}") })?;
+    print(&if arguments.json { to_json(&result) } else { format!("{WRITE_HEADER}\n{result}") })?;
     if let Some(warning) = result.warning() {
         warn(&warning);
     }
@@ -221,7 +216,7 @@ async fn measure(
         let paced = driver.run(&replicas[..count], Some(of_one * OFFERED_SHARE)).await?;
         let step =
             Step { replicas: count, speedup: capacity.reads_per_second / of_one, capacity, paced };
-        print(&if is_json { step.to_json() } else { step.to_string() })?;
+        print(&if is_json { to_json(&step) } else { step.to_string() })?;
         if let Some(warning) = step.warning() {
             warn(&warning);
         }

@@ -77,7 +77,7 @@ impl Planner {
             add_airplane: ClientStatement::prepare(&client, ADD_AIRPLANE).await?,
             assign: ClientStatement::prepare(&client, ASSIGN).await?,
             client,
-            key: SystemRandom::new().next_u64().cast_signed().rem_euclid(KEYS),
+            key: SystemRandom::default().next_u64().cast_signed().rem_euclid(KEYS),
             step: Step::Rotation,
         })
     }

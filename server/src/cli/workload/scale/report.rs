@@ -40,10 +40,6 @@ pub(super) struct Step {
 }
 
 impl Step {
-    pub(super) fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("a step has only numbers and texts")
-    }
-
     /// Returns the main reason to distrust the step.
     pub(super) fn warning(&self) -> Option<String> {
         let error = self.capacity.first_error.as_deref().or(self.paced.first_error.as_deref());
@@ -92,10 +88,6 @@ pub(super) struct WriteResult {
 }
 
 impl WriteResult {
-    pub(super) fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("a result has only numbers and flags")
-    }
-
     pub(super) fn warning(&self) -> Option<String> {
         let effect = "this run understates the nodes";
         warning(self.first_error.as_deref(), self.driver_saturated, effect)
