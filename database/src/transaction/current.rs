@@ -42,7 +42,7 @@ pub(crate) struct Transaction {
     pub(crate) settled_rows: BTreeSet<Row<Schedule>>,
     advisory_locks: SessionLocks,
     /// The transaction id during a commit whose outcome may have to be looked up in the log.
-    stored_as: Option<Uuid>,
+    pub(super) stored_as: Option<Uuid>,
     /// The flag that this transaction's COPY streams set when they fail. A stream can outlive its transaction, so each
     /// transaction gets its own flag.
     has_output_failed: Option<Arc<AtomicBool>>,
@@ -203,16 +203,6 @@ impl Transaction {
     /// not block them.
     pub(crate) fn name(&self) -> Option<Uuid> {
         self.stored_as.or_else(|| self.row_locks.as_ref().map(HeldRows::transaction))
-    }
-
-    /// Returns the transaction's id while it commits with a pending change of roles and views.
-    pub(crate) fn stored_as(&self) -> Option<Uuid> {
-        self.stored_as
-    }
-
-    /// Sets the id under which the transaction is stored, or clears it after the commit.
-    pub(crate) fn store_as(&mut self, name: Option<Uuid>) {
-        self.stored_as = name;
     }
 }
 

@@ -48,7 +48,7 @@ pub(super) async fn check(
         finished.reads.absent_legs().iter().copied().collect()
     };
 
-    let checked = unique_keys::check_with_absent(write, &context.database, changes, absent);
+    let checked = unique_keys::check(write, &context.database, changes, absent);
     match statement.wait(checked).await? {
         Err(error) if leg_ids::is_taken(&error) && inserts_unconditionally(finished) => {
             Err(sqlstate::write_error(error))

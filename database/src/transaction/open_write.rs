@@ -300,7 +300,7 @@ async fn commit(
     // load with the client's ids could only fail, and is not repeated for that. Neither is the commit of a write node.
     let may_find_leg = (!open.is_bulk || open.leg_ids == LegIdSource::FoundFree)
         && !context.database.is_write_node();
-    let checking = unique_keys::check(&mut open.write, &context.database, ids);
+    let checking = unique_keys::check(&mut open.write, &context.database, ids, Vec::new());
     match statement.wait(checking).await.map_err(failed)? {
         Err(error) if may_find_leg && leg_ids::is_taken(&error) => return Err(late()),
         checked => checked.map_err(unstored)?,

@@ -119,9 +119,9 @@ async fn store_both(
     let pending = writer.rewrite(|objects| objects.prepare(&storing, |it| names.apply(it))).await?;
 
     // The events carry the id of the prepared catalog change, so that the log decides the outcome of both.
-    context.transaction.store_as(Some(storing.transaction));
+    context.transaction.stored_as = Some(storing.transaction);
     let stored = commit_transaction(context, txn, statement).await;
-    context.transaction.store_as(None);
+    context.transaction.stored_as = None;
 
     match &stored {
         // The outcome is unknown. A background task resolves the prepared catalog change from the log.

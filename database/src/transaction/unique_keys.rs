@@ -43,16 +43,9 @@ type Result<T> = std::result::Result<T, WriteError<Schedule>>;
 ///
 /// A used idempotency key takes precedence over a taken leg id. That fails with [`Refusal::LegExists`], and the refusal
 /// names no request. Dropping the future is safe, provided that the write is dropped too.
-pub(crate) async fn check(
-    write: &mut Write<Schedule>,
-    database: &Database,
-    changes: LegIdChanges,
-) -> Result<()> {
-    check_with_absent(write, database, changes, Vec::new()).await
-}
-
-/// Like [`check`], for a write that also relies on the absence of legs. Their ids are treated like those of its new legs.
-pub(super) async fn check_with_absent(
+///
+/// The write relies on the absence of the legs in `absent`. Their ids are treated like those of its new legs.
+pub(super) async fn check(
     write: &mut Write<Schedule>,
     database: &Database,
     changes: LegIdChanges,
@@ -198,7 +191,7 @@ async fn execute_checked(
             node.begin(metadata.clone()).nowait(nowait).with_read_values(values.clone());
         let checked = wait_to_start(until, limits, async {
             let decided = write.decide(requests.clone(), timeouts.started).await?;
-            let checked = check(&mut write, database, changes.clone()).await;
+            let checked = check(&mut write, database, changes.clone(), Vec::new()).await;
             checked.map_err(|error| with_request(error, &requests))?;
             moves.record_progress();
             Ok(decided)

@@ -101,7 +101,7 @@ impl CommitAttempt<'_> {
 
         requests.len() <= STEP_REQUESTS_MAX
             && requests.iter().all(|request| node.shard_of(&request.id) == shard)
-            && context.transaction.stored_as().is_none()
+            && context.transaction.stored_as.is_none()
             && (covers_keys || !self.request.has_unique_keys(context))
     }
 
@@ -229,5 +229,5 @@ impl CommitAttempt<'_> {
 
 /// Returns the request that fails the commit if its change of roles and views has been discarded.
 pub(crate) fn pending_check(context: &StatementContext) -> Option<Request<Schedule>> {
-    context.transaction.stored_as().map(commit_check)
+    context.transaction.stored_as.map(commit_check)
 }

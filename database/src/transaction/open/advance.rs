@@ -29,7 +29,7 @@ impl OpenTransaction {
             Obstacle::Invalid { index, refusal } => (index, refusal),
         };
 
-        let (events, replacements) = (self.draft.events(), self.draft.replacements());
+        let (events, replacements) = (self.draft.events(), &self.draft.replacements);
         match (self.upserted.violation(events, replacements, index, refusal.as_deref()), refusal) {
             (Some(violation), _) => {
                 let context =

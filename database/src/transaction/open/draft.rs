@@ -49,7 +49,7 @@ pub(super) struct Draft {
     pub(super) replacements: BTreeSet<usize>,
     pub(super) written: BTreeMap<AggregateId, WrittenAggregate>,
     /// Rotations that must exist, each with the number of rotations that were required before it.
-    required: BTreeMap<RotationId, usize>,
+    pub(super) required: BTreeMap<RotationId, usize>,
     /// Aggregates whose version a statement has required, each with the number of aggregates that were pinned before it.
     pub(super) pinned: BTreeMap<AggregateId, usize>,
     /// The changes that the transaction undoes, each with the number of events before its undo.
@@ -83,22 +83,6 @@ pub(super) struct RequirementCounts {
     pinned: usize,
 }
 
-/// The contents of a [`Draft`] at commit.
-#[derive(Debug)]
-pub(crate) struct DraftContents {
-    /// The events in order.
-    pub(crate) events: Vec<PendingEvent>,
-    pub(crate) revisions: BareRevisions,
-    /// The version of each written aggregate before the transaction's events.
-    pub(crate) bases: BTreeMap<AggregateId, Version>,
-    /// Rotations that must exist but that the transaction has not written to.
-    pub(crate) required: Vec<RotationId>,
-    /// Aggregates whose version must not have changed, because a statement required that version.
-    pub(crate) pinned: BTreeSet<AggregateId>,
-    /// The ids of the changes that the transaction undoes.
-    pub(crate) undone: Vec<Uuid>,
-}
-
 impl Draft {
     /// Records that the events from index `events` onward undo `changes`.
     pub(super) fn note_undone(&mut self, events: usize, changes: &[Uuid]) {
@@ -129,10 +113,6 @@ impl Draft {
     /// Returns the events in the order in which they were decided.
     pub(super) fn events(&self) -> &[PendingEvent] {
         &self.events
-    }
-
-    pub(super) fn replacements(&self) -> &BTreeSet<usize> {
-        &self.replacements
     }
 
     /// Returns the approximate memory use in bytes.
@@ -377,24 +357,6 @@ impl Draft {
         }
         if self.pinned.len() > counts.pinned {
             self.pinned.retain(|_, earlier| *earlier < counts.pinned);
-        }
-    }
-
-    /// Converts the draft into the data that COMMIT needs.
-    pub(super) fn finish(self) -> DraftContents {
-        let bases: BTreeMap<_, _> =
-            self.written.into_iter().map(|(id, written)| (id, written.base)).collect();
-        let required = self.required.into_keys();
-        let required = required.filter(|it| !bases.contains_key(&AggregateId::Rotation(*it)));
-        let pinned = self.pinned.into_keys().collect();
-        let undone = self.undone.into_iter().map(|(_, change)| change).collect();
-        DraftContents {
-            undone,
-            required: required.collect(),
-            events: self.events,
-            revisions: self.revisions,
-            bases,
-            pinned,
         }
     }
 }

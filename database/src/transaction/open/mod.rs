@@ -520,14 +520,15 @@ impl OpenTransaction {
         let serializable = has_events && self.is_serializable();
         let adds_rotations = self.adds_rotations();
         let is_locking = self.is_locking();
-        let replacements =
-            if is_locking { self.draft.replacements().clone() } else { BTreeSet::new() };
         let first = self.view.first();
         let base = self.view.base().cloned();
         let recorded = self.recorded_reads().clone();
         let reasons = self.draft.reasons();
-        let draft::DraftContents { events, revisions, bases, required, pinned, undone } =
-            self.draft.finish();
+        let undone = self.undone();
+        let Draft { events, revisions, replacements, written, required, pinned, .. } = self.draft;
+        let bases: BTreeMap<_, _> = written.into_iter().map(|(id, it)| (id, it.base)).collect();
+        let is_unwritten = |id: &RotationId| !bases.contains_key(&AggregateId::Rotation(*id));
+        let required = required.into_keys().filter(is_unwritten).collect();
         for (id, version) in &bases {
             recorded.clamp(id, *version);
         }
@@ -542,7 +543,7 @@ impl OpenTransaction {
             unchanged: self.unchanged,
             bases,
             required,
-            pinned,
+            pinned: pinned.into_keys().collect(),
             undone,
             reasons,
             reads,
@@ -551,7 +552,7 @@ impl OpenTransaction {
             leg_ids: self.leg_ids,
             serializable,
             adds_rotations,
-            replacements,
+            replacements: if is_locking { replacements } else { BTreeSet::new() },
             is_locking,
             upserted: self.upserted,
         })

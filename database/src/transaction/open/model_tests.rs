@@ -8,8 +8,6 @@ use rotabase_model::plain_leg;
 
 use super::partial::PartialAggregate;
 use super::*;
-use crate::context::settings::SettingsSnapshot;
-use crate::context::temporary::TemporarySchema;
 
 const ROTATION: AggregateId = AggregateId::Rotation(RotationId(Uuid::nil()));
 
@@ -130,14 +128,7 @@ fn transaction(base: &Snapshot) -> OpenTransaction {
 }
 
 fn savepoint(txn: &mut OpenTransaction) {
-    let state = SavepointState {
-        settings: SettingsSnapshot::default(),
-        temporary: TemporarySchema::default(),
-        cursors: 0,
-        definitions: 0,
-        channel_actions: 0,
-    };
-    txn.savepoint("s".to_owned(), state).unwrap();
+    txn.savepoint("s".to_owned(), SavepointState::default()).unwrap();
 }
 
 fn decide(txn: &mut OpenTransaction, commands: &[(AggregateId, Command)]) -> Result<(), Refusal> {

@@ -31,7 +31,7 @@ pub(super) struct Savepoint {
 }
 
 /// The session state that ROLLBACK TO restores.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct SavepointState {
     pub(crate) settings: SettingsSnapshot,
     pub(crate) temporary: TemporarySchema,

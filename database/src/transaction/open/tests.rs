@@ -1,8 +1,6 @@
 use rotabase_engine::schedule::{AirportCode, Command, Event, MinimumGroundTime, Refusal};
 
 use super::*;
-use crate::context::settings::SettingsSnapshot;
-use crate::context::temporary::TemporarySchema;
 
 fn modes() -> Modes {
     Modes { isolation: Isolation::ReadCommitted, read_only: false, deferrable: false }
@@ -24,16 +22,6 @@ fn register(code: &str) -> Request<Schedule> {
 
 fn rename(id: RotationId, name: &str) -> Request<Schedule> {
     Request::new(AggregateId::Rotation(id), Command::RenameRotation(Some(name.to_owned())))
-}
-
-fn before() -> SavepointState {
-    SavepointState {
-        settings: SettingsSnapshot::default(),
-        temporary: TemporarySchema::default(),
-        cursors: 0,
-        definitions: 0,
-        channel_actions: 0,
-    }
 }
 
 #[test]
@@ -78,9 +66,9 @@ fn expected_version_refers_to_the_start_of_the_statement() {
 fn rollback_to_savepoint_discards_later_events() {
     let mut txn = txn();
     txn.decide(&[register("FRA")], None).expect("new");
-    txn.savepoint("s".to_owned(), before()).expect("a savepoint");
+    txn.savepoint("s".to_owned(), SavepointState::default()).expect("a savepoint");
     txn.decide(&[register("MUC"), register("HAM")], None).expect("new");
-    txn.savepoint("s".to_owned(), before()).expect("shadows the other");
+    txn.savepoint("s".to_owned(), SavepointState::default()).expect("shadows the other");
     txn.decide(&[register("CGN")], None).expect("new");
     assert!(txn.roll_back_to("s").is_some());
     assert!(txn.release("s"));
@@ -96,7 +84,7 @@ fn rollback_to_savepoint_discards_later_events() {
 fn rollback_lowers_read_versions_to_the_base_version() {
     let mut txn = txn();
     txn.modes.isolation = Isolation::RepeatableRead;
-    txn.savepoint("s".to_owned(), before()).expect("a savepoint");
+    txn.savepoint("s".to_owned(), SavepointState::default()).expect("a savepoint");
     txn.decide(&[register("FRA")], None).expect("new");
     txn.reads().expect("the transaction tracks reads").note([(
         airport("FRA"),
