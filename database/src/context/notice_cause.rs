@@ -43,8 +43,8 @@ pub enum NoticeCause {
     },
 }
 
-/// A problem of an exported leg.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A problem of an exported leg. The notice lists the problems in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExportProblem {
     /// It has a violation.
     Violation,

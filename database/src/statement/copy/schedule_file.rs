@@ -229,22 +229,11 @@ async fn read_sheets(
         };
         let (mut reader, mut report) = (spooled.reader()?, Report::new(format));
         let mut meter = |bytes| cancel.check().and_then(|()| memory.resize(bytes));
-        let import = match format {
-            Format::Workbook => rotabase_sheets::read(
-                Input::Workbook(&mut reader),
-                &options,
-                stored,
-                &mut meter,
-                &mut report,
-            ),
-            _ => rotabase_sheets::read(
-                Input::Csv(&mut TextFile::new(reader, encoding)),
-                &options,
-                stored,
-                &mut meter,
-                &mut report,
-            ),
+        let input = match format {
+            Format::Workbook => Input::Workbook(&mut reader),
+            _ => Input::Csv(&mut TextFile::new(reader, encoding)),
         };
+        let import = rotabase_sheets::read(input, &options, stored, &mut meter, &mut report);
 
         let import = import.and_then(|mut it| {
             let has_edits = options.has_edits || it.sheets.iter().any(|it| it.is_edit);
@@ -272,16 +261,9 @@ async fn read_sheets(
             copy.options.ssim.overwrite || is_new_fleet && rows.table.id == TableId::Airplanes;
         let copy = sheet_copy(context, copy, &rows)?;
         check_privileges(context, &copy)?;
-        Ok(CopyPart {
-            copy,
-            input: PartInput::Sheet(Arc::new(SheetInput::new(
-                rows,
-                &report,
-                ignores_revisions,
-                context.database.stamp_sources(),
-                &memory,
-            ))),
-        })
+        let sources = context.database.stamp_sources();
+        let sheet = SheetInput::new(rows, &report, ignores_revisions, sources, &memory);
+        Ok(CopyPart { copy, input: PartInput::Sheet(Arc::new(sheet)) })
     };
 
     // The flights follow their airports, and precede their assignments.

@@ -243,13 +243,8 @@ impl CommandSink {
                 trace.note_fault(line, error.message.clone());
             }
             if skipped.lines.len() < SKIPPED_SHOWN {
-                skipped.lines.push(
-                    [Some(one_line(&error)), error.detail]
-                        .into_iter()
-                        .flatten()
-                        .collect::<Vec<_>>()
-                        .join(". "),
-                );
+                let detail = error.detail.as_ref().map_or_default(|it| format!(". {it}"));
+                skipped.lines.push(one_line(&error) + &detail);
             }
             return;
         }

@@ -1,8 +1,6 @@
 //! `COPY airplane_rotations FROM`: gives each listed rotation exactly the listed airplanes. Other rotations keep theirs.
 
-use rotabase_engine::schedule::{
-    AggregateId, Command, LegId, Registration, RotationId, ValueError,
-};
+use rotabase_engine::schedule::{AggregateId, Command, LegId, Registration, RotationId};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::dump;
@@ -13,7 +11,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use uuid::Uuid;
 
 use super::converter::CopyConverter;
-use super::leg_rotations::missing;
+use super::leg_rotations::{malformed, missing};
 use super::rotation_names::{RotationNames, is_blank};
 
 /// The maximum number of rows per COPY. It needs 48 MB of memory and exceeds any airline's number of rotations.
@@ -142,7 +140,7 @@ impl AirplaneRotations {
                 let version = unguarded.remove(&airplane).then(|| snapshot.version(&id));
                 requests.push(Request::new(id, command).expecting(version.transpose()?));
             }
-            converter.send(line, requests)?;
+            converter.output.send(line, requests)?;
         }
         Ok(existing)
     }
@@ -170,10 +168,5 @@ impl AirplaneRotations {
 fn registration(given: Option<&Datum>) -> Result<Registration> {
     let column = "registration";
     let Some(Datum::Text(text)) = given else { return Err(missing(column)) };
-    text.trim_matches(is_blank).parse().map_err(|error: ValueError| {
-        let mut sql =
-            error!(INVALID_TEXT_REPRESENTATION, "invalid {}: \"{}\"", error.what, error.text);
-        sql.column = Some(column.to_owned());
-        sql
-    })
+    text.trim_matches(is_blank).parse().map_err(|error| malformed(column, &error))
 }

@@ -3,23 +3,22 @@
 use std::sync::Arc;
 
 use rotabase_engine::env::{Clock, Random};
-use rotabase_engine::schedule::{AggregateId, Schedule};
+use rotabase_engine::schedule::AggregateId;
 use rotabase_planning::check::ImportTrace;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, Evaluator, ExecContext, Part};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
 use rotabase_queries::types::Datum;
-use rotabase_raft::Request;
 use rotabase_sheets::Counts;
 use tokio::sync::mpsc;
 
 use super::fields::FieldDecoder;
-use crate::context::api::Notice;
 use crate::context::notices::TypedNotice;
 use crate::node::running;
 use crate::statement::copy::commands::chunk::Chunk;
 use crate::statement::copy::commands::sink::CommandSink;
+use crate::statement::copy::holds;
 use crate::statement::read::exec_context;
 use crate::transaction::{StatementContext, WriteMode, newest_snapshot};
 
@@ -69,12 +68,9 @@ impl CopyConverter {
             }
             None => None,
         };
-        let existing = match copy.options.on_conflict {
-            CopyConflict::Refuse => None,
-            CopyConflict::Update | CopyConflict::Ignore => {
-                Some(exec_context(context, statement, Vec::new())?)
-            }
-        };
+        let finds_existing = copy.options.on_conflict != CopyConflict::Refuse;
+        let existing =
+            finds_existing.then(|| exec_context(context, statement, Vec::new())).transpose()?;
         let snapshot = newest_snapshot(context)?;
         let (shared, mode) = (context.database.shared(), WriteMode::of(context));
         Ok(Self {
@@ -110,20 +106,6 @@ impl CopyConverter {
         Ok(ReadRows { counts, notices, input_notices, trace, kept })
     }
 
-    /// Queues the commands of the record on `line`.
-    pub(crate) fn send(
-        &mut self,
-        line: u64,
-        requests: impl IntoIterator<Item = Request<Schedule>>,
-    ) -> Result<()> {
-        self.output.send(line, requests)
-    }
-
-    /// Queues a notice, which the client gets if the statement succeeds.
-    pub(crate) fn notice(&mut self, notice: Notice) {
-        self.output.notice(notice.severity, notice.error);
-    }
-
     /// Records the error of a bad record.
     pub(crate) fn fault(&mut self, error: SqlError, table: &str, line: u64) {
         let error = match self.output.line_noun {
@@ -142,9 +124,7 @@ impl CopyConverter {
             .zip(defaults)
             .map(|(value, default)| value.clone().unwrap_or_else(|| default.clone()))
             .collect();
-        let mut held = Vec::with_capacity(1);
-        predicate.evaluate(&whole, &mut held)?;
-        Ok(matches!(held.first(), Some(Datum::Bool(true))))
+        holds(predicate, &whole)
     }
 
     /// Generates a version 7 UUID.

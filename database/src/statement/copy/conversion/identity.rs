@@ -5,7 +5,8 @@
 //! same keys. Only one of them commits, and the other is recomputed and finds the rows.
 
 use rotabase_engine::schedule::{
-    AggregateId, ChildKey, ChildRow, FlightDesignator, Leg, LegId, PeriodId, Registration,
+    AggregateId, ChildKey, ChildRow, FlightDesignator, Leg, LegId, MaintenancePeriod, PeriodId,
+    Registration,
 };
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::Snapshot;
@@ -167,9 +168,7 @@ impl RowIds {
 
     fn period_id(&mut self, airplane: Registration, start: i64, end: i64) -> Result<Uuid> {
         let children = self.snapshot.children(AggregateId::Airplane(airplane))?;
-        let periods = children
-            .rows()
-            .filter_map(|it| if let ChildRow::Period(period) = it { Some(period) } else { None });
+        let periods = children.rows().filter_map(period_of);
         let alike =
             periods.filter(|it| it.time.departure().0 == start && !self.claimed.contains(&it.id.0));
         // Without `ON_CONFLICT`, only the same period is refused.
@@ -195,13 +194,12 @@ impl RowIds {
 
     /// Returns `None` for a further rotation with the same name, which gets a random id.
     fn rotation_id(&mut self, name: &str) -> Result<Option<Uuid>> {
-        let rows_max = if self.action == CopyConflict::Refuse {
-            0
-        } else {
-            usize::try_from(GENERATIONS_MAX).unwrap_or(usize::MAX)
+        let stored = match self.action {
+            CopyConflict::Refuse => Vec::new(),
+            _ => self
+                .snapshot
+                .rotations_named(name, usize::try_from(GENERATIONS_MAX).unwrap_or(usize::MAX))?,
         };
-        let stored =
-            if rows_max > 0 { self.snapshot.rotations_named(name, rows_max)? } else { Vec::new() };
         let mut ids = stored.into_iter().chain([unused_id(name, &self.snapshot)?]).map(|it| it.0);
         Ok(ids.find(|id| self.claimed.insert(*id)))
     }
@@ -229,6 +227,10 @@ fn first_free(
     let message = format!("more than {GENERATIONS_MAX} rows have the same identifying values");
     Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
         .with_hint("Check the dates and the flight numbers, or give the rows ids."))
+}
+
+pub(super) fn period_of(row: &ChildRow) -> Option<&MaintenancePeriod> {
+    if let ChildRow::Period(period) = row { Some(period) } else { None }
 }
 
 #[cfg(test)]

@@ -16,7 +16,8 @@ use super::converter::{CopyConverter, ReadRows, located};
 use super::leg_rotations::{self, LegRotations};
 use super::pipeline;
 use super::sheets::assignments::assign_filed;
-use super::table::{RowDecoder, TableRecords};
+use super::table::RowDecoder;
+use super::table_rows::TableRows;
 use crate::node::copy_progress::Entry;
 use crate::statement::copy::formats::header::{InputHead, InputShape};
 use crate::statement::copy::formats::parser::RecordParser;
@@ -55,12 +56,12 @@ impl CopyConverter {
                 let given = if self.copy.named { columns.clone() } else { all };
                 let text = self.begin(reader, (target.table(), target.columns()), given)?;
                 let decoder = RowDecoder::new(&table, target, &columns, &text.shape, &self);
-                let mut rows = TableRecords::new(&table, &decoder, &mut self)?;
+                let mut rows = TableRows::new(&table, target, &mut self, false)?;
                 let count = self.read_records(
                     text,
                     entry,
                     |record| decoder.decode(record),
-                    |this, record, row| rows.record(this, record, row),
+                    |this, record, row| decoder.put(&mut rows, this, record, row),
                 )?;
                 rows.finish(&mut self)?;
                 count
@@ -234,7 +235,7 @@ impl CopyConverter {
 }
 
 /// Calls `each` for every record of the input, and `progress` after every read.
-fn split(
+pub(crate) fn split(
     mut reader: Input,
     mut parser: RecordParser,
     table: &str,

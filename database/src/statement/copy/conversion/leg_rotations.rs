@@ -31,6 +31,7 @@ use crate::node::sqlstate;
 use crate::statement::copy::formats::record::Record;
 
 /// The state of a `COPY leg_rotations` while its records are read.
+#[derive(Default)]
 pub(crate) struct LegRotations {
     /// The field index of each column in a record.
     indexes: [Option<usize>; 6],
@@ -78,7 +79,7 @@ impl DeferredAdditions {
                 .insert(converter.snapshot.rotation(*rotation)?.is_some_and(|it| it.legs > 0)),
         };
         if !had_legs {
-            return converter.send(*line, [request]);
+            return converter.output.send(*line, [request]);
         }
         if self.deferred.len() >= DEFERRED_MAX {
             return Err(sqlstate::write_error(WriteError::TooLarge));
@@ -145,37 +146,24 @@ const GIVEN_BACK_TOGETHER: usize = LOOKED_UP_TOGETHER / 64;
 impl LegRotations {
     /// Creates a reader for records with `columns`, which are indexes into [`LEG_ROTATIONS_COLUMNS`].
     pub(crate) fn new(columns: &[usize]) -> Self {
-        let mut indexes = [None; 6];
-        for (at, column) in columns.iter().enumerate() {
-            indexes[*column] = Some(at);
-        }
-        Self {
-            indexes,
-            rotations: NamedRotations::default(),
-            last: None,
-            last_day: None,
-            waiting: Vec::new(),
-            together: LOOKED_UP_FIRST,
-            looked_up: None,
-            listed: ListedLegs::default(),
-            arrivals: DeferredAdditions::default(),
-        }
+        let indexes = std::array::from_fn(|column| columns.iter().rposition(|it| *it == column));
+        Self { indexes, together: LOOKED_UP_FIRST, ..Self::default() }
     }
 
     /// Buffers a record. Its commands are sent after its batch has been looked up.
     pub(crate) fn row(&mut self, converter: &mut CopyConverter, record: &Record) -> Result<()> {
-        let taken = self.take(converter, record);
+        let taken = self.designator(converter, record).and_then(|designator| {
+            let rotation = required(record, self.indexes[0], LEG_ROTATIONS_COLUMNS[0])?;
+            if rotation.chars().all(is_blank) {
+                return Err(missing(LEG_ROTATIONS_COLUMNS[0]));
+            }
+            self.push(converter, record.line, designator, rotation)
+        });
         if taken.is_err() {
             // Process the earlier records first, so that errors are reported in line order.
             self.send_waiting(converter)?;
         }
         taken
-    }
-
-    fn take(&mut self, converter: &mut CopyConverter, record: &Record) -> Result<()> {
-        let designator = self.designator(converter, record)?;
-        let rotation = rotation_text(record, self.indexes[0], LEG_ROTATIONS_COLUMNS[0])?;
-        self.push(converter, record.line, designator, rotation)
     }
 
     /// Buffers the assignment of a leg to the rotation with a name or an id.
@@ -216,7 +204,7 @@ impl LegRotations {
         self.arrivals.unchanged += std::mem::take(&mut self.arrivals.moved).send(converter)?;
         let mut deferred = std::mem::take(&mut self.arrivals.deferred).into_iter();
         deferred
-            .try_for_each(|(line, request)| converter.send(line, [request]))
+            .try_for_each(|(line, request)| converter.output.send(line, [request]))
             .map(|()| self.arrivals.unchanged)
     }
 
@@ -256,7 +244,7 @@ impl LegRotations {
                     } else {
                         let [removal, addition] =
                             requests.map(|it| Request::new(it.id, it.command));
-                        converter.send(waiting.line, [removal])?;
+                        converter.output.send(waiting.line, [removal])?;
                         self.arrivals.add(converter, &waiting, addition)?;
                     }
                 }
@@ -352,12 +340,6 @@ fn assign(
     Ok(Some(move_leg(&row.leg, before, &row.leg, Some(*rotation))))
 }
 
-/// Returns the field with the rotation's name or id. A blank field counts as NULL.
-fn rotation_text<'a>(record: &'a Record, index: Option<usize>, column: &str) -> Result<&'a str> {
-    let text = required(record, index, column)?;
-    if text.chars().all(is_blank) { Err(missing(column)) } else { Ok(text) }
-}
-
 fn required<'a>(record: &'a Record, index: Option<usize>, column: &str) -> Result<&'a str> {
     let text = index.map(|at| record.text(at)).transpose()?.flatten();
     text.ok_or_else(|| missing(column))
@@ -381,7 +363,7 @@ fn parsed<T: std::str::FromStr<Err = ValueError>>(
         .map_err(|error| malformed(column, &error))
 }
 
-fn malformed(column: &str, error: &ValueError) -> SqlError {
+pub(super) fn malformed(column: &str, error: &ValueError) -> SqlError {
     let mut sql = error!(INVALID_TEXT_REPRESENTATION, "invalid {}: \"{}\"", error.what, error.text);
     sql.column = Some(column.to_owned());
     sql
@@ -408,13 +390,13 @@ mod tests {
     use rotabase_queries::error::{Result, SqlState};
 
     use crate::node::Database;
-    use crate::session::client::Session;
+    use crate::session::{Session, SessionApi as _};
 
     const COPY: &str = "COPY leg_rotations FROM STDIN (FORMAT csv)";
 
     async fn copy_in(session: &mut Session, sql: &str, input: &[u8]) -> Result<String> {
         session.begin_copy(sql).await?;
-        session.copy_piece(input).await?;
+        session.copy_data(input)?;
         session.finish_copy().await
     }
 

@@ -5,7 +5,7 @@ pub(super) mod converter;
 mod deleted_legs;
 mod fields;
 mod identity;
-mod input;
+pub(super) mod input;
 mod leg_rotations;
 mod listed_legs;
 mod moved_legs;

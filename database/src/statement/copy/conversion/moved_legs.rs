@@ -67,10 +67,10 @@ impl MovedLegs {
         let request = |it: CommandRequest| Request::new(it.id, it.command);
         match order {
             None => self.0.into_iter().try_for_each(|(line, requests)| {
-                converter.send(line, requests.into_iter().map(request))
+                converter.output.send(line, requests.into_iter().map(request))
             })?,
             Some(order) => order.into_iter().try_for_each(|(row, at)| {
-                converter.send(self.0[row].0, [request(self.0[row].1[at].clone())])
+                converter.output.send(self.0[row].0, [request(self.0[row].1[at].clone())])
             })?,
         }
         Ok(unmoved)

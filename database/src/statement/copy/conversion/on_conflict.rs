@@ -15,7 +15,6 @@ use rotabase_queries::types::{Datum, compare};
 use rotabase_sheets::Topic;
 use rustc_hash::FxHashMap;
 
-use crate::context::api::{Notice, Severity};
 use crate::statement::write::{read_version, row_key};
 use crate::transaction::WriteMode;
 
@@ -187,7 +186,7 @@ impl ExistingRows {
     }
 
     /// Returns a notice with the numbers of existing rows, if there are any.
-    pub(super) fn notice(&self) -> Option<Notice> {
+    pub(super) fn notice(&self) -> Option<SqlError> {
         let rows = match (self.action, self.changed, self.kept) {
             (_, 0, 0) => return None,
             (CopyConflict::Update, changed, kept) => {
@@ -196,7 +195,6 @@ impl ExistingRows {
             (_, _, 1) => "1 existing row was skipped".to_owned(),
             (_, _, kept) => format!("{kept} existing rows were skipped"),
         };
-        let error = Topic::Reading.message(SqlState::SUCCESSFUL_COMPLETION, rows);
-        Some(Notice { severity: Severity::Notice, error })
+        Some(Topic::Reading.message(SqlState::SUCCESSFUL_COMPLETION, rows))
     }
 }

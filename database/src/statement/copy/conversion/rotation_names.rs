@@ -4,7 +4,7 @@
 use ring::digest::{SHA256, digest};
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Command, RotationId};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::Request;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -75,7 +75,7 @@ impl NamedRotations {
         self.created.push(name.clone().unwrap_or_else(|| id.to_string()));
         let version = name.is_some().then(Version::default);
         let request = Request::new(AggregateId::Rotation(id), Command::CreateRotation(name));
-        converter.send(line, [request.expecting(version)])
+        converter.output.send(line, [request.expecting(version)])
     }
 }
 
@@ -108,13 +108,11 @@ impl RotationNames {
         match self.folded(snapshot)?.get(&folded(name)) {
             None => Ok(None),
             Some(NameMatch::One(id, _)) => Ok(Some(*id)),
-            Some(NameMatch::Several(one, other)) => {
-                let message = format!(
-                    "rotation name \"{name}\" is ambiguous: it matches \"{one}\" and \"{other}\""
-                );
-                Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
-                    .with_hint("Use the rotation's exact name or its id."))
-            }
+            Some(NameMatch::Several(one, other)) => Err(error!(
+                CARDINALITY_VIOLATION,
+                "rotation name \"{name}\" is ambiguous: it matches \"{one}\" and \"{other}\""
+            )
+            .with_hint("Use the rotation's exact name or its id.")),
         }
     }
 

@@ -25,12 +25,6 @@ pub(super) struct RowDecoder {
 /// The value of each of the table's columns in one record, or `None` for its default.
 type DecodedRow = Vec<Option<Datum>>;
 
-/// The state of a COPY into one table while its records are read.
-pub(super) struct TableRecords<'d> {
-    decoder: &'d RowDecoder,
-    rows: TableRows,
-}
-
 /// The column, type and NULL handling of one input field.
 struct Field {
     column: usize,
@@ -129,41 +123,24 @@ impl RowDecoder {
         let fits = !is_version || found.bytes().all(|it| it.is_ascii_digit());
         if fits { Ok(()) } else { Err(not_a_version(found)) }
     }
-}
-
-impl<'d> TableRecords<'d> {
-    pub(super) fn new(
-        table: &Arc<dyn Relation>,
-        decoder: &'d RowDecoder,
-        converter: &mut CopyConverter,
-    ) -> Result<Self> {
-        Ok(Self { decoder, rows: TableRows::new(table, decoder.target, converter, false)? })
-    }
 
     /// Converts a record into commands. Returns `false` if the WHERE clause or
     /// `ON_CONFLICT ignore` excludes it.
-    pub(super) fn record(
-        &mut self,
+    pub(super) fn put(
+        &self,
+        rows: &mut TableRows,
         converter: &mut CopyConverter,
         record: &Record,
         row: DecodedRow,
     ) -> Result<bool> {
         // Skip a row that a spreadsheet has cleared, even if every column has a default.
-        if record.is_blank() && self.decoder.defaulted(&row).next().is_some() {
+        if record.is_blank() && self.defaulted(&row).next().is_some() {
             return Ok(false);
         }
-        let defaulted: Vec<usize> = if self.rows.has_existing() {
-            self.decoder.defaulted(&row).collect()
-        } else {
-            Vec::new()
-        };
+        let defaulted: Vec<usize> =
+            if rows.has_existing() { self.defaulted(&row).collect() } else { Vec::new() };
         let row = InputRow { values: row, defaulted: &defaulted, derived: &[] };
-        self.rows.put(converter, record.line, row)
-    }
-
-    /// Sends the deferred commands and queues the notices, after the last record.
-    pub(super) fn finish(self, converter: &mut CopyConverter) -> Result<()> {
-        self.rows.finish(converter).map(drop)
+        rows.put(converter, record.line, row)
     }
 }
 

@@ -19,6 +19,7 @@ use super::deleted_legs::DeletedLegs;
 use super::identity::RowIds;
 use super::moved_legs::{LEGS_MAX, MovedLegs};
 use super::on_conflict::ExistingRows;
+use crate::context::api::Severity;
 use crate::node::leg_ids::LegIdSource;
 use crate::node::sqlstate::{refused, write_error};
 use crate::statement::copy::commands::leg_warnings::SuspiciousLegs;
@@ -167,7 +168,7 @@ impl TableRows {
             .requests
             .into_iter()
             .map(|it| Request::new(it.id, it.command).expecting(it.expected_version));
-        converter.send(line, requests).map(|()| true)
+        converter.output.send(line, requests).map(|()| true)
     }
 
     /// Gives its id to the leg that `change` inserts. Returns whether that is the id of a stored leg.
@@ -216,8 +217,7 @@ impl TableRows {
         if !self.leg_ids.insert(id)
             || (self.has_stored_legs && converter.snapshot.leg(id)?.is_some())
         {
-            let refusal = Refusal::LegExists(id);
-            return Err(refused(&refusal));
+            return Err(refused(&Refusal::LegExists(id)));
         }
         Ok(())
     }
@@ -235,7 +235,9 @@ impl TableRows {
             (existing.changed, existing.kept) =
                 (existing.changed - unmoved, existing.kept + unmoved);
             counts = ExistingCounts { changed: existing.changed, kept: existing.kept };
-            existing.notice().into_iter().for_each(|notice| converter.notice(notice));
+            if let Some(notice) = existing.notice() {
+                converter.output.notice(Severity::Notice, notice);
+            }
         }
         for warning in self.suspicious_legs.warnings().chain(self.ids.and_then(RowIds::warning)) {
             converter.output.input_notice(warning);

@@ -33,6 +33,7 @@ use crate::node::roles::Privilege;
 use crate::node::running;
 use crate::node::sqlstate::date;
 use crate::statement::copy::formats::spool::Spool;
+use crate::statement::copy::holds;
 use crate::statement::published::{Published, PublishedAttributes, parse_defaults};
 use crate::statement::read::{PastReads, reading, snapshot_as_of, wait_until_current};
 use crate::statement::ssim_merge::missing_zones;
@@ -62,11 +63,10 @@ pub(super) async fn copy_messages_out(
         option.as_deref().map(|it| text::read(ty, it, &read)).transpose()
     };
     let time = |option| -> Result<Option<i64>> {
-        Ok(if let Some(Datum::TimestampTz(time)) = parse(PgType::TimestampTz, option)? {
-            Some(time)
-        } else {
-            None
-        })
+        let Some(Datum::TimestampTz(time)) = parse(PgType::TimestampTz, option)? else {
+            return Ok(None);
+        };
+        Ok(Some(time))
     };
     let since =
         time(&options.since)?.ok_or_else(|| SqlError::internal("SINCE is not a timestamp"))?;
@@ -300,9 +300,7 @@ impl MessageExport {
         let Some(filter) = &self.filter else { return Ok(true) };
         let mut values = legs::leg_row(&row.leg, row.owner.rotation());
         values[legs::VERSION] = Datum::Int8(snapshot.version(&row.owner.aggregate())?.to_i64());
-        let mut result = Vec::with_capacity(1);
-        filter.evaluate(&values, &mut result)?;
-        Ok(matches!(result.first(), Some(Datum::Bool(true))))
+        holds(filter, &values)
     }
 }
 

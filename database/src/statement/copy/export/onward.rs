@@ -13,9 +13,7 @@ use rotabase_queries::projection::{Days, Snapshot};
 use rotabase_queries::relation::Bound;
 use rotabase_queries::tables::FlightCursor;
 use rotabase_queries::types::Datum;
-
-const MINUTE: i64 = 60_000_000;
-const DAY: i64 = 1440 * MINUTE;
+use rotabase_queries::types::datetime::{DAY, MINUTE};
 
 /// The longest time from a leg's departure to that of its onward flight: two days in the air, and a layover below ten.
 const ONWARD_DISTANCE_MAX: i64 = 12 * DAY;

@@ -23,6 +23,7 @@ use rotabase_ssim::SsimWriter;
 
 use crate::context::notice_cause::NoticeCause;
 use crate::context::notices::TypedNotice;
+use crate::statement::copy::holds;
 
 /// The number of legs scanned at a time.
 const SCAN_ROWS: usize = 4096;
@@ -302,12 +303,6 @@ fn add_all_dates(
         }
     }
     Ok(())
-}
-
-fn holds(condition: &Evaluator, row: &[Datum]) -> Result<bool> {
-    let mut result = Vec::new();
-    condition.evaluate(row, &mut result)?;
-    Ok(matches!(result.first(), Some(Datum::Bool(true))))
 }
 
 impl LegDates {

@@ -1,6 +1,6 @@
 //! The notice that ends an export: the problems of its legs that a planner should see before publishing them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{
     AggregateId, AircraftType, FlightDesignator, FlightId, Leg, LegId, OnwardFlight, RotationId,
@@ -59,11 +59,20 @@ impl Problem {
         Listed { items: self.examples.iter().map(|it| it.1.clone()).collect(), count: self.count }
     }
 
-    /// Returns the count with its `noun` and the `rest` of the heading, and then a line for each example.
-    fn paragraph(&self, noun: &str, rest: &str) -> Option<String> {
-        if self.count == 0 {
-            return None;
-        }
+    /// Returns a heading with the count, and then a line for each example.
+    fn paragraph(&self, kind: ExportProblem) -> String {
+        let (noun, rest) = match kind {
+            ExportProblem::Violation => ("leg", "with violations"),
+            ExportProblem::NoAirplane => ("leg", "without an airplane"),
+            ExportProblem::AutomaticFlight => ("automatic ferry flight", "from plan_season"),
+            ExportProblem::NoSeats => ("leg", "without seats"),
+            ExportProblem::UncertainDetails => {
+                ("leg", "whose details depend on the unknown order of a move and an import")
+            }
+            ExportProblem::CancelledOnward => ("leg", "whose onward flight is cancelled or missed"),
+            ExportProblem::OtherOnward => ("leg", "whose onward flight contradicts the rotations"),
+            ExportProblem::RefusedRecord => ("record", "that STRICT would refuse"),
+        };
 
         let count = counted(self.count, noun, &format!("{noun}s"));
         let is_whole = usize::try_from(self.count) == Ok(self.examples.len());
@@ -71,7 +80,7 @@ impl Problem {
         for (_, example) in &self.examples {
             text.extend(["\n  ", example]);
         }
-        Some(text)
+        text
     }
 }
 
@@ -85,17 +94,10 @@ pub(super) struct Review<'s> {
     pending: FxHashMap<LegId, FlightId>,
     /// Whether each rotation of the `pending` legs has an airplane.
     is_assigned: FxHashMap<RotationId, bool>,
-    violations: Problem,
-    /// The label of a leg for each example of `violations`.
+    problems: BTreeMap<ExportProblem, Problem>,
+    /// The label of a leg for each example of a violation.
     violating_legs: Vec<String>,
-    without_airplane: Problem,
-    automatic_flights: Problem,
-    without_seats: Problem,
     types_without_seats: BTreeSet<AircraftType>,
-    uncertain_details: Problem,
-    cancelled_onward: Problem,
-    other_onward: Problem,
-    refused_records: Problem,
 }
 
 impl<'s> Review<'s> {
@@ -107,16 +109,9 @@ impl<'s> Review<'s> {
             onward: OnwardCheck::new(snapshot),
             pending: FxHashMap::default(),
             is_assigned: FxHashMap::default(),
-            violations: Problem::default(),
+            problems: BTreeMap::new(),
             violating_legs: Vec::new(),
-            without_airplane: Problem::default(),
-            automatic_flights: Problem::default(),
-            without_seats: Problem::default(),
             types_without_seats: BTreeSet::new(),
-            uncertain_details: Problem::default(),
-            cancelled_onward: Problem::default(),
-            other_onward: Problem::default(),
-            refused_records: Problem::default(),
         })
     }
 
@@ -145,20 +140,20 @@ impl<'s> Review<'s> {
         let label = || leg.label().to_string();
 
         if self.has_airplanes && needs_airplane(leg) && !self.has_airplane(rotation)? {
-            self.without_airplane.add(flight, label);
+            self.problem(ExportProblem::NoAirplane).add(flight, label);
         }
 
         if is_automatic(leg) {
-            self.automatic_flights.add(flight, label);
+            self.problem(ExportProblem::AutomaticFlight).add(flight, label);
         }
 
         if !published.has_seats && PASSENGER_SERVICES.contains(&leg.service_type.as_str()) {
-            self.without_seats.add(flight, label);
+            self.problem(ExportProblem::NoSeats).add(flight, label);
             self.types_without_seats.extend(leg.aircraft_type);
         }
 
         if published.is_uncertain {
-            self.uncertain_details.add(flight, label);
+            self.problem(ExportProblem::UncertainDetails).add(flight, label);
         }
 
         if let Some(onward) = published.onward {
@@ -182,11 +177,13 @@ impl<'s> Review<'s> {
         let flight = leg.designator.flight;
         let claim = || onward_claim(leg, onward);
         match self.onward.fault(leg, rotation, onward)? {
-            Some(OnwardFault::Cancelled) => self.cancelled_onward.add(flight, claim),
+            Some(OnwardFault::Cancelled) => {
+                self.problem(ExportProblem::CancelledOnward).add(flight, claim);
+            }
             Some(OnwardFault::OtherLeg(next)) => {
                 let describe =
                     || format!("{}, but the airplane's next leg is {}", claim(), next.label());
-                self.other_onward.add(flight, describe);
+                self.problem(ExportProblem::OtherOnward).add(flight, describe);
             }
             None => {}
         }
@@ -206,7 +203,8 @@ impl<'s> Review<'s> {
         if departures.iter().any(|it| it.leg.block.departure() < leg.block.arrival())
             && self.onward.fault(leg, row.rotation(), onward)?.is_none()
         {
-            self.cancelled_onward.add(leg.designator.flight, || onward_claim(leg, onward));
+            self.problem(ExportProblem::CancelledOnward)
+                .add(leg.designator.flight, || onward_claim(leg, onward));
         }
         Ok(())
     }
@@ -216,33 +214,23 @@ impl<'s> Review<'s> {
         for error in &refused.errors {
             if let Some(flight) = written.flight_of_record(error.record) {
                 let name = AggregateId::Flight(flight);
-                self.refused_records.add(flight, || format!("{name}, {error}"));
+                self.problem(ExportProblem::RefusedRecord)
+                    .add(flight, || format!("{name}, {error}"));
             }
         }
-        self.refused_records.count = refused.count;
+        self.problem(ExportProblem::RefusedRecord).count = refused.count;
     }
 
     /// Returns the notice, unless the legs have no problem.
     pub(super) fn finish(mut self) -> Result<Option<TypedNotice>> {
         self.find_violations()?;
 
-        let paragraphs = [
-            self.violations.paragraph("leg", "with violations"),
-            self.without_airplane.paragraph("leg", "without an airplane"),
-            self.automatic_flights.paragraph("automatic ferry flight", "from plan_season"),
-            self.without_seats.paragraph("leg", "without seats"),
-            self.uncertain_details.paragraph(
-                "leg",
-                "whose details depend on the unknown order of a move and an import",
-            ),
-            self.cancelled_onward.paragraph("leg", "whose onward flight is cancelled or missed"),
-            self.other_onward.paragraph("leg", "whose onward flight contradicts the rotations"),
-            self.refused_records.paragraph("record", "that STRICT would refuse"),
-        ];
-        let paragraphs: Vec<String> = paragraphs.into_iter().flatten().collect();
-        if paragraphs.is_empty() {
+        self.problems.retain(|_, it| it.count > 0);
+        if self.problems.is_empty() {
             return Ok(None);
         }
+
+        let paragraphs = Vec::from_iter(self.problems.iter().map(|(kind, it)| it.paragraph(*kind)));
 
         let mut error = error!(SUCCESSFUL_COMPLETION, "the exported legs need a review")
             .with_detail(paragraphs.join("\n"));
@@ -250,25 +238,19 @@ impl<'s> Review<'s> {
             let types = listed(self.types_without_seats.iter(), TYPES_MAX);
             error = error.with_hint(format!("To add seats, specify CONFIGURATIONS for {types}."));
         }
-        Ok(Some(TypedNotice::new(error, Some(self.into_cause()))))
+
+        let mut problems =
+            Vec::from_iter(self.problems.iter().map(|(kind, it)| (*kind, it.listed())));
+        if let Some((ExportProblem::Violation, legs)) = problems.first_mut() {
+            legs.items = self.violating_legs;
+        }
+        let types_without_seats = self.types_without_seats.into_iter().collect();
+        let cause = NoticeCause::ExportReview { problems, types_without_seats };
+        Ok(Some(TypedNotice::new(error, Some(cause))))
     }
 
-    fn into_cause(self) -> NoticeCause {
-        let violations = Listed { items: self.violating_legs, count: self.violations.count };
-        let mut problems = vec![
-            (ExportProblem::Violation, violations),
-            (ExportProblem::NoAirplane, self.without_airplane.listed()),
-            (ExportProblem::AutomaticFlight, self.automatic_flights.listed()),
-            (ExportProblem::NoSeats, self.without_seats.listed()),
-            (ExportProblem::UncertainDetails, self.uncertain_details.listed()),
-            (ExportProblem::CancelledOnward, self.cancelled_onward.listed()),
-            (ExportProblem::OtherOnward, self.other_onward.listed()),
-            (ExportProblem::RefusedRecord, self.refused_records.listed()),
-        ];
-        problems.retain(|(_, legs)| legs.count > 0);
-
-        let types_without_seats = self.types_without_seats.into_iter().collect();
-        NoticeCause::ExportReview { problems, types_without_seats }
+    fn problem(&mut self, kind: ExportProblem) -> &mut Problem {
+        self.problems.entry(kind).or_default()
     }
 
     fn has_airplane(&mut self, rotation: Option<RotationId>) -> Result<bool> {
@@ -292,18 +274,19 @@ impl<'s> Review<'s> {
                 break;
             }
 
+            let problem = self.problems.entry(ExportProblem::Violation).or_default();
             for violation in violations {
                 let mut named = None;
                 for id in violation.other_leg(self.snapshot)?.into_iter().chain([violation.leg()]) {
                     if let Some(flight) = self.pending.remove(&id) {
-                        self.violations.count += 1;
+                        problem.count += 1;
                         named = Some((flight, id));
                     }
                 }
-                if let Some((flight, id)) = named.filter(|it| self.violations.wants_example(it.0)) {
+                if let Some((flight, id)) = named.filter(|it| problem.wants_example(it.0)) {
                     let row = self.snapshot.leg(id)?;
                     self.violating_legs.extend(row.map(|it| it.leg.label().to_string()));
-                    self.violations.examples.push((flight, violation.detail(self.snapshot)?));
+                    problem.examples.push((flight, violation.detail(self.snapshot)?));
                 }
             }
         }

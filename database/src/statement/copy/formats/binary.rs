@@ -82,15 +82,11 @@ impl BinaryRecords {
         let rest = &self.buffer[at..];
         match self.state {
             BinaryState::Header => {
-                if rest.len() < SIGNATURE.len() + 8 {
-                    return if SIGNATURE.starts_with(&rest[..rest.len().min(11)]) {
-                        Ok(None)
-                    } else {
-                        Err(bad("COPY file signature not recognized"))
-                    };
-                }
-                if &rest[..11] != SIGNATURE {
+                if !SIGNATURE.starts_with(&rest[..rest.len().min(SIGNATURE.len())]) {
                     return Err(bad("COPY file signature not recognized"));
+                }
+                if rest.len() < SIGNATURE.len() + 8 {
+                    return Ok(None);
                 }
                 let flags = int4(rest, 11).unwrap_or(0);
                 if flags & (1 << 16) != 0 {
@@ -146,10 +142,9 @@ impl BinaryRecords {
                 self.record.end_field(true);
                 continue;
             }
-            let length = usize::try_from(length).map_err(|_| bad("invalid field size"))?;
-            if length > FIELD_BYTES_MAX {
+            let Ok(length @ ..=FIELD_BYTES_MAX) = usize::try_from(length) else {
                 return Err(bad("invalid field size"));
-            }
+            };
             if offset + length > RECORD_BYTES_MAX {
                 return Err(record_too_long());
             }

@@ -238,64 +238,52 @@ impl Records {
 
     fn text_byte(&mut self, byte: u8, take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
         match self.state {
-            RecordState::End => Ok(()),
-            RecordState::CarriageReturn if byte == b'\n' => {
-                self.state = RecordState::RecordStart;
-                Ok(())
-            }
+            RecordState::End => {}
+            RecordState::CarriageReturn if byte == b'\n' => self.state = RecordState::RecordStart,
             RecordState::RecordStart | RecordState::CarriageReturn => {
                 self.begin_record();
-                self.text_byte(byte, take)
+                self.text_byte(byte, take)?;
             }
             RecordState::Field => match byte {
                 b'\\' => {
                     self.raw.push(byte);
                     self.state = RecordState::Escape;
-                    Ok(())
                 }
-                b'\n' | b'\r' => self.end_line(byte, take),
-                byte if byte == self.format.delimiter => {
-                    self.end_field();
-                    Ok(())
-                }
+                b'\n' | b'\r' => self.end_line(byte, take)?,
+                byte if byte == self.format.delimiter => self.end_field(),
                 byte => {
                     self.raw.push(byte);
                     self.record.push(byte);
-                    Ok(())
                 }
             },
-            RecordState::Escape => {
-                self.text_escape(byte);
-                Ok(())
-            }
+            RecordState::Escape => self.text_escape(byte),
             RecordState::Marker if matches!(byte, b'\n' | b'\r') => {
                 // Any data before the marker on the same line forms a record.
                 let starts_record = self.record.len() == 0 && self.raw.is_empty();
                 let result = if starts_record { Ok(()) } else { self.end_record(take) };
                 self.state = RecordState::End;
-                result
+                result?;
             }
-            RecordState::Marker => Err(corrupt_marker()),
+            RecordState::Marker => return Err(corrupt_marker()),
             RecordState::Hex(digits, value) => match hex_digit(byte).filter(|_| digits < 2) {
                 Some(digit) => {
                     self.raw.push(byte);
                     self.state = RecordState::Hex(digits + 1, (value << 4) | digit);
-                    Ok(())
                 }
-                None => self.after_escape(byte, take),
+                None => self.after_escape(byte, take)?,
             },
             RecordState::Octal(digits, value) => match octal_digit(byte).filter(|_| digits < 3) {
                 Some(digit) => {
                     self.raw.push(byte);
                     self.state = RecordState::Octal(digits + 1, (value << 3) | digit);
-                    Ok(())
                 }
-                None => self.after_escape(byte, take),
+                None => self.after_escape(byte, take)?,
             },
             RecordState::Quoted | RecordState::QuotedEscape => {
                 unreachable!("only the CSV format has quotes")
             }
         }
+        Ok(())
     }
 
     fn text_escape(&mut self, byte: u8) {
@@ -341,64 +329,51 @@ impl Records {
 
     fn csv_byte(&mut self, byte: u8, take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
         match self.state {
-            RecordState::End => Ok(()),
-            RecordState::CarriageReturn if byte == b'\n' => {
-                self.state = RecordState::RecordStart;
-                Ok(())
-            }
+            RecordState::End => {}
+            RecordState::CarriageReturn if byte == b'\n' => self.state = RecordState::RecordStart,
             RecordState::RecordStart | RecordState::CarriageReturn => {
                 self.begin_record();
-                self.csv_byte(byte, take)
+                self.csv_byte(byte, take)?;
             }
             RecordState::Quoted if byte == self.format.escape => {
                 self.state = RecordState::QuotedEscape;
-                Ok(())
             }
-            RecordState::Quoted if byte == self.format.quote => {
-                self.state = RecordState::Field;
-                Ok(())
-            }
+            RecordState::Quoted if byte == self.format.quote => self.state = RecordState::Field,
             RecordState::Quoted => {
                 self.line += u64::from(byte == b'\n');
                 self.record.push(byte);
-                Ok(())
             }
             RecordState::QuotedEscape
                 if byte == self.format.quote || byte == self.format.escape =>
             {
                 self.record.push(byte);
                 self.state = RecordState::Quoted;
-                Ok(())
             }
             RecordState::QuotedEscape if self.format.escape == self.format.quote => {
                 self.state = RecordState::Field;
-                self.csv_byte(byte, take)
+                self.csv_byte(byte, take)?;
             }
             RecordState::QuotedEscape => {
                 self.record.push(self.format.escape);
                 self.state = RecordState::Quoted;
-                self.csv_byte(byte, take)
+                self.csv_byte(byte, take)?;
             }
             RecordState::Field if byte == self.format.quote => {
                 self.quoted = true;
                 self.state = RecordState::Quoted;
-                Ok(())
             }
-            RecordState::Field if byte == b'\n' || byte == b'\r' => self.end_line(byte, take),
-            RecordState::Field if byte == self.format.delimiter => {
-                self.end_field();
-                Ok(())
-            }
+            RecordState::Field if byte == b'\n' || byte == b'\r' => self.end_line(byte, take)?,
+            RecordState::Field if byte == self.format.delimiter => self.end_field(),
             RecordState::Field => {
                 self.raw.push(byte);
                 self.record.push(byte);
-                Ok(())
             }
             RecordState::Escape
             | RecordState::Hex(..)
             | RecordState::Octal(..)
             | RecordState::Marker => unreachable!("only the text format has backslash escapes"),
         }
+        Ok(())
     }
 
     fn end_field(&mut self) {

@@ -61,17 +61,11 @@ pub(crate) fn check_privileges(context: &StatementContext, copy: &CopyFrom) -> R
     let names = &context.names;
     match &copy.target {
         // A dump's rows for this relation are only spooled and skipped.
-        CopyTarget::Table { table, .. } if dump::is_read_only(table.schema()) => {
-            names.check_privilege(Privilege::Insert, PUBLIC, "legs")
-        }
-        CopyTarget::Table { table, .. } => {
-            names.check_write(Privilege::Insert, Target::of_write(table.schema())?)?;
+        CopyTarget::Table { table, .. } if !dump::is_read_only(table.schema()) => {
+            let schema = table.schema();
+            names.check_write(Privilege::Insert, Target::of_write(schema)?)?;
             if copy.options.on_conflict == CopyConflict::Update {
-                names.check_privilege(
-                    Privilege::Update,
-                    table.schema().schema,
-                    &table.schema().name,
-                )?;
+                names.check_privilege(Privilege::Update, schema.schema, &schema.name)?;
             }
             Ok(())
         }
@@ -87,7 +81,7 @@ pub(crate) fn check_privileges(context: &StatementContext, copy: &CopyFrom) -> R
                 names.check_write(Privilege::Insert, Target::Legs)
             }
         }
-        CopyTarget::Ssim | CopyTarget::Messages => {
+        CopyTarget::Table { .. } | CopyTarget::Ssim | CopyTarget::Messages => {
             names.check_privilege(Privilege::Insert, PUBLIC, "legs")
         }
         CopyTarget::LegRotations(_) => names.check_privilege(Privilege::Update, PUBLIC, "legs"),

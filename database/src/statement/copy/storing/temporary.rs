@@ -1,7 +1,6 @@
 //! Loads COPY input into a temporary table. Unlike an import into the schedule, it follows PostgreSQL in every detail: a
 //! header does not select columns, an empty cell does not select the default, and the first bad record ends the load.
 
-use std::io::Read as _;
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError};
@@ -21,15 +20,14 @@ use crate::node::blocking::blocking_for;
 use crate::node::copy_progress::Entry;
 use crate::node::running;
 use crate::statement::copy::conversion::converter::located;
+use crate::statement::copy::conversion::input::split;
 use crate::statement::copy::formats::field::{read_binary, read_text};
 use crate::statement::copy::formats::header::{InputHead, InputShape};
 use crate::statement::copy::formats::parser::RecordParser;
 use crate::statement::copy::formats::record::Record;
-use crate::statement::copy::formats::spool::{Spooled, disk_error};
+use crate::statement::copy::formats::spool::Spooled;
 use crate::statement::read::exec_context_on;
 use crate::transaction::StatementContext;
-
-const READ_BYTES: usize = 256 << 10;
 
 /// The complete input of a COPY into a temporary table.
 pub(crate) struct TemporaryInput {
@@ -49,12 +47,8 @@ impl TemporaryInput {
             return Err(SqlError::internal("the target of COPY is not a table"));
         };
         // Defaults and the condition have no subqueries, so any snapshot will do.
-        let exec = exec_context_on(
-            context,
-            context.database.projections().snapshot(),
-            statement,
-            Vec::new(),
-        );
+        let snapshot = context.database.projections().snapshot();
+        let exec = exec_context_on(context, snapshot, statement, Vec::new());
         let (schema, oid) = (Arc::clone(table.schema()), table.schema().oid);
         let mut writer = context.temporary.current().writer(&schema, &exec)?;
         let load = move || {
@@ -138,25 +132,9 @@ impl TemporaryInput {
             let encoding = options.encoding.unwrap_or(exec.eval.settings.encoding);
             reader = Box::new(TextFile::new(reader, encoding).of_copy(table));
         }
-        let (mut parser, mut buffer) = (RecordParser::new(options), vec![0; READ_BYTES]);
         let mut take =
             |record: &Record| take(record).map_err(|error| located(error, table, record.line));
-        loop {
-            exec.eval.cancel.check()?;
-            let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
-            let parsed = if read == 0 {
-                parser.finish(&mut take)
-            } else {
-                parser.feed(&buffer[..read], &mut take)
-            };
-            match parsed {
-                Err(error) if error.context.is_none() => {
-                    return Err(located(error, table, parser.line()));
-                }
-                Ok(()) if read > 0 => {}
-                ended => return ended,
-            }
-        }
+        split(reader, RecordParser::new(options), table, &exec.eval.cancel, || (), &mut take)
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{AggregateId, AircraftType, Command, Registration, RotationId};
 use rotabase_merge::{Assignment, ConflictKind, Decision, SheetLeg, SheetMerge};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::projection::{LegRow, Snapshot};
+use rotabase_queries::projection::{Ends, LegRow, Snapshot};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::wording::listed;
@@ -260,16 +260,9 @@ impl LegAssignments {
         for (registration, airplane) in &mut self.airplanes {
             if converter.snapshot.airplane(*registration)?.is_some() {
                 let stored = converter.snapshot.rotations_of_airplane(*registration)?.into_iter();
-                airplane.rotations = stored
-                    .map(|it| {
-                        (
-                            it.rotation,
-                            it.ends.map_or(NO_SPAN, |ends| {
-                                (ends.first.departure.0, ends.last.arrival.0)
-                            }),
-                        )
-                    })
-                    .collect();
+                let span = |it: Ends| (it.first.departure.0, it.last.arrival.0);
+                airplane.rotations =
+                    stored.map(|it| (it.rotation, it.ends.map_or(NO_SPAN, span))).collect();
                 continue;
             }
             let mut row = vec![None; Target::Airplanes.columns().len()];
@@ -280,7 +273,7 @@ impl LegAssignments {
                 .filter(|_| airplane.aircraft_types.len() == 1)
                 .map(|it| Datum::text(it.as_str()));
             let change = Target::Airplanes.insert(&row, false, &mut || converter.new_id())?;
-            converter.send(
+            converter.output.send(
                 airplane.line,
                 change.requests.into_iter().map(|it| Request::new(it.id, it.command)),
             )?;
@@ -305,11 +298,8 @@ impl LegAssignments {
         for (registration, line) in
             unrouted.map(|(registration, it)| (*registration, it.line)).collect::<Vec<_>>()
         {
-            let id = names.find_or_create(
-                converter,
-                line,
-                &self.unused_name(registration, &converter.snapshot)?,
-            )?;
+            let name = self.unused_name(registration, &converter.snapshot)?;
+            let id = names.find_or_create(converter, line, &name)?;
             assign(converter, &mut self.airplanes, registration, (id, NO_SPAN))?;
         }
         Ok([from_sheet, names.created])
@@ -388,17 +378,14 @@ fn assign(
     rotations.insert(id, span);
     for other in converter.snapshot.airplanes_of_rotation(id)? {
         airplanes.entry(other.registration).and_modify(|it| _ = it.rotations.remove(&id));
-        converter.send(
-            line,
-            [Request::new(
-                AggregateId::Airplane(other.registration),
-                Command::UnassignRotation(Some(id)),
-            )],
-        )?;
+        let airplane = AggregateId::Airplane(other.registration);
+        converter
+            .output
+            .send(line, [Request::new(airplane, Command::UnassignRotation(Some(id)))])?;
     }
     let requests = [
         Request::new(AggregateId::Rotation(id), Command::RequireRotation),
         Request::new(AggregateId::Airplane(registration), Command::AddRotation(id)),
     ];
-    converter.send(line, requests)
+    converter.output.send(line, requests)
 }

@@ -1,6 +1,6 @@
 //! Raises the conflicts of a maintenance list in which a check may have moved.
 
-use rotabase_engine::schedule::{AggregateId, ChildKey, ChildRow, Command, Registration};
+use rotabase_engine::schedule::{AggregateId, ChildKey, Command, Registration};
 use rotabase_merge::{ConflictKind, Decision};
 use rotabase_queries::error::Result;
 use rotabase_queries::sql::CopyConflict;
@@ -10,17 +10,14 @@ use rotabase_raft::Request;
 use rotabase_sheets::{MovedPeriod, Rows, moved_periods};
 
 use crate::statement::copy::conversion::converter::CopyConverter;
+use crate::statement::copy::conversion::identity::period_of;
 
 /// Records the conflicts, and removes the periods that `ACCEPT` replaces.
 pub(super) fn decide(rows: &Rows, converter: &mut CopyConverter) -> Result<()> {
     let periods = |airplane: Registration| {
         converter.cancel.check()?;
         let children = converter.snapshot.children(AggregateId::Airplane(airplane))?;
-        let periods = children.rows().filter_map(|row| match row {
-            ChildRow::Period(period) => Some(period.clone()),
-            ChildRow::Rule(_) => None,
-        });
-        Ok(periods.collect())
+        Ok(children.rows().filter_map(period_of).cloned().collect())
     };
     let by_start = converter.copy.options.on_conflict != CopyConflict::Refuse;
 
@@ -37,7 +34,9 @@ pub(super) fn decide(rows: &Rows, converter: &mut CopyConverter) -> Result<()> {
             == Some(Decision::Accept)
         {
             let command = Command::RemoveChild(ChildKey::Period(stored.id));
-            converter.send(line, [Request::new(AggregateId::Airplane(airplane), command)])?;
+            converter
+                .output
+                .send(line, [Request::new(AggregateId::Airplane(airplane), command)])?;
         }
     }
     Ok(())

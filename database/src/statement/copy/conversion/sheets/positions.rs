@@ -17,7 +17,7 @@ use super::row::SheetRow;
 use crate::context::api::Severity;
 use crate::context::notice_cause::NoticeCause;
 use crate::statement::copy::conversion::converter::CopyConverter;
-use crate::statement::copy::conversion::identity::RowIds;
+use crate::statement::copy::conversion::identity::{RowIds, period_of};
 
 /// The maximum number of airplanes that one message names.
 const NAMED_MAX: usize = 20;
@@ -108,10 +108,7 @@ fn store_one(position: Position, converter: &mut CopyConverter) -> Result<Outcom
 
     let owner = AggregateId::Airplane(airplane);
     let children = converter.snapshot.children(owner)?;
-    let periods = children.rows().filter_map(|row| match row {
-        ChildRow::Period(period) => Some(period),
-        ChildRow::Rule(_) => None,
-    });
+    let periods = children.rows().filter_map(period_of);
     let begun: Vec<_> =
         periods.filter(|it| it.time.departure().0 <= converter.fields.now).collect();
     let former = begun.iter().find(|it| it.description.as_deref() == Some(POSITION_DESCRIPTION));
@@ -138,6 +135,6 @@ fn store_one(position: Position, converter: &mut CopyConverter) -> Result<Outcom
         let mut ids = RowIds::new(converter.snapshot.clone(), CopyConflict::Refuse, false);
         Command::AddChild(row(ids.position_id(airplane)?, 1))
     };
-    converter.send(line, [Request::new(owner, command)])?;
+    converter.output.send(line, [Request::new(owner, command)])?;
     Ok(Outcome::Stored)
 }

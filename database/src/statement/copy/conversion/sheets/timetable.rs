@@ -298,7 +298,7 @@ impl<'r> Timetable<'r> {
                 continue;
             }
             let request = legs::remove_leg(&row.leg, row.rotation());
-            converter.send(line, [Request::new(request.id, request.command)])?;
+            converter.output.send(line, [Request::new(request.id, request.command)])?;
             self.cancelled += 1;
             self.cancelled_legs.add(|| format!("Line {line} no longer has leg {label}."));
         }
