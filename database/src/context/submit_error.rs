@@ -7,24 +7,13 @@ use rotabase_raft::WriteError;
 use crate::node::{COMMAND_DEADLINE, running, sqlstate};
 
 /// The reason why submitted commands were not accepted.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
 pub(crate) enum SubmitError {
     /// The write path returned an error.
-    Write(WriteError<Schedule>),
+    Write(#[from] WriteError<Schedule>),
     /// The statement was cancelled, or the session or its open transaction rejected the commands.
-    Sql(SqlError),
-}
-
-impl From<WriteError<Schedule>> for SubmitError {
-    fn from(error: WriteError<Schedule>) -> Self {
-        Self::Write(error)
-    }
-}
-
-impl From<SqlError> for SubmitError {
-    fn from(error: SqlError) -> Self {
-        Self::Sql(error)
-    }
+    Sql(#[from] SqlError),
 }
 
 impl SubmitError {

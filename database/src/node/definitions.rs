@@ -149,9 +149,8 @@ impl Objects {
 
 fn check_conflict(change: &Pending, objects: &Objects) -> Result<()> {
     if objects.pending.iter().any(|pending| pending.conflicts_with(change)) {
-        return Err(sqlstate::conflict()
-            .with_detail("Another transaction is committing a change to a related role or view.")
-            .with_hint("The transaction might succeed if retried."));
+        let detail = "Another transaction is committing a change to a related role or view.";
+        return Err(sqlstate::transaction_conflict(detail.to_owned()));
     }
     Ok(())
 }

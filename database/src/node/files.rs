@@ -1,6 +1,8 @@
 //! The layout of a data directory, and functions that create it and open its log.
 
+use std::fmt::Display;
 use std::fs::DirBuilder;
+use std::io;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -44,9 +46,7 @@ pub fn make_directory(path: &Path) -> Result<()> {
         }
         DirBuilder::new().recursive(true).mode(DIRECTORY_MODE).create(path)
     };
-    made().map_err(|error| {
-        error!(IO_ERROR, "could not create directory \"{}\": {error}", path.display())
-    })
+    made().map_err(failed(format!("create directory \"{}\"", path.display())))
 }
 
 /// Fails if a single node has projections but no log. A new log would start behind the old rows, and its changes would
@@ -140,9 +140,8 @@ pub(crate) fn check_projections(
 
 /// Opens a descriptor of an existing data directory.
 pub(crate) fn open_directory(path: &Path) -> Result<Arc<OpenDirectory>> {
-    OpenDirectory::open(path).map(Arc::new).map_err(|error| {
-        error!(IO_ERROR, "could not open directory \"{}\": {error}", path.display())
-    })
+    let directory = OpenDirectory::open(path).map(Arc::new);
+    directory.map_err(failed(format!("open directory \"{}\"", path.display())))
 }
 
 /// Creates the free-space reserve for the data directory, which must already exist.
@@ -249,4 +248,9 @@ fn on_log_failure(data: &Path, failures: &FailurePolicy) -> OnFatal {
             fail(error);
         }
     })
+}
+
+/// Returns the conversion of an I/O error to the message "could not `what`".
+pub(crate) fn failed(what: impl Display) -> impl FnOnce(io::Error) -> SqlError {
+    move |error| error!(IO_ERROR, "could not {what}: {error}")
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::timeline::{NEW_ENTRY_EVENTS_MAX, Timeline};
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::subscription::{Delivered, PositionToken, Selection};
 
 use super::Database;
@@ -176,8 +176,7 @@ fn internal_position(feed: &dyn Feed, shard: ShardId, public: Position) -> Resul
 
 /// Returns the error for a position that another database has issued.
 fn other_history(detail: String) -> SqlError {
-    let message = "the token is from another database or history";
-    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+    error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the token is from another database or history")
         .with_detail(detail)
         .with_hint(
             "Check that this is the right database. If it was restored, promoted or recovered, \

@@ -15,7 +15,7 @@ pub(crate) use rotabase_queries::types::wording::{date, utc};
 use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 use rotabase_raft::trust::Exclusion;
-use rotabase_raft::{KeyError, WriteError};
+use rotabase_raft::{KeyError, NodeError, WriteError};
 
 /// The constraint name in the error for a used idempotency key.
 const IDEMPOTENCY_CONSTRAINT: &str = "changes_idempotency_key";
@@ -27,13 +27,12 @@ const KEY_WITHOUT_CHANGE_CONSTRAINT: &str = "idempotency_key_without_change";
 pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
     match error {
         WriteError::Refused { refusal, .. } => refused(&refusal),
-        WriteError::VersionMismatch { .. } => conflict(),
-        WriteError::NotLeader { shard, leader } => SqlError::new(
-            SqlState::CANNOT_CONNECT_NOW,
-            format!("shard {shard} is led by another node"),
-        )
-        .with_detail("Nothing was stored.")
-        .with_hint(format!("The leader is node {}.", leader.id)),
+        WriteError::VersionMismatch { .. } | WriteError::Conflict => conflict(),
+        WriteError::NotLeader { shard, leader } => {
+            error!(CANNOT_CONNECT_NOW, "shard {shard} is led by another node")
+                .with_detail("Nothing was stored.")
+                .with_hint(format!("The leader is node {}.", leader.id))
+        }
         WriteError::Unavailable { shard } => {
             error!(CANNOT_CONNECT_NOW, "shard {shard} currently has no leader")
                 .with_detail("Nothing was stored.")
@@ -47,7 +46,6 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
                 "Nothing was stored. The node's data has not been updated since its removal.",
             )
             .with_hint("Connect to a current member of the cluster."),
-        WriteError::Conflict => conflict(),
         WriteError::OutcomeUnknown => SqlError::new(
             SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
             "the outcome of the statement is unknown: it was submitted to the log, \
@@ -370,6 +368,19 @@ pub(crate) fn unconfirmed_catalog(reason: impl Into<String>) -> SqlError {
             "Retry, or use another node. Reads with rotabase.consistency = session or eventual \
              use this node's last known roles and views.",
         )
+}
+
+/// Converts an error of opening or converting a node.
+pub(crate) fn node_error(error: NodeError) -> SqlError {
+    match error {
+        NodeError::Store(error) => error.into(),
+        error => error!(IO_ERROR, "{error}"),
+    }
+}
+
+/// Returns a serialisation failure that only a retry of the whole transaction can resolve.
+pub(crate) fn transaction_conflict(detail: String) -> SqlError {
+    conflict().with_detail(detail).with_hint("The transaction might succeed if retried.")
 }
 
 #[cfg(test)]

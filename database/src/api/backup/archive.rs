@@ -24,6 +24,7 @@ use super::error::backup_error;
 use super::run::warn_if_new;
 use crate::node::Database;
 use crate::node::archive_options::ArchiveOptions;
+use crate::node::blocking::blocking;
 use crate::node::files::check_archive_is_set;
 use crate::node::replica::seeding;
 use crate::node::roles::{self, Objects};
@@ -118,7 +119,7 @@ async fn archive_once(
     let until = old_enough(database, options);
     let searched = Arc::clone(log);
     let folded = database.projections().positions();
-    let old = blocking(move || old_rows(&searched, until, &folded)).await??;
+    let old = blocking(move || old_rows(&searched, until, &folded)).await?;
     let has_old = old.iter().any(|(shard, first)| *first > log.first(*shard));
     if !(has_old || (has_new_catalog && has_own_archive(log, archive).await?)) {
         return Ok(());
@@ -134,7 +135,7 @@ async fn archive_once(
             if database.writes_archive() {
                 write(database, &log, options, &old, until, reread).await?;
             }
-            blocking(move || purge(&log, &archive, &old)).await?
+            blocking(move || purge(&log, &archive, &old)).await
         }
     };
     match move_entries(Reread::Nothing).await {
@@ -150,7 +151,7 @@ async fn archive_once(
 async fn probe(database: &Database, options: &ArchiveOptions) -> Result<()> {
     if database.writes_archive() {
         let place = options.place.clone();
-        blocking(move || place.check_directory_is_writable()).await?.map_err(backup_error)?;
+        blocking(move || place.check_directory_is_writable().map_err(backup_error)).await?;
     }
     check_location(database, options).await
 }
@@ -179,7 +180,7 @@ async fn has_own_archive(log: &LogStore, archive: &Arc<Archive>) -> Result<bool>
         return Ok(false);
     }
     let archive = Arc::clone(archive);
-    Ok(blocking(move || archive.refresh()).await?.map_err(backup_error)? != Positions::default())
+    Ok(blocking(move || archive.refresh().map_err(backup_error)).await? != Positions::default())
 }
 
 /// Deletes the local entries before the indexes in `old`, as far as the archive has them.
@@ -247,10 +248,6 @@ pub fn check_readable(log: &LogStore) -> Result<()> {
         }
     }
     Ok(())
-}
-
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-    crate::node::blocking::blocking(move || Ok(work())).await
 }
 
 /// Returns the first entry to keep in each shard, which is its last old entry with events. Earlier entries have been
@@ -333,12 +330,12 @@ async fn write(
         let mut next = writer.overlap_start(shard).max(log.first(shard)).min(writer.next(shard));
         while next < end {
             let log = Arc::clone(log);
-            let rows = blocking(move || log.read(shard, next..end, READ_BYTES)).await??;
+            let rows = blocking(move || Ok(log.read(shard, next..end, READ_BYTES)?)).await?;
             next = rows.last().map_or(end, |last| LogIndex(last.index.0 + 1));
             writer.push(shard, &rows).await.map_err(backup_error)?;
         }
         let log = Arc::clone(log);
-        let omitted = blocking(move || time_from(&log, shard, end, LogIndex(u64::MAX))).await??;
+        let omitted = blocking(move || time_from(&log, shard, end, LogIndex(u64::MAX))).await?;
         complete = omitted.map_or(complete, |time| complete.min(time.microseconds() - 1));
     }
     // A backup in the same location may already be complete up to a later time.

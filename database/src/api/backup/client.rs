@@ -96,16 +96,13 @@ impl ClientStatement {
 
 /// Returns the connection string `text` with another host and port.
 pub fn conninfo_at(text: &str, host: &str, port: &str) -> Result<String> {
-    let mut options = conninfo::parse(text, &|_| None)
-        .map_err(|reason| error!(INVALID_PARAMETER_VALUE, "invalid connection string: {reason}"))?;
+    let mut options = conninfo::parse(text, &|_| None)?;
 
     // The empty values also override libpq's variables.
     let replaced = [("host", host), ("port", port), ("hostaddr", ""), ("target_session_attrs", "")];
     options.extend(replaced.map(|(keyword, value)| (keyword.to_owned(), value.to_owned())));
 
-    let pairs = options.iter().map(|(keyword, value)| {
-        format!("{keyword}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
-    });
+    let pairs = options.iter().map(|(keyword, value)| conninfo::quoted_pair(keyword, value));
     Ok(pairs.collect::<Vec<_>>().join(" "))
 }
 

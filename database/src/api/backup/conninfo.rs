@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use percent_encoding::percent_decode_str;
+use rotabase_queries::error::{Result, SqlError, error};
 
 /// Connection options by keyword.
 pub(super) type Options = BTreeMap<String, String>;
@@ -41,12 +42,10 @@ const VARIABLES: [(&str, &str); 29] = [
 ];
 
 /// Returns the options that have a non-empty value. The string takes precedence over the environment.
-pub(super) fn parse(
-    text: &str,
-    environment: &impl Fn(&str) -> Option<String>,
-) -> Result<Options, String> {
+pub(super) fn parse(text: &str, environment: &impl Fn(&str) -> Option<String>) -> Result<Options> {
     let url = text.strip_prefix("postgresql://").or_else(|| text.strip_prefix("postgres://"));
-    let mut options = url.map_or_else(|| parse_pairs(text), parse_url)?;
+    let mut options =
+        url.map_or_else(|| parse_pairs(text), parse_url).map_err(|reason| invalid(&reason))?;
     for (keyword, variable) in VARIABLES {
         if !options.contains_key(keyword)
             && let Some(value) = environment(variable)
@@ -56,7 +55,7 @@ pub(super) fn parse(
     }
     // An empty value would otherwise hide a stricter PGSSLMODE.
     if options.get("sslmode").is_some_and(String::is_empty) {
-        return Err("sslmode is empty".to_owned());
+        return Err(invalid("sslmode is empty"));
     }
     options.retain(|_, value| !value.is_empty());
     Ok(options)
@@ -144,4 +143,13 @@ fn parse_pairs(text: &str) -> Result<Options, String> {
         }
         options.insert(key, value);
     }
+}
+
+/// Formats an option with its value in quotes.
+pub(super) fn quoted_pair(keyword: &str, value: &str) -> String {
+    format!("{keyword}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
+}
+
+pub(super) fn invalid(reason: &str) -> SqlError {
+    error!(INVALID_PARAMETER_VALUE, "invalid connection string: {reason}")
 }

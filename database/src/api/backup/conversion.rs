@@ -7,15 +7,15 @@ use std::sync::Arc;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::env::Clock;
 use rotabase_engine::log::LogStore;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::Result;
 use rotabase_queries::projection::delete_projections;
+use rotabase_raft::DirectoryStore;
 use rotabase_raft::torn::{AffectedTransaction, RepairEffect, TornRepair};
-use rotabase_raft::{DirectoryStore, NodeError};
 use uuid::Uuid;
 
 use super::log_check::LogState;
 use crate::node::PROJECTIONS_DIRECTORY;
-use crate::node::sqlstate::utc;
+use crate::node::sqlstate::{node_error, utc};
 
 /// Plans the repair of a log's torn transactions.
 pub(super) fn plan_repair(log: &LogStore, state: LogState) -> Result<TornRepair> {
@@ -50,10 +50,7 @@ pub(super) async fn take_over(
 ) -> Result<()> {
     let converted = rotabase_raft::rebootstrap(&store, cluster, clock).await;
     store.close();
-    converted.map_err(|error| match error {
-        NodeError::Store(error) => error.into(),
-        error => SqlError::new(SqlState::IO_ERROR, error.to_string()),
-    })
+    converted.map_err(node_error)
 }
 
 /// Returns the torn transactions of a full node's log whose missing entries exist on no node. With `is_single_node`, no other

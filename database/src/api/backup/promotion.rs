@@ -17,13 +17,12 @@ use super::archive::{attach, check_readable};
 use super::conversion::{describe_effect, drop_torn, plan_repair, take_over};
 use super::log_check::{LogState, open_log};
 use super::repeated_versions::damage_warning_of;
-use super::restore::io_error;
 use crate::node::archive_options::ArchiveOptions;
 use crate::node::cluster::{CLUSTER_DIRECTORY, is_member, logged_catalog, newest_catalog};
 use crate::node::completeness::CompletenessRecord;
 use crate::node::creation::CREATION_MARKER;
 use crate::node::files::{
-    PROJECTIONS_DIRECTORY, PROMOTION_MARKER, RECOVERY_MARKER, check_projections,
+    PROJECTIONS_DIRECTORY, PROMOTION_MARKER, RECOVERY_MARKER, check_projections, failed,
 };
 use crate::node::replica::seeding;
 use crate::node::roles::CATALOG_FILE;
@@ -200,7 +199,7 @@ pub async fn convert_to_single_node(
     check_projections(data, store.log_store(), &DbOptions::default(), false)?;
     if let Some(marker) = &marker {
         let created = std::fs::write(marker, "").and_then(|()| sync_directory(data));
-        created.map_err(|error| io_error("begin the conversion", &error))?;
+        created.map_err(failed("begin the conversion"))?;
     }
 
     for transaction in drop_torn(data, store, state, cluster)? {
@@ -209,11 +208,10 @@ pub async fn convert_to_single_node(
     take_over(open()?, cluster, clock).await?;
     failures.check()?;
 
-    remove_cluster_state(data)
-        .map_err(|error| io_error("remove the state of the old cluster", &error))?;
+    remove_cluster_state(data).map_err(failed("remove the state of the old cluster"))?;
     CompletenessRecord::forget(data);
     let finished = marker.map_or(Ok(()), std::fs::remove_file).and_then(|()| sync_directory(data));
-    finished.map_err(|error| io_error("finish the conversion", &error))
+    finished.map_err(failed("finish the conversion"))
 }
 
 /// Deletes the system shard. It is renamed first, so that a repeated conversion never reads a part of it.

@@ -13,7 +13,8 @@ use rotabase_raft::reshard::Resharding;
 
 use super::conversion::take_over;
 use super::new_log::{NewLog, append};
-use super::restore::{RestoreOptions, failed};
+use super::restore::RestoreOptions;
+use crate::node::files::failed;
 
 /// The name of the log with the backup's shard count, beside the new log.
 const SOURCE_DIRECTORY: &str = "source";

@@ -25,6 +25,7 @@ use super::new_log::{NewLog, append};
 use super::repeated_versions::{Repair, add_corrected, enforce_rules, renumber};
 use super::reshard::{OnProgress, ReshardProgress, check_shard_count, reshard};
 use crate::node::env::{SystemClock, SystemRandom};
+use crate::node::files::failed;
 use crate::node::roles::{self, CATALOG_FILE, ObjectStore, Objects};
 use crate::node::sqlstate::utc;
 use crate::node::{DatabaseConfig, LOG_DIRECTORY, make_directory};
@@ -289,10 +290,10 @@ fn lock_unused(data: &Path) -> Result<File> {
 fn refuse_used(data: &Path) -> Result<()> {
     let entries = match std::fs::read_dir(data) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
-        entries => entries.map_err(|error| io_error("read the directory", &error))?,
+        entries => entries.map_err(failed("read the directory"))?,
     };
     for entry in entries {
-        let name = entry.map_err(|error| io_error("read the directory", &error))?.file_name();
+        let name = entry.map_err(failed("read the directory"))?.file_name();
         let is_remainder =
             name == CATALOG_FILE && data.join(UNFINISHED_DIRECTORY).join(LOG_DIRECTORY).exists();
         if !is_remainder && ![UNFINISHED_DIRECTORY, "lost+found"].iter().any(|ours| name == *ours) {
@@ -302,12 +303,4 @@ fn refuse_used(data: &Path) -> Result<()> {
         }
     }
     Ok(())
-}
-
-pub(super) fn failed(what: &'static str) -> impl Fn(std::io::Error) -> SqlError {
-    move |error| io_error(what, &error)
-}
-
-pub(super) fn io_error(what: &str, error: &std::io::Error) -> SqlError {
-    error!(IO_ERROR, "could not {what}: {error}")
 }

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use rotabase_backup::{BackupError, BackupState, BackupWriter, Location, Reread};
 use rotabase_engine::position::Positions;
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::error::{Result, SqlError, error};
 use tokio::time::Instant;
-use tokio_postgres::SimpleQueryMessage;
 
 use super::error::backup_error;
 use super::repeated_versions::damage_warning;
@@ -80,36 +79,24 @@ struct Run {
 }
 
 /// The reason why streaming ended.
+#[derive(Debug, thiserror::Error)]
 enum StreamError {
     /// The node or the connection to it failed.
-    Source(UpstreamError),
+    #[error("could not stream the log from the node: {0}")]
+    Source(#[from] UpstreamError),
     /// Reading or writing the backup failed.
-    Backup(BackupError),
+    #[error(transparent)]
+    Backup(#[from] BackupError),
     /// A permanent error, which is not retried.
+    #[error(transparent)]
     Other(SqlError),
-}
-
-impl From<UpstreamError> for StreamError {
-    fn from(error: UpstreamError) -> Self {
-        Self::Source(error)
-    }
-}
-
-impl From<BackupError> for StreamError {
-    fn from(error: BackupError) -> Self {
-        Self::Backup(error)
-    }
 }
 
 impl From<StreamError> for SqlError {
     fn from(ended: StreamError) -> Self {
         match ended {
-            StreamError::Source(error) => {
-                if let Some(refusal) = error.refusal("back up") {
-                    return refusal;
-                }
-                let message = format!("could not stream the log from the node: {error}");
-                Self::new(SqlState::CANNOT_CONNECT_NOW, message)
+            StreamError::Source(ref error) => {
+                error.refusal("back up").unwrap_or_else(|| error!(CANNOT_CONNECT_NOW, "{ended}"))
             }
             StreamError::Backup(error @ BackupError::Foreign { .. }) => {
                 backup_error(error).with_hint("Use a separate backup location for each database.")
@@ -222,7 +209,7 @@ impl Run {
         place: &Location,
         hello: &Hello,
         follows: bool,
-    ) -> std::result::Result<(), StreamError> {
+    ) -> Result<(), StreamError> {
         if self.writer.is_some() {
             return Ok(());
         }
@@ -324,7 +311,7 @@ async fn follow_any_host(
     run: &mut Run,
     follows: bool,
     report: &mut impl FnMut(&BackupState),
-) -> std::result::Result<(), StreamError> {
+) -> Result<(), StreamError> {
     let mut failure = match follow(source, place, run, follows, report).await {
         Err(StreamError::Source(error)) => error,
         ended => return ended,
@@ -366,7 +353,7 @@ async fn follow(
     run: &mut Run,
     follows: bool,
     report: &mut impl FnMut(&BackupState),
-) -> std::result::Result<(), StreamError> {
+) -> Result<(), StreamError> {
     let hello = read_hello(source).await?;
     if *run.cluster.get_or_insert_with(|| hello.cluster.clone()) != hello.cluster {
         return Err(database_changed());
@@ -419,7 +406,7 @@ async fn follow(
                     }
                     let (at, positions) = match wanted.take() {
                         Some(wanted) => wanted,
-                        None => (at, asking.barrier(INSTANT_BARRIER).await?),
+                        None => (at, asking.show(INSTANT_BARRIER).await?),
                     };
                     let overlap = writer.check_overlap();
                     if overlap.is_err()
@@ -447,7 +434,7 @@ async fn follow(
                     (run.failures, run.conflicts, run.reread) = (0, 0, Reread::Nothing);
 
                     // Notify the node, which reports the backup to monitoring. A failure does not affect the backup.
-                    let _ = asking.barrier(BACKED_UP).await;
+                    let _ = asking.show::<Positions>(BACKED_UP).await;
                     notified_at = Some(Instant::now());
                     if is_due(run.reported_at, REPORT_INTERVAL) {
                         run.reported_at = notified_at;
@@ -465,18 +452,13 @@ async fn follow(
 
 /// Logs a warning if the node's log repeats or skips a version.
 async fn warn_of_damaged_aggregates(node: &Upstream) {
-    let messages = node.client().simple_query(&format!("SHOW {DAMAGED_AGGREGATES}")).await;
-    for message in messages.unwrap_or_default() {
-        if let SimpleQueryMessage::Row(row) = message
-            && let Some(warning) = row.get(0).and_then(|count| damage_warning(count.parse().ok()?))
-        {
-            tracing::warn!("{warning}");
-        }
+    if let Some(warning) = node.show(DAMAGED_AGGREGATES).await.ok().and_then(damage_warning) {
+        tracing::warn!("{warning}");
     }
 }
 
 /// Connects to the node and returns its `Hello` message.
-async fn read_hello(source: &Source) -> std::result::Result<Hello, UpstreamError> {
+async fn read_hello(source: &Source) -> Result<Hello, UpstreamError> {
     let upstream = source.connect().await?;
     upstream.entries(&Positions::default()).await?.hello().await
 }

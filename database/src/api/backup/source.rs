@@ -4,11 +4,11 @@
 
 use std::path::{Path, PathBuf};
 
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::error::{Result, SqlError, SqlState};
 use tokio_postgres::Config;
 use tokio_postgres::config::{SslMode, SslNegotiation};
 
-use super::conninfo::{self, Options};
+use super::conninfo::{self, Options, invalid, quoted_pair};
 use super::tls::Certificates;
 use crate::node::DATABASE_NAME;
 use crate::node::replica::{CONNECT_TIMEOUT, Upstream, UpstreamError};
@@ -54,7 +54,7 @@ pub struct Source {
 impl Source {
     /// Parses a libpq connection string. Omitted options come from libpq's variables in `environment`.
     pub fn parse(text: &str, environment: impl Fn(&str) -> Option<String>) -> Result<Self> {
-        let mut options = conninfo::parse(text, &environment).map_err(|reason| invalid(&reason))?;
+        let mut options = conninfo::parse(text, &environment)?;
         add_defaults(&mut options);
         let certificates = take_certificates(&mut options, || environment("HOME"))?;
         let tries_direct_tls = certificates.certificate.is_some()
@@ -73,7 +73,7 @@ impl Source {
     }
 
     /// Connects to the node.
-    pub(super) async fn connect(&self) -> std::result::Result<Upstream, UpstreamError> {
+    pub(super) async fn connect(&self) -> Result<Upstream, UpstreamError> {
         let mut connected = self.negotiate(&self.config).await;
         // The client does not move on from a host that accepts the connection and then stays silent.
         if matches!(connected, Err(UpstreamError::Late)) {
@@ -88,7 +88,7 @@ impl Source {
     }
 
     /// Connects with direct TLS first if the node may require it.
-    async fn negotiate(&self, config: &Config) -> std::result::Result<Upstream, UpstreamError> {
+    async fn negotiate(&self, config: &Config) -> Result<Upstream, UpstreamError> {
         if !self.tries_direct_tls {
             return self.connect_with(config).await;
         }
@@ -103,7 +103,7 @@ impl Source {
         }
     }
 
-    async fn connect_with(&self, config: &Config) -> std::result::Result<Upstream, UpstreamError> {
+    async fn connect_with(&self, config: &Config) -> Result<Upstream, UpstreamError> {
         let encryption = self.certificates.encryption();
         let encryption =
             encryption.map_err(|error| UpstreamError::Secure(std::io::Error::other(error)))?;
@@ -123,8 +123,8 @@ pub(super) fn without_password(
     text: &str,
     environment: &impl Fn(&str) -> Option<String>,
 ) -> Result<String> {
-    let mut given = conninfo::parse(text, &|_| None).map_err(|reason| invalid(&reason))?;
-    let mut resolved = conninfo::parse(text, environment).map_err(|reason| invalid(&reason))?;
+    let mut given = conninfo::parse(text, &|_| None)?;
+    let mut resolved = conninfo::parse(text, environment)?;
     add_defaults(&mut resolved);
     given.remove("password");
     let address = ["host", "port", "user", "dbname"].map(|keyword| {
@@ -135,13 +135,9 @@ pub(super) fn without_password(
         if !value.contains(|it: char| it.is_whitespace() || it == '\\' || it == '\'') {
             return format!("{keyword}={value}");
         }
-        format!("{keyword}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
+        quoted_pair(&keyword, &value)
     };
     Ok(address.into_iter().flatten().chain(given).map(pair).collect::<Vec<_>>().join(" "))
-}
-
-fn invalid(reason: &str) -> SqlError {
-    error!(INVALID_PARAMETER_VALUE, "invalid connection string: {reason}")
 }
 
 /// Adds the default values, and replaces synonyms with the keywords of the PostgreSQL client.
@@ -242,8 +238,7 @@ fn client_config(options: &Options) -> Result<Config> {
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
                 .with_hint(format!("Remove it from the connection string{unset}.")));
         }
-        let escaped = value.replace('\\', "\\\\").replace('\'', "\\'");
-        text.extend([keyword, "='", &escaped, "' "]);
+        text.extend([&quoted_pair(keyword, value), " "]);
     }
     text.parse().map_err(|error: tokio_postgres::Error| {
         let cause = std::error::Error::source(&error).map(ToString::to_string);

@@ -19,8 +19,9 @@ use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::cluster::RepairSource;
 
 use super::member::{is_member, others};
-use super::repair_directories::{Directories, failed};
+use super::repair_directories::Directories;
 use crate::node::DatabaseConfig;
+use crate::node::files::failed;
 use crate::node::replica::UpstreamSource;
 
 /// The name of the marker file that describes the corruption. It stays in the data directory until the log is repaired.
@@ -48,8 +49,7 @@ pub(crate) fn clear_repair_marker(data: &Path) -> Result<()> {
     if !is_marked_for_repair(data) {
         return Ok(());
     }
-    fs::remove_file(data.join(MARKER_FILE))
-        .map_err(|error| failed("finish the repair of the log", &error))
+    fs::remove_file(data.join(MARKER_FILE)).map_err(failed("finish the repair of the log"))
 }
 
 /// Repairs the corrupt log of a database for which [`has_repair_source`] holds.
@@ -66,7 +66,7 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
     if !is_marked_for_repair(&config.path) {
         // Write the marker file first, so that the next start finishes the directory swap if a crash interrupts it.
         let noted = mark_for_repair(&config.path, "a table file of the log is corrupt");
-        noted.map_err(|error| failed("begin the repair of the log", &error))?;
+        noted.map_err(failed("begin the repair of the log"))?;
     }
 
     let what = fs::read_to_string(config.path.join(MARKER_FILE)).unwrap_or_default();

@@ -316,12 +316,10 @@ fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Resul
     }
     let (here, there) = (utc(here), utc(there));
     let seconds = config.clock_offset_max.as_secs();
-    Err(SqlError::new(
-        SqlState::CANNOT_CONNECT_NOW,
-        format!(
-            "cannot join the cluster: this node's clock reads {here}, \
+    Err(error!(
+        CANNOT_CONNECT_NOW,
+        "cannot join the cluster: this node's clock reads {here}, \
              but the clock of {seed} reads {there}"
-        ),
     )
     .with_hint(format!(
         "Synchronize the clocks. They may differ by at most {seconds} seconds (clock_offset_max)."

@@ -10,6 +10,7 @@ use rotabase_engine::db::{Db, sync_directory};
 use rotabase_queries::error::{Result, SqlError, error};
 
 use crate::node::LOG_DIRECTORY;
+use crate::node::files::failed;
 
 /// The maximum length of a chain of symbolic links, as in Linux.
 const LINKS_MAX: usize = 40;
@@ -26,8 +27,7 @@ impl Directories {
     /// Returns the paths for the log of a data directory. Fails if that log cannot be replaced.
     pub(super) fn of(data: &Path) -> Result<Self> {
         let named = data.join(LOG_DIRECTORY);
-        let unresolved = |error| failed(&format!("resolve \"{}\"", named.display()), &error);
-        let log = resolve(&named).map_err(unresolved)?;
+        let log = resolve(&named).map_err(failed(format!("resolve \"{}\"", named.display())))?;
 
         let parent = match log.parent() {
             Some(parent) if !is_mount_point(&log, parent) => parent.to_owned(),
@@ -76,7 +76,7 @@ impl Directories {
             fs::set_permissions(&self.repaired, permissions)
         };
         create().map_err(|error| {
-            failed(&format!("create directory \"{}\"", self.repaired.display()), &error).with_hint(
+            failed(format!("create directory \"{}\"", self.repaired.display()))(error).with_hint(
                 "The repair copies the log into this directory. Allow the node to create it, or \
                  replace the node if the other nodes have a quorum without it.",
             )
@@ -102,13 +102,13 @@ impl Directories {
             sync_directory(&self.log)
         };
         let what = format!("move other files out of \"{}\"", self.corrupt.display());
-        move_back().map_err(|error| failed(&what, &error))?;
+        move_back().map_err(failed(what))?;
         remove(&self.corrupt)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> Result<()> {
         let renamed = fs::rename(from, to).and_then(|()| sync_directory(&self.parent));
-        renamed.map_err(|error| failed(&format!("rename \"{}\"", from.display()), &error))
+        renamed.map_err(failed(format!("rename \"{}\"", from.display())))
     }
 }
 
@@ -160,13 +160,7 @@ fn irreplaceable(log: &Path, why: &str) -> SqlError {
 
 fn remove(directory: &Path) -> Result<()> {
     match fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(failed(&format!("remove \"{}\"", directory.display()), &error))
-        }
-        Ok(()) | Err(_) => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.map_err(failed(format!("remove \"{}\"", directory.display()))),
     }
-}
-
-pub(super) fn failed(what: &str, error: &io::Error) -> SqlError {
-    error!(IO_ERROR, "could not {what}: {error}")
 }

@@ -339,11 +339,6 @@ impl Upstream {
         })
     }
 
-    /// Queries the positions of a barrier. `name` is a setting such as [`BARRIER`].
-    pub(crate) async fn barrier(&self, name: &str) -> Result<Positions, UpstreamError> {
-        self.show(name).await
-    }
-
     /// Sends a replica's report.
     pub(super) async fn report(&self, report: Report) -> Result<(), UpstreamError> {
         let json =
@@ -352,7 +347,7 @@ impl Upstream {
     }
 
     /// Queries and parses the value of a barrier's setting.
-    pub(super) async fn show<T: std::str::FromStr>(&self, name: &str) -> Result<T, UpstreamError> {
+    pub(crate) async fn show<T: std::str::FromStr>(&self, name: &str) -> Result<T, UpstreamError> {
         let answer = self.client.simple_query(&format!("SHOW {name}")).await?;
         let text = answer.iter().find_map(|message| match message {
             SimpleQueryMessage::Row(row) => row.get(0),
@@ -434,7 +429,8 @@ fn message(
         Kind::Row(kind) => {
             let shard = u16::try_from(row.try_get::<i32>(0)?).map_err(|_| malformed())?;
             let index = u64::try_from(row.try_get::<i64>(1)?).map_err(|_| malformed())?;
-            let leader = Leader { term: bits(row.try_get(3)?), node: bits(row.try_get(4)?) };
+            let (term, node): (i64, i64) = (row.try_get(3)?, row.try_get(4)?);
+            let leader = Leader { term: term.cast_unsigned(), node: node.cast_unsigned() };
             let payload = Bytes::copy_from_slice(payload);
             Message::Row(ShardId(shard), LogRow { index: LogIndex(index), leader, kind, payload })
         }
@@ -458,20 +454,10 @@ fn message(
     })
 }
 
-/// Reinterprets a signed SQL `bigint` as the `u64` with the same bits.
-fn bits(number: i64) -> u64 {
-    u64::from_be_bytes(number.to_be_bytes())
-}
-
 /// Splits an address into host and port, using the default port if it has none.
 pub(super) fn address(node: &str) -> (&str, u16) {
-    let (host, port) = match node.rsplit_once(':') {
-        Some((host, port)) => match port.parse() {
-            Ok(port) => (host, port),
-            Err(_) => (node, PORT_DEFAULT),
-        },
-        None => (node, PORT_DEFAULT),
-    };
+    let split = node.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    let (host, port) = split.unwrap_or((node, PORT_DEFAULT));
     (host.trim_start_matches('[').trim_end_matches(']'), port)
 }
 

@@ -73,7 +73,7 @@ impl ResolvedSubjects {
 }
 
 fn conflict(kind: &str, name: &str) -> SqlError {
-    sqlstate::conflict()
-        .with_detail(format!("Another transaction has renamed or recreated {kind} \"{name}\"."))
-        .with_hint("The transaction might succeed if retried.")
+    sqlstate::transaction_conflict(format!(
+        "Another transaction has renamed or recreated {kind} \"{name}\"."
+    ))
 }

@@ -1,7 +1,7 @@
 //! Validates setting values and converts them to the canonical form that `SHOW` prints.
 
 use rotabase_queries::catalog::setting_unit::{ParseSettingError, SettingUnit, read_integer};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, invalid};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::subscription::PositionToken;
 use rotabase_queries::types::datetime::{DateStyle, zone};
@@ -24,10 +24,6 @@ pub(crate) fn bad_value(setting: &Setting, value: &str) -> SqlError {
         }
         _ => error,
     }
-}
-
-fn invalid(message: String) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
 fn key_too_long(bytes: usize) -> SqlError {

@@ -1,7 +1,7 @@
 //! Checks the node type that a configuration requests.
 
 use rotabase_engine::db::Db;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, invalid};
 use rotabase_raft::{DirectoryStore, NodeType};
 
 use crate::node::cluster::is_marked_for_repair;
@@ -35,11 +35,7 @@ pub(crate) fn check_recorded(config: &DatabaseConfig, store: &DirectoryStore) ->
     let message = format!(
         "cannot start a {requested} node: data directory \"{data}\" belongs to a {recorded} node"
     );
-    Err(invalid(&message).with_hint(format!(
+    Err(invalid(message).with_hint(format!(
         "The node type is fixed. Omit --node-type and node_type, or keep this directory and join a new {requested} node with another one."
     )))
-}
-
-fn invalid(message: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }

@@ -105,7 +105,7 @@ fn text_array(values: &[String]) -> Datum {
         return Datum::Null;
     }
     let elements = values.iter().map(Datum::text).collect();
-    Datum::Array(ArrayValue { element: Text, dimensions: vec![(values.len(), 1)], elements }.into())
+    Datum::Array(ArrayValue::list(Text, elements).into())
 }
 
 fn shifted(time: UtcTime, minutes: Option<i16>) -> Result<Datum> {

@@ -7,7 +7,7 @@ use rotabase_planning::{
     Closure, FERRY_COST_DEFAULT, FerryFlight, Fix, REPAIR_DELAY_MAX, Repair, Repaired, Rerouting,
     Restrictions, RoutingChanges, RoutingWindow, Unreachable, fit, repair, unknown_airplane,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState, bail};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, invalid};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::types::compare::span;
 use rotabase_queries::types::{Datum, PgType};
@@ -110,10 +110,6 @@ pub(super) fn assumed_position(
     (airplane, airport): &(Registration, AirportCode),
 ) -> AssumedPosition {
     AssumedPosition { registration: airplane.to_string(), airport: airport.to_string() }
-}
-
-fn invalid(message: impl Into<String>) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message.into())
 }
 
 /// Reads the first three arguments of a procedure. Errors describe its work with `verb`.

@@ -110,9 +110,7 @@ pub(super) async fn alter_role(
 }
 
 fn concurrent_change(name: &str) -> SqlError {
-    sqlstate::conflict()
-        .with_detail(format!("Another transaction has altered role \"{name}\"."))
-        .with_hint("The transaction might succeed if retried.")
+    sqlstate::transaction_conflict(format!("Another transaction has altered role \"{name}\"."))
 }
 
 pub(super) async fn rename_role(

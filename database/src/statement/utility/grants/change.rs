@@ -211,11 +211,9 @@ fn remove_dependents(objects: &mut Objects, target: &AclObject, cascade: bool) -
 
 fn changed_grantor(user: &str, target: &AclObject) -> SqlError {
     let object = object_name(target);
-    sqlstate::conflict()
-        .with_detail(format!(
-            "Another transaction has changed the grant options of role \"{user}\" on \"{object}\"."
-        ))
-        .with_hint("The transaction might succeed if retried.")
+    sqlstate::transaction_conflict(format!(
+        "Another transaction has changed the grant options of role \"{user}\" on \"{object}\"."
+    ))
 }
 
 fn dependent_grant(grantor: &str, entry: &AclEntry, grantee: &str) -> SqlError {

@@ -7,7 +7,7 @@ mod resolve;
 
 use change::{Action, GrantChange, object_name};
 use rotabase_queries::catalog::is_read_with_legs;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{Grant, GrantObjects};
 
 use crate::context::api::Severity;
@@ -67,8 +67,7 @@ fn missing_options(
     }
     let amount = if allowed.is_empty() { "no" } else { "not all" };
     let verb = if grant.grant { "were granted" } else { "could be revoked" };
-    let message = format!("{amount} privileges {verb} for \"{}\"", object_name(target));
-    Ok(Some(SqlError::new(SqlState::WARNING, message)))
+    Ok(Some(error!(WARNING, "{amount} privileges {verb} for \"{}\"", object_name(target))))
 }
 
 /// Returns at most one warning per grantee of a REVOKE, about a privilege that the role unexpectedly keeps.

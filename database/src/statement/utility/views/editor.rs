@@ -297,12 +297,10 @@ impl<'a> ViewEditor<'a> {
                 || (now.query != input.query && types(&now) != types(input))
         };
         let Some(changed) = inputs.iter().find(is_changed) else { return Ok(()) };
-        Err(sqlstate::conflict()
-            .with_detail(format!(
-                "Another transaction has changed view {}, which the new view reads.",
-                changed.name
-            ))
-            .with_hint("The transaction might succeed if retried."))
+        Err(sqlstate::transaction_conflict(format!(
+            "Another transaction has changed view {}, which the new view reads.",
+            changed.name
+        )))
     }
 }
 

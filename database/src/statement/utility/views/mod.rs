@@ -126,11 +126,9 @@ fn is_same_view(earlier: &StoredView, later: &StoredView) -> bool {
 
 /// Returns the error for a replay that would replace or drop a view which the statement itself did not affect.
 fn unseen_view(name: &str, action: &str) -> SqlError {
-    sqlstate::conflict()
-        .with_detail(format!(
-            "Another transaction has defined view {name}, which this one would {action}."
-        ))
-        .with_hint("The transaction might succeed if retried.")
+    sqlstate::transaction_conflict(format!(
+        "Another transaction has defined view {name}, which this one would {action}."
+    ))
 }
 
 /// Executes ALTER VIEW or COMMENT.
