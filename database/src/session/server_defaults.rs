@@ -58,7 +58,7 @@ impl Session {
             }
         }
         for (name, value) in &*shared.running.shown_settings() {
-            self.context.settings.set_fixed(name, value.clone());
+            self.context.settings.store(name, value.clone());
         }
         self.context.resources = Arc::new(shared.resources());
         follow_defaults(&mut self.context);

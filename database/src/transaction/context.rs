@@ -128,7 +128,7 @@ impl StatementContext {
             }
             revision => format!("{position},{CATALOG_PAIR_PREFIX}{revision}"),
         };
-        self.settings.set_fixed("rotabase.position", token);
+        self.settings.store("rotabase.position", token);
     }
 
     /// Returns whether an explicit or implicit transaction is open.
@@ -204,7 +204,7 @@ impl StatementContext {
     /// Updates the `is_superuser` setting from the current role.
     fn show_role(&mut self) {
         let is_superuser = if self.names.is_superuser() { "on" } else { "off" };
-        self.settings.set_fixed("is_superuser", is_superuser.to_owned());
+        self.settings.store("is_superuser", is_superuser.to_owned());
     }
 
     /// Changes roles, grants or views. In a transaction the change is deferred until commit; otherwise it is stored

@@ -133,7 +133,7 @@ pub(crate) fn show_modes(context: &mut StatementContext) {
         ("transaction_read_only", on(modes.read_only)),
         ("transaction_deferrable", on(modes.deferrable)),
     ] {
-        context.settings.set_fixed(name, value.to_owned());
+        context.settings.store(name, value.to_owned());
     }
 }
 
@@ -167,7 +167,7 @@ pub(crate) fn follow_defaults(context: &mut StatementContext) {
         let default = context.settings.get(&format!("default_{name}")).unwrap_or_default();
         let always = name == "transaction_read_only" && context.database.replica().is_some();
         let default = if always { "on".to_owned() } else { default.to_owned() };
-        context.settings.set_fixed(name, default);
+        context.settings.store(name, default);
     }
 }
 

@@ -31,7 +31,7 @@ impl SessionSettings {
     /// Sets the values by which a client with several hosts recognises that this node accepts no writes.
     pub(crate) fn report_read_only(&mut self) {
         for name in ["default_transaction_read_only", "transaction_read_only"] {
-            self.set_fixed(name, "on".to_owned());
+            self.store(name, "on".to_owned());
         }
         self.defaults = Arc::clone(&self.shared.all);
     }
@@ -69,9 +69,6 @@ impl SessionSettings {
     /// Returns the name of the result column of `SHOW name`.
     pub(crate) fn column_name(name: &str) -> String {
         let name = name.to_ascii_lowercase();
-        SETTINGS
-            .iter()
-            .find(|it| it.name == name)
-            .map_or(name.clone(), |it| display_name(it.name).to_owned())
+        find(&name).map_or(name, |it| display_name(it.name).to_owned())
     }
 }

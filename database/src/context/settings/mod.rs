@@ -27,9 +27,11 @@ use rotabase_queries::types::{Datum, Encoding, ObjectNames, PgType, text};
 use super::api::{Logged, StatementLog};
 use super::notices::MessageLevel;
 use crate::node::Consistency;
-use crate::node::settings::table::{IDEMPOTENCY_KEY, SETTINGS, Setting, SettingKind, display_name};
+use crate::node::settings::table::{
+    IDEMPOTENCY_KEY, REPORTED, SETTINGS, Setting, SettingKind, display_name,
+};
 use crate::node::settings::value::{bad_value, normalise, search_path};
-use crate::node::settings::{CONSISTENCY, find, is_fixed, support, unknown};
+use crate::node::settings::{CONSISTENCY, find, find_unless_custom, is_fixed, support, unknown};
 
 /// The name of the setting that selects the scenario.
 pub(crate) const SCENARIO: &str = "rotabase.scenario";
@@ -175,14 +177,9 @@ impl SessionSettings {
     /// Sets a value without checking the size limit, so that an earlier value can always be restored.
     fn assign(&mut self, name: &str, value: &str) -> Result<()> {
         let name = name.to_ascii_lowercase();
-        let setting = match find(&name) {
-            Ok(setting) => setting,
-            // As in PostgreSQL, an unknown name with a dot is a custom setting that accepts any value.
-            Err(_) if name.contains('.') && !name.starts_with("rotabase.") => {
-                self.store(&name, value.to_owned());
-                return Ok(());
-            }
-            Err(error) => return Err(error),
+        let Some(setting) = find_unless_custom(&name)? else {
+            self.store(&name, value.to_owned());
+            return Ok(());
         };
         let value = match setting.kind {
             SettingKind::Instant => self.instant(value)?,
@@ -367,16 +364,8 @@ impl SessionSettings {
 
     /// Returns the settings that are reported to the client at start-up.
     pub(crate) fn reportable(&self) -> Vec<(String, String)> {
-        SETTINGS
-            .iter()
-            .filter(|it| it.reported)
-            .map(|it| {
-                (
-                    display_name(it.name).to_owned(),
-                    self.shared.all.get(it.name).cloned().unwrap_or_default(),
-                )
-            })
-            .collect()
+        let value = |name| self.get(name).map_or_default(str::to_owned);
+        REPORTED.map(|name| (display_name(name).to_owned(), value(name))).into()
     }
 
     /// Takes the reported settings that have changed since the last call.
@@ -449,18 +438,13 @@ impl SessionSettings {
         self.consistency
     }
 
-    /// Sets a read-only setting on behalf of the server.
-    pub(crate) fn set_fixed(&mut self, name: &str, value: String) {
-        self.store(name, value);
-    }
-
-    fn store(&mut self, name: &str, value: String) {
+    /// Sets a value without any check, and notes the change if the setting is reported.
+    pub(crate) fn store(&mut self, name: &str, value: String) {
         if self.shared.all.get(name) == Some(&value) {
             return;
         }
-        if let Some(setting) = SETTINGS.iter().find(|it| it.name == name && it.reported) {
+        if let Some(name) = REPORTED.into_iter().find(|it| *it == name).map(display_name) {
             // Keep only the latest value, because the console's sessions never take the changes.
-            let name = display_name(setting.name);
             self.reported.retain(|(other, _)| other != name);
             self.reported.push((name.to_owned(), value.clone()));
         }
@@ -513,7 +497,7 @@ impl SessionSettings {
             "search_path" => {
                 Arc::make_mut(&mut self.shared).search_path = search_path(value, &self.shared.user);
             }
-            "statement_timeout" => self.statement_timeout = timeout(value),
+            "statement_timeout" => self.statement_timeout = parse_timeout(value),
             "pg_stat_statements.track" => self.tracks_statements = value != "none",
             "client_min_messages" => self.message_level = MessageLevel::named(value),
             name if name.starts_with("log_") => self.parse_log(name, value),
@@ -577,8 +561,8 @@ fn duration(value: &str) -> Option<Duration> {
     u64::try_from(read).ok().map(Duration::from_millis)
 }
 
-/// Like [`duration`], but also returns `None` for 0, which disables a timeout.
-fn timeout(value: &str) -> Option<Duration> {
+/// Returns the duration in the value of a timeout setting, or `None` if it is 0.
+pub fn parse_timeout(value: &str) -> Option<Duration> {
     duration(value).filter(|it| !it.is_zero())
 }
 

@@ -49,11 +49,7 @@ pub fn check_session_default(name: &str, value: &str) -> Result<()> {
 
 /// Checks that `name` and `value` are valid as a default. Interprets the value with the given `settings`.
 pub(crate) fn check_default(name: &str, value: &str, settings: &Settings) -> Result<()> {
-    let setting = match find(name) {
-        Ok(setting) => setting,
-        Err(_) if name.contains('.') && !name.starts_with("rotabase.") => return Ok(()),
-        Err(error) => return Err(error),
-    };
+    let Some(setting) = find_unless_custom(name)? else { return Ok(()) };
     if setting.name == IDEMPOTENCY_KEY && !value.is_empty() {
         return Err(bad_value(setting, value)
             .with_detail("A key identifies one transaction, so it cannot be a default.")
@@ -74,4 +70,13 @@ pub(crate) fn unknown(name: &str) -> SqlError {
     error
         .with_detail("The setting was removed. Writers now wait, and lose no update.")
         .with_hint("Remove the setting. To validate all reads, use REPEATABLE READ.")
+}
+
+/// Like [`find`], but returns `None` for a custom setting. As in PostgreSQL, that is an unknown name with a dot, and it
+/// accepts any value.
+pub(crate) fn find_unless_custom(name: &str) -> Result<Option<&'static Setting>> {
+    match find(name) {
+        Err(_) if name.contains('.') && !name.starts_with("rotabase.") => Ok(None),
+        found => found.map(Some),
+    }
 }
