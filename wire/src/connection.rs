@@ -177,8 +177,7 @@ impl<S: SessionApi> Connection<S> {
     async fn fail_message(&mut self, letter: u8, error: &SqlError) {
         self.report(error);
         if matches!(letter, b'Q' | b'F' | b'S') {
-            self.end_transaction().await;
-            self.ready();
+            self.sync().await;
         } else {
             self.skipping = true;
         }
@@ -227,14 +226,8 @@ impl<S: SessionApi> Connection<S> {
         Body::new(self.link.input.slice(&frame.body)).end()
     }
 
-    /// Handles Sync, which ends the implicit transaction.
+    /// Commits or rolls back the implicit transaction, reports any error to the client, and sends ReadyForQuery.
     pub(crate) async fn sync(&mut self) {
-        self.end_transaction().await;
-        self.ready();
-    }
-
-    /// Commits or rolls back the implicit transaction, and reports any error to the client.
-    pub(crate) async fn end_transaction(&mut self) {
         let ended = self.link.drive(pin!(self.session.sync())).await;
         if let Err(error) = ended {
             self.report(&error);
@@ -243,6 +236,7 @@ impl<S: SessionApi> Connection<S> {
         if self.session.transaction_status() == b'I' {
             self.portal = None;
         }
+        self.ready();
     }
 
     /// Sends a statement's error and marks the transaction as failed.
@@ -307,80 +301,82 @@ impl<S: SessionApi> Connection<S> {
             RowsTag::Fixed(tag) => self.complete(tag),
         }
     }
-}
 
-/// Sends up to `limit` rows, or all rows if it is 0. Returns the number sent and whether the result is exhausted. As in
-/// PostgreSQL, reaching the limit does not check whether more rows exist.
-pub(crate) async fn send_rows(
-    link: &mut Link,
-    session: &mut impl SessionApi,
-    cursor: &mut RowCursor,
-    formats: &Formats,
-    limit: u64,
-) -> Outcome<(u64, bool)> {
-    let settings = session.settings();
-    let may_have_committed = cursor.rows.may_have_committed();
-    let mut sent = 0;
-    loop {
-        // A query streams small batches, but RETURNING and FETCH return all their rows in one.
-        offload::rest_if_large(cursor.batch.rows).await;
-        let width = cursor.batch.width;
-        let mut conversion = None;
-        while cursor.next < cursor.batch.rows {
-            if limit != 0 && sent == limit {
-                return Ok((sent, false));
-            }
-
-            let row = &cursor.batch.values[cursor.next * width..(cursor.next + 1) * width];
-            let (mut slot, mut memory) = (None, None);
-            if is_large(row, formats) {
-                offload::rest().await;
-                memory = reserve(row, formats, session).map_err(|error| {
-                    if may_have_committed { after_write(error, session) } else { error }
-                })?;
-                if may_have_committed {
-                    slot = Some(Arc::clone(link.slot()));
-                } else if conversion.is_none() {
-                    conversion = session.begin_conversion();
+    /// Sends up to `limit` rows, or all rows if it is 0. Returns the number sent and whether the result is exhausted. As
+    /// in PostgreSQL, reaching the limit does not check whether more rows exist.
+    pub(crate) async fn send_rows(
+        &mut self,
+        cursor: &mut RowCursor,
+        formats: &Formats,
+        limit: u64,
+    ) -> Outcome<(u64, bool)> {
+        let Self { link, session, .. } = self;
+        let settings = session.settings();
+        let may_have_committed = cursor.rows.may_have_committed();
+        let mut sent = 0;
+        let ended = 'rows: loop {
+            // A query streams small batches, but RETURNING and FETCH return all their rows in one.
+            offload::rest_if_large(cursor.batch.rows).await;
+            let width = cursor.batch.width;
+            let mut conversion = None;
+            while cursor.next < cursor.batch.rows {
+                if limit != 0 && sent == limit {
+                    break 'rows false;
                 }
-            }
-            {
-                let mut meter = match (&slot, &conversion) {
-                    (Some(slot), _) => Meter::new(&**slot),
-                    (_, Some(conversion)) => Meter::new(&**conversion),
-                    _ => Meter::unlimited(),
-                };
-                put_row(
-                    &mut link.output,
-                    row,
-                    &cursor.rows.columns,
-                    formats,
-                    &settings,
-                    &mut meter,
-                )?;
-            }
-            cursor.next += 1;
-            sent += 1;
-            if link.is_full() {
-                link.flush().await?;
-            }
-            drop(memory);
-        }
-        drop(conversion);
 
-        if limit != 0 && sent == limit {
-            return Ok((sent, false));
-        }
-        if cursor.ended {
-            return Ok((sent, true));
-        }
+                let row = &cursor.batch.values[cursor.next * width..(cursor.next + 1) * width];
+                let (mut slot, mut memory) = (None, None);
+                if is_large(row, formats) {
+                    offload::rest().await;
+                    memory = reserve(row, formats, session).map_err(|error| {
+                        if may_have_committed { after_write(error, session) } else { error }
+                    })?;
+                    if may_have_committed {
+                        slot = Some(Arc::clone(link.slot()));
+                    } else if conversion.is_none() {
+                        conversion = session.begin_conversion();
+                    }
+                }
+                {
+                    let mut meter = match (&slot, &conversion) {
+                        (Some(slot), _) => Meter::new(&**slot),
+                        (_, Some(conversion)) => Meter::new(&**conversion),
+                        _ => Meter::unlimited(),
+                    };
+                    put_row(
+                        &mut link.output,
+                        row,
+                        &cursor.rows.columns,
+                        formats,
+                        &settings,
+                        &mut meter,
+                    )?;
+                }
+                cursor.next += 1;
+                sent += 1;
+                if link.is_full() {
+                    link.flush().await?;
+                }
+                drop(memory);
+            }
+            drop(conversion);
 
-        let batch = match cursor.rows.take_ready() {
-            Some(batch) => Some(batch),
-            None => link.drive(pin!(cursor.rows.next_batch())).await?,
+            if limit != 0 && sent == limit {
+                break false;
+            }
+            if cursor.ended {
+                break true;
+            }
+
+            let batch = match cursor.rows.take_ready() {
+                Some(batch) => Some(batch),
+                None => link.drive(pin!(cursor.rows.next_batch())).await?,
+            };
+            cursor.next = 0;
+            cursor.ended = batch.is_none();
+            cursor.batch = batch.unwrap_or_default();
         };
-        cursor.next = 0;
-        cursor.ended = batch.is_none();
-        cursor.batch = batch.unwrap_or_default();
+        self.metrics.rows_sent.add(sent);
+        Ok((sent, ended))
     }
 }

@@ -5,19 +5,20 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use rotabase_database::internal::session::api::PLAN_CHANGED;
+use rotabase_database::internal::session::api::in_failed_transaction;
 use rotabase_database::internal::session::portals::{Taken, cannot_run, no_portal};
 use rotabase_database::internal::session::{
     ExecuteOptions, Execution, Formats, Portal, PortalState, Prepared, RowCursor, RowsTag,
     SessionApi,
 };
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::functions::limit::LARGE_BYTES_MIN;
 use rotabase_queries::types::text::ReadContext;
 use rotabase_queries::types::{Datum, PgType};
 
-use crate::connection::{Connection, send_rows};
+use crate::connection::Connection;
 use crate::failure::Outcome;
 use crate::input::{Body, Frame};
 use crate::values::read_parameter;
@@ -57,15 +58,9 @@ impl<S: SessionApi> Connection<S> {
         let statement = body.text()?;
         let prepared = find_described(&mut self.unnamed, &mut self.session, statement)?;
         if self.session.transaction_status() == b'E' && !ends_failed_transaction(prepared.command) {
-            return Err(aborted().into());
+            return Err(in_failed_transaction().into());
         }
-        let settings = self.session.settings();
-        // Read the clock only if a parameter's type accepts values such as `now` or `today`.
-        let timeless = prepared.parameters.iter().all(|ty| is_timeless(*ty));
-        let now = if timeless { 0 } else { self.session.transaction_time() };
-        let context = ReadContext { settings: &settings, now };
-        let names = BindNames { portal, statement };
-        let (parameters, formats) = read_bind(body, names, &prepared, &context, &self.session)
+        let (parameters, formats) = read_bind(body, portal, statement, &prepared, &self.session)
             .inspect_err(|error| self.session.log_rejected(&prepared, error))?;
         let hidden_tables = self.session.hidden_tables()?;
         let bound =
@@ -92,7 +87,7 @@ impl<S: SessionApi> Connection<S> {
             b'S' => {
                 let prepared = find_described(&mut self.unnamed, &mut self.session, name)?;
                 if aborted_now && prepared.columns.is_some() {
-                    return Err(aborted().into());
+                    return Err(in_failed_transaction().into());
                 }
                 output.parameter_description(prepared.parameters.iter().map(|ty| ty.oid()));
                 match &prepared.columns {
@@ -105,7 +100,7 @@ impl<S: SessionApi> Connection<S> {
             b'P' if name.is_empty() => match &self.portal {
                 None => return Err(no_portal(name).into()),
                 Some(portal) => match &portal.prepared.columns {
-                    Some(_) if aborted_now => return Err(aborted().into()),
+                    Some(_) if aborted_now => return Err(in_failed_transaction().into()),
                     Some(columns) if portal.formats == Formats::Text => {
                         output.row_description_of_text(columns, &portal.prepared.described);
                     }
@@ -116,7 +111,7 @@ impl<S: SessionApi> Connection<S> {
                 },
             },
             b'P' => match self.session.portals().shape(name)? {
-                (Some(_), _) if aborted_now => return Err(aborted().into()),
+                (Some(_), _) if aborted_now => return Err(in_failed_transaction().into()),
                 (Some(columns), formats) => {
                     output.row_description(&columns, |index| formats.code(index));
                 }
@@ -195,9 +190,7 @@ impl<S: SessionApi> Connection<S> {
         let execution = self.link.drive(pin!(self.session.fetch(name, options))).await?;
         let Execution::Rows(rows) = execution else { return Err(cannot_run(name).into()) };
         let mut cursor = RowCursor::new(rows);
-        let (sent, _) =
-            send_rows(&mut self.link, &mut self.session, &mut cursor, formats, 0).await?;
-        self.metrics.rows_sent.add(sent);
+        let (sent, _) = self.send_rows(&mut cursor, formats, 0).await?;
         Ok(sent)
     }
 
@@ -285,11 +278,8 @@ impl<S: SessionApi> Connection<S> {
         mut cursor: RowCursor,
         limit: u64,
     ) -> Outcome<()> {
-        let formats = &portal.formats;
-        let (sent, ended) =
-            send_rows(&mut self.link, &mut self.session, &mut cursor, formats, limit).await?;
+        let (sent, ended) = self.send_rows(&mut cursor, &portal.formats, limit).await?;
         cursor.given += sent;
-        self.metrics.rows_sent.add(sent);
         if ended {
             let tag = cursor.rows.tag;
             self.complete_rows(&tag, sent);
@@ -339,29 +329,32 @@ fn find_described<S: SessionApi>(
 /// Reads the parameters and result formats that follow the two names in a Bind message.
 pub(crate) fn read_bind<S: SessionApi>(
     mut body: Body<'_>,
-    names: BindNames<'_>,
+    portal: &str,
+    statement: &str,
     prepared: &Prepared<S::Statement>,
-    context: &ReadContext<'_>,
     session: &S,
 ) -> Result<(Vec<Datum>, Formats)> {
-    let violation = |message| SqlError::new(SqlState::PROTOCOL_VIOLATION, message);
-
-    let parameter_formats = read_formats(&mut body)?;
+    let (formats_given, parameter_formats) = read_formats(&mut body)?;
     let count = body.count()?;
-    let formats_given = parameter_formats.given;
     if formats_given > 1 && formats_given != count {
-        return Err(violation(format!(
+        bail!(
+            PROTOCOL_VIOLATION,
             "bind message has {formats_given} parameter formats but {count} parameters"
-        )));
+        );
     }
     let required = prepared.parameters.len();
     if count != required {
-        let statement = names.statement;
-        let message = format!(
+        bail!(
+            PROTOCOL_VIOLATION,
             "bind message supplies {count} parameters, but prepared statement \"{statement}\" requires {required}"
         );
-        return Err(violation(message));
     }
+
+    let settings = session.settings();
+    // Read the clock only if a parameter's type accepts values such as `now` or `today`.
+    let timeless = prepared.parameters.iter().all(|ty| is_timeless(*ty));
+    let now = if timeless { 0 } else { session.transaction_time() };
+    let context = &ReadContext { settings: &settings, now };
 
     let (mut total_bytes, mut share) = (0_usize, None::<PoolShare>);
     let mut reserve = |bytes: usize| -> Result<()> {
@@ -380,7 +373,7 @@ pub(crate) fn read_bind<S: SessionApi>(
     for (index, ty) in prepared.parameters.iter().enumerate() {
         let value = match usize::try_from(body.int32()?) {
             Ok(length) => {
-                let is_binary = parameter_formats.formats.is_binary(index);
+                let is_binary = parameter_formats.is_binary(index);
                 body.take(length)
                     .and_then(|bytes| {
                         if !is_binary {
@@ -388,7 +381,7 @@ pub(crate) fn read_bind<S: SessionApi>(
                         }
                         read_parameter(*ty, is_binary, bytes, context, &mut reserve, meter)
                     })
-                    .map_err(|error| at_parameter(error, names.portal, index, is_binary))?
+                    .map_err(|error| at_parameter(error, portal, index, is_binary))?
             }
             // A negative length means NULL.
             Err(_) => Datum::Null,
@@ -396,32 +389,20 @@ pub(crate) fn read_bind<S: SessionApi>(
         parameters.push(value);
     }
 
-    let results = read_formats(&mut body)?;
+    let (given, result_formats) = read_formats(&mut body)?;
     body.end()?;
     let columns = prepared.columns.as_ref().map_or(0, |columns| columns.len());
-    let given = results.given;
     if given > 1 && given != columns {
-        return Err(violation(format!(
+        bail!(
+            PROTOCOL_VIOLATION,
             "bind message has {given} result formats but query has {columns} columns"
-        )));
+        );
     }
-    Ok((parameters, results.formats))
+    Ok((parameters, result_formats))
 }
 
-/// The names in a Bind message, for errors.
-#[derive(Clone, Copy)]
-pub(crate) struct BindNames<'a> {
-    pub(crate) portal: &'a str,
-    pub(crate) statement: &'a str,
-}
-
-struct GivenFormats {
-    /// The number of format codes sent. Zero means text for all values, and a single code applies to all values.
-    given: usize,
-    formats: Formats,
-}
-
-fn read_formats(body: &mut Body<'_>) -> Result<GivenFormats> {
+/// Reads format codes, and returns their number too. Zero means text for all values, and one applies to all values.
+fn read_formats(body: &mut Body<'_>) -> Result<(usize, Formats)> {
     let given = body.count()?;
     let is_binary = |code: i16| match code {
         0 => Ok(false),
@@ -430,14 +411,8 @@ fn read_formats(body: &mut Body<'_>) -> Result<GivenFormats> {
     };
 
     let formats = match given {
-        0 => Formats::Text,
-        1 => {
-            if is_binary(body.int16()?)? {
-                Formats::Binary
-            } else {
-                Formats::Text
-            }
-        }
+        1 if is_binary(body.int16()?)? => Formats::Binary,
+        0 | 1 => Formats::Text,
         _ => {
             let codes = body.take(given * 2)?;
             if codes.as_chunks().0.iter().all(|code| *code == [0, 1]) {
@@ -445,17 +420,13 @@ fn read_formats(body: &mut Body<'_>) -> Result<GivenFormats> {
             } else if codes.iter().all(|byte| *byte == 0) {
                 Formats::Text
             } else {
-                let each = codes
-                    .as_chunks::<2>()
-                    .0
-                    .iter()
-                    .map(|code| is_binary(i16::from_be_bytes([code[0], code[1]])));
+                let each = codes.as_chunks().0.iter().map(|it| is_binary(i16::from_be_bytes(*it)));
                 Formats::Mixed(each.collect::<Result<_>>()?)
             }
         }
     };
 
-    Ok(GivenFormats { given, formats })
+    Ok((given, formats))
 }
 
 /// Adds the parameter number as the error's context, unless it already has a context.
@@ -473,18 +444,13 @@ fn at_parameter(mut error: SqlError, portal: &str, index: usize, is_binary: bool
 }
 
 /// Returns whether parsing a value of this type is known not to depend on the current time.
-pub(crate) fn is_timeless(ty: PgType) -> bool {
+fn is_timeless(ty: PgType) -> bool {
     use PgType::{Bool, Float8, Int2, Int4, Int8, Numeric, Text, Uuid, Varchar};
     matches!(ty, Bool | Float8 | Int2 | Int4 | Int8 | Numeric | Text | Uuid | Varchar)
 }
 
 fn ends_failed_transaction(command: &str) -> bool {
     matches!(command, "COMMIT" | "ROLLBACK" | "")
-}
-
-fn aborted() -> SqlError {
-    let message = "current transaction is aborted, commands ignored until end of transaction block";
-    SqlError::new(SqlState::IN_FAILED_SQL_TRANSACTION, message)
 }
 
 fn bad_subtype(message: &str, kind: u8) -> SqlError {

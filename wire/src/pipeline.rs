@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use rotabase_database::internal::session::{Execution, Prepared, SessionApi, catch_panic};
 use rotabase_queries::error::SqlError;
-use rotabase_queries::types::{Datum, text::ReadContext};
+use rotabase_queries::types::Datum;
 
 use crate::connection::Connection;
-use crate::extended::{BindNames, find, is_timeless, read_bind};
+use crate::extended::{find, read_bind};
 use crate::failure::Outcome;
 use crate::input::{Body, Frame};
 use crate::limits::PIPELINE_DEPTH_MAX;
@@ -86,12 +86,7 @@ impl<S: SessionApi> Connection<S> {
         if !portal.is_empty() || !Arc::ptr_eq(&same, prepared) {
             return None;
         }
-        let settings = self.session.settings();
-        let timeless = prepared.parameters.iter().all(|ty| is_timeless(*ty));
-        let now = if timeless { 0 } else { self.session.transaction_time() };
-        let context = ReadContext { settings: &settings, now };
-        let read =
-            read_bind(body, BindNames { portal, statement }, prepared, &context, &self.session);
+        let read = read_bind(body, portal, statement, prepared, &self.session);
         read.ok().map(|(parameters, _)| parameters)
     }
 

@@ -7,7 +7,7 @@ use rotabase_database::internal::session::{
     ExecuteOptions, Execution, Prepared, RowCursor, SessionApi,
 };
 
-use crate::connection::{Connection, send_rows};
+use crate::connection::Connection;
 use crate::failure::Outcome;
 use crate::input::{Body, Frame};
 
@@ -30,8 +30,7 @@ impl<S: SessionApi> Connection<S> {
             self.query_statement(prepared, ExecuteOptions { row_limit: 0, ends_transaction })
                 .await?;
         }
-        self.end_transaction().await;
-        self.ready();
+        self.sync().await;
         Ok(())
     }
 
@@ -44,17 +43,14 @@ impl<S: SessionApi> Connection<S> {
         let executed = self.link.drive(pin!(execute)).await;
         self.metrics.executed(prepared.command, &executed);
 
-        let execution = executed?;
-        match execution {
+        match executed? {
             Execution::Rows(rows) => {
                 self.notices();
                 let formats = rows.formats.clone();
                 self.link.output.row_description(&rows.columns, |index| formats.code(index));
 
                 let mut cursor = RowCursor::new(rows);
-                let (sent, _) =
-                    send_rows(&mut self.link, &mut self.session, &mut cursor, &formats, 0).await?;
-                self.metrics.rows_sent.add(sent);
+                let (sent, _) = self.send_rows(&mut cursor, &formats, 0).await?;
                 self.complete_rows(&cursor.rows.tag, sent);
             }
             Execution::Done(tag) => self.complete(&tag),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_database::internal::session::SessionApi;
+use rotabase_database::internal::session::{SessionApi, parse_timeout};
 use rotabase_queries::error::SqlState;
 use rotabase_queries::exec::Settings;
 use tokio::time::Instant;
@@ -25,7 +25,7 @@ impl Timeouts {
     pub(crate) fn limit<S: SessionApi>(&mut self, status: u8, session: &S) -> Option<IdleLimit> {
         let settings = session.settings();
         if !self.seen.as_ref().is_some_and(|seen| Arc::ptr_eq(seen, &settings)) {
-            let read = |name: &str| settings.all.get(name).and_then(|text| milliseconds(text));
+            let read = |name: &str| settings.all.get(name).and_then(|text| parse_timeout(text));
             self.idle = read("idle_session_timeout");
             self.idle_in_transaction = read("idle_in_transaction_session_timeout");
             self.seen = Some(settings);
@@ -47,37 +47,5 @@ impl Timeouts {
     /// Ends the idle period. Only the client's input does so, and not a notification or a cancel request.
     pub(crate) fn note_input(&mut self) {
         self.idle_since = None;
-    }
-}
-
-/// Parses a duration in PostgreSQL's syntax: a number and a unit, which defaults to milliseconds. Returns `None` for 0
-/// and for invalid text, which the session does not allow to be set.
-fn milliseconds(text: &str) -> Option<Duration> {
-    let text = text.trim();
-    let digits = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
-    let number: u64 = text[..digits].parse().ok()?;
-    let factor = match text[digits..].trim() {
-        "" | "ms" => 1,
-        "s" => 1_000,
-        "min" => 60_000,
-        "h" => 3_600_000,
-        "d" => 86_400_000,
-        _ => return None,
-    };
-    let milliseconds = number.checked_mul(factor).filter(|milliseconds| *milliseconds > 0)?;
-    Some(Duration::from_millis(milliseconds))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn durations_have_units() {
-        assert_eq!(milliseconds("0"), None);
-        assert_eq!(milliseconds("1500"), Some(Duration::from_millis(1500)));
-        assert_eq!(milliseconds("10min"), Some(Duration::from_mins(10)));
-        assert_eq!(milliseconds("1 s"), Some(Duration::from_secs(1)));
-        assert_eq!(milliseconds("x"), None);
     }
 }

@@ -479,14 +479,13 @@ pub(crate) async fn try_schedule(
                 }
             };
 
-            let notices = copy.source.take_typed_notices();
+            let (notices, changed_flights) = (copy.notices, copy.changed_flights);
             let mut fingerprint = checksum;
             for TypedNotice { notice, .. } in &notices {
                 let text = notice.error.detail.as_ref().unwrap_or(&notice.error.message);
                 fingerprint = crc32c::crc32c_append(fingerprint, text.as_bytes());
             }
 
-            let changed_flights = copy.source.take_changed_flights();
             Ok((ExportSummary { legs, changed_flights, checksum, fingerprint }, notices))
         })
     });

@@ -68,7 +68,7 @@ impl Upload {
         while let Some(chunk) = next {
             size += u64::try_from(chunk.len()).unwrap_or(0);
             check_size(format, size)?;
-            session.copy_piece(&chunk).await?;
+            session.copy_data(&chunk)?;
             next = self.rest.next().await.transpose().map_err(interrupted)?;
         }
         self.check_connected()

@@ -101,7 +101,7 @@ pub struct SessionStart {
 
 /// The classes of statements that `log_statement` logs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Logged {
+pub(crate) enum Logged {
     /// No statements.
     #[default]
     Nothing,
@@ -115,23 +115,23 @@ pub enum Logged {
 
 /// The settings for statement logging.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct StatementLog {
+pub(crate) struct StatementLog {
     /// The statements to log before they run (`log_statement`).
-    pub statements: Logged,
+    pub(crate) statements: Logged,
     /// Whether to log the duration of every statement (`log_duration`).
-    pub durations: bool,
+    pub(crate) durations: bool,
     /// The duration from which a statement is logged with its text (`log_min_duration_statement`).
-    pub slower_than: Option<Duration>,
+    pub(crate) slower_than: Option<Duration>,
 }
 
 impl StatementLog {
     /// Returns whether any statement logging is enabled.
-    pub fn is_on(self) -> bool {
+    pub(crate) fn is_on(self) -> bool {
         self != Self::default()
     }
 
     /// Returns whether statements with this effect are logged before they run.
-    pub fn shows(self, effect: Effect) -> bool {
+    pub(crate) fn shows(self, effect: Effect) -> bool {
         match self.statements {
             Logged::Nothing => false,
             Logged::Definitions => effect == Effect::Definition,
@@ -287,15 +287,7 @@ impl ResultRows {
         source: Box<dyn RowSource>,
     ) -> Self {
         let source = Some(Mutex::new(source));
-        Self {
-            columns,
-            tag,
-            formats: Formats::Text,
-            follows_write: false,
-            ready: first,
-            memory: None,
-            source,
-        }
+        Self { ready: first, source, ..Self::complete(columns, tag, Batch::default()) }
     }
 
     /// Returns whether the statement may have committed a write before its rows are sent.
@@ -390,6 +382,17 @@ pub struct CopyOut {
     pub columns: usize,
     /// The stream of encoded rows.
     pub source: Box<dyn CopySource>,
+    /// The notices to send to the client after the last row.
+    pub notices: Vec<TypedNotice>,
+    /// The flights that an export of schedule messages changes.
+    pub changed_flights: Listed<ChangedFlight>,
+}
+
+impl CopyOut {
+    /// Returns an output without notices.
+    pub fn new(binary: bool, columns: usize, source: Box<dyn CopySource>) -> Self {
+        Self { binary, columns, source, notices: Vec::new(), changed_flights: Listed::default() }
+    }
 }
 
 impl fmt::Debug for CopyOut {
@@ -406,21 +409,6 @@ pub trait CopySource: Send {
     /// Returns the next rows or the command tag. Is not called again after the end or an error. A SUBSCRIBE can wait
     /// here indefinitely, until the session is cancelled.
     fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>>;
-
-    /// Takes the notices to send to the client after the last row.
-    fn take_notices(&mut self) -> Vec<Notice> {
-        Vec::new()
-    }
-
-    /// Takes the same notices as [`Self::take_notices`], with their data.
-    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
-        self.take_notices().into_iter().map(TypedNotice::from).collect()
-    }
-
-    /// Takes the flights that an export of schedule messages changes, after its last row.
-    fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {
-        Listed::default()
-    }
 }
 
 /// One item of a [`CopySource`].
@@ -590,12 +578,8 @@ pub trait SessionApi: Send + 'static {
         runs: &mut VecDeque<Vec<Datum>>,
     ) -> impl Future<Output = Vec<Result<Execution>>> + Send;
 
-    /// Accepts a chunk of COPY input, which need not end at a row boundary. Returns whether [`SessionApi::copy_drain`]
-    /// must be called before the next chunk. An error ends the COPY.
-    fn copy_data(&mut self, data: &[u8]) -> Result<bool>;
-
-    /// Waits until the session can accept more COPY input. An error ends the COPY.
-    fn copy_drain(&mut self) -> impl Future<Output = Result<()>> + Send;
+    /// Accepts a chunk of COPY input, which need not end at a row boundary. An error ends the COPY.
+    fn copy_data(&mut self, data: &[u8]) -> Result<()>;
 
     /// Ends the COPY input, executes the COPY and returns the command tag.
     fn copy_done(&mut self, options: ExecuteOptions)
@@ -663,22 +647,6 @@ pub trait SessionApi: Send + 'static {
         None
     }
 
-    /// Adopts server settings that have changed. Each execution does that too.
-    fn follow_server(&mut self) {}
-
-    /// Returns the session's settings for statement logging.
-    fn statement_log(&self) -> StatementLog {
-        StatementLog::default()
-    }
-
-    /// Returns a statement's effect and its text with passwords redacted, for logging.
-    fn logged_form(&self, _prepared: &Prepared<Self::Statement>) -> (Effect, String) {
-        (Effect::None, String::new())
-    }
-
-    /// Writes a message to the server log, tagged with the client's identity.
-    fn log(&self, _message: &str, _detail: Option<&str>) {}
-
     /// Logs a statement that the caller cannot execute, as with an invalid parameter. The session logs its own errors.
     fn log_rejected(&self, _prepared: &Prepared<Self::Statement>, _error: &SqlError) {}
 
@@ -694,4 +662,17 @@ pub trait SessionApi: Send + 'static {
 
     /// Closes the session and rolls back any open transaction.
     fn close(self) -> impl Future<Output = ()> + Send;
+}
+
+/// Returns the number of rows in a command tag such as `COPY 3`, or 0 if it has none.
+pub fn tagged_rows(tag: &str) -> u64 {
+    tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0)
+}
+
+/// Returns the error of a statement in a transaction that has failed.
+pub fn in_failed_transaction() -> SqlError {
+    error!(
+        IN_FAILED_SQL_TRANSACTION,
+        "current transaction is aborted, commands ignored until end of transaction block"
+    )
 }

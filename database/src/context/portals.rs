@@ -275,13 +275,9 @@ impl<S> Portals<S> {
 
     /// Takes a portal created by Bind in order to convert it into a cursor. Returns `None` if it is already a cursor.
     pub(crate) fn take_bound(&mut self, name: &str) -> Result<Option<Portal<S>>> {
-        match self.by_name.get(name).map(|it| &it.held) {
-            None => Err(no_cursor(name)),
-            Some(PortalOrCursor::Cursor(_)) => Ok(None),
-            Some(PortalOrCursor::Portal(_)) => match self.take(name)? {
-                Taken::Portal(portal) => Ok(Some(portal)),
-                Taken::Cursor(..) => Ok(None),
-            },
+        match self.take(name).map_err(|_| no_cursor(name))? {
+            Taken::Portal(portal) => Ok(Some(portal)),
+            Taken::Cursor(..) => Ok(None),
         }
     }
 

@@ -28,7 +28,7 @@ impl Session {
         files: Vec<(String, Vec<ImportTrace>)>,
     ) -> BoxFuture<'_, Result<ScheduleReport>> {
         Box::pin(async move {
-            let statement = self.running.begin(self.context.settings.statement_timeout());
+            let statement = self.context.begin_statement();
             check_schedule(&mut self.context, files, &statement).await
         })
     }

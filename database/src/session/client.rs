@@ -26,7 +26,7 @@ use crate::context::session_statement::SessionStatement;
 use crate::context::visibility::reveals_concurrent_write;
 use crate::node::bound::BoundStatement;
 use crate::node::channels::SessionChannels;
-use crate::node::running::{CancelState, StatementGuard};
+use crate::node::running::StatementGuard;
 use crate::node::session_registry::SessionEntry;
 use crate::node::sqlstate::is_used_key;
 use crate::node::wakeup::Wakeup;
@@ -74,8 +74,6 @@ pub struct Session {
     pub(crate) repeatable: Option<Vec<Datum>>,
     /// Whether the session began during a fault of the node, and has not reported its end yet.
     pub(crate) reports_fault: bool,
-    /// The cancellation state, shared with cancel handles.
-    pub(crate) running: Arc<CancelState>,
     /// The session's entry in the node's session registry.
     pub(crate) entry: SessionEntry,
     /// The server settings that the session has adopted.
@@ -202,7 +200,7 @@ impl Session {
 
     /// Records the idempotency key of a write that stored nothing, or reports that it is used.
     pub(super) async fn finish_keyed<T>(&mut self, result: Result<T>) -> Result<T> {
-        let statement = self.running.begin(self.context.settings.statement_timeout());
+        let statement = self.context.begin_statement();
         idempotency::finish(&mut self.context, result, &statement).await
     }
 
@@ -215,10 +213,10 @@ impl Session {
         self.check_not_failed(&prepared.statement.statement)?;
         parameters.iter().try_for_each(reject_zero_byte_in)?;
 
-        let Self { context, running, .. } = self;
+        let context = &mut self.context;
         let statement = &prepared.statement;
         let barrier = if needs_current_catalog(context, &statement.statement) {
-            Box::pin(wait_for_catalog_and_rows(context, running, &statement.statement)).await?
+            Box::pin(wait_for_catalog_and_rows(context, &statement.statement)).await?
         } else {
             None
         };
@@ -227,13 +225,12 @@ impl Session {
 
         let (mut bound, mut values) = match instantiate(context, statement) {
             Some((bound, values)) => (Ok(Cow::Owned(bound)), Some(values)),
-            None => (bound_form(context, running, statement, &parameters).await, None),
+            None => (bound_form(context, statement, &parameters).await, None),
         };
         if is_unleased
-            && Box::pin(renew_lease(context, running, &statement.statement, bound.as_deref()))
-                .await?
+            && Box::pin(renew_lease(context, &statement.statement, bound.as_deref())).await?
         {
-            (bound, values) = (bound_form(context, running, statement, &parameters).await, None);
+            (bound, values) = (bound_form(context, statement, &parameters).await, None);
         }
         let bound = bound?;
 
@@ -263,7 +260,7 @@ impl Session {
         self.join_transaction(bound, continues, in_sequence)?;
 
         let context = &mut self.context;
-        let statement = self.running.begin(context.settings.statement_timeout());
+        let statement = context.begin_statement();
         if context.transaction.open().is_some() && scope::uses_tables(bound) {
             scope::enter(context, bound, in_sequence, &statement).await?;
         }
@@ -550,7 +547,7 @@ impl Session {
             let options = ExecuteOptions { row_limit: usize::MAX, ends_transaction: true };
             return vec![self.execute_one(prepared, parameters, options).await];
         };
-        let running = self.running.begin(None);
+        let running = self.context.running.begin(None);
         let entry = &self.entry;
         let begin = |now| entry.begin(&prepared.statement.statement, now);
         let mut run = WriteRun::begin(&mut self.context, &running);
@@ -603,11 +600,11 @@ impl Session {
         self.context.follow_role();
 
         if let Some(input) = copy.take_temporary()? {
-            let statement = self.running.begin(self.context.settings.statement_timeout());
+            let statement = self.context.begin_statement();
             return input.store(&mut self.context, &statement).await;
         }
         self.begin_copy_attempt()?;
-        let statement = self.running.begin(self.context.settings.statement_timeout());
+        let statement = self.context.begin_statement();
         scope::open_scenario(&mut self.context, true, &statement).await?;
         let copy = complete_copy(&mut self.context, copy, &statement).await?;
         if copy.has_several_parts() && self.context.transaction.open().is_none() {
@@ -630,7 +627,7 @@ impl Session {
         loop {
             self.begin_implicit_transaction();
             self.begin_copy_attempt()?;
-            let statement = self.running.begin(self.context.settings.statement_timeout());
+            let statement = self.context.begin_statement();
             let tag = match finish_copy(&mut self.context, copy, &statement).await {
                 Err(error)
                     if error.state == SqlState::DEADLOCK_DETECTED && attempts.next().is_some() =>

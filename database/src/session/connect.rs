@@ -185,6 +185,7 @@ impl Session {
         let listening = SessionChannels::new(&shared.channels, start.pid, &wakeup, &notifications);
         let mut context = StatementContext {
             resources: Arc::new(shared.resources()),
+            running,
             settings,
             notices,
             names,
@@ -216,7 +217,6 @@ impl Session {
             repeatable: None,
             entry,
             followed,
-            running,
             copy: None,
             observed_copy: None,
             wakeup,

@@ -10,7 +10,7 @@ use rotabase_queries::catalog::quote;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::memory_pool::PoolShare;
-use rotabase_queries::sql::{self, Effect};
+use rotabase_queries::sql;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::text::reject_zero_byte;
 use rotabase_raft::offload;
@@ -19,7 +19,7 @@ use super::client::Session;
 use super::dump::show_selected_relations;
 use super::prepare::unbound;
 use crate::context::api::{
-    CancelHandle, ExecuteOptions, Execution, Notice, Prepared, SessionApi, StatementLog, Statements,
+    CancelHandle, ExecuteOptions, Execution, Notice, Prepared, SessionApi, Statements,
 };
 use crate::context::portals::Portals;
 use crate::context::session_statement::SessionStatement;
@@ -39,7 +39,7 @@ impl Session {
         Box::pin(async move {
             reject_zero_byte(text)?;
             show_selected_relations(&mut self.context, text);
-            catch_async_panic(parse_query_string(&self.context, &self.running, text)).await?
+            catch_async_panic(parse_query_string(&self.context, text)).await?
         })
     }
 
@@ -78,7 +78,8 @@ impl Session {
     ) -> BoxFuture<'s, Vec<Result<Execution>>> {
         Box::pin(async move {
             let waiting = runs.len();
-            let observation = self.observe_pipelined(prepared, runs);
+            // The log entries of pipelined executions have the parameters of the first.
+            let observation = self.observe(prepared, runs.front().map_or_default(Vec::as_slice));
             let results = guarded(pin!(self.execute_runs(prepared, runs))).await;
             let results = results.unwrap_or_else(|error| {
                 // Return the error for every parameter set that was taken from `runs`. Take at least one, so that the
@@ -186,18 +187,14 @@ impl SessionApi for Session {
         self.executing_pipelined(prepared, runs).await
     }
 
-    fn copy_data(&mut self, data: &[u8]) -> Result<bool> {
-        let Some(copy) = &mut self.copy else { return Ok(false) };
+    fn copy_data(&mut self, data: &[u8]) -> Result<()> {
+        let Some(copy) = &mut self.copy else { return Ok(()) };
         let result = catch_panic(|| copy.spool(data)).flatten();
         if let Err(error) = &result {
             self.observe_copy_end(Err(error));
             self.fail();
         }
-        result.map(|()| false)
-    }
-
-    async fn copy_drain(&mut self) -> Result<()> {
-        Ok(())
+        result
     }
 
     async fn copy_done(&mut self, options: ExecuteOptions) -> Result<String> {
@@ -256,7 +253,7 @@ impl SessionApi for Session {
 
     fn begin_conversion(&self) -> Option<Conversion> {
         let pool = &self.context.resources.memory_pool;
-        Some(self.running.begin_conversion(self.statement_timeout(), pool))
+        Some(self.context.running.begin_conversion(self.statement_timeout(), pool))
     }
 
     fn transaction_time(&self) -> i64 {
@@ -298,12 +295,12 @@ impl SessionApi for Session {
     }
 
     fn cancel_handle(&self) -> CancelHandle {
-        let running = Arc::clone(&self.running);
+        let running = Arc::clone(&self.context.running);
         Arc::new(move || running.cancel())
     }
 
     fn client_waits(&self, waits: bool) {
-        self.running.client_waits(waits);
+        self.context.running.client_waits(waits);
     }
 
     fn statement_timeout(&self) -> Option<Duration> {
@@ -322,22 +319,6 @@ impl SessionApi for Session {
         let fetch = sql::parse(&format!("FETCH {rows} FROM {}", quote(cursor)))?.pop();
         let fetch = fetch.ok_or_else(|| SqlError::internal("query text contains no statement"))?;
         self.executing(&unbound(SessionStatement::unbound(fetch)), Vec::new(), options).await
-    }
-
-    fn follow_server(&mut self) {
-        self.follow();
-    }
-
-    fn statement_log(&self) -> StatementLog {
-        self.context.settings.statement_log()
-    }
-
-    fn logged_form(&self, prepared: &Prepared<SessionStatement>) -> (Effect, String) {
-        self.logged(&prepared.statement)
-    }
-
-    fn log(&self, message: &str, detail: Option<&str>) {
-        self.write_log(message, detail);
     }
 
     fn log_rejected(&self, prepared: &Prepared<SessionStatement>, error: &SqlError) {

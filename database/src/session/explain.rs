@@ -36,7 +36,7 @@ impl Session {
                 self.explain_bound(options, &bound, values, in_sequence).await
             }
             explained => {
-                let planning = self.running.begin(self.context.settings.statement_timeout());
+                let planning = self.context.begin_statement();
                 let bound = plan_part(&self.context, bound, &planning, explained.clone()).await?;
                 planning.carry_time_over();
                 self.explain_bound(options, &bound, parameters, in_sequence).await
@@ -53,7 +53,7 @@ impl Session {
     ) -> Result<Execution> {
         let mut shown = Arc::clone(bound);
         if bound.has_locking_queries {
-            let planning = self.running.begin(self.context.settings.statement_timeout());
+            let planning = self.context.begin_statement();
             shown =
                 plan_part(&self.context, bound, &planning, bound.bound.clone().without_locking())
                     .await?;
@@ -96,7 +96,7 @@ impl Session {
             exec.eval.cancel = Cancel::default();
             blocking(move || Ok(run.explain(&exec, &options, microseconds))).await?
         } else {
-            let statement = self.running.begin(self.context.settings.statement_timeout());
+            let statement = self.context.begin_statement();
             if scope::uses_tables(bound) {
                 self.begin_in_scenario(bound);
                 scope::enter(&mut self.context, bound, in_sequence, &statement).await?;

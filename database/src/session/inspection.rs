@@ -75,7 +75,7 @@ impl Session {
         if self.replaced_entries().is_empty() {
             return;
         }
-        let statement = self.running.begin(self.context.settings.statement_timeout());
+        let statement = self.context.begin_statement();
         let (now, limits) = (self.context.now(), self.context.limits(&statement));
         let Some(open) = self.context.transaction.open_mut() else { return };
 
@@ -125,7 +125,7 @@ impl Session {
         Box::pin(async move {
             self.begin_scenario_edit().await?;
 
-            let statement = self.running.begin(self.context.settings.statement_timeout());
+            let statement = self.context.begin_statement();
             replay(&mut self.context, edit, &statement).await
         })
     }

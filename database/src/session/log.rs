@@ -192,11 +192,7 @@ fn session_time(microseconds: i64) -> String {
 
 /// Truncates `text` and indents its continuation lines, so that it can neither flood the log nor forge an entry.
 fn in_one_entry(text: &str) -> Cow<'_, str> {
-    let mut end = text.len().min(LOGGED_BYTES_MAX);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    let text = match &text[..end] {
+    let text = match &text[..text.floor_char_boundary(LOGGED_BYTES_MAX)] {
         part if part.len() < text.len() => Cow::Owned(format!("{part}... ({} bytes)", text.len())),
         whole => Cow::Borrowed(whole),
     };

@@ -33,13 +33,14 @@ pub use rotabase_raft::offload;
 
 pub use crate::context::api::{
     Backend, CancelHandle, CopyInFormat, CopyOut, CopyRows, CopySource, CopyStep, ExecuteOptions,
-    Execution, Logged, Login, Notice, Prepared, ResultRows, RowSource, RowsTag, SessionApi,
-    SessionStart, Severity, StatementLog, Statements,
+    Execution, Login, Notice, Prepared, ResultRows, RowSource, RowsTag, SessionApi, SessionStart,
+    Severity, Statements,
 };
 pub use crate::context::cause::Cause;
 pub use crate::context::notices::TypedNotice;
 pub use crate::context::portals::{Formats, Portal, PortalState, Portals, RowCursor};
 pub use crate::context::session_statement::SessionStatement;
+pub use crate::context::settings::parse_timeout;
 pub use crate::context::{api, outcome, portals};
 pub use crate::node::channels::Notification;
 pub use crate::node::panics::{catch_async_panic, catch_panic};

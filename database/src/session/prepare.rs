@@ -11,7 +11,7 @@ use rotabase_queries::types::text::reject_zero_byte;
 use rotabase_queries::types::{Datum, PgType};
 
 use super::client::Session;
-use crate::context::api::{Execution, Prepared};
+use crate::context::api::{Execution, Prepared, in_failed_transaction};
 use crate::context::session_statement::SessionStatement;
 use crate::context::settings::SessionSettings;
 use crate::node::blocking::blocking;
@@ -36,14 +36,6 @@ pub(crate) fn unbound(statement: SessionStatement) -> Arc<Prepared<SessionStatem
     })
 }
 
-/// Returns the error for a statement in a failed transaction.
-pub(super) fn in_failed_transaction() -> SqlError {
-    error!(
-        IN_FAILED_SQL_TRANSACTION,
-        "current transaction is aborted, commands ignored until end of transaction block"
-    )
-}
-
 impl Session {
     /// Parses and binds one statement, or reuses one that was prepared from the same text.
     pub(crate) async fn prepare_text(
@@ -62,7 +54,7 @@ impl Session {
             .and_then(|declared| find_verbatim(&self.context, text, declared));
         let mut statements = match &template {
             Some(planned) => vec![planned.template.statement(text)],
-            None => parse(&self.context, &self.running, text).await?,
+            None => parse(&self.context, text).await?,
         };
 
         if statements.len() > 1 {
@@ -77,7 +69,7 @@ impl Session {
         let declared = declared?;
 
         if needs_current_catalog(&self.context, &statement) {
-            Box::pin(wait_for_catalog(&mut self.context, &self.running)).await?;
+            Box::pin(wait_for_catalog(&mut self.context)).await?;
         }
         let is_unleased = lacks_lease(&self.context);
         refresh_for(&mut self.context, &statement)?;
@@ -88,15 +80,14 @@ impl Session {
         }
 
         let statement = Arc::new(statement);
-        let Self { context, running, .. } = self;
-        let mut bound =
-            bind_prepared(context, running, (text, &statement), &declared, template).await;
+        let context = &mut self.context;
+        let mut bound = bind_prepared(context, (text, &statement), &declared, template).await;
         // Each execution checks a statement that could be bound.
         if is_unleased
             && bound.is_err()
-            && Box::pin(renew_lease(context, running, &statement, bound.as_ref())).await?
+            && Box::pin(renew_lease(context, &statement, bound.as_ref())).await?
         {
-            bound = bind(context, running, &statement, &declared).await;
+            bound = bind(context, &statement, &declared).await;
         }
         Ok(Arc::new(self.prepared(statement, declared, bound?)))
     }
@@ -193,7 +184,7 @@ impl Session {
         self.statements.check_free(&prepare.name)?;
         let statement = Arc::clone(&prepare.statement);
         let declared = prepare.types.clone();
-        let bound = bind(&self.context, &self.running, &statement, &declared).await?;
+        let bound = bind(&self.context, &statement, &declared).await?;
         let mut prepared = self.prepared(statement, declared, bound);
         prepared.statement.from_sql = true;
         self.statements.insert(&prepare.name, Arc::new(prepared))?;
@@ -207,7 +198,7 @@ impl Session {
     ) -> Result<(Arc<BoundStatement>, Vec<Datum>)> {
         let prepared = Arc::clone(self.statements.get(&execute.name)?);
         let arguments = self.bind_arguments(execute, &prepared.parameters).await?;
-        let statement = self.running.begin(self.context.settings.statement_timeout());
+        let statement = self.context.begin_statement();
         // Arguments read no table. The statement itself must take a transaction's first snapshot, after its waits.
         let snapshot = self.context.database.projections().snapshot();
         let exec = exec_context_on(&self.context, snapshot, &statement, Vec::new());
@@ -218,12 +209,12 @@ impl Session {
         let values = values.map_err(|error| statement.explain(error))?;
         statement.carry_time_over();
 
-        let Self { context, running, .. } = self;
+        let context = &mut self.context;
         let named = &prepared.statement;
         let is_unleased = lacks_lease(context);
-        let mut bound = bound_form(context, running, named, &values).await;
-        if is_unleased && renew_lease(context, running, &named.statement, bound.as_deref()).await? {
-            bound = bound_form(context, running, named, &values).await;
+        let mut bound = bound_form(context, named, &values).await;
+        if is_unleased && renew_lease(context, &named.statement, bound.as_deref()).await? {
+            bound = bound_form(context, named, &values).await;
         }
         Ok((bound?.into_owned(), values))
     }
@@ -240,7 +231,7 @@ impl Session {
 
         let execute = execute.clone();
         let types = types.to_vec();
-        before_statement(&self.context, &self.running, move |budget| {
+        before_statement(&self.context, move |budget| {
             sql::bind_arguments(&catalog, &settings, &execute, &types, budget)
         })
         .await
@@ -251,9 +242,7 @@ impl Session {
 fn declared_type(oid: u32) -> Result<PgType> {
     match oid {
         0 => Ok(PgType::Unknown),
-        oid => match PgType::from_oid(oid) {
-            Some(ty) => Ok(ty),
-            None => Err(error!(UNDEFINED_OBJECT, "type with OID {oid} does not exist")),
-        },
+        oid => PgType::from_oid(oid)
+            .ok_or_else(|| error!(UNDEFINED_OBJECT, "type with OID {oid} does not exist")),
     }
 }

@@ -15,11 +15,7 @@ use rotabase_queries::types::{Datum, PgType};
 
 use super::client::Session;
 use super::reply::Reply;
-use crate::context::api::{
-    CopyOut, CopySource, CopyStep, ExecuteOptions, Execution, Notice, SessionApi,
-};
-use crate::context::notices::TypedNotice;
-use crate::context::outcome::{ChangedFlight, Listed};
+use crate::context::api::{CopyOut, CopySource, CopyStep, ExecuteOptions, Execution, SessionApi};
 
 /// The options for the last statement of an implicit transaction.
 const LAST: ExecuteOptions = ExecuteOptions { row_limit: 0, ends_transaction: true };
@@ -83,7 +79,7 @@ impl Session {
         types.iter().zip(parameters).map(value).collect()
     }
 
-    /// Starts a `COPY … FROM STDIN`. Send its input with [`Session::copy_piece`], then call [`Session::finish_copy`].
+    /// Starts a `COPY … FROM STDIN`. Send its input with [`SessionApi::copy_data`], then call [`Session::finish_copy`].
     /// An error also ends the COPY.
     pub fn begin_copy<'s>(&'s mut self, sql: &'s str) -> BoxFuture<'s, Result<()>> {
         Box::pin(async move {
@@ -106,13 +102,6 @@ impl Session {
         }
 
         self.execute(&prepared, Vec::new(), LAST).await
-    }
-
-    /// Sends a chunk of COPY input, which need not end at a row boundary.
-    pub fn copy_piece<'s>(&'s mut self, piece: &'s [u8]) -> BoxFuture<'s, Result<()>> {
-        Box::pin(
-            async move { if self.copy_data(piece)? { self.copy_drain().await } else { Ok(()) } },
-        )
     }
 
     /// Executes the COPY and returns the command tag.
@@ -177,17 +166,5 @@ impl CopySource for WatchedOutput {
             let step = self.source.next().await;
             step.inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed))
         })
-    }
-
-    fn take_notices(&mut self) -> Vec<Notice> {
-        self.source.take_notices()
-    }
-
-    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
-        self.source.take_typed_notices()
-    }
-
-    fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {
-        self.source.take_changed_flights()
     }
 }

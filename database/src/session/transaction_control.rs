@@ -86,7 +86,7 @@ impl Session {
         if self.context.settings.has_local_idempotency_key() {
             warn_if_unused(&mut self.context);
         }
-        let statement = self.running.begin(self.context.settings.statement_timeout());
+        let statement = self.context.begin_statement();
         Box::pin(self.commit_open(&statement)).await
     }
 

@@ -22,7 +22,7 @@ impl Session {
     /// Queues the verdict notice for the last stored change, if `rotabase.verdict` is on. The change is already
     /// committed, so a failure here only raises a warning.
     pub(crate) async fn report_verdict(&mut self) {
-        let Some(change) = self.context.take_stored() else { return };
+        let Some(change) = self.context.stored.take() else { return };
         if let Err(error) = Box::pin(verdict(self, change)).await {
             let message = format!("could not determine the change's effect on violations: {error}");
             self.context.notices.warn(SqlState::WARNING, &message);
@@ -34,7 +34,7 @@ async fn verdict(session: &mut Session, (change, timestamp): (Uuid, Timestamp)) 
     // The notice contains rows of `violations_of_change`, so it requires the same privilege.
     session.context.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
 
-    let statement = session.running.begin(session.context.settings.statement_timeout());
+    let statement = session.context.begin_statement();
     let StatementContext { visibility, database, notices, settings, resources, .. } =
         &mut session.context;
     let mut needed = visibility.written().clone();

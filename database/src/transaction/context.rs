@@ -11,7 +11,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::CATALOG_PAIR_PREFIX;
 use rotabase_planning::check::ImportTrace;
 use rotabase_planning::undo::{self, Limits};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::explain::Measured;
 use rotabase_queries::exec::{ExecContext, RequestedSetting, Resources, Settings};
 use uuid::Uuid;
@@ -36,6 +36,8 @@ pub(crate) struct StatementContext {
     pub(crate) database: Database,
     /// The memory, threads and temporary files available to statements.
     pub(crate) resources: Arc<Resources>,
+    /// Cancels the running statement.
+    pub(crate) running: Arc<running::CancelState>,
     pub(crate) settings: SessionSettings,
     pub(crate) notices: Notices,
     /// The session's role and its view of the catalog.
@@ -100,6 +102,11 @@ pub(crate) enum RunningWrite {
 pub(crate) type Measuring = Arc<Mutex<Option<(Measured, ExecContext)>>>;
 
 impl StatementContext {
+    /// Starts a statement, which a cancel request or `statement_timeout` stops.
+    pub(crate) fn begin_statement(&self) -> running::StatementGuard {
+        self.running.begin(self.settings.statement_timeout())
+    }
+
     /// Returns the wall-clock time in microseconds since 2000-01-01 UTC.
     pub(crate) fn now(&self) -> i64 {
         self.database.shared().config.clock.now_microseconds()
@@ -134,11 +141,6 @@ impl StatementContext {
     /// Returns whether an explicit or implicit transaction is open.
     pub(crate) fn in_transaction(&self) -> bool {
         self.transaction.open().is_some() || self.settings.in_transaction()
-    }
-
-    /// Takes the id and timestamp of the change whose verdict is still to be reported.
-    pub(crate) fn take_stored(&mut self) -> Option<(Uuid, Timestamp)> {
-        self.stored.take()
     }
 
     /// Returns the metadata to store with the session's events: user, application, correlation id, note and key.
@@ -244,10 +246,9 @@ impl StatementContext {
     fn warn_of_shared_definition(&mut self) {
         let Some(scenario) = self.settings.scenario() else { return };
 
-        let message =
-            format!("this change applies to everyone, not only to scenario \"{scenario}\"");
-        let warning = SqlError::new(SqlState::WARNING, message)
-            .with_detail("The plan and all scenarios share their roles and grants.");
+        let warning =
+            error!(WARNING, "this change applies to everyone, not only to scenario \"{scenario}\"")
+                .with_detail("The plan and all scenarios share their roles and grants.");
         self.notices.warn_once(warning);
     }
 

@@ -110,12 +110,8 @@ impl SessionApi for EchoSession {
         runs.drain(..).map(|parameters| run(prepared, parameters)).collect()
     }
 
-    fn copy_data(&mut self, data: &[u8]) -> Result<bool> {
-        if data.contains(&b'!') { Err(SqlError::unsupported("bad line")) } else { Ok(true) }
-    }
-
-    async fn copy_drain(&mut self) -> Result<()> {
-        Ok(())
+    fn copy_data(&mut self, data: &[u8]) -> Result<()> {
+        if data.contains(&b'!') { Err(SqlError::unsupported("bad line")) } else { Ok(()) }
     }
 
     async fn copy_done(&mut self, _: ExecuteOptions) -> Result<String> {

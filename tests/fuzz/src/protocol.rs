@@ -94,7 +94,7 @@ fn listen() -> std::io::Result<Listening> {
     let (runtime, directory) =
         (Builder::new_current_thread().enable_all().build()?, TempDir::new()?);
     let listener = runtime.block_on(LocalListener::bind(directory.path(), 1))?;
-    let (socket, random) = (listener.path().to_owned(), Arc::new(SystemRandom::new()));
+    let (socket, random) = (listener.path().to_owned(), Arc::new(SystemRandom::default()));
     let server = runtime.block_on(async {
         Server::start(
             Listeners::Local(listener),

@@ -274,11 +274,7 @@ impl FakeSession {
             "copy_out" => (3, None),
             _ => (1, Some(Arc::clone(&self.cancel))),
         };
-        Execution::CopyOut(CopyOut {
-            binary: false,
-            columns: 2,
-            source: Box::new(Lines { left, cancel }),
-        })
+        Execution::CopyOut(CopyOut::new(false, 2, Box::new(Lines { left, cancel })))
     }
 }
 
@@ -337,16 +333,11 @@ impl SessionApi for FakeSession {
         results
     }
 
-    fn copy_data(&mut self, data: &[u8]) -> Result<bool> {
+    fn copy_data(&mut self, data: &[u8]) -> Result<()> {
         if data.contains(&b'!') {
             return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, "bad line"));
         }
         self.observed.copied.fetch_add(data.len(), Ordering::Relaxed);
-        Ok(true)
-    }
-
-    async fn copy_drain(&mut self) -> Result<()> {
-        tokio::task::yield_now().await;
         Ok(())
     }
 
@@ -476,8 +467,13 @@ pub(crate) async fn start(options: Options) -> Running {
         tls: options.tls,
         nodes: None,
     };
-    let server =
-        Server::start(listener.into(), backend, config, Arc::new(SystemRandom::new()), &metrics)
-            .expect("it listens");
+    let server = Server::start(
+        listener.into(),
+        backend,
+        config,
+        Arc::new(SystemRandom::default()),
+        &metrics,
+    )
+    .expect("it listens");
     Running { server, observed, metrics }
 }

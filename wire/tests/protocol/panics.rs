@@ -89,7 +89,7 @@ async fn serve(database: Database) -> Server {
         tls: None,
         nodes: None,
     };
-    let (random, metrics) = (Arc::new(SystemRandom::new()), Arc::new(Metrics::default()));
+    let (random, metrics) = (Arc::new(SystemRandom::default()), Arc::new(Metrics::default()));
     Server::start(listener.into(), Arc::new(database), config, random, &metrics)
         .expect("it listens")
 }

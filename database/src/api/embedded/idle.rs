@@ -1,11 +1,9 @@
 //! The idle timeouts of a connection.
 
-use std::time::Duration;
-
-use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{SqlError, SqlState};
 
 use crate::context::api::SessionApi as _;
+use crate::context::settings::parse_timeout;
 use crate::session::client::Session;
 
 /// Returns a future that ends with the server's error when the session has been idle for too long.
@@ -16,7 +14,7 @@ pub(super) fn idle_timeout(session: &Session) -> impl Future<Output = SqlError> 
         let state = SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT;
         ("idle_in_transaction_session_timeout", state, "idle-in-transaction")
     };
-    let timeout = duration_of(session, setting);
+    let timeout = session.context.settings.get(setting).ok().and_then(parse_timeout);
 
     async move {
         let Some(timeout) = timeout else { return std::future::pending().await };
@@ -25,11 +23,4 @@ pub(super) fn idle_timeout(session: &Session) -> impl Future<Output = SqlError> 
             .with_detail(format!("The connection was idle for longer than {setting}."))
             .with_hint("Create a new connection.")
     }
-}
-
-/// Returns the value of a timeout, or `None` if it is 0.
-fn duration_of(session: &Session, setting: &str) -> Option<Duration> {
-    let text = session.context.settings.get(setting).ok()?;
-    let milliseconds = read_integer(text, Some(SettingUnit::Milliseconds)).ok()?;
-    u64::try_from(milliseconds).ok().filter(|it| *it > 0).map(Duration::from_millis)
 }

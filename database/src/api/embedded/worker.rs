@@ -19,7 +19,7 @@ use super::row::{Column, Row, client_type};
 use super::statement::{Description, Parameter, Statement};
 use crate::context::api::{
     CopyOut, CopyStep, ExecuteOptions, Execution, Prepared, ResultRows, RowsTag, STATEMENTS_MAX,
-    SessionApi, Severity,
+    SessionApi, Severity, tagged_rows,
 };
 use crate::node::FailurePolicy;
 use crate::node::panics::catch_async_panic;
@@ -209,7 +209,7 @@ impl Worker {
     }
 
     async fn perform(&mut self, action: Action, caller: &Caller) -> Result<Response> {
-        self.session.follow_server();
+        self.session.follow();
         let done = |()| Response::Done(Outcome::default());
         match action {
             Action::Prepare(sql) => {
@@ -225,7 +225,7 @@ impl Worker {
             }
             Action::Begin(guard) => self.begin(guard).await.map(done),
             Action::Commit(guard) => self.commit(&guard).await.map(done),
-            Action::Rollback(guard) => self.roll_back(&guard).await.map(done),
+            Action::Rollback(guard) => self.roll_back_level(self.depth_of(&guard)?).await.map(done),
             Action::EndStream => self.session.sync().await.map(done),
             Action::AwaitNotification => self.await_notification(caller).await.map(done),
         }
@@ -374,15 +374,13 @@ impl Worker {
     ) -> Result<Outcome> {
         caller.send(Response::Started(Arc::default())).await?;
 
-        let statement = self.session.running.begin(self.session.statement_timeout());
+        let statement = self.session.context.begin_statement();
         loop {
             let chunk = statement.wait(caller.wait(input.recv())).await??.ok_or_else(cancelled)?;
             if chunk.is_empty() {
                 break;
             }
-            if self.session.copy_data(&chunk)? {
-                self.session.copy_drain().await?;
-            }
+            self.session.copy_data(&chunk)?;
         }
         statement.carry_time_over();
 
@@ -394,7 +392,10 @@ impl Worker {
             match copy.source.next().await? {
                 CopyStep::Rows(rows) => caller.send(Response::CopyData(rows)).await?,
                 CopyStep::Done(tag) => {
-                    self.mailbox.notices.lock().extend(copy.source.take_notices());
+                    self.mailbox
+                        .notices
+                        .lock()
+                        .extend(copy.notices.into_iter().map(|it| it.notice));
                     return Ok(outcome_of(&tag));
                 }
             }
@@ -446,11 +447,6 @@ impl Worker {
         Ok(())
     }
 
-    async fn roll_back(&mut self, guard: &GuardFlag) -> Result<()> {
-        let depth = self.depth_of(guard)?;
-        self.roll_back_level(depth).await
-    }
-
     /// Rolls back the level at `depth`, with the levels inside it.
     async fn roll_back_level(&mut self, depth: usize) -> Result<()> {
         let is_savepoint = self.levels[depth].is_savepoint;
@@ -471,20 +467,16 @@ impl Worker {
     async fn apply_drops(&mut self) {
         // Take this first. The rollback then covers all earlier guards, and no later rollback can clear the failure.
         let statement_depth = self.mailbox.dropped_statement.lock().take();
-        self.roll_back_dropped().await;
-
-        if statement_depth.is_some_and(|depth| depth <= self.levels.len()) {
-            self.session.fail();
-        }
-    }
-
-    async fn roll_back_dropped(&mut self) {
         let dropped = self.levels.iter().position(|level| level.guard.load(Ordering::Acquire));
         // An error leaves the transaction failed, so its changes cannot be committed.
         if let Some(depth) = dropped
             && let Err(error) = self.roll_back_level(depth).await
         {
             tracing::debug!(%error, "could not roll back a dropped transaction");
+        }
+
+        if statement_depth.is_some_and(|depth| depth <= self.levels.len()) {
+            self.session.fail();
         }
     }
 }
@@ -539,8 +531,7 @@ async fn read_rows(mut result: ResultRows, mode: &Mode, caller: &Caller) -> Resu
 
 /// Returns the outcome of a statement with a command tag such as `INSERT 0 3`.
 fn outcome_of(tag: &str) -> Outcome {
-    let count = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
-    Outcome { count: count.unwrap_or(0), rows: Vec::new() }
+    Outcome { count: tagged_rows(tag), rows: Vec::new() }
 }
 
 fn savepoint_name(depth: usize) -> String {

@@ -5,7 +5,6 @@
 mod log_lines;
 mod streams;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -17,7 +16,7 @@ use rotabase_queries::types::Datum;
 use self::log_lines::LogLines;
 pub(crate) use self::streams::Transfer;
 use super::client::Session;
-use crate::context::api::{Execution, Prepared};
+use crate::context::api::{Execution, Prepared, tagged_rows};
 use crate::context::session_statement::SessionStatement;
 use crate::node::session_registry::SessionActivity;
 use crate::node::statement_statistics::StatementStatistics;
@@ -138,15 +137,6 @@ impl Session {
         }
     }
 
-    /// Like [`Self::observe`], for pipelined executions. Their log entries have the parameters of the first.
-    pub(super) fn observe_pipelined(
-        &mut self,
-        prepared: &Prepared<SessionStatement>,
-        runs: &VecDeque<Vec<Datum>>,
-    ) -> Observation {
-        self.observe(prepared, runs.front().map_or_default(Vec::as_slice))
-    }
-
     /// Counts executions that ran together, each with their mean duration. If that is slow, the first is logged.
     pub(super) fn observe_results(
         &self,
@@ -175,9 +165,4 @@ fn row_count(execution: &Execution) -> u64 {
         Execution::Done(tag) => tagged_rows(tag),
         Execution::CopyIn(_) | Execution::CopyOut(_) | Execution::Empty => 0,
     }
-}
-
-/// Returns the row count with which the protocol's command tags end, or 0 if a tag has none.
-fn tagged_rows(tag: &str) -> u64 {
-    tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0)
 }

@@ -9,9 +9,7 @@ use rotabase_queries::exec::Batch;
 use rotabase_queries::sql::ParsedStatement;
 
 use super::{Observation, Outcome, tagged_rows};
-use crate::context::api::{CopyOut, CopySource, CopyStep, Notice, ResultRows, RowSource};
-use crate::context::notices::TypedNotice;
-use crate::context::outcome::{ChangedFlight, Listed};
+use crate::context::api::{CopyOut, CopySource, CopyStep, ResultRows, RowSource};
 use crate::node::session_registry::SessionActivity;
 use crate::node::statement_statistics::StatementStatistics;
 use crate::session::client::Session;
@@ -121,17 +119,5 @@ impl CopySource for Observed<Box<dyn CopySource>> {
             }
             step
         })
-    }
-
-    fn take_notices(&mut self) -> Vec<Notice> {
-        self.source.take_notices()
-    }
-
-    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
-        self.source.take_typed_notices()
-    }
-
-    fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {
-        self.source.take_changed_flights()
     }
 }

@@ -12,7 +12,6 @@ use rotabase_queries::sql::{Bound, BoundQuery, Effect, ParsedStatement, Utility}
 
 use crate::context::early_barrier::EarlyBarrier;
 use crate::node::bound::BoundStatement;
-use crate::node::running::CancelState;
 use crate::node::{Consistency, lease};
 use crate::statement::scope::uses_tables;
 use crate::transaction::StatementContext;
@@ -56,7 +55,6 @@ pub(crate) fn lacks_lease(context: &StatementContext) -> bool {
 /// and views, so that an operator can inspect a node that is cut off.
 pub(crate) async fn renew_lease(
     context: &mut StatementContext,
-    running: &Arc<CancelState>,
     statement: &ParsedStatement,
     bound: std::result::Result<&Arc<BoundStatement>, &SqlError>,
 ) -> Result<bool> {
@@ -73,9 +71,9 @@ pub(crate) async fn renew_lease(
     };
 
     if is_required {
-        wait_before_binding(context, running, lease::renew(database)).await?;
+        wait_before_binding(context, lease::renew(database)).await?;
     } else {
-        wait_before_binding(context, running, database.update_roles().map(Ok)).await?;
+        wait_before_binding(context, database.update_roles().map(Ok)).await?;
     }
     context.refresh_definitions()?;
     Ok(true)
@@ -95,11 +93,8 @@ fn reads_nothing(bound: &BoundStatement) -> bool {
 }
 
 /// Waits until the node has the current catalog. The time counts towards the timeout of the statement.
-pub(crate) async fn wait_for_catalog(
-    context: &mut StatementContext,
-    running: &Arc<CancelState>,
-) -> Result<()> {
-    wait_before_binding(context, running, context.database.catalog_barrier()).await?;
+pub(crate) async fn wait_for_catalog(context: &mut StatementContext) -> Result<()> {
+    wait_before_binding(context, context.database.catalog_barrier()).await?;
     context.refresh_definitions()
 }
 
@@ -107,18 +102,16 @@ pub(crate) async fn wait_for_catalog(
 /// the same round trip.
 pub(crate) async fn wait_for_catalog_and_rows(
     context: &mut StatementContext,
-    running: &Arc<CancelState>,
     statement: &ParsedStatement,
 ) -> Result<Option<Box<EarlyBarrier>>> {
     let database = &context.database;
     let needs_rows =
         context.settings.consistency() == Consistency::Strong && statement.tag() == "SELECT";
     if !needs_rows {
-        return wait_for_catalog(context, running).await.map(|()| None);
+        return wait_for_catalog(context).await.map(|()| None);
     }
 
-    let barrier =
-        wait_before_binding(context, running, Box::pin(EarlyBarrier::pass(database))).await?;
+    let barrier = wait_before_binding(context, Box::pin(EarlyBarrier::pass(database))).await?;
     Ok(Some(Box::new(barrier)))
 }
 
@@ -136,10 +129,9 @@ pub(crate) fn refresh_for(
 
 async fn wait_before_binding<T>(
     context: &StatementContext,
-    running: &Arc<CancelState>,
     barrier: impl Future<Output = Result<T>>,
 ) -> Result<T> {
-    let statement = running.begin(context.settings.statement_timeout());
+    let statement = context.begin_statement();
     let passed = statement.wait(barrier).await??;
     statement.check()?;
     statement.carry_time_over();

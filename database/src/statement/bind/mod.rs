@@ -21,13 +21,11 @@ use crate::context::api::PLAN_CHANGED;
 use crate::context::session_statement::SessionStatement;
 use crate::node::bound::{BoundStatement, PlannedTemplate};
 use crate::node::running;
-use crate::node::running::CancelState;
 use crate::transaction::StatementContext;
 
 /// Binds and plans a statement against the session's current catalog.
 pub(crate) async fn bind(
     context: &StatementContext,
-    running: &Arc<CancelState>,
     statement: &Arc<ParsedStatement>,
     declared: &[PgType],
 ) -> Result<Arc<BoundStatement>> {
@@ -42,7 +40,7 @@ pub(crate) async fn bind(
     let work = move |budget: &PlanningBudget| {
         names.bind(&statement, &declared, budget, || clock.now_microseconds())
     };
-    Box::pin(before_statement(context, running, work)).await
+    Box::pin(before_statement(context, work)).await
 }
 
 /// The state of a session that binding reads, in a form that another thread can take.
@@ -73,7 +71,6 @@ impl BindingNames {
 /// Binds a statement that is being prepared, or reuses the `template` of its text.
 pub(crate) async fn bind_prepared(
     context: &StatementContext,
-    running: &Arc<CancelState>,
     (text, statement): (&str, &Arc<ParsedStatement>),
     declared: &[PgType],
     template: Option<Arc<PlannedTemplate>>,
@@ -81,7 +78,7 @@ pub(crate) async fn bind_prepared(
     if let Some(planned) = template.and_then(|it| briefly(|budget| it.plan(&[], budget))) {
         return planned;
     }
-    let bound = bind(context, running, statement, declared).await?;
+    let bound = bind(context, statement, declared).await?;
     remember_verbatim(context, (text, statement), &bound);
     Ok(bound)
 }
@@ -93,18 +90,13 @@ pub(crate) async fn bind_prepared(
 /// its reference count.
 pub(crate) async fn bound_form<'p>(
     context: &StatementContext,
-    running: &Arc<CancelState>,
     prepared: &'p SessionStatement,
     values: &[Datum],
 ) -> Result<Cow<'p, Arc<BoundStatement>>> {
     let bound = match (current_form(context, prepared), &prepared.bound) {
         (Some(bound), _) => bound,
-        (None, Some(before)) => {
-            Cow::Owned(Box::pin(bind_again(context, running, prepared, before)).await?)
-        }
-        (None, None) => {
-            Cow::Owned(bind(context, running, &prepared.statement, &prepared.declared).await?)
-        }
+        (None, Some(before)) => Cow::Owned(Box::pin(bind_again(context, prepared, before)).await?),
+        (None, None) => Cow::Owned(bind(context, &prepared.statement, &prepared.declared).await?),
     };
     if bound.depends_on_values
         && let Some(planned) = briefly(|budget| bound.with_values(values, budget))
@@ -130,11 +122,10 @@ pub(crate) fn current_form<'p>(
 /// parameters and columns, so this fails if the result columns would change.
 async fn bind_again(
     context: &StatementContext,
-    running: &Arc<CancelState>,
     prepared: &SessionStatement,
     before: &BoundStatement,
 ) -> Result<Arc<BoundStatement>> {
-    let bound = bind(context, running, &prepared.statement, before.bound.parameters()).await?;
+    let bound = bind(context, &prepared.statement, before.bound.parameters()).await?;
     let shape = |bound: &Bound| -> Option<Vec<(String, PgType, i32)>> {
         let columns = bound.columns()?;
         Some(columns.iter().map(|it| (it.name.clone(), it.ty, it.typmod)).collect())

@@ -4,15 +4,12 @@
 //! outgrows this budget starts again on a blocking thread. There it delays no other connection, and a cancel request or
 //! `statement_timeout` stops it.
 
-use std::sync::Arc;
-
 use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::error::Result;
 use rotabase_queries::sql::{self, ParsedStatement};
 
 use crate::node::blocking::blocking_for;
 use crate::node::running;
-use crate::node::running::CancelState;
 use crate::transaction::StatementContext;
 
 /// Runs `work` on the current thread. Returns `None` if it needs more than a few milliseconds.
@@ -35,10 +32,9 @@ pub(crate) async fn in_background<T: Send + 'static>(
 /// Runs `work` on a blocking thread before its statement runs. The time counts towards that statement's timeout.
 pub(crate) async fn before_statement<T: Send + 'static>(
     context: &StatementContext,
-    running: &Arc<CancelState>,
     work: impl FnOnce(&PlanningBudget) -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let statement = running.begin(context.settings.statement_timeout());
+    let statement = context.begin_statement();
     let value = in_background(context, &statement, work).await?;
     statement.check()?;
     statement.carry_time_over();
@@ -46,11 +42,7 @@ pub(crate) async fn before_statement<T: Send + 'static>(
 }
 
 /// Parses a query string into statements.
-pub(crate) async fn parse(
-    context: &StatementContext,
-    running: &Arc<CancelState>,
-    text: &str,
-) -> Result<Vec<ParsedStatement>> {
+pub(crate) async fn parse(context: &StatementContext, text: &str) -> Result<Vec<ParsedStatement>> {
     if let Some(parsed) = briefly(|budget| sql::parse_within(text, budget)) {
         return parsed;
     }
@@ -59,6 +51,5 @@ pub(crate) async fn parse(
         return sql::parse(text);
     }
     let text = text.to_owned();
-    Box::pin(before_statement(context, running, move |budget| sql::parse_retained(&text, budget)))
-        .await
+    Box::pin(before_statement(context, move |budget| sql::parse_retained(&text, budget))).await
 }

@@ -9,13 +9,11 @@ use rotabase_queries::types::{Datum, PgType};
 use super::planning_thread::{briefly, parse};
 use crate::context::session_statement::SessionStatement;
 use crate::node::bound::{BoundStatement, PlannedTemplate};
-use crate::node::running::CancelState;
 use crate::transaction::StatementContext;
 
 /// Parses a query string into unbound statements, omitting empty ones. A text that fits a template is not parsed.
 pub(crate) async fn parse_query_string(
     context: &StatementContext,
-    running: &Arc<CancelState>,
     text: &str,
 ) -> Result<Vec<SessionStatement>> {
     let (templates, generation) =
@@ -29,7 +27,7 @@ pub(crate) async fn parse_query_string(
         let statement = SessionStatement::unbound(planned.template.statement(text));
         return Ok(vec![SessionStatement { template: Some(planned).zip(shape), ..statement }]);
     }
-    let statements = parse(context, running, text).await?;
+    let statements = parse(context, text).await?;
     if let (Some(shape), [statement]) = (&shape, statements.as_slice())
         && templates.note_miss(shape, generation)
         && let Some(planned) = plan_template(context, statement, shape)

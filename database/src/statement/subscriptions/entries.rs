@@ -76,7 +76,7 @@ pub(crate) fn copy_entries(
         cut_off: CutOffTimer::default(),
         statement,
     };
-    Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
+    Ok(Execution::CopyOut(CopyOut::new(binary, width, Box::new(source))))
 }
 
 /// Stores the report that a replica sends about its stream.
@@ -125,9 +125,7 @@ impl ReplicationStream {
             return self.greet(begun).map(CopyStep::Rows);
         }
         loop {
-            if self.statement.cancel().check().is_err() {
-                return Err(self.statement.stopped());
-            }
+            self.statement.check()?;
             // Sample first, so that the roles and views are at least as new as the heartbeat. The first catalog is the
             // exception: a backup that ends at the first heartbeat must include its time.
             if self.catalog.is_some() {
@@ -223,7 +221,7 @@ impl ReplicationStream {
         if self.mark.is_some() || !(is_due || latest.has_changed()) {
             return;
         }
-        self.mark = if shared.replica().is_some() {
+        self.mark = if shared.replica.is_some() {
             // A replica without an upstream repeats its last proof, so that the receiver can still copy its data.
             latest.clone()
         } else if shared.is_single_node() {

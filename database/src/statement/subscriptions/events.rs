@@ -94,7 +94,7 @@ pub(crate) async fn copy_subscription(
         statement,
     };
     let (binary, columns) = (copy.options.format == CopyFormat::Binary, subscribe.columns.len());
-    Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
+    Ok(Execution::CopyOut(CopyOut::new(binary, columns, Box::new(source))))
 }
 
 /// The part of a subscription that moves to a worker thread.
@@ -137,9 +137,7 @@ impl EventStream {
         // count as idle time.
         self.heartbeat_at = Instant::now() + HEARTBEAT_INTERVAL;
         loop {
-            if self.statement.cancel().check().is_err() {
-                return Err(self.statement.stopped());
-            }
+            self.statement.check()?;
             self.privilege.check()?;
             if !self.producer()?.rows.is_drained() {
                 let out = self.events().await?;

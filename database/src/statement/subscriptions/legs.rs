@@ -79,7 +79,7 @@ pub(crate) async fn copy_leg_changes(
         source.end_after_first_round();
     }
     let columns = subscribe.columns.len();
-    Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
+    Ok(Execution::CopyOut(CopyOut::new(binary, columns, Box::new(source))))
 }
 
 /// The part of a subscription that moves to a worker thread.

@@ -123,7 +123,7 @@ pub(crate) async fn commit_transaction(
     let outcome = stored?;
     rehearsals::note(outcome.transaction, &request.events);
     note_stored(context, &outcome);
-    if in_scenario && context.take_stored().is_some() {
+    if in_scenario && context.stored.take().is_some() {
         let message = "rotabase.verdict does not report the effects of a change in a scenario";
         context.notices.warn(SqlState::WARNING, message);
     }

@@ -82,7 +82,7 @@ pub(crate) async fn copy_to(
         section: Section::Header,
         rest: None,
     };
-    Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
+    Ok(Execution::CopyOut(CopyOut::new(binary, columns, Box::new(source))))
 }
 
 /// The stream of a query's rows in a COPY format.

@@ -10,7 +10,7 @@ use rotabase_queries::types::Encoding;
 use rotabase_raft::offload;
 use rotabase_sheets::Seekable;
 
-use crate::context::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice};
+use crate::context::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::context::notices::TypedNotice;
 use crate::context::outcome::{ChangedFlight, Listed};
 use crate::node::blocking::blocking_for;
@@ -45,13 +45,14 @@ pub(super) async fn export(
         let written = write(&mut spool, &entry)?;
         Ok((written, encode(spool.complete()?, encoding, encoded)?.reader()?, entry))
     };
-    let (mut written, reader, entry) = blocking_for(&statement, work).await?;
+    let (Written { legs, mut notices, changed_flights }, reader, entry) =
+        blocking_for(&statement, work).await?;
 
     let level = context.settings.message_level();
-    written.notices.retain(|it| level.admits(it.notice.severity));
+    notices.retain(|it| level.admits(it.notice.severity));
     let lines = BufReader::new(reader);
-    let source = SpooledExport { lines, written, statement, _entry: entry };
-    Ok(Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) }))
+    let source = Box::new(SpooledExport { lines, legs, statement, _entry: entry });
+    Ok(Execution::CopyOut(CopyOut { binary: false, columns: 1, source, notices, changed_flights }))
 }
 
 /// Converts `text` from UTF-8, so that a character that `encoding` lacks fails the export before its first line.
@@ -72,7 +73,7 @@ fn encode(text: Spooled, encoding: Encoding, mut out: Spool) -> Result<Spooled> 
 
 struct SpooledExport {
     lines: BufReader<Box<dyn Seekable + Send>>,
-    written: Written,
+    legs: u64,
     statement: running::StatementGuard,
     /// Lists the export in `pg_stat_progress_copy` until the client has read it.
     _entry: Arc<Entry>,
@@ -89,7 +90,7 @@ impl SpooledExport {
             rows.ends.push(rows.bytes.len());
         }
         if rows.ends.is_empty() {
-            return Ok(CopyStep::Done(format!("COPY {}", self.written.legs)));
+            return Ok(CopyStep::Done(format!("COPY {}", self.legs)));
         }
         Ok(CopyStep::Rows(rows))
     }
@@ -98,17 +99,5 @@ impl SpooledExport {
 impl CopySource for SpooledExport {
     fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
         async { offload::run(|| self.step()) }.boxed()
-    }
-
-    fn take_notices(&mut self) -> Vec<Notice> {
-        self.take_typed_notices().into_iter().map(|it| it.notice).collect()
-    }
-
-    fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
-        std::mem::take(&mut self.written.notices)
-    }
-
-    fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {
-        std::mem::take(&mut self.written.changed_flights)
     }
 }

@@ -69,7 +69,7 @@ pub(crate) async fn copy_view_changes(
     feed.pacing.schedule_idle_run(duration, Instant::now());
     let source = RoundStream::new(feed, header, database, wakeups, entry, statement);
     let binary = copy.options.format == CopyFormat::Binary;
-    Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
+    Ok(Execution::CopyOut(CopyOut::new(binary, columns, Box::new(source))))
 }
 
 /// Fails if the session reads the past or has uncommitted changes, neither of which a subscription would show.
