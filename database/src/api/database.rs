@@ -94,7 +94,7 @@ impl Database {
         let changes_time_zones = time_zones::are_changed_by(&requests);
         let outcome = execute_for_node(self, (requests, LegIdSource::Client), metadata).await?;
         if changes_time_zones {
-            self.shared().time_zones.positions.merge(&outcome.positions);
+            self.shared().time_zones.merge(&outcome.positions);
             let announced = Box::pin(time_zones::announce(self, &outcome.positions)).await;
             announced.map_err(|_| WriteError::OutcomeUnknown)?;
         }

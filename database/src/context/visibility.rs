@@ -136,7 +136,7 @@ impl Visibility {
             outcome.merge(positions);
         }
         if std::mem::take(&mut self.changes_time_zones) {
-            self.database.shared().time_zones.positions.merge(positions);
+            self.database.shared().time_zones.merge(positions);
             self.stored_time_zones.get_or_insert_default().merge(positions);
         }
     }
@@ -353,7 +353,7 @@ impl Visibility {
         if self.database.is_write_node() {
             return wait_for_copy(&self.database, statement).await;
         }
-        let changed = &self.database.shared().time_zones.positions;
+        let changed = &self.database.shared().time_zones;
         if self.database.projections().catch_up_with(changed) {
             return Ok(());
         }

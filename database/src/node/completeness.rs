@@ -7,7 +7,6 @@ use std::time::Duration;
 use rotabase_engine::db::{ORDINARY_FILE_MODE, replace_file};
 use rotabase_raft::offload;
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
 
 use super::Database;
 
@@ -47,14 +46,11 @@ impl CompletenessRecord {
 }
 
 /// Updates the record until the node is closed. A single-node database needs none, because its log is always complete.
-pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn note(database: Database) {
     let mut ticks = tokio::time::interval(INTERVAL);
     let mut noted = None;
     loop {
-        tokio::select! { biased;
-            _ = ticks.tick() => {}
-            _ = stop.wait_for(|stop| *stop) => return,
-        }
+        ticks.tick().await;
         let Some(proof) = database.shared().logged_proof() else {
             ticks.reset_after(START_INTERVAL);
             continue;

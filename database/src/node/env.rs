@@ -12,8 +12,8 @@ use rotabase_engine::env::{Clock, Random};
 use rotabase_queries::exec::Threads;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Microseconds between 1970-01-01 and 2000-01-01.
-const UNIX_TO_2000_MICROSECONDS: i64 = 946_684_800_000_000;
+/// The seconds from the Unix epoch to 2000-01-01 UTC.
+pub(super) const UNIX_TO_2000_SECONDS: i64 = 946_684_800;
 
 /// The system's wall clock.
 #[derive(Clone, Copy, Debug, Default)]
@@ -22,7 +22,7 @@ pub struct SystemClock;
 impl Clock for SystemClock {
     fn now_microseconds(&self) -> i64 {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        i64::try_from(since.as_micros()).unwrap_or(i64::MAX) - UNIX_TO_2000_MICROSECONDS
+        i64::try_from(since.as_micros()).unwrap_or(i64::MAX) - UNIX_TO_2000_SECONDS * 1_000_000
     }
 }
 
@@ -56,22 +56,9 @@ pub(crate) fn are_on_one_disk(one: &Path, other: &Path) -> bool {
 const STOCK_WORDS: usize = 128;
 
 /// The operating system's cryptographically secure random source, buffered.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct SystemRandom {
     stock: Mutex<Vec<u64>>,
-}
-
-impl SystemRandom {
-    /// Creates a random source with an empty buffer.
-    pub fn new() -> Self {
-        Self { stock: Mutex::new(Vec::with_capacity(STOCK_WORDS)) }
-    }
-}
-
-impl Default for SystemRandom {
-    fn default() -> Self {
-        Self::new()
-    }
 }
 
 impl Random for SystemRandom {
@@ -120,7 +107,7 @@ mod tests {
 
     #[test]
     fn random_words_do_not_repeat() {
-        let random = SystemRandom::new();
+        let random = SystemRandom::default();
         let mut words: Vec<u64> = (0..1000).map(|_| random.next_u64()).collect();
         words.sort_unstable();
         words.dedup();

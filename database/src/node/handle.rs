@@ -1,6 +1,5 @@
 //! The handle of an open database, and the state that its sessions share.
 
-use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -11,11 +10,11 @@ use rotabase_backup::Archive;
 use rotabase_engine::db::{DiskReserve, OpenDirectory};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::LogStore;
-use rotabase_engine::position::Positions;
+use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_planning::undo;
-use rotabase_queries::catalog::{Catalog, Entry, ServerSettingRow, System};
+use rotabase_queries::catalog::{Catalog, Entry, System};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Resources;
 use rotabase_queries::memory_pool::MemoryPool;
@@ -42,9 +41,8 @@ use super::owner::Owner;
 use super::scenario_views::{Lookup, ScenarioViews};
 use super::session_registry::Registry;
 use super::storage_failure::FailurePolicy;
-use super::system::{Reload, RunningSystem, Terminate};
+use super::system::RunningSystem;
 use super::template_cache::Templates;
-use super::time_zones::TimeZoneChanges;
 use super::watch::Watcher;
 use crate::node::blocking::blocking;
 use crate::node::replica::Replica;
@@ -105,9 +103,7 @@ pub(crate) struct DatabaseState {
     pub(crate) replica: Option<Arc<Replica>>,
     /// The cluster membership, if this node is a member.
     pub(crate) membership: Option<Cluster>,
-    /// The task that replicates from the upstream or, on a member, installs the cluster's catalog changes.
-    pub(crate) following: Mutex<Option<JoinHandle<()>>>,
-    /// The other background tasks.
+    /// The background tasks.
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
     /// Signals the background tasks to stop.
     pub(crate) stop: watch::Sender<bool>,
@@ -128,7 +124,8 @@ pub(crate) struct DatabaseState {
     /// The log positions acknowledged to this node's sessions.
     pub(crate) acknowledged: Acknowledged,
     pub(crate) freshness: Freshness,
-    pub(crate) time_zones: TimeZoneChanges,
+    /// Positions that cover the known changes of airport time zones.
+    pub(crate) time_zones: SharedPositions,
     pub(crate) lease: Lease,
     /// The time zones that full nodes have sent, if this node is a write node.
     pub(crate) time_zone_copies: TimeZoneCopies,
@@ -168,39 +165,9 @@ impl Database {
         *self.shared.stop.borrow()
     }
 
-    pub(crate) fn owner(&self) -> Option<Arc<Owner>> {
-        self.owner.clone()
-    }
-
     /// Returns a handle that does not prevent the database from closing, for its own tasks.
     pub(crate) fn without_owner(&self) -> Self {
         Self { shared: Arc::clone(&self.shared), owner: None }
-    }
-
-    /// Registers the address that clients connect to, and a callback that terminates a session by its process id.
-    #[doc(hidden)]
-    pub fn serve(&self, address: SocketAddr, terminate: Terminate) {
-        self.shared.running.serve(address, terminate);
-    }
-
-    /// Registers the names and values of server settings for `SHOW`. New sessions see them.
-    #[doc(hidden)]
-    pub fn set_shown_settings(&self, settings: Vec<(&'static str, String)>) {
-        self.shared.running.set_shown_settings(settings);
-    }
-
-    /// Registers the server's configuration for display in the system catalog.
-    #[doc(hidden)]
-    pub fn set_server_settings(&self, settings: Vec<ServerSettingRow>) {
-        self.shared
-            .running
-            .set_server_settings(settings, self.shared.config.clock.now_microseconds());
-    }
-
-    /// Registers the callback that makes the server reload its configuration.
-    #[doc(hidden)]
-    pub fn set_reload_handler(&self, reload: Reload) {
-        self.shared.running.set_reload_handler(reload);
     }
 
     /// Replaces the session defaults. Existing sessions adopt them between transactions.
@@ -344,7 +311,7 @@ impl Database {
 
     /// Returns the replication state, or `None` on a writable node.
     pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
-        self.shared.replica()
+        self.shared.replica.as_ref()
     }
 
     /// Returns the cluster ID.
@@ -458,11 +425,6 @@ impl Database {
 }
 
 impl DatabaseState {
-    /// Returns the replication state, or `None` on a writable node.
-    pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
-        self.replica.as_ref()
-    }
-
     /// Returns the status of the projections. Its commit indexes include the committed entries that this
     /// node has not received. A write node reports no shards.
     pub(crate) fn projection_status(&self) -> ProjectionStatus {

@@ -60,7 +60,7 @@ pub(crate) async fn renew(database: &Database) -> Result<()> {
     database.catalog_barrier().await?;
 
     // A write node gets the earlier changes with its first copy.
-    let zones = &shared.time_zones.positions;
+    let zones = &shared.time_zones;
     if is_first && !database.is_write_node() && !has_baseline(cluster) {
         zones.merge(&database.read_barrier().await?);
     }
@@ -111,7 +111,7 @@ pub(super) async fn notify(
 pub(crate) async fn confirm(database: &Database, notice: Notice) -> Option<Bytes> {
     match notice {
         Notice::TimeZonesChanged { positions } => {
-            database.shared().time_zones.positions.merge(&positions.parse().ok()?);
+            database.shared().time_zones.merge(&positions.parse().ok()?);
         }
         Notice::CatalogChanged { revision } if revision <= database.catalog_revision() => {}
         Notice::CatalogChanged { .. } => {

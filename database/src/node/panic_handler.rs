@@ -96,10 +96,29 @@ impl Database {
         &self,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> JoinHandle<()> {
+        self.spawn_until(task, std::future::pending())
+    }
+
+    /// Spawns a background task that is dropped at its next `await` when the database closes.
+    pub(crate) fn spawn_until_closed<F>(&self, task: impl FnOnce(Self) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let mut stop = self.shared.stop.subscribe();
+        let closed = async move { drop(stop.wait_for(|stop| *stop).await) };
+        self.await_on_close(self.spawn_until(task(self.without_owner()), closed));
+    }
+
+    fn spawn_until(
+        &self,
+        task: impl Future<Output = ()> + Send + 'static,
+        end: impl Future<Output = ()> + Send + 'static,
+    ) -> JoinHandle<()> {
         let (task, failures) = (self.supervisor().task(task), self.shared.failures.clone());
         self.shared.runtime.spawn(controlled(async move {
             tokio::select! { biased;
                 () = task => {}
+                () = end => {}
                 _ = failures.panicked() => {}
             }
         }))

@@ -4,17 +4,15 @@ use std::path::Path;
 
 use rotabase_engine::log::Size;
 use rotabase_queries::catalog::StorageRow;
-use rotabase_queries::exec::Settings;
 use rotabase_queries::projection::past_directory;
-use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::offload;
 use uuid::Uuid;
 
 use super::{Database, DatabaseState, PROJECTIONS_DIRECTORY};
 use crate::node::cluster::{CLUSTER_DIRECTORY, is_member};
-
-/// The seconds from the Unix epoch (1970) to PostgreSQL's epoch (2000).
-const SECONDS_TO_2000: i64 = 946_684_800;
+use crate::node::env::UNIX_TO_2000_SECONDS;
+use crate::node::sqlstate::text_of;
 
 /// The maximum directory depth when summing file sizes.
 const DEPTH_MAX: usize = 4;
@@ -54,8 +52,8 @@ impl Database {
 fn founded(cluster: Uuid) -> String {
     let Some(timestamp) = cluster.get_timestamp() else { return "an unknown time".to_owned() };
     let (seconds, _) = timestamp.to_unix();
-    let microseconds = signed(seconds).saturating_sub(SECONDS_TO_2000) * 1_000_000;
-    text::to_string(&Datum::TimestampTz(microseconds), PgType::TimestampTz, &Settings::default())
+    let microseconds = signed(seconds).saturating_sub(UNIX_TO_2000_SECONDS) * 1_000_000;
+    text_of(&Datum::TimestampTz(microseconds), PgType::TimestampTz)
 }
 
 /// Returns the rows of `rotabase.storage`, one per existing component.
@@ -105,6 +103,7 @@ fn measure(directory: &Path, depth: usize) -> (u64, u64) {
     sum
 }
 
-fn signed(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
+/// Converts a count to `bigint`, saturating.
+pub(super) fn signed(number: impl TryInto<i64>) -> i64 {
+    number.try_into().unwrap_or(i64::MAX)
 }

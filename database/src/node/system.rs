@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::RwLock;
+use rotabase_engine::position::{LogIndex, Position, ShardId};
 use rotabase_queries::catalog::{
     ActivityRow, AdvisoryLock, AdvisoryRow, Catalog, CopyRow, CursorRow, GrantRow, NodeRow,
     PreparedRow, ProjectionRow, ReceiverRow, ReplayRow, ReplicaRow, ReplicationRow, RoleRow,
@@ -22,6 +23,7 @@ use rotabase_raft::cluster::voter_placement::Placement;
 use rotabase_raft::cluster::{ClusterStatus, MemberStatus};
 use rotabase_raft::type_config::NodeId;
 
+use super::storage::signed;
 use super::{Consistency, Database, DatabaseState, channels, storage};
 use crate::node::replica::{ReplicationStreams, progress};
 use crate::node::roles::{Attribute, Objects, PUBLIC_ROLE, Role};
@@ -43,67 +45,66 @@ struct Configuration {
     read_at: Option<i64>,
 }
 
-/// The listen address and the session terminator that a server registers. An embedded database has neither.
-struct Served {
-    address: SocketAddr,
-    terminate: Terminate,
-}
-
-impl std::fmt::Debug for Served {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Served").field("address", &self.address).finish_non_exhaustive()
-    }
-}
-
-struct ReloadHandle(Reload);
-
-impl std::fmt::Debug for ReloadHandle {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("ReloadHandle")
-    }
-}
-
 /// The implementation of [`SystemState`]. It is created before the database is assembled, and attached to it
 /// afterwards.
-#[derive(Debug)]
+#[derive(Clone, Default)]
 pub(crate) struct RunningSystem {
     shared: Arc<OnceLock<Weak<DatabaseState>>>,
-    served: Arc<OnceLock<Served>>,
+    /// The listen address and the session terminator that a server registers. An embedded database has neither.
+    served: Arc<OnceLock<(SocketAddr, Terminate)>>,
     configuration: Arc<RwLock<Configuration>>,
-    reload: Arc<OnceLock<ReloadHandle>>,
+    reload: Arc<OnceLock<Reload>>,
     pub(crate) streams: Arc<ReplicationStreams>,
     started_at: i64,
     /// A transaction's uncommitted roles and grants, which override the committed ones.
     objects: Option<Arc<Objects>>,
 }
 
+impl std::fmt::Debug for RunningSystem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RunningSystem").finish_non_exhaustive()
+    }
+}
+
+impl Database {
+    /// Registers the address that clients connect to, and a callback that terminates a session by its process id.
+    #[doc(hidden)]
+    pub fn serve(&self, address: SocketAddr, terminate: Terminate) {
+        let _ = self.shared.running.served.set((address, terminate));
+    }
+
+    /// Registers the names and values of server settings for `SHOW`. New sessions see them.
+    #[doc(hidden)]
+    pub fn set_shown_settings(&self, settings: Vec<(&'static str, String)>) {
+        self.shared.running.configuration.write().shown = settings.into();
+    }
+
+    /// Registers the server's configuration for display in the system catalog.
+    #[doc(hidden)]
+    pub fn set_server_settings(&self, settings: Vec<ServerSettingRow>) {
+        let now = self.shared.config.clock.now_microseconds();
+        let mut configuration = self.shared.running.configuration.write();
+        (configuration.own, configuration.read_at) = (settings, Some(now));
+    }
+
+    /// Registers the callback that makes the server reload its configuration.
+    #[doc(hidden)]
+    pub fn set_reload_handler(&self, reload: Reload) {
+        let _ = self.shared.running.reload.set(reload);
+    }
+}
+
 impl RunningSystem {
     /// Creates the state for a database that started at `started_at`.
     pub(crate) fn new(started_at: i64) -> Arc<Self> {
-        Arc::new(Self {
-            shared: Arc::default(),
-            served: Arc::default(),
-            configuration: Arc::default(),
-            reload: Arc::default(),
-            streams: Arc::default(),
-            started_at,
-            objects: None,
-        })
+        Arc::new(Self { started_at, ..Self::default() })
     }
 
     /// Returns a system catalog that shows uncommitted roles, grants and views. `catalog` has the views of `objects`.
     pub(crate) fn uncommitted(&self, objects: Arc<Objects>, catalog: Arc<Catalog>) -> Arc<System> {
-        let system = System::new(Arc::new(self.with_objects(objects)));
+        let system = System::new(Arc::new(Self { objects: Some(objects), ..self.clone() }));
         system.publish(catalog);
         Arc::new(system)
-    }
-
-    /// Returns a view of the same state that shows a transaction's uncommitted roles and grants.
-    fn with_objects(&self, objects: Arc<Objects>) -> Self {
-        let (shared, served) = (Arc::clone(&self.shared), Arc::clone(&self.served));
-        let (configuration, reload) = (Arc::clone(&self.configuration), Arc::clone(&self.reload));
-        let (streams, started_at) = (Arc::clone(&self.streams), self.started_at);
-        Self { shared, served, configuration, reload, streams, started_at, objects: Some(objects) }
     }
 
     fn objects(&self) -> Arc<Objects> {
@@ -119,27 +120,6 @@ impl RunningSystem {
         );
     }
 
-    /// Registers the address that clients connect to, and the callback that terminates a session.
-    pub(crate) fn serve(&self, address: SocketAddr, terminate: Terminate) {
-        let _ = self.served.set(Served { address, terminate });
-    }
-
-    /// Registers the server settings that `SHOW` reports.
-    pub(crate) fn set_shown_settings(&self, settings: Vec<(&'static str, String)>) {
-        self.configuration.write().shown = settings.into();
-    }
-
-    /// Registers the server's configuration and the time at which it was loaded.
-    pub(crate) fn set_server_settings(&self, settings: Vec<ServerSettingRow>, now: i64) {
-        let mut configuration = self.configuration.write();
-        (configuration.own, configuration.read_at) = (settings, Some(now));
-    }
-
-    /// Registers the callback that reloads the server's configuration.
-    pub(crate) fn set_reload_handler(&self, reload: Reload) {
-        let _ = self.reload.set(ReloadHandle(reload));
-    }
-
     /// Returns the server settings that `SHOW` reports.
     pub(crate) fn shown_settings(&self) -> Arc<[(&'static str, String)]> {
         Arc::clone(&self.configuration.read().shown)
@@ -147,8 +127,7 @@ impl RunningSystem {
 
     /// Returns the table in which sessions acquire advisory locks. Only a single node has one.
     fn advisory(&self) -> Result<Arc<crate::node::advisory_locks::AdvisoryLocks>> {
-        let shared = self.shared.get().and_then(Weak::upgrade);
-        let shared = shared.ok_or_else(|| SqlError::internal("the database is closed"))?;
+        let shared = self.state()?;
         if !shared.is_standalone() {
             let message = "advisory locks are not supported on cluster members and replicas";
             return Err(SqlError::unsupported(message)
@@ -161,6 +140,11 @@ impl RunningSystem {
         Ok(Arc::clone(&shared.advisory))
     }
 
+    fn state(&self) -> Result<Arc<DatabaseState>> {
+        let shared = self.shared.get().and_then(Weak::upgrade);
+        shared.ok_or_else(|| SqlError::internal("the database is closed"))
+    }
+
     fn with<T: Default>(&self, look: impl FnOnce(&DatabaseState) -> T) -> T {
         self.shared.get().and_then(Weak::upgrade).map_or_default(|shared| look(&shared))
     }
@@ -170,12 +154,7 @@ impl RunningSystem {
 const ROW_BYTES: u64 = 64;
 
 fn interval(time: std::time::Duration) -> Interval {
-    let microseconds = i64::try_from(time.as_micros()).unwrap_or(i64::MAX);
-    Interval { microseconds, ..Interval::default() }
-}
-
-fn signed(number: u64) -> i64 {
-    i64::try_from(number).unwrap_or(i64::MAX)
+    Interval { microseconds: signed(time.as_micros()), ..Interval::default() }
 }
 
 impl SystemState for RunningSystem {
@@ -236,7 +215,7 @@ impl SystemState for RunningSystem {
     }
 
     fn reload(&self) -> bool {
-        self.reload.get().is_none_or(|reload| (reload.0)())
+        self.reload.get().is_none_or(|reload| reload())
     }
 
     fn configured_at(&self) -> i64 {
@@ -309,16 +288,15 @@ impl SystemState for RunningSystem {
                 return members(&membership.status());
             }
             let led = shared.node.status().iter().filter(|shard| shard.leading).count();
-            let led = i64::try_from(led).unwrap_or(i64::MAX);
             vec![NodeRow {
                 node: 1,
-                address: self.served.get().map_or(String::new(), |it| it.address.to_string()),
-                role: if shared.replica().is_some() { "replica" } else { "voter" }.to_owned(),
+                address: self.served.get().map_or(String::new(), |(at, _)| at.to_string()),
+                role: if shared.replica.is_some() { "replica" } else { "voter" }.to_owned(),
                 connected: true,
                 this_node: true,
-                shards_led: led,
+                shards_led: signed(led),
                 version: Some(env!("CARGO_PKG_VERSION").to_owned()),
-                shards_voted: led,
+                shards_voted: signed(led),
                 draining: false,
                 node_type: shared.node.node_type().as_str(),
             }]
@@ -336,18 +314,13 @@ impl SystemState for RunningSystem {
         self.with(|shared| {
             let status = shared.projection_status();
             let lag = shared.lag().map(interval);
-            let row = |(shard, folded, committed): &(
-                rotabase_engine::position::ShardId,
-                rotabase_engine::position::LogIndex,
-                _,
-            )| {
-                let committed: rotabase_engine::position::LogIndex = *committed;
+            let row = |(shard, folded, committed): &(ShardId, LogIndex, LogIndex)| {
                 let awaited = status.awaited.iter().find(|(of, _)| of == shard);
                 ProjectionRow {
                     projection: "schedule".to_owned(),
                     shard: i32::from(shard.0),
-                    position: rotabase_engine::position::Position::end_of(*folded).to_i64(),
-                    committed: rotabase_engine::position::Position::end_of(committed).to_i64(),
+                    position: Position::end_of(*folded).to_i64(),
+                    committed: Position::end_of(*committed).to_i64(),
                     lag_events: signed(committed.0.saturating_sub(folded.0)),
                     lag,
                     awaited: awaited.map_or(0, |(_, it)| i32::try_from(*it).unwrap_or(i32::MAX)),
@@ -364,7 +337,7 @@ impl SystemState for RunningSystem {
     }
 
     fn is_replica(&self) -> bool {
-        self.shared.get().and_then(Weak::upgrade).is_some_and(|shared| shared.replica().is_some())
+        self.with(|shared| shared.replica.is_some())
     }
 
     fn started_at(&self) -> i64 {
@@ -372,7 +345,7 @@ impl SystemState for RunningSystem {
     }
 
     fn listening(&self) -> Option<(String, i32)> {
-        let address = self.served.get()?.address;
+        let (address, _) = self.served.get()?;
         Some((address.ip().to_string(), i32::from(address.port())))
     }
 
@@ -401,9 +374,7 @@ impl SystemState for RunningSystem {
     }
 
     fn oldest_uncovered(&self, token: &str, cancel: &Cancel) -> Result<Option<i64>> {
-        let shared = self.shared.get().and_then(Weak::upgrade);
-        let shared = shared.ok_or_else(|| SqlError::internal("the database is closed"))?;
-        Database { shared, owner: None }.oldest_uncovered(token, cancel)
+        Database { shared: self.state()?, owner: None }.oldest_uncovered(token, cancel)
     }
 
     fn advisory_lock(
@@ -440,7 +411,7 @@ impl SystemState for RunningSystem {
         match how {
             Stop::Statement => self.with(|shared| shared.sessions.cancel(pid)),
             // Only the protocol server can close a connection.
-            Stop::Session => self.served.get().is_some_and(|served| (served.terminate)(pid)),
+            Stop::Session => self.served.get().is_some_and(|(_, terminate)| terminate(pid)),
         }
     }
 }
@@ -467,14 +438,14 @@ fn members(status: &ClusterStatus) -> Vec<NodeRow> {
         let voted = status.shards.iter().filter(|shard| shard.voters.contains(&id)).count();
         let this_node = id == status.node_id;
         NodeRow {
-            node: number_of(id),
+            node: i64::from(id.0),
             address: member.address.clone(),
             role: if voted > 0 { "voter" } else { "learner" }.to_owned(),
             connected: member.connected,
             this_node,
-            shards_led: i64::try_from(status.shards.iter().filter(led).count()).unwrap_or(i64::MAX),
+            shards_led: signed(status.shards.iter().filter(led).count()),
             version: this_node.then(|| env!("CARGO_PKG_VERSION").to_owned()),
-            shards_voted: i64::try_from(voted).unwrap_or(i64::MAX),
+            shards_voted: signed(voted),
             draining: member.draining,
             node_type: member.node_type.as_str(),
         }
@@ -489,7 +460,7 @@ fn copies(shard: &ShardStatus, placement: &Placement) -> Vec<ReplicaRow> {
     let placed = placement.of(shard.shard);
     let row = |(id, role): (&NodeId, &'static str)| ReplicaRow {
         shard: i32::from(shard.shard.0),
-        node: number_of(*id),
+        node: i64::from(id.0),
         role,
         // Without an explicit placement, the current voters count as placed.
         placed: placed.map_or(role != "learner", |it| it.contains(id)),
@@ -512,9 +483,4 @@ fn attribute_name(attribute: Attribute) -> &'static str {
         Attribute::BypassRls => "BYPASSRLS",
         Attribute::NoInherit => "NOINHERIT",
     }
-}
-
-/// Converts a node id to its SQL value.
-fn number_of(node_id: NodeId) -> i64 {
-    i64::from(node_id.0)
 }

@@ -16,14 +16,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_engine::position::{Positions, SharedPositions};
+use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::Request;
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::cluster::control::{self, ClusterState};
 use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
-use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::Database;
@@ -33,22 +32,6 @@ use crate::node::write_node;
 /// The delay before another attempt to store a change in the system shard.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// A node's knowledge of the changes to airport time zones.
-#[derive(Debug)]
-pub(crate) struct TimeZoneChanges {
-    /// Positions that cover the known changes.
-    pub(crate) positions: SharedPositions,
-}
-
-impl TimeZoneChanges {
-    /// Starts at `before`, because any earlier write may have changed a time zone.
-    pub(crate) fn new(shards: u16, before: &Positions) -> Self {
-        let positions = SharedPositions::start(shards);
-        positions.merge(before);
-        Self { positions }
-    }
-}
-
 /// Returns whether requests may change the time zone of an airport.
 pub(crate) fn are_changed_by(requests: &[Request<Schedule>]) -> bool {
     let mut commands = requests.iter().filter_map(|request| request.command.as_ref());
@@ -56,22 +39,16 @@ pub(crate) fn are_changed_by(requests: &[Request<Schedule>]) -> bool {
 }
 
 /// Stores the [baseline](has_baseline), so that a starting node needs no data shard for its lease.
-pub(crate) async fn store_baseline(database: Database, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn store_baseline(database: Database) {
     let Some(cluster) = database.shared().membership() else { return };
-    let storing = async {
-        while !database.is_write_node() && !has_baseline(cluster) {
-            if cluster.catch_up().await.is_ok()
-                && !has_baseline(cluster)
-                && let Err(error) = announce_all(&database).await
-            {
-                tracing::debug!(%error, "could not announce the earlier time zone changes yet");
-            }
-            tokio::time::sleep(LEASE).await;
+    while !database.is_write_node() && !has_baseline(cluster) {
+        if cluster.catch_up().await.is_ok()
+            && !has_baseline(cluster)
+            && let Err(error) = announce_all(&database).await
+        {
+            tracing::debug!(%error, "could not announce the earlier time zone changes yet");
         }
-    };
-    tokio::select! { biased;
-        () = storing => {}
-        _ = stop.wait_for(|stop| *stop) => {}
+        tokio::time::sleep(LEASE).await;
     }
 }
 
@@ -84,7 +61,7 @@ pub(crate) async fn announce(database: &Database, positions: &Positions) -> Resu
     if !has_baseline(cluster) {
         covered.merge(&database.read_barrier().await.map_err(|_| unannounced())?);
     }
-    database.shared().time_zones.positions.merge(&covered);
+    database.shared().time_zones.merge(&covered);
     // The copies go first, so that the write nodes can continue if this node fails in between.
     write_node::time_zones::send_change(database).await;
     let state = store(cluster, &covered).await?;

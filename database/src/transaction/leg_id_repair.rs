@@ -12,7 +12,7 @@ use rotabase_engine::schedule::{Leg, LegId, Schedule};
 use rotabase_queries::projection::HiddenLeg;
 use rotabase_queries::tables::legs::{add_leg, change_leg, remove_leg};
 use rotabase_raft::{Request, WriteError};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 
 use crate::node::blocking::blocking;
 use crate::node::leg_ids::{LegIdSource, Result, wait_for_projections};
@@ -48,31 +48,21 @@ pub(crate) fn start(database: &Database) -> BoxFuture<'_, ()> {
             return;
         }
         let (running, ended) = oneshot::channel::<()>();
-        database.spawn_task(|database, stop| keep_repairing(database, running, stop));
+        database.spawn_until_closed(|database| keep_repairing(database, running));
         if database.shared().is_single_node() {
             let _ = tokio::time::timeout(START_DELAY_MAX, ended).await;
         }
     })
 }
 
-/// Repairs hidden legs until `stop` is signalled. Drops `first_run` once those of the existing log are repaired.
-async fn keep_repairing(
-    database: Database,
-    first_run: oneshot::Sender<()>,
-    mut stop: watch::Receiver<bool>,
-) {
-    let repairing = async {
-        retry_until_repaired(&database).await;
-        drop(first_run);
+/// Repairs hidden legs forever. Drops `first_run` once those of the existing log are repaired.
+async fn keep_repairing(database: Database, first_run: oneshot::Sender<()>) {
+    retry_until_repaired(&database).await;
+    drop(first_run);
 
-        loop {
-            wait_for_hidden_leg(&database).await;
-            retry_until_repaired(&database).await;
-        }
-    };
-    tokio::select! { biased;
-        () = repairing => {}
-        _ = stop.wait_for(|stop| *stop) => {}
+    loop {
+        wait_for_hidden_leg(&database).await;
+        retry_until_repaired(&database).await;
     }
 }
 

@@ -8,7 +8,6 @@ use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::{Request, WriteError};
-use tokio::sync::watch;
 use uuid::Uuid;
 
 use crate::node::definitions::Pending;
@@ -96,21 +95,15 @@ async fn is_stored(database: &Database, pending: &Pending) -> Result<bool> {
     }
 }
 
-/// After each request, resolves the pending changes once they count as abandoned. Runs until `stop` is signalled.
-pub(crate) async fn keep_resolving(database: Database, mut stop: watch::Receiver<bool>) {
-    let resolving = async {
-        loop {
-            database.shared().resolution_wanted.notified().await;
-            while !database.shared().objects.current().pending.is_empty() {
-                tokio::time::sleep(SETTLED_AFTER).await;
-                if let Err(error) = resolve_pending(&database, false).await {
-                    tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
-                }
+/// After each request, resolves the pending changes once they count as abandoned. Never returns.
+pub(crate) async fn keep_resolving(database: Database) {
+    loop {
+        database.shared().resolution_wanted.notified().await;
+        while !database.shared().objects.current().pending.is_empty() {
+            tokio::time::sleep(SETTLED_AFTER).await;
+            if let Err(error) = resolve_pending(&database, false).await {
+                tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
             }
         }
-    };
-    tokio::select! { biased;
-        () = resolving => {}
-        _ = stop.wait_for(|stop| *stop) => {}
     }
 }

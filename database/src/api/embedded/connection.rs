@@ -121,7 +121,7 @@ impl Database {
         // The task is not supervised, because its panic ends only this connection.
         let serving = Box::pin(worker.run(received, self.shared().stop.subscribe()));
         self.await_on_close(runtime.spawn(serving));
-        Ok(Connection { requests, mailbox, runtime, _owner: self.owner() })
+        Ok(Connection { requests, mailbox, runtime, _owner: self.owner.clone() })
     }
 }
 

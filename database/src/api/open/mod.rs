@@ -20,7 +20,7 @@ use rotabase_backup::Archive;
 use rotabase_engine::db::{Db, DiskReserve, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{Identity, LogStore};
-use rotabase_engine::position::Positions;
+use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::catalog::{System, with_system_relations};
@@ -30,9 +30,7 @@ use rotabase_queries::projection::{
 };
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::router::Router;
-use rotabase_raft::{
-    DirectoryStore, Environment, Node, NodeConfig, NodeError, NodeType, schedule_node,
-};
+use rotabase_raft::{DirectoryStore, Environment, Node, NodeConfig, NodeType, schedule_node};
 use tempfile::TempDir;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot, watch};
@@ -64,11 +62,10 @@ use crate::node::panics::{catch_async_panic, panic_error};
 use crate::node::replica::Replica;
 use crate::node::roles::ObjectStore;
 use crate::node::scenario_views::ScenarioViews;
-use crate::node::sqlstate::utc;
+use crate::node::sqlstate::{node_error, utc};
 use crate::node::storage_failure::FailurePolicy;
 use crate::node::system::RunningSystem;
 use crate::node::template_cache::Templates;
-use crate::node::time_zones::TimeZoneChanges;
 use crate::node::watch::Watcher;
 use crate::node::write_node::time_zones;
 use crate::node::write_node::time_zones::TimeZoneCopies;
@@ -466,7 +463,6 @@ impl Database {
             archive,
             replica,
             membership,
-            following: Mutex::default(),
             tasks: Mutex::default(),
             stop: watch::Sender::new(false),
             projections,
@@ -504,16 +500,16 @@ impl Database {
     async fn begin(&self) -> Result<()> {
         self.refresh_catalog();
         self.start_backup_tasks();
-        self.spawn_task(keep_resolving);
+        self.spawn_until_closed(keep_resolving);
         if self.has_replicated_catalog() {
             self.spawn_task(crate::node::catalog_barrier::keep_saved);
         }
         match (self.shared.membership.clone(), self.shared.replica.clone()) {
             (Some(membership), _) => self.start_cluster_tasks(membership).await,
             (None, Some(replica)) => {
-                let task =
-                    self.spawn_supervised(crate::node::replica::follow(self.clone(), replica));
-                *self.shared.following.lock() = Some(task);
+                self.spawn_task(|database, stop| {
+                    crate::node::replica::follow(database, replica, stop)
+                });
                 Ok(())
             }
             // A member that is opened without its peers cannot learn the outcomes.
@@ -528,8 +524,8 @@ impl Database {
         if self.is_write_node() {
             return;
         }
-        if self.shared.replica.is_some() || self.shared.membership.is_some() {
-            self.spawn_task(crate::node::completeness::note);
+        if !self.shared.is_standalone() {
+            self.spawn_until_closed(crate::node::completeness::note);
         }
         let archive = self.shared.archive.clone();
         if let (Some(archive), Some(options)) = (archive, self.shared.config.archive.clone()) {
@@ -546,14 +542,12 @@ impl Database {
         crate::node::cluster::open_catalog(self, &membership).await?;
         crate::node::cluster::guard_changes(self, &membership);
         schedule_node::reconcile(&membership, &self.shared.node);
-        self.spawn_task(crate::node::cluster::exchange_catalog);
-        time_zones::start(self);
-        self.spawn_task(crate::node::time_zones::store_baseline);
+        self.spawn_until_closed(crate::node::cluster::exchange_catalog);
+        self.spawn_until_closed(time_zones::keep_sending);
+        self.spawn_until_closed(crate::node::time_zones::store_baseline);
         peer_messages::serve(self);
-        self.spawn_task(freshness::member::keep_proving);
-        let following =
-            crate::node::cluster::follow(self.clone(), membership, self.shared.stop.subscribe());
-        *self.shared.following.lock() = Some(self.spawn_supervised(following));
+        self.spawn_until_closed(freshness::member::keep_proving);
+        self.spawn_until_closed(|database| crate::node::cluster::follow(database, membership));
         if !self.shared.objects.current().pending.is_empty() {
             schedule_resolve_pending(self);
         }
@@ -591,7 +585,7 @@ impl Database {
     /// # Ok(()) }
     /// ```
     pub async fn close(self) {
-        match self.owner() {
+        match self.owner.clone() {
             Some(owner) => {
                 drop(self);
                 owner.close().await;
@@ -606,18 +600,10 @@ impl Database {
     }
 
     async fn close_directory(self) {
-        if let Some(replica) = self.replica() {
-            replica.stop();
-        }
         if let Some(membership) = &self.shared.membership {
             membership.transfer_leadership().await;
         }
         self.shared.stop.send_replace(true);
-        let following = self.shared.following.lock().take();
-        if let Some(following) = following {
-            // A panic in the task has already been reported.
-            let _ = following.await;
-        }
         let tasks = std::mem::take(&mut *self.shared.tasks.lock());
         for task in tasks {
             let _ = task.await;
@@ -657,10 +643,7 @@ async fn open_node(
     let node_config =
         NodeConfig { clock_offset_max: config.clock_offset_max, feed_bytes, ..node_config };
     let node = schedule_node::open(node_config, environment, config.replica.is_some()).await;
-    let node = node.map_err(|error| match error {
-        NodeError::Store(error) => error.into(),
-        error => SqlError::new(SqlState::IO_ERROR, error.to_string()),
-    })?;
+    let node = node.map_err(node_error)?;
     warn_of_times_ahead(config, &node);
     Ok(node)
 }
@@ -731,10 +714,13 @@ fn acknowledged_before(node: &Node<Schedule>, is_replica: bool, is_member: bool)
 }
 
 /// Returns the time zone changes that a node knows at its start. A write node's first copy covers them.
-fn time_zones_before(acknowledged: &Acknowledged, node: &Node<Schedule>) -> TimeZoneChanges {
-    let is_full = node.node_type() == rotabase_raft::NodeType::Full;
-    let before = if is_full { acknowledged.positions() } else { Positions::default() };
-    TimeZoneChanges::new(node.shards(), &before)
+fn time_zones_before(acknowledged: &Acknowledged, node: &Node<Schedule>) -> SharedPositions {
+    // Any earlier write may have changed a time zone.
+    let positions = SharedPositions::start(node.shards());
+    if node.node_type() == NodeType::Full {
+        positions.merge(&acknowledged.positions());
+    }
+    positions
 }
 
 /// Converts `history_retention` into the projections' retention policy.

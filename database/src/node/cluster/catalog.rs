@@ -13,7 +13,7 @@ use rotabase_raft::cluster::control::{Control, Refusal};
 use rotabase_raft::cluster::{BOOTSTRAP_NODE, Cluster};
 use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
 use rotabase_raft::{WriteError, offload};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::catalog_log::{CatalogLog, LoggedCatalog};
@@ -192,22 +192,16 @@ fn reason(error: &WriteError<Control>) -> String {
     }
 }
 
-/// Installs each change of the cluster's catalog on this node, until `stop` is signalled.
-pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch::Receiver<bool>) {
+/// Installs each change of the cluster's catalog on this node.
+pub(crate) async fn follow(database: Database, cluster: Cluster) {
     let mut changes = cluster.changes();
-    let following = async {
-        loop {
-            if let Err(error) = install_received(&database, &cluster).await {
-                tracing::error!(%error, "could not apply replicated roles and views; retrying");
-                sleep(BACKGROUND_RETRY).await;
-            } else if changes.changed().await.is_err() {
-                return;
-            }
+    loop {
+        if let Err(error) = install_received(&database, &cluster).await {
+            tracing::error!(%error, "could not apply replicated roles and views; retrying");
+            sleep(BACKGROUND_RETRY).await;
+        } else if changes.changed().await.is_err() {
+            return;
         }
-    };
-    tokio::select! { biased;
-        () = following => {}
-        _ = stop.wait_for(|stop| *stop) => {}
     }
 }
 
@@ -229,17 +223,11 @@ async fn publish_initial_catalog(database: &Database, cluster: &Cluster) -> Resu
 }
 
 /// Retries until the starting node has the cluster's catalog, and the cluster has the parts that only this node knows.
-pub(crate) async fn exchange_catalog(database: Database, mut stop: watch::Receiver<bool>) {
+pub(crate) async fn exchange_catalog(database: Database) {
     let Some(cluster) = database.shared().membership() else { return };
-    let exchanging = async {
-        while let Err(error) = exchange_once(&database, cluster).await {
-            tracing::debug!(%error, "could not exchange roles and views with the cluster");
-            sleep(BACKGROUND_RETRY).await;
-        }
-    };
-    tokio::select! { biased;
-        () = exchanging => {}
-        _ = stop.wait_for(|stop| *stop) => {}
+    while let Err(error) = exchange_once(&database, cluster).await {
+        tracing::debug!(%error, "could not exchange roles and views with the cluster");
+        sleep(BACKGROUND_RETRY).await;
     }
 }
 

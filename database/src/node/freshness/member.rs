@@ -6,7 +6,6 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::Result;
-use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::proofs::BARRIER_TIMEOUT;
@@ -19,8 +18,8 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// The shortest interval between two proofs.
 const INTERVAL_MIN: Duration = Duration::from_millis(100);
 
-/// Obtains proofs until `stop` is signalled.
-pub(crate) async fn keep_proving(database: Database, mut stop: watch::Receiver<bool>) {
+/// Obtains proofs forever.
+pub(crate) async fn keep_proving(database: Database) {
     let freshness = &database.shared().freshness;
     let prove = |began: Instant| {
         let (at, database) = (database.node().now_microseconds(), &database);
@@ -31,31 +30,23 @@ pub(crate) async fn keep_proving(database: Database, mut stop: watch::Receiver<b
         }
     };
 
-    let proving = async {
-        // A late barrier is either lost or queued behind entries, so it continues beside the next one.
-        let mut running = FuturesUnordered::new();
-        loop {
-            let began = Instant::now();
-            running.push(prove(began));
+    // A late barrier is either lost or queued behind entries, so it continues beside the next one.
+    let mut running = FuturesUnordered::new();
+    loop {
+        let began = Instant::now();
+        running.push(prove(began));
 
-            // A failure needs no handling: the node falls behind, which its health checks report.
-            while let Ok(Some(Some(proof))) = timeout_at(began + CUT_OFF_MAX, running.next()).await
-            {
-                let is_newest = proof.began == began;
-                freshness.record(proof);
-                if is_newest {
-                    running.clear();
-                    let _ = timeout_at(began + INTERVAL, freshness.wanted.notified()).await;
-                }
+        // A failure needs no handling: the node falls behind, which its health checks report.
+        while let Ok(Some(Some(proof))) = timeout_at(began + CUT_OFF_MAX, running.next()).await {
+            let is_newest = proof.began == began;
+            freshness.record(proof);
+            if is_newest {
+                running.clear();
+                let _ = timeout_at(began + INTERVAL, freshness.wanted.notified()).await;
             }
-
-            sleep_until(began + INTERVAL_MIN).await;
         }
-    };
 
-    tokio::select! { biased;
-        () = proving => {}
-        _ = stop.wait_for(|stop| *stop) => {}
+        sleep_until(began + INTERVAL_MIN).await;
     }
 }
 

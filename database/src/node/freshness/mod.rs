@@ -101,7 +101,7 @@ impl DatabaseState {
     /// Returns a proof for the present if this node's log is the only one that receives writes.
     pub(crate) fn own_proof(&self) -> Option<Proof> {
         // Read the clocks before the positions, so that a commit in between is harmless.
-        (self.membership.is_none() && self.replica.is_none()).then(|| Proof {
+        self.is_standalone().then(|| Proof {
             at: self.node.now_microseconds(),
             began: Instant::now(),
             positions: self.node.applied(),
@@ -119,7 +119,7 @@ impl DatabaseState {
 
     /// Returns whether this node's log is current.
     pub(crate) fn log_state(&self) -> LogState {
-        if self.membership.is_none() && self.replica.is_none() {
+        if self.is_standalone() {
             return LogState::Current;
         }
         self.settled_proofs().log_state(Instant::now())
@@ -157,7 +157,7 @@ impl DatabaseState {
 
     /// Returns whether this node has no connection to its upstream or to some shard's leader.
     pub(crate) fn is_disconnected(&self) -> bool {
-        match self.replica() {
+        match &self.replica {
             Some(replica) => !replica.is_connected(),
             None => self.membership.is_some() && !self.node.reaches_leaders(),
         }

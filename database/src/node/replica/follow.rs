@@ -18,6 +18,7 @@ use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::SqlError;
 use rotabase_raft::net::Resolver;
 use rotabase_raft::offload;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -90,17 +91,20 @@ impl FollowError {
     }
 }
 
-/// Replicates from the configured upstreams, one at a time, until the replica is stopped.
-pub(crate) async fn follow(database: Database, replica: Arc<Replica>) {
+/// Replicates from the configured upstreams, one at a time, until `stop` is signalled.
+pub(crate) async fn follow(
+    database: Database,
+    replica: Arc<Replica>,
+    mut stop: watch::Receiver<bool>,
+) {
     // Storing a large entry blocks this task, which must delay no barrier.
     let mut tasks = JoinSet::new();
     tasks.spawn(supervised(requests::serve(database.clone(), Arc::clone(&replica))));
     tasks.spawn(supervised(catch_up::run(database.clone(), Arc::clone(&replica))));
 
-    let mut stopped = replica.stop.subscribe();
     tokio::select! {
         () = follow_for_ever(&database, &replica) => {}
-        _ = stopped.wait_for(|stopped| *stopped) => {}
+        _ = stop.wait_for(|stop| *stop) => {}
     }
     tasks.shutdown().await;
 }
@@ -110,7 +114,16 @@ async fn follow_for_ever(database: &Database, replica: &Replica) {
     let (mut next, mut pause, mut behind_max) = (0, PAUSE_MIN, CUT_OFF_MAX);
     let mut attempts = 0_usize;
     while let Some(node) = nodes.get(next) {
-        let mut attempt = Attempt::new(database, replica, node, behind_max);
+        let mut attempt = Attempt {
+            database,
+            replica,
+            node,
+            had: database.node().newest(),
+            delivered: Positions::default(),
+            was_useful: false,
+            behind_since: None,
+            behind_max,
+        };
         let Err(error) = attempt.run().await;
         attempt.end(&error);
         behind_max = attempt.behind_max;
@@ -186,26 +199,7 @@ struct Attempt<'a> {
     behind_max: Duration,
 }
 
-impl<'a> Attempt<'a> {
-    fn new(
-        database: &'a Database,
-        replica: &'a Replica,
-        node: &'a str,
-        behind_max: Duration,
-    ) -> Self {
-        let (had, delivered) = (database.node().newest(), Positions::default());
-        Self {
-            database,
-            replica,
-            node,
-            had,
-            delivered,
-            was_useful: false,
-            behind_since: None,
-            behind_max,
-        }
-    }
-
+impl Attempt<'_> {
     async fn run(&mut self) -> Result<Infallible, FollowError> {
         let (database, replica, node) = (self.database, self.replica, self.node);
         let upstream = Upstream::connect(node, &replica.options, &replica.resolver).await?;

@@ -60,7 +60,7 @@ fn readable_lsn(shared: &DatabaseState) -> i64 {
 
 /// Returns the readable part of the log, if this node is a read replica.
 pub(crate) fn replay(shared: &DatabaseState) -> Option<ReplayRow> {
-    shared.replica()?;
+    shared.replica.as_ref()?;
     let entries = readable_lsn(shared);
     let newest = shared.projections.snapshot().newest().microseconds();
     Some(ReplayRow { entries, newest: (newest > 0).then_some(newest) })
@@ -68,7 +68,7 @@ pub(crate) fn replay(shared: &DatabaseState) -> Option<ReplayRow> {
 
 /// Returns the stream that this node receives, if any.
 pub(crate) fn receiver(shared: &DatabaseState) -> Option<ReceiverRow> {
-    let replica = shared.replica()?;
+    let replica = shared.replica.as_ref()?;
     let stream = replica.stream()?;
     let (host, port) = address(&stream.node);
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rotabase_engine::log::Identity;
 use rotabase_engine::position::Positions;
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::net::Resolver;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -29,7 +29,6 @@ pub(crate) struct Replica {
     pub(super) caught_up: watch::Sender<bool>,
     /// Whether the replica serves the data of an earlier run because no upstream was available at its start.
     pub(super) serves_stored: watch::Sender<bool>,
-    pub(super) stop: watch::Sender<bool>,
     pub(super) requests: Requests,
 }
 
@@ -78,15 +77,8 @@ impl Replica {
             upstreams: watch::Sender::default(),
             caught_up: watch::Sender::new(false),
             serves_stored: watch::Sender::new(false),
-            stop: watch::Sender::new(false),
             requests: Requests::default(),
         })
-    }
-
-    /// Waits until the replica has [caught up](super::catch_up) for the first time since startup.
-    async fn wait_until_caught_up(&self) {
-        // The sender lives as long as the replica.
-        let _ = self.caught_up.subscribe().wait_for(|caught_up| *caught_up).await;
     }
 
     pub(super) async fn wait_for_upstreams(&self, condition: impl FnMut(&Upstreams) -> bool) {
@@ -119,9 +111,10 @@ impl Replica {
 
     /// Waits until [`Replica::is_readable`] holds.
     pub(crate) async fn wait_until_readable(&self) {
+        let mut caught_up = self.caught_up.subscribe();
         let mut serves_stored = self.serves_stored.subscribe();
         tokio::select! {
-            () = self.wait_until_caught_up() => {}
+            _ = caught_up.wait_for(|caught_up| *caught_up) => {}
             _ = serves_stored.wait_for(|serves| *serves) => {}
         }
     }
@@ -163,8 +156,10 @@ impl Replica {
 
     /// Returns the error (25006) for attempting the write `command` on a replica.
     pub(crate) fn refusal(&self, command: &str) -> SqlError {
-        let message = format!("cannot execute {command} in a read-only transaction");
-        let error = SqlError::new(SqlState::READ_ONLY_SQL_TRANSACTION, message);
+        let error = error!(
+            READ_ONLY_SQL_TRANSACTION,
+            "cannot execute {command} in a read-only transaction"
+        );
         error.with_hint(match self.writer() {
             Some(writer) => format!("This node is a read replica. Send writes to {writer}."),
             None => format!(
@@ -238,10 +233,5 @@ impl Replica {
             Some(reason) => error.with_detail(format!("The replica has rejected {reason}.")),
             None => error,
         }
-    }
-
-    /// Signals the replication task to stop.
-    pub(crate) fn stop(&self) {
-        self.stop.send_replace(true);
     }
 }

@@ -8,6 +8,8 @@ use x509_cert::ext::pkix::{
     AuthorityKeyIdentifier, ExtendedKeyUsage, SubjectAltName, SubjectKeyIdentifier,
 };
 
+use crate::node::env::UNIX_TO_2000_SECONDS;
+
 /// The signature algorithms whose identifier names SHA-1, SHA-256, SHA-384 or SHA-512.
 const COMMON_SIGNATURES: [ObjectIdentifier; 7] = [
     rfc5912::SHA_1_WITH_RSA_ENCRYPTION,
@@ -18,9 +20,6 @@ const COMMON_SIGNATURES: [ObjectIdentifier; 7] = [
     rfc5912::ECDSA_WITH_SHA_384,
     rfc5912::ECDSA_WITH_SHA_512,
 ];
-
-/// The seconds between 1970 and 2000.
-const UNIX_TO_2000_SECONDS: i64 = 946_684_800;
 
 /// The fields of one certificate. Times are in seconds since 1970.
 pub(super) struct Fields {

@@ -59,19 +59,6 @@ pub(crate) struct TimeZoneCopies {
     installed: watch::Sender<Option<Positions>>,
 }
 
-/// Makes a full node of a cluster send its time zones to the write nodes.
-pub(crate) fn start(database: &Database) {
-    if database.is_write_node() {
-        return;
-    }
-    database.spawn_task(|database, mut stop| async move {
-        tokio::select! { biased;
-            () = keep_sending(&database) => {}
-            _ = stop.wait_for(|stop| *stop) => {}
-        }
-    });
-}
-
 /// Waits until a write node's time zones include the changes that it knows. Fails with 57P03 after [`COPY_TIMEOUT`].
 pub(crate) async fn wait_for_copy(
     database: &Database,
@@ -79,7 +66,7 @@ pub(crate) async fn wait_for_copy(
 ) -> Result<()> {
     let shared = database.shared();
     let is_current = |installed: &Option<Positions>| {
-        let mut changes = shared.time_zones.positions.iter();
+        let mut changes = shared.time_zones.iter();
         installed.as_ref().is_some_and(|it| changes.all(|(shard, change)| it.get(shard) >= change))
     };
     if is_current(&shared.time_zone_copies.installed.borrow()) {
@@ -106,7 +93,12 @@ pub(crate) async fn send_change(database: &Database) {
 }
 
 /// Sends the time zones to each connected write node that may lack them.
-async fn keep_sending(database: &Database) {
+pub(crate) async fn keep_sending(database: Database) {
+    let database = &database;
+    if database.is_write_node() {
+        return;
+    }
+
     let mut has_caught_up = false;
     let mut sent: Option<TimeZones> = None;
     let mut confirmed_at: BTreeMap<NodeId, Instant> = BTreeMap::new();
