@@ -147,20 +147,17 @@ async fn season_fleet(request: &AuthenticatedRequest) -> Html {
 }
 
 fn table(report: &Report, rows: &[TextRow]) -> Html {
-    let table = html! {
-        table.rows.report {
-            thead { tr { @for column in report.columns { th.number[column.is_number()] { (column.name) } } } }
-            tbody {
-                @for row in rows {
-                    tr {
-                        @for (column, value) in report.columns.iter().zip(row) {
-                            @let value = or_blank(value);
-                            td.number[column.is_number()] { @if column.kind == Kind::Date { (time::day(value)) } @else { (value) } }
-                        }
-                    }
+    let headings =
+        html! { @for column in report.columns { th.number[column.is_number()] { (column.name) } } };
+    let body = html! {
+        @for row in rows {
+            tr {
+                @for (column, value) in report.columns.iter().zip(row) {
+                    @let value = or_blank(value);
+                    td.number[column.is_number()] { @if column.kind == Kind::Date { (time::day(value)) } @else { (value) } }
                 }
             }
         }
     };
-    listing::frame(report.title, &table)
+    listing::table(report.title, "rows report", &headings, &body)
 }

@@ -97,15 +97,13 @@ async fn read_legs(request: &AuthenticatedRequest, times: Times, id: &str) -> Re
         (id, format!("rotation {}", layout::named(or_blank(&name))))
     };
     let names: RotationLabels = deleted.chain(names).map(label).collect();
-    let table = html! {
-        table.rows.sortable {
-            thead { tr { th { "Leg" } th { "Date (" (zone(times)) ")" } th { "Route" } th { "Change (" (zone(times)) " times)" } } }
-            tbody { @for leg in &legs { (row(request, times, leg, &names)) } }
-        }
+    let headings = html! {
+        th { "Leg" } th { "Date (" (zone(times)) ")" } th { "Route" } th { "Change (" (zone(times)) " times)" }
     };
+    let body = html! { @for leg in &legs { (row(request, times, leg, &names)) } };
     Ok(html! {
         div data-part {
-            (listing::frame("Changed legs", &table))
+            (listing::table("Changed legs", "rows sortable", &headings, &body))
             @if change.extent.legs > LEGS_MAX {
                 p.pages { "A sample of " (grouped(legs.len())) " out of " (counted(change.extent.legs, "leg")) }
             }

@@ -109,13 +109,11 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Html> {
     let has_more = changes.len() > ROWS;
     changes.truncate(ROWS);
     let descriptions = history::describe(request, &changes).await;
-    let table = html! {
-        table.rows.sortable.changes {
-            thead { tr { th { "When" } th { "User" } th { "Change" } th.number { "Legs" } th { "Reason" } th { "Violations" } } }
-            tbody {
-                @for (change, description) in changes.iter().zip(&descriptions) { (row(change, description, filter, &request.login.role)) }
-            }
-        }
+    let headings = html! {
+        th { "When" } th { "User" } th { "Change" } th.number { "Legs" } th { "Reason" } th { "Violations" }
+    };
+    let body = html! {
+        @for (change, description) in changes.iter().zip(&descriptions) { (row(change, description, filter, &request.login.role)) }
     };
     Ok(html! {
         main.page {
@@ -126,7 +124,7 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Html> {
             @if changes.is_empty() {
                 p.empty.box { @if filter.is_any() { "No changes yet." } @else { "No changes match the filter." } }
             } @else {
-                (listing::frame("Changes", &table))
+                (listing::table("Changes", "rows sortable changes", &headings, &body))
             }
             @if let Some(last) = changes.last().filter(|_| has_more) {
                 nav.pages aria-label="Rows" { a rel="next" href=(filter.address().with("before", &last.at)) { "Older ›" } }

@@ -8,7 +8,7 @@ use rotabase_database::internal::health::{StreamReport, UpstreamState};
 use super::problems::{Node, REPLICA_APPLICATION, votes_in_system_shard};
 use super::upkeep;
 use crate::format::counted;
-use crate::pages::common::{LAG_MAX, is_lagging};
+use crate::pages::common::{LAG_MAX, is_lagging, listing};
 
 fn unknown() -> Html {
     html! { span.quiet { "unknown" } }
@@ -18,33 +18,28 @@ fn unknown() -> Html {
 pub(super) fn table(nodes: &[Node], upstream: Option<&UpstreamState>) -> Html {
     let has_certificates =
         nodes.iter().flat_map(|it| &it.report).any(|it| !it.certificates.is_empty());
-    html! {
-        div.frame tabindex="0" role="region" aria-label="Nodes" {
-            table.rows.sortable.nodes {
-                thead { tr {
-                    th { "Node" } th { "Address" } th { "State" } th { "Type" } th { "Version" } th.number { "Free disk" }
-                    th.number title="Mean of the last five minutes" { "Commit latency" } th { "Last backup" }
-                    @if has_certificates { th { "Certificates" } }
-                    th.number { "Leader of" } th.number { "Voter in" } @if nodes.len() > 1 { th { "Commands" } }
-                } }
-                tbody {
-                    @for node in nodes {
-                        tr {
-                            td { b { (node.id) } @if node.is_this { " " span.quiet { "this node" } } }
-                            td { code { (node.address) } }
-                            td { (state(node, upstream)) }
-                            td { @if upstream.is_some() { "Read replica" } @else if node.is_write_node { "Write node" } @else { "Full node" } }
-                            (report_cells(node))
-                            @if has_certificates { td { (node.report.as_ref().map_or_else(unknown, upkeep::certificates)) } }
-                            td.number data-sort=(node.led) { (counted(node.led, "shard")) }
-                            td.number data-sort=(node.voted) { (counted(node.voted, "shard")) @if votes_in_system_shard(nodes, node) { " + system" } }
-                            @if nodes.len() > 1 { td { (commands(node)) } }
-                        }
-                    }
-                }
+    let headings = html! {
+        th { "Node" } th { "Address" } th { "State" } th { "Type" } th { "Version" } th.number { "Free disk" }
+        th.number title="Mean of the last five minutes" { "Commit latency" } th { "Last backup" }
+        @if has_certificates { th { "Certificates" } }
+        th.number { "Leader of" } th.number { "Voter in" } @if nodes.len() > 1 { th { "Commands" } }
+    };
+    let body = html! {
+        @for node in nodes {
+            tr {
+                td { b { (node.id) } @if node.is_this { " " span.quiet { "this node" } } }
+                td { code { (node.address) } }
+                td { (state(node, upstream)) }
+                td { @if upstream.is_some() { "Read replica" } @else if node.is_write_node { "Write node" } @else { "Full node" } }
+                (report_cells(node))
+                @if has_certificates { td { (node.report.as_ref().map_or_else(unknown, upkeep::certificates)) } }
+                td.number data-sort=(node.led) { (counted(node.led, "shard")) }
+                td.number data-sort=(node.voted) { (counted(node.voted, "shard")) @if votes_in_system_shard(nodes, node) { " + system" } }
+                @if nodes.len() > 1 { td { (commands(node)) } }
             }
         }
-    }
+    };
+    listing::table("Nodes", "rows sortable nodes", &headings, &body)
 }
 
 fn state(node: &Node, upstream: Option<&UpstreamState>) -> Html {
@@ -94,23 +89,20 @@ pub(super) fn command(text: &str) -> Html {
 
 /// Renders the upstream of this read replica.
 pub(super) fn upstream(upstream: &UpstreamState) -> Html {
-    html! {
-        div.frame tabindex="0" role="region" aria-label="Upstream" {
-            table.rows {
-                thead { tr { th { "Address" } th { "State" } th.number { "Lag of this replica" } } }
-                tbody { tr {
-                    td { code { (upstream.address) } }
-                    td {
-                        @if upstream.rejection.is_some() { span.badge.bad { "rejected" } }
-                        @else if !upstream.is_connected { span.badge.bad { "unreachable" } }
-                        @else if is_lagging(upstream) { span.badge.warned { "late" } }
-                        @else { span.badge.good { "streaming" } }
-                    }
-                    td.number { @match upstream.lag { Some(lag) => (duration(lag)), None => (unknown()) } }
-                } }
+    let headings = html! { th { "Address" } th { "State" } th.number { "Lag of this replica" } };
+    let body = html! {
+        tr {
+            td { code { (upstream.address) } }
+            td {
+                @if upstream.rejection.is_some() { span.badge.bad { "rejected" } }
+                @else if !upstream.is_connected { span.badge.bad { "unreachable" } }
+                @else if is_lagging(upstream) { span.badge.warned { "late" } }
+                @else { span.badge.good { "streaming" } }
             }
+            td.number { @match upstream.lag { Some(lag) => (duration(lag)), None => (unknown()) } }
         }
-    }
+    };
+    listing::table("Upstream", "rows", &headings, &body)
 }
 
 /// Renders the read replicas that follow any of the nodes. Only a superuser sees their addresses.

@@ -94,8 +94,8 @@ async fn body(request: &AuthenticatedRequest, title: &str, samples: &Samples) ->
             section { h2 { "Read replicas" } (nodes::replicas(&nodes, request.is_administrator())) }
             section { h2 { "Sessions" } (self::sessions(request, sessions)) }
             div.halves {
-                section { h2 { "Shards" } (listing::frame("Shards", &self::shards(&shards, &nodes))) }
-                section { h2 { "Storage on this node" } (listing::frame("Storage", &self::storage(storage))) }
+                section { h2 { "Shards" } (self::shards(&shards, &nodes)) }
+                section { h2 { "Storage on this node" } (self::storage(storage)) }
             }
             section { h2 { "Settings" } (self::settings_of(all_settings)) }
         }
@@ -148,40 +148,39 @@ fn render_problems(problems: &[Problem], nodes: &[Node]) -> Html {
 fn sessions(request: &AuthenticatedRequest, rows: Vec<Activity>) -> Html {
     let (idle, busy): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.state == "idle");
     html! {
-        @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (listing::frame("Running statements", &session_rows(request, &busy))) }
+        @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (session_rows(request, "Running statements", &busy)) }
         @if !idle.is_empty() {
-            details { summary { (idle.len()) " idle" } (listing::frame("Idle sessions", &session_rows(request, &idle))) }
+            details { summary { (idle.len()) " idle" } (session_rows(request, "Idle sessions", &idle)) }
         }
     }
 }
 
-fn session_rows(request: &AuthenticatedRequest, rows: &[Activity]) -> Html {
-    html! {
-        table.rows.sessions {
-            thead { tr { th { "User" } th { "Application" } th { "Client" } th.number { "Duration" } th { "Statement" } (listing::unseen_heading("Actions")) } }
-            tbody {
-                @for Activity { pid, user, application, client, state, seconds, query, may_cancel, started } in rows {
-                    @let is_active = state == "active";
-                    tr.ended[!is_active] {
-                        td { b { (or_blank(user)) } }
-                        td { (or_blank(application)) }
-                        td { (or_blank(client)) }
-                        td.number { @if is_active { (duration(*seconds)) } @else { (state) " " (duration(*seconds)) } }
-                        td { code title=(or_blank(query)) { (or_blank(query)) } }
-                        td {
-                            @if is_active && *may_cancel == Some(true) {
-                                form method="post" action=(request.link("/cluster/cancel")) {
-                                    input type="hidden" name="pid" value=(pid);
-                                    (key_and_version(request, or_blank(started)))
-                                    button.danger type="submit" { "Stop" }
-                                }
-                            }
+fn session_rows(request: &AuthenticatedRequest, label: &str, rows: &[Activity]) -> Html {
+    let headings = html! {
+        th { "User" } th { "Application" } th { "Client" } th.number { "Duration" } th { "Statement" } (listing::unseen_heading("Actions"))
+    };
+    let body = html! {
+        @for Activity { pid, user, application, client, state, seconds, query, may_cancel, started } in rows {
+            @let is_active = state == "active";
+            tr.ended[!is_active] {
+                td { b { (or_blank(user)) } }
+                td { (or_blank(application)) }
+                td { (or_blank(client)) }
+                td.number { @if is_active { (duration(*seconds)) } @else { (state) " " (duration(*seconds)) } }
+                td { code title=(or_blank(query)) { (or_blank(query)) } }
+                td {
+                    @if is_active && *may_cancel == Some(true) {
+                        form method="post" action=(request.link("/cluster/cancel")) {
+                            input type="hidden" name="pid" value=(pid);
+                            (key_and_version(request, or_blank(started)))
+                            button.danger type="submit" { "Stop" }
                         }
                     }
                 }
             }
         }
-    }
+    };
+    listing::table(label, "rows sessions", &headings, &body)
 }
 
 /// Formats a number of seconds.
@@ -194,24 +193,23 @@ fn duration(seconds: u64) -> String {
 
 fn shards(shards: &[Shard], nodes: &[Node]) -> Html {
     let is_lost = |id: &str| nodes.iter().any(|node| node.id == id && !node.is_connected);
-    html! {
-        table.rows.sortable {
-            thead { tr { th { "Shard" } th { "Leader" } th { "Voters" } th { "Learners" } th.number { "Entries" } th.number { "Size" } th { "Applied" } } }
-            tbody {
-                @for shard in shards {
-                    tr {
-                        td { (shard.id) }
-                        td { @if is_replica(nodes) { "upstream" } @else if let Some(leader) = &shard.leader { "node " (leader) @if is_lost(leader) { b.bad { ", unreachable" } } } @else { b.bad { "none" } } }
-                        td { (shard.voters) }
-                        td { (shard.learners) @if !shard.to_vote.is_empty() { " (" (shard.to_vote) " will become a voter)" } }
-                        td.number data-sort=(shard.last) { (grouped(shard.last)) }
-                        td.number data-sort=(shard.bytes) { (size(shard.bytes)) }
-                        td { @if shard.behind == 0 { "all" } @else { "all but " (counted(shard.behind, "event")) } }
-                    }
-                }
+    let headings = html! {
+        th { "Shard" } th { "Leader" } th { "Voters" } th { "Learners" } th.number { "Entries" } th.number { "Size" } th { "Applied" }
+    };
+    let body = html! {
+        @for shard in shards {
+            tr {
+                td { (shard.id) }
+                td { @if is_replica(nodes) { "upstream" } @else if let Some(leader) = &shard.leader { "node " (leader) @if is_lost(leader) { b.bad { ", unreachable" } } } @else { b.bad { "none" } } }
+                td { (shard.voters) }
+                td { (shard.learners) @if !shard.to_vote.is_empty() { " (" (shard.to_vote) " will become a voter)" } }
+                td.number data-sort=(shard.last) { (grouped(shard.last)) }
+                td.number data-sort=(shard.bytes) { (size(shard.bytes)) }
+                td { @if shard.behind == 0 { "all" } @else { "all but " (counted(shard.behind, "event")) } }
             }
         }
-    }
+    };
+    listing::table("Shards", "rows sortable", &headings, &body)
 }
 
 /// Returns the label for a part of `rotabase.storage`.
@@ -221,15 +219,12 @@ fn part_label(part: &str) -> String {
 
 fn storage(rows: Vec<(String, u64)>) -> Html {
     let total: u64 = rows.iter().map(|(_, bytes)| bytes).sum();
-    html! {
-        table.rows {
-            thead { tr { th { "Part" } th.number { "Size" } } }
-            tbody {
-                @for (part, bytes) in &rows { tr { td { (part_label(part)) } td.number { (size(*bytes)) } } }
-                tr { td { b { "Total" } } td.number { b { (size(total)) } } }
-            }
-        }
-    }
+    let headings = html! { th { "Part" } th.number { "Size" } };
+    let body = html! {
+        @for (part, bytes) in &rows { tr { td { (part_label(part)) } td.number { (size(*bytes)) } } }
+        tr { td { b { "Total" } } td.number { b { (size(total)) } } }
+    };
+    listing::table("Storage", "rows", &headings, &body)
 }
 
 fn settings_of(rows: Vec<Setting>) -> Html {

@@ -32,13 +32,11 @@ pub(crate) fn table(
     label: &str,
     series: &[BreachSeries],
 ) -> Html {
-    let table = html! {
-        table.rows {
-            thead { tr { th { "House rule" } th { "Flight" } th { "Breach" } th { "Period" } th.number { "Count" } } }
-            tbody { @for it in series { (row(request, it)) } }
-        }
+    let headings = html! {
+        th { "House rule" } th { "Flight" } th { "Breach" } th { "Period" } th.number { "Count" }
     };
-    listing::frame(label, &table)
+    let body = html! { @for it in series { (row(request, it)) } };
+    listing::table(label, "rows", &headings, &body)
 }
 
 fn row(request: Option<&AuthenticatedRequest>, series: &BreachSeries) -> Html {

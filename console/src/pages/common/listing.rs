@@ -46,6 +46,11 @@ pub(crate) fn frame(label: &str, table: &Html) -> Html {
     html! { div.frame tabindex="0" role="region" aria-label=(label) { (table) } }
 }
 
+/// Renders a table in a [`frame`]. `headings` are the cells of its head, and `body` has its rows.
+pub(crate) fn table(label: &str, classes: &str, headings: &Html, body: &Html) -> Html {
+    frame(label, &html! { table class=(classes) { thead { tr { (headings) } } tbody { (body) } } })
+}
+
 /// Renders the links to the adjacent pages. `read` is the number of rows that a query with [`limit`] returned.
 pub(crate) fn pages(address: &Address, page: usize, read: usize) -> Html {
     let number = |row: usize| {

@@ -87,20 +87,18 @@ pub(crate) fn violations(series: &ViolationSeries) -> Html {
 fn list(outcome: &str, tone: &str, series: &DaysBySeries) -> Html {
     let title =
         format!("{} {outcome}", counted(series.values().map(Vec::len).sum::<usize>(), "violation"));
-    let table = html! {
-        table.rows {
-            thead { tr { th { "Violation" } th { "First legs" } th { "Period" } th { "Days" } th.number { "Count" } } }
-            tbody {
-                @for (pattern, days) in series.iter().take(SERIES_MAX) {
-                    @if let (Some([first, next_day]), Some([last, _])) = (days.first(), days.last()) {
-                        tr {
-                            td { (sign(&pattern.kind)) " " (pattern.description()) }
-                            td { (pattern.legs(first, next_day)) }
-                            td.tight { (time::period(first, last)) }
-                            td.mono { (time::days_of_operation(days.iter().fold(0, |all, [day, _]| all | time::weekday_bit(day)))) }
-                            td.number { (grouped(days.len())) }
-                        }
-                    }
+    let headings = html! {
+        th { "Violation" } th { "First legs" } th { "Period" } th { "Days" } th.number { "Count" }
+    };
+    let body = html! {
+        @for (pattern, days) in series.iter().take(SERIES_MAX) {
+            @if let (Some([first, next_day]), Some([last, _])) = (days.first(), days.last()) {
+                tr {
+                    td { (sign(&pattern.kind)) " " (pattern.description()) }
+                    td { (pattern.legs(first, next_day)) }
+                    td.tight { (time::period(first, last)) }
+                    td.mono { (time::days_of_operation(days.iter().fold(0, |all, [day, _]| all | time::weekday_bit(day)))) }
+                    td.number { (grouped(days.len())) }
                 }
             }
         }
@@ -108,7 +106,7 @@ fn list(outcome: &str, tone: &str, series: &DaysBySeries) -> Html {
     html! {
         @if !series.is_empty() {
             p { b class=(tone) { (title) } }
-            (listing::frame(&title, &table))
+            (listing::table(&title, "rows", &headings, &body))
             @if series.len() > SERIES_MAX { p.quiet { "and " (grouped(series.len() - SERIES_MAX)) " more series" } }
         }
     }

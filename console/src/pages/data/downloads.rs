@@ -328,20 +328,18 @@ fn confirmation(
 }
 
 fn flight_table(flights: &Listed<ChangedFlight>) -> Html {
-    let table = html! {
-        table.rows {
-            thead { tr {
-                th { "Flight" } th { "First day" } th { "Last day" }
-                th.number { "New days" } th.number { "Changed days" } th.number { "Cancelled days" }
-            } }
-            tbody { @for it in &flights.items { tr {
-                td { (it.flight) } td { (time::day(&it.first_day)) } td { (time::day(&it.last_day)) }
-                @for days in [it.added, it.changed, it.cancelled] { td.number { (days) } }
-            } } }
-        }
+    let headings = html! {
+        th { "Flight" } th { "First day" } th { "Last day" }
+        th.number { "New days" } th.number { "Changed days" } th.number { "Cancelled days" }
+    };
+    let body = html! {
+        @for it in &flights.items { tr {
+            td { (it.flight) } td { (time::day(&it.first_day)) } td { (time::day(&it.last_day)) }
+            @for days in [it.added, it.changed, it.cancelled] { td.number { (days) } }
+        } }
     };
     html! {
-        (listing::frame("Changed flights", &table))
+        (listing::table("Changed flights", "rows", &headings, &body))
         @if usize::try_from(flights.count) != Ok(flights.items.len()) {
             p.quiet { "These are the first " (flights.items.len()) " of " (counted(flights.count, "changed flight")) "." }
         }

@@ -219,21 +219,15 @@ async fn body(
         deleted,
     };
     let address = asked.address(request, table);
-    let content = html! {
-        table.rows.data {
-            thead {
-                tr {
-                    @for (column, sort) in table.columns.iter().zip(&columns) {
-                        (listing::heading(&address, &asked.sort, *sort, column.kind == Kind::Number))
-                    }
-                    (listing::unseen_heading("Actions"))
-                }
-            }
-            tbody {
-                @if view.rights.insert { (view.new_row()) }
-                @for row in moved.iter().chain(rows.iter().take(ROWS)) { (view.row(row)) }
-            }
+    let headings = html! {
+        @for (column, sort) in table.columns.iter().zip(&columns) {
+            (listing::heading(&address, &asked.sort, *sort, column.kind == Kind::Number))
         }
+        (listing::unseen_heading("Actions"))
+    };
+    let body = html! {
+        @if view.rights.insert { (view.new_row()) }
+        @for row in moved.iter().chain(rows.iter().take(ROWS)) { (view.row(row)) }
     };
     Ok(html! {
         main.page {
@@ -252,7 +246,7 @@ async fn body(
             (view.deletion_notice())
             @if table.name == "airports" && view.rights.insert { (unregistered(request, &address, view.entered("register", "minimum_for_all")).await) }
             @if matches!(table.name, "airplanes" | "maintenance_periods" | "airplane_rotations") && view.rights.insert { (next_step(request).await) }
-            (listing::frame(table.title, &content))
+            (listing::table(table.title, "rows data", &headings, &body))
             @if view.rights.insert || view.rights.update { (suggestions(request, table).await) }
             @if rows.is_empty() { p.empty { @if asked.find.is_empty() { "No rows yet." } @else { "No rows match " b { (asked.find) } "." } } }
             (listing::pages(&address, asked.page, rows.len()))

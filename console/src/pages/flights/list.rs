@@ -148,23 +148,19 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter, times: Times) -> 
     } else {
         saved::message(request, &filter.saved).await
     };
-    let table = html! {
-        table.rows.series {
-            thead {
-                tr {
-                    @for column in COLUMNS { (listing::heading(&filter.address(request), &filter.sort, column, column.0 == "legs")) }
-                    (listing::unseen_heading("Actions"))
-                }
-            }
-            tbody { @for series in rows.iter().take(listing::ROWS) { (row(request, series, &unassigned, rights, times, &here)) } }
-        }
+    let headings = html! {
+        @for column in COLUMNS { (listing::heading(&filter.address(request), &filter.sort, column, column.0 == "legs")) }
+        (listing::unseen_heading("Actions"))
+    };
+    let body = html! {
+        @for series in rows.iter().take(listing::ROWS) { (row(request, series, &unassigned, rights, times, &here)) }
     };
     Ok(html! {
         main.page {
             (layout::title("Flights", subtitle, &buttons))
             (saved)
             (filters(request, filter))
-            @if !rows.is_empty() { (listing::frame("Flight series", &table)) }
+            @if !rows.is_empty() { (listing::table("Flight series", "rows series", &headings, &body)) }
             @else if filter.is_set() || filter.page > 0 { p.empty.box { "No flights match the filter." } }
             @else { p.empty.box { (layout::empty_schedule(request).await) } }
             (listing::pages(&filter.address(request), filter.page, rows.len()))

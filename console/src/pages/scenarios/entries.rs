@@ -20,16 +20,12 @@ pub(super) fn tables(
     let [plan, scenario, departure] =
         ["Plan", "Scenario", "STD"].map(|it| format!("{it} ({})", fields::zone(times)));
     let table = |name: &str, titles: [&str; 2], last: Html, groups: &[(&Heading, &Group)]| {
-        let table = html! {
-            table.rows.entries {
-                thead { tr {
-                    @for title in ["Flight", "Route", titles[0], titles[1], "Period", "Days"] { th { (title) } }
-                    th.number { "Rows" } (last)
-                } }
-                tbody { @for (heading, group) in groups { (row(request, heading, group, has_buttons)) } }
-            }
+        let headings = html! {
+            @for title in ["Flight", "Route", titles[0], titles[1], "Period", "Days"] { th { (title) } }
+            th.number { "Rows" } (last)
         };
-        html! { @if !groups.is_empty() { div.actions { (listing::frame(name, &table)) } } }
+        let body = html! { @for (heading, group) in groups { (row(request, heading, group, has_buttons)) } };
+        html! { @if !groups.is_empty() { div.actions { (listing::table(name, "rows entries", &headings, &body)) } } }
     };
     html! {
         (table("Conflicts", [&plan, &scenario], html! { th { "Conflict" } }, conflicts))

@@ -20,22 +20,20 @@ async fn body(request: &AuthenticatedRequest) -> Result<Html> {
     let plan = request.within(None);
     let rows: Vec<(String, Option<String>, String, String, u64)> = plan.rows(ALL, &[]).await?;
     let rights = plan.rights("scenarios").await?;
-    let table = html! {
-        table.rows.sortable {
-            thead { tr { th { "Scenario" } th { "Purpose" } th { "Started by" } th { "Last changed" } th.number { "Changed rows" } (listing::unseen_heading("Actions")) } }
-            tbody {
-                @for (name, comment, by, at, changes) in &rows {
-                    tr {
-                        td { a.whole href=(Address::new(Some(name), "/")) { b { (name) } } }
-                        td { (or_blank(comment)) }
-                        td { (by) }
-                        td data-sort=(time::sort_key(at)) { (time::done(at)) }
-                        td.number data-sort=(changes) { (grouped(changes)) }
-                        td.links {
-                            a href=(Address::new(Some(name), "/changes")) { "Review" }
-                            @if rights.delete { a href=(Address::new(Some(name), "/scenario/delete")) { "Delete…" } }
-                        }
-                    }
+    let headings = html! {
+        th { "Scenario" } th { "Purpose" } th { "Started by" } th { "Last changed" } th.number { "Changed rows" } (listing::unseen_heading("Actions"))
+    };
+    let body = html! {
+        @for (name, comment, by, at, changes) in &rows {
+            tr {
+                td { a.whole href=(Address::new(Some(name), "/")) { b { (name) } } }
+                td { (or_blank(comment)) }
+                td { (by) }
+                td data-sort=(time::sort_key(at)) { (time::done(at)) }
+                td.number data-sort=(changes) { (grouped(changes)) }
+                td.links {
+                    a href=(Address::new(Some(name), "/changes")) { "Review" }
+                    @if rights.delete { a href=(Address::new(Some(name), "/scenario/delete")) { "Delete…" } }
                 }
             }
         }
@@ -44,7 +42,7 @@ async fn body(request: &AuthenticatedRequest) -> Result<Html> {
         main.page {
             (layout::title("Scenarios", "What-if versions of the plan, shared by all planners", &html! {}))
             @if rows.is_empty() { p.empty.box { "No scenarios yet." @if rights.insert { " Start one from the Scenarios menu above." } } }
-            @else { (listing::frame("Scenarios", &table)) }
+            @else { (listing::table("Scenarios", "rows sortable", &headings, &body)) }
         }
     })
 }

@@ -125,22 +125,20 @@ pub(crate) async fn comparison(request: &AuthenticatedRequest) -> Result<Html> {
             grouped(total.unsigned_abs())
         }
     };
-    let table = html! {
-        table.rows.totals {
-            thead { tr { (listing::unseen_heading("Schedule")) @for (_, title) in &columns { th.number { (title) } } } }
-            tbody {
-                @for (title, of) in [("Plan", &plan), ("Scenario", &scenario)] {
-                    tr { td { (title) } @for (name, _) in &columns { td.number { (shown(name, total(of, name))) } } }
-                }
-                tr {
-                    td { b { "Difference" } }
-                    @for (name, _) in &columns {
-                        @let more = total(&scenario, name) - total(&plan, name);
-                        td.number { @if more != 0 { b { (if more > 0 { "+" } else { "−" }) (shown(name, more)) } } }
-                    }
-                }
+    let headings = html! {
+        (listing::unseen_heading("Schedule")) @for (_, title) in &columns { th.number { (title) } }
+    };
+    let body = html! {
+        @for (title, of) in [("Plan", &plan), ("Scenario", &scenario)] {
+            tr { td { (title) } @for (name, _) in &columns { td.number { (shown(name, total(of, name))) } } }
+        }
+        tr {
+            td { b { "Difference" } }
+            @for (name, _) in &columns {
+                @let more = total(&scenario, name) - total(&plan, name);
+                td.number { @if more != 0 { b { (if more > 0 { "+" } else { "−" }) (shown(name, more)) } } }
             }
         }
     };
-    Ok(listing::frame("Plan and scenario", &table))
+    Ok(listing::table("Plan and scenario", "rows totals", &headings, &body))
 }

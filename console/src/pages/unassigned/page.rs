@@ -129,17 +129,11 @@ async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) 
     };
     let buttons = html! { (times.switch(&here)) (plan_season_button(request).await) };
 
-    let table = html! {
-        table.rows {
-            thead {
-                tr {
-                    @for column in COLUMNS { (listing::heading(&here, &asked.sort, column, column.0 == "legs")) }
-                    (listing::unseen_heading("Actions"))
-                }
-            }
-            tbody { @for flight in rows.iter().take(listing::ROWS) { (row(&view, flight)) } }
-        }
+    let headings = html! {
+        @for column in COLUMNS { (listing::heading(&here, &asked.sort, column, column.0 == "legs")) }
+        (listing::unseen_heading("Actions"))
     };
+    let body = html! { @for flight in rows.iter().take(listing::ROWS) { (row(&view, flight)) } };
     Ok(html! {
         main.page {
             (layout::title(TITLE, &subtitle, &buttons))
@@ -148,7 +142,7 @@ async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) 
                 p.quiet { "The reasons assume that all other legs keep their aircraft. After a change to maintenance, flights or the fleet, planning again can assign more legs." }
             }
             @if view.maintenance.is_none() { p.note { "Aircraft in maintenance are not named, because that needs access to the fleet and its maintenance." } }
-            @if !rows.is_empty() { (listing::frame("Unassigned legs by flight", &table)) }
+            @if !rows.is_empty() { (listing::table("Unassigned legs by flight", "rows", &headings, &body)) }
             @else if asked.page > 0 { p.empty.box { "The list ends before this page." } }
             @else { p.empty.box { "Every leg that needs an aircraft has one." } }
             (listing::pages(&here, asked.page, rows.len()))

@@ -154,11 +154,9 @@ async fn body(request: &AuthenticatedRequest, fields: &Fields, message: Html) ->
     require_administrator(request)?;
     let is_replica = request.is_replica().await?;
     let users = User::list(request, fields.page).await?;
-    let table = html! {
-        table.rows {
-            thead { tr { th { "User" } th { "Access" } (listing::unseen_heading("Actions")) } }
-            tbody { @for user in users.iter().take(listing::ROWS) { (row(request, user, fields.page, is_replica)) } }
-        }
+    let headings = html! { th { "User" } th { "Access" } (listing::unseen_heading("Actions")) };
+    let body = html! {
+        @for user in users.iter().take(listing::ROWS) { (row(request, user, fields.page, is_replica)) }
     };
     let selected = users.iter().find(|it| fields.command != Command::Add && it.name == fields.name);
     Ok(html! {
@@ -166,7 +164,7 @@ async fn body(request: &AuthenticatedRequest, fields: &Fields, message: Html) ->
             (layout::title(TITLE, "", &html! {}))
             (message)
             div.halves {
-                div { (listing::frame(TITLE, &table)) (listing::pages(&request.link(PATH), fields.page, users.len())) }
+                div { (listing::table(TITLE, "rows", &headings, &body)) (listing::pages(&request.link(PATH), fields.page, users.len())) }
                 @if is_replica { p.note { "This node is a read replica. Manage users on a node that accepts writes." } }
                 @else { (form(request, fields, selected)) }
             }

@@ -94,18 +94,15 @@ async fn read(request: &AuthenticatedRequest, page: usize) -> Result<FurtherFind
     let rows: Vec<Finding> =
         request.query(sql, vec![array(KINDS.iter().map(|it| it.kind))]).await?;
 
-    let table = html! {
-        table.rows {
-            thead { tr { th { "Finding" } th { "Severity" } th { "Period" } th.number { "Days" } } }
-            tbody { @for it in rows.iter().take(listing::ROWS) { (row(request, it)) } }
-        }
-    };
+    let headings =
+        html! { th { "Finding" } th { "Severity" } th { "Period" } th.number { "Days" } };
+    let body = html! { @for it in rows.iter().take(listing::ROWS) { (row(request, it)) } };
     let section = html! {
         @if !rows.is_empty() {
             section #further {
                 h2 { (TITLE) }
                 p.quiet { "These findings cover the whole schedule, including unassigned legs. Filters and counts of violations omit them." }
-                (listing::frame(TITLE, &table))
+                (listing::table(TITLE, "rows", &headings, &body))
                 (listing::pages(&request.link(PATH), page, rows.len()))
             }
         }

@@ -91,7 +91,7 @@ async fn body(
             }
             section.main {
                 @if series.is_empty() { p.empty.box { "No violations match the filter." } }
-                @else { (listing::frame("Violations by series", &rows(request, &series, filter, rights))) }
+                @else { (rows(request, &series, filter, rights)) }
                 (listing::pages(&filter.address(request), filter.page, series.len()))
                 (rules.section)
                 (further.section)
@@ -196,17 +196,14 @@ fn rows(
     filter: &Filter,
     rights: Rights,
 ) -> Html {
-    html! {
-        table.rows.violations {
-            thead {
-                tr {
-                    @for column in COLUMNS { (listing::heading(&filter.address(request), &filter.sort, column, column.0 == "count")) }
-                    th { "Cause" }
-                }
-            }
-            tbody { @for series in series.iter().take(listing::ROWS) { (row(request, series, filter, rights)) } }
-        }
-    }
+    let headings = html! {
+        @for column in COLUMNS { (listing::heading(&filter.address(request), &filter.sort, column, column.0 == "count")) }
+        th { "Cause" }
+    };
+    let body = html! {
+        @for series in series.iter().take(listing::ROWS) { (row(request, series, filter, rights)) }
+    };
+    listing::table("Violations by series", "rows violations", &headings, &body)
 }
 
 fn row(request: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: Rights) -> Html {

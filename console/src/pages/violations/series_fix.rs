@@ -118,18 +118,16 @@ async fn respond(
 }
 
 fn by_day(request: &AuthenticatedRequest, days: &[Occurrence], fixes: &[DayFix]) -> Html {
-    let table = html! {
-        table.rows {
-            thead { tr { th { "Day" } th { "Fix" } } }
-            tbody { @for (day, fix) in days.iter().zip(fixes) { tr {
-                td.tight { a href=(request.link_to_leg(&day.leg)) { (time::day(&day.date)) } }
-                td { @match fix {
-                    DayFix::Applied(description) => (description),
-                    DayFix::Resolved => "Resolved by the fix of an earlier day",
-                    DayFix::Impossible => span.badge.warned { "no fix" },
-                } }
-            } } }
-        }
+    let headings = html! { th { "Day" } th { "Fix" } };
+    let body = html! {
+        @for (day, fix) in days.iter().zip(fixes) { tr {
+            td.tight { a href=(request.link_to_leg(&day.leg)) { (time::day(&day.date)) } }
+            td { @match fix {
+                DayFix::Applied(description) => (description),
+                DayFix::Resolved => "Resolved by the fix of an earlier day",
+                DayFix::Impossible => span.badge.warned { "no fix" },
+            } }
+        } }
     };
-    listing::frame("Fixes by day", &table)
+    listing::table("Fixes by day", "rows", &headings, &body)
 }

@@ -153,16 +153,14 @@ impl Table<'_> {
         let rows = &self.closures.rows;
         let edited = self.find(edit).filter(|_| self.may_edit);
         let (changed, new) = if edit.is_empty() { (None, entered) } else { (entered, None) };
-        let table = html! {
-            table.rows.data {
-                thead { tr { @for [_, title, _] in COLUMNS { th { (title) } } th { "Effect" } (listing::unseen_heading("Actions")) } }
-                tbody {
-                    @if self.may_edit && edited.is_none() { (self.form(&new.unwrap_or_default(), "")) }
-                    @for row in rows.iter().take(ROWS_MAX) {
-                        @if Some(row) != edited || row.key() != edit { (self.row(row)) }
-                        @if Some(row) == edited { (self.form(changed.as_ref().unwrap_or(row), &row.key())) }
-                    }
-                }
+        let headings = html! {
+            @for [_, title, _] in COLUMNS { th { (title) } } th { "Effect" } (listing::unseen_heading("Actions"))
+        };
+        let body = html! {
+            @if self.may_edit && edited.is_none() { (self.form(&new.unwrap_or_default(), "")) }
+            @for row in rows.iter().take(ROWS_MAX) {
+                @if Some(row) != edited || row.key() != edit { (self.row(row)) }
+                @if Some(row) == edited { (self.form(changed.as_ref().unwrap_or(row), &row.key())) }
             }
         };
 
@@ -179,7 +177,7 @@ impl Table<'_> {
                     @if self.request.is_administrator() { " To edit closures here, run DROP VIEW planning_closures CASCADE, which also drops its house rules." }
                 }
             }
-            (listing::frame(TITLE, &table))
+            (listing::table(TITLE, "rows data", &headings, &body))
             @if rows.is_empty() { p.empty { "No closures yet." } }
             @if rows.len() > ROWS_MAX { p.quiet { "The page shows only " (grouped(ROWS_MAX)) " rows." } }
             @if self.may_edit {

@@ -14,24 +14,20 @@ pub(super) fn render(import: &ImportOutcome) -> Html {
     let edits: Vec<_> = edits.collect();
     let omitted = usize::try_from(count).unwrap_or(usize::MAX) - edits.len();
 
-    let table = html! {
-        table.rows.affected {
-            thead { tr { th { "Leg" } th { "The planner's change" } th { "Result" } } }
-            tbody {
-                @for edit in &edits {
-                    tr {
-                        td { b { (edit.label) } }
-                        td { (edit.description().replace('_', " ")) }
-                        td { @if edit.outcome == EditOutcome::Kept { "Kept, although the file changes the flight" } @else { "Ended, because the file and the schedule now agree" } }
-                    }
-                }
+    let headings = html! { th { "Leg" } th { "The planner's change" } th { "Result" } };
+    let body = html! {
+        @for edit in &edits {
+            tr {
+                td { b { (edit.label) } }
+                td { (edit.description().replace('_', " ")) }
+                td { @if edit.outcome == EditOutcome::Kept { "Kept, although the file changes the flight" } @else { "Ended, because the file and the schedule now agree" } }
             }
         }
     };
     html! {
         @if !edits.is_empty() {
             h3 { "The file changes the flights of " (counted(count, "edited or deleted leg")) }
-            (listing::frame("Affected edits", &table))
+            (listing::table("Affected edits", "rows affected", &headings, &body))
             @if omitted > 0 { p.quiet { "and " (counted(omitted, "more leg")) } }
         }
     }

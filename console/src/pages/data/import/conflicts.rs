@@ -28,23 +28,21 @@ pub(super) fn of(notices: &[TypedNotice]) -> Vec<&Conflict> {
 
 /// Renders the conflicts with their decisions, which the user can change unless they are `fixed`.
 pub(super) fn render(conflicts: &[&Conflict], fixed: bool) -> Html {
-    let table = html! {
-        table.rows.conflicts {
-            thead { tr {
-                th { "Conflict" }
-                @for (decision, value, heading) in CHOICES { th { label {
-                    input type="radio" name="conflicts" value=(value) disabled[fixed]
-                        checked[conflicts.iter().all(|it| it.decision == Some(decision))];
-                    " " (heading) " (all)"
-                } } }
-            } }
-            tbody { @for (at, conflict) in conflicts.iter().take(CONFLICTS_MAX).enumerate() { (row(at, conflict, fixed)) } }
-        }
+    let headings = html! {
+        th { "Conflict" }
+        @for (decision, value, heading) in CHOICES { th { label {
+            input type="radio" name="conflicts" value=(value) disabled[fixed]
+                checked[conflicts.iter().all(|it| it.decision == Some(decision))];
+            " " (heading) " (all)"
+        } } }
+    };
+    let body = html! {
+        @for (at, conflict) in conflicts.iter().take(CONFLICTS_MAX).enumerate() { (row(at, conflict, fixed)) }
     };
     html! {
         @if !conflicts.is_empty() {
             h3 { "The file has " (counted(conflicts.len(), "conflict")) " with the schedule" }
-            (listing::frame("Conflicts", &table))
+            (listing::table("Conflicts", "rows conflicts", &headings, &body))
             @if conflicts.len() > CONFLICTS_MAX { p.quiet { "and " (counted(conflicts.len() - CONFLICTS_MAX, "more conflict")) } }
         }
     }

@@ -36,7 +36,7 @@ use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
 use crate::exchange::upload::Upload;
 use crate::format::{Address, checksum, counted, grouped};
-use crate::pages::common::{Reader, breaches, layout, preview};
+use crate::pages::common::{Reader, breaches, layout, listing, preview};
 use crate::pages::data::missing_airports::{MissingAirport, Offer};
 use crate::pages::data::next_step::next_step;
 use crate::pages::data::{missing_airports, notices};
@@ -486,29 +486,24 @@ fn other_tables(report: &Report) -> Html {
 
 fn sheet_table(sheets: &[SheetReport]) -> Html {
     let has_skipped = sheets.iter().any(|it| it.counts.skipped > 0);
-    html! {
-        div.frame tabindex="0" role="region" aria-label="Sheets" {
-            table.rows.sheets {
-                thead { tr {
-                    th { "Sheet" } th { "Table" } th.number { "Rows" } th.number { "New" } th.number { "Changed" } th.number { "Unchanged" }
-                    @if has_skipped { th.number { "Skipped" } }
-                } }
-                tbody {
-                    @for sheet in sheets {
-                        @if let Ok(table) = sheet.table {
-                            tr {
-                                td { b { (sheet.name.as_deref().unwrap_or_default()) } }
-                                td { (table.title) }
-                                td.number { (grouped(sheet.counts.rows)) }
-                                @for number in changes(sheet).unwrap_or_default() { td.number { (number) } }
-                                @if has_skipped { td.number { (grouped(sheet.counts.skipped)) } }
-                            }
-                        }
-                    }
+    let headings = html! {
+        th { "Sheet" } th { "Table" } th.number { "Rows" } th.number { "New" } th.number { "Changed" } th.number { "Unchanged" }
+        @if has_skipped { th.number { "Skipped" } }
+    };
+    let body = html! {
+        @for sheet in sheets {
+            @if let Ok(table) = sheet.table {
+                tr {
+                    td { b { (sheet.name.as_deref().unwrap_or_default()) } }
+                    td { (table.title) }
+                    td.number { (grouped(sheet.counts.rows)) }
+                    @for number in changes(sheet).unwrap_or_default() { td.number { (number) } }
+                    @if has_skipped { td.number { (grouped(sheet.counts.skipped)) } }
                 }
             }
         }
-    }
+    };
+    listing::table("Sheets", "rows sheets", &headings, &body)
 }
 
 fn figure(number: &str, label: &str) -> Html {

@@ -16,24 +16,22 @@ pub(super) fn legs(Overruled(edits): &Overruled) -> u64 {
 
 pub(super) fn render(overruled: &Overruled) -> Html {
     let Overruled(edits) = overruled;
-    let table = html! {
-        table.rows.overruled {
-            thead { tr { th { "Flight" } th { "The file's change" } th { "Edited by" } th { "Period" } th.number { "Legs" } } }
-            tbody {
-                @for ([flight, change, author], days) in edits.iter().take(SERIES_MAX) {
-                    tr {
-                        td { b { (flight) } } td { (change) } td { (author) }
-                        td.tight { @if let Some((first, last)) = days.first().zip(days.last()) { (time::period(first, last)) } }
-                        td.number { (days.len()) }
-                    }
-                }
+    let headings = html! {
+        th { "Flight" } th { "The file's change" } th { "Edited by" } th { "Period" } th.number { "Legs" }
+    };
+    let body = html! {
+        @for ([flight, change, author], days) in edits.iter().take(SERIES_MAX) {
+            tr {
+                td { b { (flight) } } td { (change) } td { (author) }
+                td.tight { @if let Some((first, last)) = days.first().zip(days.last()) { (time::period(first, last)) } }
+                td.number { (days.len()) }
             }
         }
     };
     html! {
         @if !edits.is_empty() {
             h3 { "The file overrules planners' edits of " (counted(legs(overruled), "leg")) }
-            (listing::frame("Overruled edits", &table))
+            (listing::table("Overruled edits", "rows overruled", &headings, &body))
             @if edits.len() > SERIES_MAX { p.quiet { "and " (counted(edits.len() - SERIES_MAX, "more row")) } }
         }
     }
