@@ -219,13 +219,21 @@ function drawText(context, leg, x, middle, width, colour, look) {
     context.fillText(leg.to, x + width - space, middle + 0.5);
 }
 
+/**
+ * Restricts drawing to a rectangle.
+ * @param {CanvasRenderingContext2D} context @param {[x: number, y: number, width: number, height: number]} box
+ */
+export function clip(context, ...box) {
+    context.beginPath();
+    context.rect(...box);
+    context.clip();
+}
+
 /** @param {CanvasRenderingContext2D} context @param {number} x @param {number} y @param {number} width
  * @param {number} height @param {string} colour */
 function drawStripes(context, x, y, width, height, colour) {
     context.save();
-    context.beginPath();
-    context.rect(x, y, width, height);
-    context.clip();
+    clip(context, x, y, width, height);
     context.globalAlpha = 0.45;
     context.strokeStyle = colour;
     context.lineWidth = 2;

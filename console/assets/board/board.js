@@ -85,8 +85,6 @@ export class Board extends EventTarget {
     #picked = new Set();
     /** @type {(() => void)[]} */
     #waiting = [];
-    /** Milliseconds of work in the last frame. */
-    lastFrame = 0;
 
     /** @param {HTMLElement} element */
     constructor(element) {
@@ -352,12 +350,8 @@ export class Board extends EventTarget {
         return new Promise(done => this.#waiting.push(() => done(undefined)));
     }
 
-    /**
-     * Called after each frame.
-     * @param {number} milliseconds of work
-     */
-    drew(milliseconds) {
-        this.lastFrame = milliseconds;
+    /** Called after each frame. */
+    drew() {
         if (!this.sheet.isBusy) for (const done of this.#waiting.splice(0)) done();
     }
 }

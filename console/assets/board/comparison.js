@@ -1,6 +1,6 @@
 // Marks the differences between the drawn legs and an earlier state, for scenarios, past plans and previews.
 
-import { drawBar } from './bar.js';
+import { clip, drawBar } from './bar.js';
 import { look } from './theme.js';
 
 /** @typedef {import('./layout.js').Place} Place */
@@ -19,9 +19,7 @@ import { look } from './theme.js';
  */
 export function drawComparison(context, sheet, origins, changed) {
     context.save();
-    context.beginPath();
-    context.rect(sheet.headWidth, sheet.axisHeight, sheet.planWidth, sheet.planHeight + sheet.poolHeight);
-    context.clip();
+    clip(context, sheet.headWidth, sheet.axisHeight, sheet.planWidth, sheet.planHeight + sheet.poolHeight);
     for (const { leg, place, target, isCovered, isCancelled } of origins) {
         // Clear the label of the gap that the leg has left.
         context.fillStyle = look.theme.ground;

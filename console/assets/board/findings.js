@@ -39,13 +39,7 @@ export class Findings {
         this.all = answer.rows.map((/** @type {string[]} */ [kind, rotation, leg, start, end]) => ({
             kind, rotation: rotation ?? null, leg, time: Number(start) * 1e6, end: Number(end) * 1e6,
         }));
-        this.#byRotation.clear();
-        for (const finding of this.all) {
-            if (!finding.rotation) continue;
-            const there = this.#byRotation.get(finding.rotation);
-            if (there) there.push(finding);
-            else this.#byRotation.set(finding.rotation, [finding]);
-        }
+        this.#byRotation = Map.groupBy(this.all.filter(it => it.rotation), it => it.rotation ?? '');
     }
 
     /**

@@ -285,13 +285,7 @@ export function simultaneous(legs) {
  * @returns {Map<string, Leg>}
  */
 export function followers(line, legs) {
-    /** @type {Map<string, Leg[]>} */
-    const flown = new Map();
-    for (const leg of legs) {
-        const there = flown.get(leg.rotation ?? '');
-        if (there) there.push(leg);
-        else flown.set(leg.rotation ?? '', [leg]);
-    }
+    const flown = Map.groupBy(legs, leg => leg.rotation ?? '');
     /** @type {Map<string, Leg>} */
     const next = new Map();
     for (const own of flown.values()) own.forEach((leg, at) => own[at + 1] && next.set(leg.id, /** @type {Leg} */ (own[at + 1])));

@@ -1,6 +1,6 @@
 // Draws the overlay above the strips: the current-time marker, the selected legs and the selection rectangle.
 
-import { drawBar } from './bar.js';
+import { clip, drawBar } from './bar.js';
 import { drawCorners } from './draw.js';
 import { make } from './page.js';
 import { look } from './theme.js';
@@ -26,9 +26,7 @@ export class Overlay {
         for (const name of ['view', 'rest', 'lines', 'legs', 'findings']) board.addEventListener(name, () => this.#placeNow());
         board.layer(context => {
             const { axisHeight, width, height } = board.sheet;
-            context.beginPath();
-            context.rect(board.headWidth, axisHeight, width, height);
-            context.clip();
+            clip(context, board.headWidth, axisHeight, width, height);
             this.#drawPicked(context);
             this.#drawFrame(context);
         });

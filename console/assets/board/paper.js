@@ -2,7 +2,7 @@
 // date. The browser produces the PDF. This module is loaded after the board has been drawn.
 
 import { drawAxis } from './axis.js';
-import { font, widthOf } from './bar.js';
+import { clip, font, widthOf } from './bar.js';
 import { drawDays, drawGround, drawLegs } from './draw.js';
 import { SCENARIO } from './early.js';
 import { nameOf } from './filters.js';
@@ -102,9 +102,7 @@ function drawChart(context, board, page, width, line) {
         drawHead(context, head, 0, y, NAMES, line, look);
         context.save();
         context.translate(NAMES, 0);
-        context.beginPath();
-        context.rect(0, y, part.width, line);
-        context.clip();
+        clip(context, 0, y, part.width, line);
         drawGround(context, part, y, line, look);
         const content = isLane ? { legs: row.legs, after: () => [], isPool: true }
             : board.layout.contentOf(row, page.isFar ? [] : board.legsOf(row, page.from - DAY, page.to + DAY));

@@ -246,7 +246,7 @@ export class Sheet {
         }
         this.#draw();
         if (this.isBusy) this.request(true);
-        this.board.drew(performance.now() - start);
+        this.board.drew();
     }
 
     get isBusy() {

@@ -2,6 +2,7 @@
 // budget per frame, and moved by the browser during scrolling. During zooming they are stretched until tiles at the new
 // scale are ready.
 
+import { clip } from './bar.js';
 import { make } from './page.js';
 
 /**
@@ -300,9 +301,7 @@ export class Strips {
         const context = (strip.context ??= this.#spare.pop() ?? this.#canvas());
         const y = line * this.lineHeight;
         context.save();
-        context.beginPath();
-        context.rect(0, y, this.width, this.lineHeight);
-        context.clip();
+        clip(context, 0, y, this.width, this.lineHeight);
         const left = strip.column * this.width;
         this.paint(context, strip.row * this.lines + line, left, this.width, y, this.perPixel);
         context.restore();

@@ -36,12 +36,6 @@ const ANSWERED_WITHIN = 1500;
 
 const SQLSTATE = { conflict: '40001', unavailable: '57P03', unknown: '08007' };
 
-/**
- * @param {unknown} error
- * @returns {error is ApiError}
- */
-const isRefusal = error => error instanceof ApiError;
-
 /** @param {ApiError} error of a save. A server error without a SQLSTATE comes from a proxy. */
 export const mayBeSaved = ({ status, sqlstate }) =>
     status === 0 || (status >= 500 && !sqlstate) || sqlstate === SQLSTATE.unavailable || sqlstate === SQLSTATE.unknown;
@@ -117,7 +111,7 @@ export class Changes {
             if (answer) await this.#stored(change, answer, marked);
             return answer !== null;
         } catch (error) {
-            if (!isRefusal(error)) throw error;
+            if (!(error instanceof ApiError)) throw error;
             if (!change.onRefused?.(error)) this.#refused(change, key, error);
             return false;
         } finally {
@@ -200,7 +194,7 @@ export class Changes {
 
         let wasUnknown = false;
         return resend(attempt, error => {
-            if (!isRefusal(error)) return false;
+            if (!(error instanceof ApiError)) return false;
             if (mayBeSaved(error)) {
                 wasUnknown = true;
                 warn(error.message);

@@ -50,13 +50,7 @@ export const minimumsOf = (board, line) => ({
  * @returns {import('./rules.js').Chain}
  */
 function chainOf(line, legs, periods) {
-    /** @type {Map<string, Leg[]>} */
-    const rotations = new Map();
-    for (const leg of legs) {
-        const there = rotations.get(leg.rotation ?? '');
-        if (there) there.push(leg);
-        else rotations.set(leg.rotation ?? '', [leg]);
-    }
+    const rotations = Map.groupBy(legs, leg => leg.rotation ?? '');
     return { registration: line.registration, rotations: [...rotations].map(([id, legs]) => ({ id, legs })), periods };
 }
 

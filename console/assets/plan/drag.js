@@ -47,7 +47,6 @@ export class Drag {
         surface.addEventListener('pointercancel', () => this.#giveUp(), early);
         surface.addEventListener('lostpointercapture', () => this.#giveUp());
         addEventListener('keydown', event => this.#key(event), early);
-        addEventListener('keyup', event => this.#key(event), early);
         board.addEventListener('view', () => this.#last && this.#follow(this.#last));
     }
 
@@ -165,12 +164,10 @@ export class Drag {
 
     /** @param {KeyboardEvent} event */
     #key(event) {
-        if (!this.#last) return;
-        if (event.key === 'Escape' && event.type === 'keydown') {
-            event.preventDefault();
-            event.stopPropagation();
-            this.#giveUp();
-        }
+        if (!this.#last || event.key !== 'Escape') return;
+        event.preventDefault();
+        event.stopPropagation();
+        this.#giveUp();
     }
 
     #giveUp() {

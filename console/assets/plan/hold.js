@@ -28,8 +28,6 @@ const NAMED_MAX = 4;
 export class Hold {
     /** @type {Hand|null} */
     hand = null;
-    /** Whether the database rejected the preview of the current position. */
-    isRefused = false;
     /**
      * The violations shown to the user in the preview.
      * @type {string[]}
@@ -37,8 +35,6 @@ export class Hold {
     #expected = [];
     #rest = 0;
     #asking = new AbortController();
-    /** The duration of the last validation in the browser and in the database, in milliseconds. */
-    took = { browser: 0, database: 0 };
 
     /**
      * @param {Board} board
@@ -138,13 +134,10 @@ export class Hold {
     #show() {
         const { hand } = this;
         if (!hand) return;
-        const start = performance.now();
         this.#stopAsking();
-        this.isRefused = false;
         this.draft.put(hand.moves, 'held');
         this.#sign(hand);
         this.#say(hand, this.#browserSays(hand), hand.isMoved ? mismatchesOf(hand).map(warning) : [], false);
-        this.took.browser = performance.now() - start;
         if (hand.isMoved) this.#rest = setTimeout(() => this.#ask(hand), RESTS_AFTER);
     }
 
@@ -192,11 +185,9 @@ export class Hold {
     async #ask(hand) {
         this.#asking = new AbortController();
         const { signal } = this.#asking;
-        const start = performance.now();
         try {
             const answer = await this.changes.preview(hand.change, signal);
             if (signal.aborted || this.hand !== hand) return;
-            this.took.database = performance.now() - start;
             const effects = answer.outdated === null ? answer.effects : null;
             const said = effects ? this.#databaseSays(hand, effects) : ['Another user has changed this leg since it was loaded.'];
             const warnings = effects?.mismatches.map(warning) ?? [];
@@ -204,7 +195,6 @@ export class Hold {
             this.board.say([hand.title, ...said, ...warnings].join(' · '), [], hand);
         } catch (error) {
             if (signal.aborted || !(error instanceof ApiError)) return;
-            this.isRefused = error.status !== 0;
             this.#say(hand, [error.message, error.detail, error.hint].flatMap(it => it ?? []), [], true);
             this.board.say(`${hand.title} · ${error.message}`, [], hand);
         }

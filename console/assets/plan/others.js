@@ -3,6 +3,7 @@
 import { font, widthOf } from '../board/bar.js';
 import { BASE, SCENARIO } from '../board/early.js';
 import { look } from '../board/theme.js';
+import { clipToLines } from './paint.js';
 import { since } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
@@ -238,10 +239,7 @@ export class Others {
     #paint(context) {
         if (!this.#marks.size) return;
         const { board } = this;
-        const { axisHeight, planHeight, planWidth } = board.sheet;
-        context.beginPath();
-        context.rect(board.headWidth, axisHeight, planWidth, planHeight);
-        context.clip();
+        clipToLines(context, board);
         const { theme, em } = look;
         for (const [id, { user, at }] of this.#marks) {
             const leg = this.draft.stateOf(id) ? undefined : board.leg(id);

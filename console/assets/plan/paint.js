@@ -1,7 +1,7 @@
 // Draws the draft state of lines over the board with the board's own drawing code, and a fit indicator in each row
 // header.
 
-import { drawBar, font } from '../board/bar.js';
+import { clip, drawBar, font } from '../board/bar.js';
 import { drawGround, drawLegs, rowOf } from '../board/draw.js';
 import { trackOf, tracksOn } from '../board/lines.js';
 import { drawMark } from '../board/marks.js';
@@ -44,10 +44,8 @@ function asDrawn(findings, legs) {
  * @param {CanvasRenderingContext2D} context
  * @param {Board} board
  */
-function clip(context, { headWidth, sheet }) {
-    context.beginPath();
-    context.rect(headWidth, sheet.axisHeight, sheet.planWidth, sheet.planHeight);
-    context.clip();
+export function clipToLines(context, { headWidth, sheet }) {
+    clip(context, headWidth, sheet.axisHeight, sheet.planWidth, sheet.planHeight);
 }
 
 /**
@@ -67,7 +65,7 @@ export function paintLine(context, board, line, { legs, findings }) {
     const exact = { ...look, hour: board.scale.hour };
     const shown = legs.filter(leg => leg.departure < to && leg.arrival > from);
     context.save();
-    clip(context, board);
+    clipToLines(context, board);
     context.translate(board.headWidth, 0);
     drawGround(context, part, y, height, exact);
     const content = { legs: shown, ...tracksOn(line, legs), after: (/** @type {Leg} */ leg) => after.get(leg.id) ?? [], hidden: NOTHING };
@@ -103,7 +101,7 @@ export class Painter {
         const { moves, lines } = this.draft;
         if (moves.length) {
             context.save();
-            clip(context, this.board);
+            clipToLines(context, this.board);
             for (const line of lines) this.#line(context, line, moves);
             context.restore();
             this.#pool(context, moves);
@@ -157,9 +155,7 @@ export class Painter {
         const { board } = this;
         const { sheet } = board;
         context.save();
-        context.beginPath();
-        context.rect(board.headWidth, sheet.height - sheet.poolHeight, sheet.planWidth, sheet.poolHeight);
-        context.clip();
+        clip(context, board.headWidth, sheet.height - sheet.poolHeight, sheet.planWidth, sheet.poolHeight);
         for (const move of moves) {
             const place = move.leg.rotation === null ? board.layout.place(move.leg) : null;
             if (place) {
@@ -189,9 +185,7 @@ export class Painter {
         const size = 18 * em;
         const [x, y] = [board.headWidth - size / 2 - 3, top + Math.min(board.lineHeight / 2, size / 2 + 2)];
         context.save();
-        context.beginPath();
-        context.rect(0, board.sheet.axisHeight, board.headWidth, board.sheet.planHeight);
-        context.clip();
+        clip(context, 0, board.sheet.axisHeight, board.headWidth, board.sheet.planHeight);
         context.fillStyle = theme.ground;
         context.fillRect(board.headWidth - 48 * em, top + 1, 48 * em - 2, board.lineHeight / 2 + 2);
         context.lineWidth = 2 * em;

@@ -5,6 +5,7 @@ import { make } from '../board/page.js';
 import { drawPeriod, periodTimes, periodTitle, periodsIn } from '../board/periods.js';
 import { look } from '../board/theme.js';
 import { MINUTE } from '../board/time.js';
+import { clipToLines } from './paint.js';
 import { instant, quoted } from './statements.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
@@ -176,19 +177,11 @@ export class PeriodDrag {
         if (!moved || y === null) return;
         const { sheet, scale } = board;
         context.save();
-        context.beginPath();
-        context.rect(board.headWidth, sheet.axisHeight, sheet.planWidth, sheet.planHeight);
-        context.clip();
+        clipToLines(context, board);
         context.translate(board.headWidth, 0);
         context.globalAlpha = 0.8;
-        drawPeriod(
-            context,
-            { left: scale.left, width: sheet.planWidth, perPixel: scale.perPixel },
-            moved,
-            y,
-            board.lineHeight,
-            look,
-        );
+        const part = { left: scale.left, width: sheet.planWidth, perPixel: scale.perPixel };
+        drawPeriod(context, part, moved, y, board.lineHeight, look);
         context.restore();
     }
 

@@ -7,6 +7,7 @@ import { make } from '../board/page.js';
 import { look } from '../board/theme.js';
 import { DAY } from '../board/time.js';
 import { hasWarnings, outcomeOf } from './effects.js';
+import { clipToLines } from './paint.js';
 import { assignRotation } from './statements.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
@@ -232,9 +233,7 @@ export class RotationDrag {
         context.strokeStyle = look.theme.focus;
         context.lineWidth = 2;
         context.strokeRect(1, y + 1, sheet.width - 2, board.lineHeight - 2);
-        context.beginPath();
-        context.rect(board.headWidth, sheet.axisHeight, sheet.planWidth, sheet.planHeight);
-        context.clip();
+        clipToLines(context, board);
         const row = rowOf(board.lineHeight, look);
         for (const leg of board.isFar ? [] : board.store.legs(press.rotation.id, ...board.span)) {
             const width = (leg.arrival - leg.departure) / board.scale.perPixel;

@@ -222,10 +222,7 @@ class Target {
 function legOn(values, fields, day, lag) {
     const { std, sta: _, sequence, ...others } = values;
     const { departure, arrival } = fields.times(values, day);
-    const [departureOffset, arrivalOffset] = [
-        offsetAt(fields.stations.of(values.from), departure),
-        offsetAt(fields.stations.of(values.to), arrival),
-    ];
+    const { departureOffset, arrivalOffset } = fields.stations.offsets({ ...values, departure, arrival });
     // A time in UTC refers to a UTC date, but the day of origin is local. A later leg's day offset counts from the day of origin.
     const origin =
         std.isUtc && (std.days === null || (sequence ?? 1) === 1) ? dayOf(departure, departureOffset) - lag : day;

@@ -114,13 +114,7 @@ function contradictionOf(moves, { isUtc, hasNewStd, stations }) {
  */
 function editedCopy(copy, edited, values, fields) {
     const leg = { ...copy, ...edited, ...fields.timesInSeries(values, copy) };
-    const origin = fields.stations.of(leg.from, copy);
-    const destination = fields.stations.of(leg.to, copy);
-    return {
-        ...leg,
-        departureOffset: offsetAt(origin, leg.departure),
-        arrivalOffset: offsetAt(destination, leg.arrival),
-    };
+    return { ...leg, ...fields.stations.offsets(leg, copy) };
 }
 
 /**

@@ -43,6 +43,23 @@ export function table(name, headings, rows, total = rows.length) {
 }
 
 /**
+ * Returns a heading and a table, or nothing if `total` is zero.
+ * @param {string} title @param {string[]} headings @param {(Node|string)[][]} rows
+ * @param {{ total?: number, isWarning?: boolean }} [options] @returns {HTMLElement[]}
+ */
+export const section = (title, headings, rows, { total = rows.length, isWarning = false } = {}) =>
+    total ? [make('h3', isWarning ? { class: 'warned' } : {}, title), table(title, headings, rows, total)] : [];
+
+/**
+ * Returns a table with one column, or nothing if `total` is zero.
+ * @param {string} title @param {string[]} lines @param {number} [total]
+ */
+export function list(title, lines, total = lines.length) {
+    const rows = lines.map(it => [make('span', { class: 'wraps' }, it)]);
+    return total ? [table(title, [title], rows, total)] : [];
+}
+
+/**
  * Keeps the class `has-more` on a box while it has rows below its edge. Many systems hide scrollbars.
  * @param {HTMLElement} box
  */
@@ -166,18 +183,8 @@ export function legSection(board, title, legs, total) {
     const rows = legs.map(({ before, after }) =>
         columns.map(([, text]) => transition(before && text(before), after && text(after))),
     );
-    const heading = make('h3', { class: legs.every(it => it.loss || it.before?.has_departed) ? 'warned' : '' }, title);
-    return total
-        ? [
-              heading,
-              table(
-                  title,
-                  columns.map(([name]) => name),
-                  rows,
-                  total,
-              ),
-          ]
-        : [];
+    const headings = columns.map(([name]) => name);
+    return section(title, headings, rows, { total, isWarning: legs.every(it => it.loss || it.before?.has_departed) });
 }
 
 /**
@@ -192,28 +199,17 @@ const legsWith = (legs, loss, hasDeparted) =>
  * @param {Board} board
  * @param {Effects} effects
  */
-export const lossesOf = (board, { counts, legs, unassigned, departed }) => [
-    ...legSection(board, 'Departed legs that are cancelled', legsWith(legs, 'cancelled', true), departed.cancelled),
-    ...legSection(
-        board,
-        'Departed legs that become unassigned',
-        legsWith(legs, 'unassigned', true),
-        departed.unassigned,
-    ),
-    ...legSection(board, 'Departed legs that change', legsWith(legs, null, true), departed.others),
-    ...legSection(
-        board,
-        'Cancelled legs',
-        legsWith(legs, 'cancelled', false),
-        counts.legs.cancelled - departed.cancelled,
-    ),
-    ...legSection(
-        board,
-        'Legs that become unassigned',
-        legsWith(legs, 'unassigned', false),
-        unassigned - departed.unassigned,
-    ),
-];
+export function lossesOf(board, { counts, legs, unassigned, departed }) {
+    /** @type {[title: string, legs: Effects['legs'], total: number][]} */
+    const sections = [
+        ['Departed legs that are cancelled', legsWith(legs, 'cancelled', true), departed.cancelled],
+        ['Departed legs that become unassigned', legsWith(legs, 'unassigned', true), departed.unassigned],
+        ['Departed legs that change', legsWith(legs, null, true), departed.others],
+        ['Cancelled legs', legsWith(legs, 'cancelled', false), counts.legs.cancelled - departed.cancelled],
+        ['Legs that become unassigned', legsWith(legs, 'unassigned', false), unassigned - departed.unassigned],
+    ];
+    return sections.flatMap(it => legSection(board, ...it));
+}
 
 /**
  * Returns the tables of all changed legs, with the losses first.

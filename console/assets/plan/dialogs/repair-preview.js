@@ -7,7 +7,7 @@ import { dayName, dayOf, duration } from '../../board/time.js';
 import { linesOf, outcomesOf } from '../outcomes.js';
 import { worded } from '../words.js';
 import { freeTimeOf } from './ferry.js';
-import { bansOf, legSection, lossesOf, table } from './preview.js';
+import { bansOf, legSection, list, lossesOf, section } from './preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Answer} Answer */
@@ -20,20 +20,11 @@ import { bansOf, legSection, lossesOf, table } from './preview.js';
  * @param {string} title
  * @param {string[]} lines
  */
-const list = (title, lines) =>
-    lines.length
-        ? [
-              table(
-                  title,
-                  [title],
-                  lines.map(it => [make('span', { class: 'wraps' }, worded(it))]),
-              ),
-          ]
-        : [];
+const listOf = (title, lines) => list(title, lines.map(worded));
 
 /** @param {{ skipped_airplanes: string[] }} outcome */
 const skippedOf = outcome =>
-    list(
+    listOf(
         'Aircraft that stay unchanged',
         outcome.skipped_airplanes.map(it => `${it} has overlapping or shared rotations`),
     );
@@ -50,7 +41,7 @@ const positionsOf = outcome =>
 
 /** @param {import('../outcomes.js').Listed<IdleAirplane>} airplanes */
 const idleOf = airplanes =>
-    list(
+    listOf(
         'Idle aircraft that a ferry flight could bring',
         linesOf(airplanes, it => `${it.registration} is at ${it.airport}, and could fly ${it.leg}`),
     );
@@ -67,10 +58,7 @@ function ferryFlightsOf(flights, add) {
             : '';
         return [flight.registration, `${flight.from}–${flight.to}`, free ? periodTimes(free) : 'Never', action];
     });
-    const title = 'Needed ferry flights';
-    return rows.length
-        ? [make('h3', {}, title), table(title, ['Aircraft', 'Route', 'Aircraft is free', 'Ferry flight'], rows)]
-        : [];
+    return section('Needed ferry flights', ['Aircraft', 'Route', 'Aircraft is free', 'Ferry flight'], rows);
 }
 
 /**
@@ -123,7 +111,7 @@ export function repairPreview(board, effects, { notices }, addFerry) {
                 flown.filter(it => it.before?.aircraft[0]?.registration !== it.after?.aircraft[0]?.registration),
                 moved,
             ),
-            ...list(
+            ...listOf(
                 'Remaining violations',
                 linesOf(remaining, it => it),
             ),

@@ -4,7 +4,6 @@ import { MINUTE, dayOf, duration } from '../../board/time.js';
 import { readDuration } from '../moments.js';
 import { field, fieldRow, textInput, tick } from './fields.js';
 import { flightText, readFlight } from './leg.js';
-import { offsetAt } from './timing.js';
 
 /** @typedef {import('./stored.js').NewLeg} NewLeg */
 /** @typedef {import('./timing.js').Stations} Stations */
@@ -50,22 +49,9 @@ export class ReturnFlight {
         if (turn === null || !block) return 'Enter the ground time and the block time as 1:30, or in minutes.';
         return legs.map(leg => {
             const [departure, arrival] = [leg.arrival + turn * MINUTE, leg.arrival + (turn + block) * MINUTE];
-            const [departureOffset, arrivalOffset] = [
-                offsetAt(stations.of(leg.to), departure),
-                offsetAt(stations.of(leg.from), arrival),
-            ];
-            return {
-                ...leg,
-                ...flight,
-                from: leg.to,
-                to: leg.from,
-                departure,
-                arrival,
-                departureOffset,
-                arrivalOffset,
-                day: dayOf(departure, departureOffset),
-                sequence: 1,
-            };
+            const back = { ...leg, ...flight, from: leg.to, to: leg.from, departure, arrival, sequence: 1 };
+            const offsets = stations.offsets(back);
+            return { ...back, ...offsets, day: dayOf(departure, offsets.departureOffset) };
         });
     }
 }

@@ -5,7 +5,7 @@ import { formZone } from '../../board/theme.js';
 import { clock, dayName, dayOf, daysName, duration } from '../../board/time.js';
 import { linesOf, outcomesOf } from '../outcomes.js';
 import { counted, worded } from '../words.js';
-import { bansOf, breachesOf, legSection, table, warningsOf } from './preview.js';
+import { bansOf, breachesOf, legSection, list, section, table, warningsOf } from './preview.js';
 
 /** @typedef {import('../outcomes.js').Outcomes['season']} Season */
 /** @typedef {import('../outcomes.js').SeasonLeg} SeasonLeg */
@@ -46,15 +46,12 @@ function linksOf({ flight, next_flight, airport, days, first_day, last_day, reas
  * @param {Subject[]} subjects
  */
 function reasonsOf(title, headings, subjects) {
-    /** @type {Map<string, { reason: string, names: string[], count: number }>} */
-    const groups = new Map();
-    for (const { name, reason, count } of subjects) {
-        const group = groups.get(reason) ?? { reason, names: [], count: 0 };
-        group.names.push(name);
-        group.count += count;
-        groups.set(reason, group);
-    }
-    const reasons = [...groups.values()].sort((a, b) => b.count - a.count);
+    const reasons = [...Map.groupBy(subjects, it => it.reason)].map(([reason, group]) => ({
+        reason,
+        names: group.map(it => it.name),
+        count: group.reduce((sum, it) => sum + it.count, 0),
+    }));
+    reasons.sort((a, b) => b.count - a.count);
     const rows = reasons.slice(0, REASONS_MAX).map(({ reason, names, count }) => {
         const listed = names.slice(0, NAMES_MAX);
         if (names.length > NAMES_MAX) listed.push(`and ${(names.length - NAMES_MAX).toLocaleString('en')} more`);
@@ -64,9 +61,7 @@ function reasonsOf(title, headings, subjects) {
             make('span', { class: 'wraps' }, listed.join('\n')),
         ];
     });
-    return rows.length
-        ? [make('h3', { class: 'warned' }, title), table(title, ['Reason', ...headings], rows, reasons.length)]
-        : [];
+    return section(title, ['Reason', ...headings], rows, { total: reasons.length, isWarning: true });
 }
 
 /**
@@ -74,10 +69,7 @@ function reasonsOf(title, headings, subjects) {
  * @param {string} title
  * @param {import('../outcomes.js').Listed<string>} list
  */
-function listOf(title, { items, count }) {
-    const rows = items.map(it => [make('span', { class: 'wraps' }, it)]);
-    return count ? [table(title, [title], rows, count)] : [];
-}
+const listOf = (title, { items, count }) => list(title, items, count);
 
 /** @param {string} timestamp in ISO 8601 */
 function timeName(timestamp) {
@@ -117,12 +109,8 @@ function groundedLegsOf({ grounded_legs: { items, count } }) {
 }
 
 /** @param {Season} season */
-function lostLegsOf({ opened: { items, count } }) {
-    const title = 'Legs that lose their aircraft';
-    return count
-        ? [make('h3', { class: 'warned' }, title), table(title, legHeadings(), items.map(legCells), count)]
-        : [];
-}
+const lostLegsOf = ({ opened: { items, count } }) =>
+    section('Legs that lose their aircraft', legHeadings(), items.map(legCells), { total: count, isWarning: true });
 
 /**
  * Counts the legs that stay unassigned by reason. Each reason expands to its first legs.
@@ -160,11 +148,7 @@ function ferriesOf({ added_ferries: added, deleted_ferries: deleted }) {
         ...legCells(it),
         `${it.estimated ? 'estimated ' : ''}${duration(it.block_minutes)}`,
     ]);
-    const parts = [];
-    if (added.count) {
-        const title = 'New ferry flights';
-        parts.push(make('h3', {}, title), table(title, [...legHeadings(), '#Block time'], rows, added.count));
-    }
+    const parts = section('New ferry flights', [...legHeadings(), '#Block time'], rows, { total: added.count });
     if (added.items.some(it => it.estimated)) {
         parts.push(make('p', { class: 'hint' }, 'Check the estimated block times. The schedule lacks those routes.'));
     }
@@ -239,14 +223,13 @@ export function hoursOf({ airplanes }) {
         const median = minutes[Math.floor(minutes.length / 2)];
         const outliers = fleet.filter(it => Math.abs(it.block_minutes - median) > median * OUTLIER_SHARE);
         const names = outliers.map(it => `${it.registration} ${it.legs ? duration(it.block_minutes) : 'no legs'}`);
-        const list = make('span', { class: 'wraps' }, names.join('\n') || 'None');
-        const cell = names.length > NAMES_MAX ? folded(`${names.length} aircraft`, [list])[0] : list;
+        const text = make('span', { class: 'wraps' }, names.join('\n') || 'None');
+        const cell = names.length > NAMES_MAX ? folded(`${names.length} aircraft`, [text])[0] : text;
 
         return [type ?? 'None', fleet.length.toLocaleString('en'), [...range].map(duration).join(' – '), cell];
     });
 
-    const title = 'Block hours per aircraft in the period';
-    return rows.length ? [make('h3', {}, title), table(title, ['Type', '#Aircraft', '#Range', 'Outliers'], rows)] : [];
+    return section('Block hours per aircraft in the period', ['Type', '#Aircraft', '#Range', 'Outliers'], rows);
 }
 
 /**
@@ -295,9 +278,7 @@ export function seasonPreview(board, effects, answer, offer) {
 
 /** @param {Season} season */
 function positionsOf({ assumed_positions: { items, count } }) {
-    const list = listOf('Assumed first stations', {
-        items: items.map(it => `${it.registration} at ${it.airport}`),
-        count,
-    });
-    return folded(`The first station of ${counted(count, 'aircraft', 'aircraft')} is assumed`, list);
+    const stations = items.map(it => `${it.registration} at ${it.airport}`);
+    const title = `The first station of ${counted(count, 'aircraft', 'aircraft')} is assumed`;
+    return folded(title, list('Assumed first stations', stations, count));
 }

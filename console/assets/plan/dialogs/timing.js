@@ -141,6 +141,15 @@ export class Stations {
     }
 
     /**
+     * Returns the UTC offsets at both ends of a flight.
+     * @param {Pick<Leg, 'from'|'to'|'departure'|'arrival'>} flight @param {Partial<Leg>} [leg] as for [of]
+     */
+    offsets({ from, to, departure, arrival }, leg = this.leg) {
+        const departureOffset = offsetAt(this.of(from, leg), departure);
+        return { departureOffset, arrivalOffset: offsetAt(this.of(to, leg), arrival) };
+    }
+
+    /**
      * Returns an unassigned copy of a leg some days later, with the same block time and the same STD in the time mode.
      * @template {Leg} T
      * @param {T} leg @param {number} days
@@ -152,11 +161,8 @@ export class Stations {
         const localDay = (/** @type {number} */ time) => dayOf(time, offsetAt(this.of(first.from, first), time));
         const [departure, day] = [later(leg), leg.day + localDay(later(first)) - localDay(first.departure)];
         const arrival = departure + leg.arrival - leg.departure;
-        const [departureOffset, arrivalOffset] = [
-            offsetAt(this.of(leg.from, leg), departure),
-            offsetAt(this.of(leg.to, leg), arrival),
-        ];
-        return { ...leg, day, departure, arrival, departureOffset, arrivalOffset, rotation: null };
+        const moved = { ...leg, day, departure, arrival, rotation: null };
+        return { ...moved, ...this.offsets(moved, leg) };
     }
 
     /**

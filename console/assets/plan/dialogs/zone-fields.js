@@ -9,10 +9,7 @@ import { field, fieldRow, selectInput } from './fields.js';
  * @param {string} code
  */
 function zoneField(code) {
-    const names = /** @type {{ supportedValuesOf(key: string): string[] }} */ (
-        /** @type {unknown} */ (Intl)
-    ).supportedValuesOf('timeZone');
-    const options = [...new Set([...names, 'UTC'])]
+    const options = [...new Set([...Intl.supportedValuesOf('timeZone'), 'UTC'])]
         .map(name => /** @type {const} */ ([name, name.split('/').reverse().join(', ').replaceAll('_', ' ')]))
         .sort((a, b) => a[1].localeCompare(b[1]));
     const select = selectInput(`zone_${code}`, [['', 'Choose a city…'], ...options], chosenZones.get(code)?.zone ?? '');
