@@ -11,9 +11,7 @@ const formats = new Map();
  * @param {string} zone @param {Date} at
  */
 function offsetOf(zone, at) {
-    const format =
-        formats.get(zone) ??
-        new Intl.DateTimeFormat('en', /** @type {object} */ ({ timeZone: zone, timeZoneName: 'longOffset' }));
+    const format = formats.get(zone) ?? new Intl.DateTimeFormat('en', { timeZone: zone, timeZoneName: 'longOffset' });
     formats.set(zone, format);
     const name = format.formatToParts(at).find(it => it.type === 'timeZoneName')?.value ?? '';
     return name === 'GMT' ? 'UTC+00:00' : name.replace('GMT', 'UTC');
@@ -38,10 +36,7 @@ export function listTimeZones(input) {
             return { offset: formatOffset(Number(minutes)), at: new Date(at ?? '') };
         })
         .filter(it => !Number.isNaN(it.at.getTime()));
-    const zones = /** @type {{ supportedValuesOf(key: string): string[] }} */ (
-        /** @type {unknown} */ (Intl)
-    ).supportedValuesOf('timeZone');
-    const options = zones.map(zone => {
+    const options = Intl.supportedValuesOf('timeZone').map(zone => {
         const isMatch = samples.length > 0 && samples.every(({ offset, at }) => offsetOf(zone, at) === offset);
         const offset = isMatch
             ? `${samples

@@ -21,7 +21,7 @@ use crate::error::{Result, SqlResult};
 use crate::format::{checksum, minutes};
 use crate::sessions::{
     AuthenticatedRequest, SessionResult, SubmissionState, TextRow, affected_rows, array, inspected,
-    is_used_key, settings,
+    is_used_key, settings_with,
 };
 
 /// The maximum number of attempts at a change that fails with serialization failures.
@@ -174,8 +174,7 @@ async fn attempt(
     request: &AuthenticatedRequest,
     change: ChangeRequest,
 ) -> Result<SessionResult<ChangeResult>> {
-    let mut settings = settings();
-    settings.insert("lock_timeout".to_owned(), LOCK_TIMEOUT.to_owned());
+    let mut settings = settings_with("lock_timeout", LOCK_TIMEOUT);
     settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
     let (seen, statements) = (change.previewed.as_ref().map(checksum), change.statements.len());
     let transaction =

@@ -20,7 +20,7 @@ use axum::Json;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use rotabase_database::internal::session::Session;
-use rotabase_queries::error::SqlError;
+use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::datetime::calendar::UNIX_DAYS;
 use serde::Deserialize;
@@ -28,7 +28,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::lines::TO_2000;
-use crate::error::Result;
+use crate::error::{Result, SqlResult};
 use crate::exchange::filter::{FilterTerm, unassigned_condition};
 use crate::format::ViolationKind;
 use crate::sessions::{
@@ -44,7 +44,7 @@ const LEGS_MAX: usize = 200_000;
 const OPEN: u16 = u16::MAX;
 
 /// The columns of `/api/legs` in order, each with its width in bytes.
-pub(crate) const LEG_COLUMNS: [(&str, usize); 15] = [
+const LEG_COLUMNS: [(&str, usize); 15] = [
     ("id", 16),
     // Minutes since 1970 if the head has `in_minutes` set. Otherwise microseconds as 8-byte floats. They must be exact,
     // because the board's edits identify a leg by the values that it read.
@@ -71,7 +71,7 @@ pub(crate) const LEG_COLUMNS: [(&str, usize); 15] = [
 const TIMES: RangeInclusive<usize> = 1..=2;
 
 /// The columns of `/api/days`. Each has one value per day for each rotation in the head.
-pub(crate) const DAY_COLUMNS: [(&str, usize); 2] = [("minutes", 2), ("legs", 1)];
+const DAY_COLUMNS: [(&str, usize); 2] = [("minutes", 2), ("legs", 1)];
 
 /// The request body. It selects legs that depart in `from..to`: those of the listed rotations, open legs, or both.
 #[derive(Clone, Debug, Deserialize)]
@@ -98,28 +98,19 @@ impl LegsRequest {
     }
 }
 
-macro_rules! leg_columns {
-    () => {
-        "SELECT id, departure_time, arrival_time, day_of_origin, rotation_id, carrier, \
-             flight_number, departure_airport,
-         arrival_airport, aircraft_type, departure_utc_offset, arrival_utc_offset, suffix, \
-             service_type, is_pinned FROM legs "
-    };
-}
-
-const LEGS: &str = concat!(
-    leg_columns!(),
-    "WHERE rotation_id = ANY ($1::uuid[]) AND departure_time >= $2 AND departure_time < $3"
-);
+const LEGS: &str = "SELECT id, departure_time, arrival_time, day_of_origin, rotation_id, carrier, \
+    flight_number, departure_airport, arrival_airport, aircraft_type, departure_utc_offset, arrival_utc_offset, suffix, \
+    service_type, is_pinned FROM legs";
+const OF_ROTATIONS: &str =
+    "rotation_id = ANY ($1::uuid[]) AND departure_time >= $2 AND departure_time < $3";
 
 /// Returns the query for legs without a rotation that match a condition. It includes surface transport, which the board
 /// shows in separate lanes. The subquery scans only cached columns, so full rows are read only for the matches.
 fn open_legs_query(condition: Option<String>) -> String {
     let filter = condition.map_or_else(String::new, |it| format!(" AND {it}"));
     format!(
-        "{}WHERE id = ANY (ARRAY(SELECT id FROM legs WHERE rotation_id IS NULL AND operating_carrier IS NULL
-            AND departure_time >= $1 AND departure_time < $2{filter}))",
-        leg_columns!()
+        "{LEGS} WHERE id = ANY (ARRAY(SELECT id FROM legs WHERE rotation_id IS NULL AND operating_carrier IS NULL
+            AND departure_time >= $1 AND departure_time < $2{filter}))"
     )
 }
 
@@ -179,19 +170,17 @@ pub(crate) async fn handle_days(
     Ok(request.work(settings, move |session| days(session, body)).await?.into_bytes())
 }
 
-type Outcome<T> = std::result::Result<T, SqlError>;
-
 fn legs(
     session: &mut Session,
     body: LegsRequest,
     condition: Option<String>,
-) -> BoxFuture<'_, Outcome<Vec<u8>>> {
+) -> BoxFuture<'_, SqlResult<Vec<u8>>> {
     Box::pin(async move {
         group_reads(session).await?;
         let parameters = body.parameters();
         let (mut rows, mut violations) = (Vec::new(), Vec::<TextRow>::new());
         if !body.rotations.is_empty() {
-            rows = read(session, LEGS, &parameters).await?;
+            rows = read(session, &format!("{LEGS} WHERE {OF_ROTATIONS}"), &parameters).await?;
             for sql in &violation_queries() {
                 violations.extend(fetch::<TextRow>(session, sql, &parameters[..1]).await?);
             }
@@ -228,21 +217,20 @@ async fn read(
     session: &mut Session,
     sql: &str,
     parameters: &[Option<String>],
-) -> Outcome<Vec<Vec<Datum>>> {
+) -> SqlResult<Vec<Vec<Datum>>> {
     let reply = session.run_text(sql, parameters, LEGS_MAX).await?.pop();
     let reply = reply.ok_or_else(|| SqlError::internal("the query for legs returned no result"))?;
     if reply.has_more {
-        let message = format!("the requested range has more than {LEGS_MAX} legs");
-        return Err(SqlError::new(
-            rotabase_queries::error::SqlState::PROGRAM_LIMIT_EXCEEDED,
-            message,
+        return Err(error!(
+            PROGRAM_LIMIT_EXCEEDED,
+            "the requested range has more than {LEGS_MAX} legs"
         )
         .with_hint("Select fewer days or fewer aircraft."));
     }
     Ok(reply.rows)
 }
 
-fn days(session: &mut Session, body: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
+fn days(session: &mut Session, body: LegsRequest) -> BoxFuture<'_, SqlResult<Vec<u8>>> {
     Box::pin(async move {
         let rows: Vec<(String, i64, u64, f64)> = fetch(session, DAYS, &body.parameters()).await?;
         let first = rows.iter().map(|(_, day, ..)| *day).min().unwrap_or(0);

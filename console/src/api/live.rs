@@ -224,7 +224,7 @@ async fn may_read(request: &AuthenticatedRequest) -> Result<bool> {
 /// the privileges are known. The board of a removed user closes. After an expired login, it keeps its unsaved input.
 async fn closing_code(request: &AuthenticatedRequest, checked: &mut u64) -> Option<u16> {
     let database = &request.console.database;
-    if !request.console.logins.has(&request.token, database) {
+    if request.console.logins.peek(&request.token, database).is_none() {
         let is_removed = database.login(&request.login.role).is_none_or(|it| !it.can_login);
         return Some(if is_removed { close_code::POLICY } else { close_code::NORMAL });
     }

@@ -7,9 +7,7 @@ use axum::response::Response;
 use serde_json::{Value, json};
 
 use crate::error::Result;
-use crate::sessions::{
-    AuthenticatedRequest, SessionResult, Settings, authentication, fetch, may_write,
-};
+use crate::sessions::{AuthenticatedRequest, SessionResult, Settings, authentication, may_write};
 
 /// Logs an API client out.
 pub(crate) async fn log_out(request: AuthenticatedRequest) -> Response {
@@ -54,7 +52,7 @@ pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Va
         json!({ "user": user, "superuser": superuser, "version": version, "read_only": read_only, "grants": grants })
     };
 
-    let read = request.work(Settings::new(), |session| Box::pin(fetch(session, SQL, &[])));
+    let read = request.query_with(Settings::new(), SQL.to_owned(), Vec::new());
     Ok(read.await?.map(|mut rows: Vec<Role>| json!(rows.pop().map(role))))
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use axum::Json;
 use rotabase_database::internal::session::{Reply, Session, Severity, TypedNotice};
-use rotabase_queries::error::SqlError;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -36,11 +35,13 @@ pub(crate) async fn answer(
     let mut settings = plan.settings();
     settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
     let parameters: Vec<Option<String>> = parameters.into_iter().map(|it| it.0).collect();
-    let outcome = request
-        .work(request.keyed(settings), move |session| {
-            Box::pin(async move { run(session, &sql, &parameters).await })
+    let outcome = request.work(request.keyed(settings), move |session| {
+        Box::pin(async move {
+            let replies = session.run_text(&sql, &parameters, ROWS_MAX).await?;
+            Ok(replies.iter().map(|reply| result(reply, session)).collect::<Vec<_>>())
         })
-        .await?;
+    });
+    let outcome = outcome.await?;
     request.mark_saved();
 
     let notices: Vec<Value> = outcome.notices.iter().map(notice).collect();
@@ -51,15 +52,6 @@ pub(crate) async fn answer(
         last["notices"] = Value::Array(notices);
         last
     }))
-}
-
-async fn run(
-    session: &mut Session,
-    sql: &str,
-    parameters: &[Option<String>],
-) -> std::result::Result<Vec<Value>, SqlError> {
-    let replies = session.run_text(sql, parameters, ROWS_MAX).await?;
-    Ok(replies.iter().map(|reply| result(reply, session)).collect())
 }
 
 /// Converts a statement's result to JSON.

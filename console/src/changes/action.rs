@@ -14,6 +14,7 @@ use crate::error::{Result, SqlResult};
 use crate::format::checksum;
 use crate::sessions::{
     AuthenticatedRequest, SessionResult, Settings, Sql, affected_rows, ask, fetch, settings,
+    settings_with,
 };
 
 /// The statements of a change.
@@ -81,6 +82,15 @@ pub(crate) enum Outcome {
     Saved(String),
 }
 
+impl Outcome {
+    pub(super) fn of(preview: Preview, ending: Ending, confirmation: Option<Confirmation>) -> Self {
+        match ending {
+            Ending::Saved(change) => Self::Saved(change.unwrap_or_default()),
+            _ => Self::Previewed(Preview { rejected: confirmation, ..preview }),
+        }
+    }
+}
+
 impl Action {
     /// Returns the action of one statement.
     pub(crate) fn of(sql: &str, parameters: Vec<Option<String>>) -> Self {
@@ -96,15 +106,9 @@ impl Action {
         let transaction = transaction(confirmation.as_ref());
         let result =
             preview_or_save(request, transaction, |session| Box::pin(self.observe(session)));
-        let SessionResult { value, notices: mut warnings, .. } = result.await?;
-
+        let SessionResult { value: (preview, ending), notices: mut warnings, .. } = result.await?;
         warnings.retain(TypedNotice::needs_review);
-        Ok(match value {
-            (_, Ending::Saved(change)) => Outcome::Saved(change.unwrap_or_default()),
-            (preview, _) => {
-                Outcome::Previewed(Preview { rejected: confirmation, warnings, ..preview })
-            }
-        })
+        Ok(Outcome::of(Preview { warnings, ..preview }, ending, confirmation))
     }
 
     /// Saves the action without a preview. Returns the id as [`Outcome::Saved`] holds it.
@@ -201,11 +205,10 @@ pub(super) fn transaction(confirmation: Option<&Confirmation>) -> Transaction {
 
 /// Returns the usual settings, and the reason for the change unless it is blank.
 fn with_note(note: &str) -> Settings {
-    let note = Some(note.trim()).filter(|it| !it.is_empty());
-    settings()
-        .into_iter()
-        .chain(note.map(|it| ("rotabase.note".to_owned(), it.to_owned())))
-        .collect()
+    match note.trim() {
+        "" => settings(),
+        note => settings_with("rotabase.note", note),
+    }
 }
 
 /// Returns the error for a row that no longer has the revision that the page showed.

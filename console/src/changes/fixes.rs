@@ -4,7 +4,7 @@ use rotabase_database::internal::session::Session;
 use rotabase_queries::error::SqlState;
 
 use super::action::{Action, Confirmation, Outcome, Preview, transaction};
-use super::save::{Applied, Ending, preview_or_save};
+use super::save::{Applied, preview_or_save};
 use crate::error::{Result, SqlResult};
 use crate::sessions::{AuthenticatedRequest, ask, bound, fetch};
 
@@ -42,14 +42,8 @@ impl SeriesFix {
         let result = preview_or_save(request, transaction(confirmation.as_ref()), |session| {
             Box::pin(self.observe(session))
         });
-        Ok(match result.await?.value {
-            ((_, days), Ending::Saved(change)) => {
-                (Outcome::Saved(change.unwrap_or_default()), days)
-            }
-            ((preview, days), _) => {
-                (Outcome::Previewed(Preview { rejected: confirmation, ..preview }), days)
-            }
-        })
+        let ((preview, days), ending) = result.await?.value;
+        Ok((Outcome::of(preview, ending, confirmation), days))
     }
 
     async fn observe(self, session: &mut Session) -> SqlResult<Applied<(Preview, Vec<DayFix>)>> {

@@ -14,7 +14,7 @@ use super::breaches::BreachChanges;
 use super::disconnect::{record_failure, while_connected};
 use crate::error::{Result, SqlResult};
 use crate::sessions::{
-    AuthenticatedRequest, SessionResult, Settings, Step, bound, fetch, steps, token,
+    AuthenticatedRequest, SessionResult, Settings, Step, bound, fetch, settings, steps, token,
 };
 
 /// The setting that identifies a transaction in `changes`, or among the steps of a scenario.
@@ -33,6 +33,13 @@ pub(crate) struct Transaction {
     pub(crate) is_preview: bool,
     /// The checksum of the outcome that the user has seen. Without one, any outcome is saved.
     pub(crate) seen: Option<String>,
+}
+
+impl Transaction {
+    /// Returns a transaction that is saved whatever its outcome.
+    pub(crate) fn unconditional(begin: &'static str) -> Self {
+        Self { begin: Some(begin), settings: settings(), is_preview: false, seen: None }
+    }
 }
 
 /// The result of the statements of a change.

@@ -1,7 +1,5 @@
 //! Produces the downloads: the schedule as SSIM or messages, tables as CSV, and workbooks.
 
-use std::collections::BTreeMap;
-
 use axum::body::{Body, Bytes};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
@@ -22,7 +20,7 @@ use super::workbook_writer;
 use super::workbook_writer::Content;
 use crate::error::{HttpError, Result};
 use crate::sessions::{
-    AuthenticatedRequest, SessionResult, ask, ask_optional, copied_rows, settings,
+    AuthenticatedRequest, SessionResult, Settings, ask, ask_optional, copied_rows, settings,
 };
 
 /// The maximum number of row batches queued for the writer of a workbook.
@@ -132,7 +130,7 @@ impl ExportOptions {
     }
 
     /// Returns the session settings for an SSIM file or for messages.
-    fn schedule_settings(&self) -> BTreeMap<String, String> {
+    fn schedule_settings(&self) -> Settings {
         let mut settings = without_timeout(settings());
         settings
             .extend(self.as_of.iter().map(|it| ("rotabase.as_of".to_owned(), format!("{it}Z"))));
@@ -255,27 +253,17 @@ impl ExportOptions {
     fn csv_query(&self, table: &Table, source: &str) -> Result<String> {
         let is_local = self.time_mode()? == Some(TimeMode::Local);
         if table.name == "timetable" {
-            let time_mode = if is_local { TimeMode::Local } else { TimeMode::Utc };
+            let (time_mode, suffix) =
+                if is_local { (TimeMode::Local, "_local") } else { (TimeMode::Utc, "_utc") };
             let named = |it: &Column| {
-                let mode = if !matches!(it.kind, Kind::Time(_)) {
-                    ""
-                } else if is_local {
-                    "_local"
-                } else {
-                    "_utc"
-                };
+                let mode = if matches!(it.kind, Kind::Time(_)) { suffix } else { "" };
                 format!("{} AS {}{mode}", series_expression(it.name, time_mode, source), it.name)
             };
-            return self.query(
-                table,
-                &table
-                    .columns
-                    .iter()
-                    .filter(|it| !matches!(it.usage, Usage::Interpreted | Usage::ImportOnly))
-                    .filter(|it| self.stamps || it.name != STAMP)
-                    .map(named)
-                    .collect::<Vec<_>>(),
-            );
+            let shown = table.columns.iter().filter(|it| {
+                !matches!(it.usage, Usage::Interpreted | Usage::ImportOnly)
+                    && (self.stamps || it.name != STAMP)
+            });
+            return self.query(table, &shown.map(named).collect::<Vec<_>>());
         }
         if table.name != VIOLATIONS.name && !(is_local && table.name == "legs") {
             return Ok(format!("SELECT * FROM {}{}", table.name, self.where_clause(table.name)?));
@@ -365,7 +353,7 @@ fn series_expression(name: &str, time_mode: TimeMode, source: &str) -> String {
 
 /// Returns the tables of a whole workbook. It omits the child tables in which the role sees no rows.
 async fn workbook_tables(request: &AuthenticatedRequest) -> Result<Vec<&'static Table>> {
-    let found = request.work(BTreeMap::new(), |session| {
+    let found = request.work(Settings::new(), |session| {
         Box::pin(async move {
             let mut found = Vec::new();
             for table in exported_tables().collect::<Vec<_>>() {
@@ -390,15 +378,12 @@ pub(crate) async fn download(
     let (time_mode, source) = (options.time_mode()?, request.console.database.stamp_source());
     // Without a time mode, a CSV file follows the role's time zone and output styles, as it does in psql.
     let uses_defaults = options.format == "csv" && time_mode.is_none() && !options.stamps;
-    let settings = without_timeout(if uses_defaults { BTreeMap::new() } else { settings() });
+    let settings = without_timeout(if uses_defaults { Settings::new() } else { settings() });
     let (content_type, name, body) = match options.format.as_str() {
         "ssim" | "ssm" => {
             let (sql, settings) = (options.schedule_statement()?, options.schedule_settings());
-            (
-                "text/plain; charset=us-ascii",
-                "schedule",
-                request.download(settings, Session::copy_out, sql).await?,
-            )
+            let body = request.download(settings, Session::copy_out, sql).await?;
+            ("text/plain; charset=us-ascii", "schedule", body)
         }
         "csv" => {
             let table = options.table()?.or_else(|| Table::find("legs"));
@@ -457,7 +442,7 @@ fn attachment(
     ([content_type, (header::CONTENT_DISPOSITION, disposition)], body).into_response()
 }
 
-fn without_timeout(mut settings: BTreeMap<String, String>) -> BTreeMap<String, String> {
+fn without_timeout(mut settings: Settings) -> Settings {
     settings.insert("statement_timeout".to_owned(), "0".to_owned());
     settings
 }
@@ -524,7 +509,7 @@ pub(crate) fn verified(file: Body, expected: u32) -> Body {
 /// Writes a workbook whose sheets all show the same point in time.
 async fn workbook(
     request: &AuthenticatedRequest,
-    settings: BTreeMap<String, String>,
+    settings: Settings,
     sheets: Vec<SheetQuery>,
     time_mode: TimeMode,
 ) -> Result<Vec<u8>> {

@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 
+use super::parameters::literal;
 use crate::error::{HttpError, Result};
 
 /// A filter term. Terms of the same kind are combined with OR, and different kinds with AND.
@@ -75,8 +76,7 @@ fn any_of(kind: &str, condition: &str, values: &[&str]) -> String {
     if kind == "violations" && values.contains(&ANY) {
         return "rotation_id IN (SELECT rotation_id FROM schedule_violations)".to_owned();
     }
-    let quoted: Vec<String> =
-        values.iter().map(|it| format!("'{}'", it.replace('\'', "''"))).collect();
+    let quoted: Vec<String> = values.iter().map(|it| literal(it)).collect();
     if condition.contains('*') {
         return condition.replace('*', &quoted.join(", "));
     }

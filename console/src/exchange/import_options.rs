@@ -125,8 +125,7 @@ impl ImportOptions {
             Format::Csv | Format::Workbook => options.extend(self.sheet_options(format)?),
         }
         let options: Vec<String> = options.into_iter().flatten().collect();
-        let options = (!options.is_empty()).then(|| format!(" WITH ({})", options.join(", ")));
-        Ok((format, format!("COPY schedule FROM STDIN{}", options.unwrap_or_default())))
+        Ok((format, format!("COPY schedule FROM STDIN WITH ({})", options.join(", "))))
     }
 
     /// Returns whether lists and exports update existing rows. Other flights are edits only if the request specifies it.

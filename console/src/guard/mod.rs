@@ -30,7 +30,7 @@ pub(crate) async fn guard(
     let mut response = match checked {
         Ok(()) => next.run(request).await,
         Err(refusal) if wants_page(request.method(), request.headers()) => {
-            layout::rejected_by_guard(&refusal)
+            layout::bare_error(&refusal)
         }
         Err(refusal) => refusal.into_response(),
     };
@@ -60,7 +60,7 @@ fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     let peer =
         peer.ok_or_else(|| HttpError::forbidden("could not determine the client's address"))?;
     let headers = request.headers();
-    let host = text(headers, &header::HOST).unwrap_or_default();
+    let host = header_text(headers, "host").unwrap_or_default();
     if !is_known(host, &options.hosts) {
         let message = format!("host name \"{host}\" is not allowed");
         let hint = "Add the name to console_hosts, or use the server's address.";
@@ -76,11 +76,11 @@ fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
     }
     let only_reads = matches!(*request.method(), Method::GET | Method::HEAD);
     // The server ignores offers of other protocols, such as `h2c`.
-    let protocols = text(headers, &header::UPGRADE).unwrap_or_default();
+    let protocols = header_text(headers, "upgrade").unwrap_or_default();
     let is_own = if protocols.to_ascii_lowercase().contains("websocket") {
         is_origin(headers, host)
     } else {
-        match text_of(headers, "sec-fetch-site") {
+        match header_text(headers, "sec-fetch-site") {
             _ if only_reads => true,
             Some(site) => site == "same-origin",
             None => is_origin(headers, host),
@@ -112,15 +112,11 @@ fn without_port(host: &str) -> &str {
 
 /// Returns whether the `Origin` header matches `host`.
 fn is_origin(headers: &HeaderMap, host: &str) -> bool {
-    let origin = text(headers, &header::ORIGIN).and_then(|origin| origin.split_once("://"));
+    let origin = header_text(headers, "origin").and_then(|origin| origin.split_once("://"));
     origin.is_some_and(|(_, authority)| authority.eq_ignore_ascii_case(host))
 }
 
-fn text<'h>(headers: &'h HeaderMap, name: &header::HeaderName) -> Option<&'h str> {
-    text_of(headers, name.as_str())
-}
-
-fn text_of<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()
 }
 

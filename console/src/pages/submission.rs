@@ -153,9 +153,9 @@ fn unchanged(path: &str) -> Result<Response> {
         return Err(error.with_hint("To attempt the change again, use a new key."));
     }
 
-    let error = error.with_hint("To run the statements again, open the SQL page again.");
-    let body = html! { main.page { (layout::error(&error)) } };
-    Ok((error.status, layout::bare("Rotabase", body)).into_response())
+    Ok(layout::bare_error(
+        &error.with_hint("To run the statements again, open the SQL page again."),
+    ))
 }
 
 /// Responds to a request whose commit is in doubt. The page has no form, because that would get a new key.
@@ -169,7 +169,6 @@ fn unknown(path: &str) -> Result<Response> {
         return Err(error.with_hint("Send the request again with the same key."));
     }
 
-    let error = error.with_hint("Reload this page to send it again. It is stored only once.");
-    let body = html! { main.page { (layout::error(&error)) } };
-    Ok((error.status, layout::bare("Rotabase", body)).into_response())
+    let hint = "Reload this page to send it again. It is stored only once.";
+    Ok(layout::bare_error(&error.with_hint(hint)))
 }

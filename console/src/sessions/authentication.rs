@@ -46,12 +46,7 @@ pub(crate) async fn begin(
     })?;
     tracing::info!(user = claim.user, client = %peer.address, "console login");
 
-    Ok(register(
-        console,
-        peer,
-        Login::new(&console.database, claim.user.clone(), proof, peer),
-        answer,
-    ))
+    Ok(register(console, peer, &claim.user, proof, answer))
 }
 
 /// Replaces the request's login with one for its role's new password. Adds that login's cookie to `answer`.
@@ -62,15 +57,17 @@ pub(crate) fn renew(
 ) -> Response {
     let AuthenticatedRequest { console, peer, login, .. } = request;
     console.logins.remove(&request.token);
-    register(
-        console,
-        peer,
-        Login::new(&console.database, login.role.clone(), Proof::Password(verifier), peer),
-        answer,
-    )
+    register(console, peer, &login.role, Proof::Password(verifier), answer)
 }
 
-fn register(console: &ConsoleState, peer: &Peer, login: Login, answer: Response) -> Response {
+fn register(
+    console: &ConsoleState,
+    peer: &Peer,
+    role: &str,
+    proof: Proof,
+    answer: Response,
+) -> Response {
+    let login = Login::new(&console.database, role.to_owned(), proof, peer);
     let token = token(console.random.as_ref());
     console.logins.add(token.clone(), login);
     with_cookie(answer, &cookie(console, peer, &token, LOGIN_LIFETIME.as_secs()))

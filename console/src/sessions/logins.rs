@@ -106,9 +106,10 @@ impl Login {
         }
     }
 
-    fn has_ended(&self, now: Instant) -> bool {
-        now.duration_since(self.begun) >= LOGIN_LIFETIME
-            || now.duration_since(*self.used.lock()) >= LOGIN_RESTS_MAX
+    fn is_valid(&self, now: Instant, database: &Database) -> bool {
+        now.duration_since(self.begun) < LOGIN_LIFETIME
+            && now.duration_since(*self.used.lock()) < LOGIN_RESTS_MAX
+            && self.is_admitted(database)
     }
 
     /// Returns whether the role may still log in with the same proof. A login opens new sessions without authenticating
@@ -175,7 +176,7 @@ impl Logins {
         let now = Instant::now();
         let mut by_token = self.by_token.lock();
         let login = by_token.get(token)?;
-        if login.has_ended(now) || !login.is_admitted(database) {
+        if !login.is_valid(now, database) {
             by_token.remove(token);
             return None;
         }
@@ -183,18 +184,10 @@ impl Logins {
         Some(Arc::clone(login))
     }
 
-    /// Returns whether a login is still valid, without resetting its idle timer.
-    pub(crate) fn has(&self, token: &str, database: &Database) -> bool {
-        self.peek(token, database).is_some()
-    }
-
     /// Like [`Self::find`], without resetting the idle timer.
-    pub(super) fn peek(&self, token: &str, database: &Database) -> Option<Arc<Login>> {
+    pub(crate) fn peek(&self, token: &str, database: &Database) -> Option<Arc<Login>> {
         let by_token = self.by_token.lock();
-        by_token
-            .get(token)
-            .filter(|login| !login.has_ended(Instant::now()) && login.is_admitted(database))
-            .cloned()
+        by_token.get(token).filter(|login| login.is_valid(Instant::now(), database)).cloned()
     }
 
     /// Ends a login and its sessions.
@@ -207,7 +200,7 @@ impl Logins {
         let now = Instant::now();
         let logins: Vec<Arc<Login>> = {
             let mut by_token = self.by_token.lock();
-            by_token.retain(|_, login| !login.has_ended(now) && login.is_admitted(database));
+            by_token.retain(|_, login| login.is_valid(now, database));
             by_token.values().cloned().collect()
         };
         for session in logins.iter().flat_map(|login| login.take_expired_sessions(now)) {

@@ -25,7 +25,7 @@ pub(crate) use state::{ConsoleState, token};
 pub(crate) use statements::{
     Plan, Settings, Sql, affected_rows, array, ask, ask_optional, bound, copied_rows, fetch,
     fetch_optional, finds, group_reads, inspected, may_write, navigation_settings, parse_id,
-    settings,
+    settings, settings_with,
 };
 pub(crate) use steps::{Step, Steps};
 pub(crate) use submissions::{SubmissionState, Submissions, is_used_key};

@@ -44,12 +44,17 @@ pub(crate) fn settings() -> Settings {
     [("timezone", "UTC"), ("datestyle", "ISO"), ("intervalstyle", "postgres")].map(owned).into()
 }
 
+/// Like [`settings`], with one more setting.
+pub(crate) fn settings_with(name: &str, value: &str) -> Settings {
+    let mut settings = settings();
+    settings.insert(name.to_owned(), value.to_owned());
+    settings
+}
+
 /// Like [`settings`], for the navigation bar, which must not wait for a quorum. The page's own queries have already
 /// brought the node up to date.
 pub(crate) fn navigation_settings() -> Settings {
-    let mut settings = settings();
-    settings.insert("rotabase.consistency".to_owned(), "session".to_owned());
-    settings
+    settings_with("rotabase.consistency", "session")
 }
 
 /// Begins a transaction for the following queries if the session is in a scenario, which each transaction applies again.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::body::{Body, Bytes};
-use axum::http::{HeaderValue, StatusCode};
+use axum::http::HeaderValue;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
@@ -16,7 +16,7 @@ use rotabase_database::internal::pin_read_only;
 use rotabase_database::internal::session::{
     CancelHandle, CopyOut, CopyStep, Session, SessionApi as _, TypedNotice, offload,
 };
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::error::{SqlError, error};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
@@ -131,10 +131,21 @@ impl AuthenticatedRequest {
             drop(place);
             result.map(|value| SessionResult { value, position, notices })
         });
-        task.await.map_err(|error| {
-            let message = format!("could not execute the request: {error}");
-            HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, SqlState::INTERNAL_ERROR, message)
-        })?
+        task.await
+            .map_err(|error| error!(INTERNAL_ERROR, "could not execute the request: {error}"))?
+    }
+
+    /// Runs one statement with `settings`.
+    pub(crate) async fn query_with<T: FromRow>(
+        &self,
+        settings: Settings,
+        sql: String,
+        parameters: Vec<Option<String>>,
+    ) -> Result<SessionResult<Vec<T>>> {
+        let result = self.work(settings, move |session| {
+            Box::pin(async move { fetch(session, &sql, &parameters).await })
+        });
+        result.await
     }
 
     /// Runs one statement and returns its rows. Times are in UTC.
@@ -143,10 +154,7 @@ impl AuthenticatedRequest {
         sql: String,
         parameters: Vec<Option<String>>,
     ) -> Result<Vec<T>> {
-        let result = self.work(settings(), move |session| {
-            Box::pin(async move { fetch(session, &sql, &parameters).await })
-        });
-        let rows = result.await?.value;
+        let rows = self.query_with(settings(), sql, parameters).await?.value;
         offload::rest_if_large(rows.len()).await;
         Ok(rows)
     }

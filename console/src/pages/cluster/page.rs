@@ -17,7 +17,7 @@ use crate::changes::stale;
 use crate::error::Result;
 use crate::format::{counted, grouped, or_blank};
 use crate::pages::common::{Reader, key_and_version, layout, listing, wording};
-use crate::sessions::{AuthenticatedRequest, bound, fetch, group_reads, settings};
+use crate::sessions::{AuthenticatedRequest, bound, fetch, group_reads, settings_with};
 
 const NODES: &str = "SELECT node AS id, address, role, connected AS is_connected, this_node AS is_this,
         shards_led AS led, shards_voted AS voted, draining AS is_draining, node_type = 'write' AS is_write_node
@@ -61,8 +61,7 @@ pub(super) async fn page(
 
 async fn body(request: &AuthenticatedRequest, title: &str, samples: &Samples) -> Result<Html> {
     // Use eventual consistency, so that the page also works on a partitioned node.
-    let mut settings = settings();
-    settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
+    let settings = settings_with("rotabase.consistency", "eventual");
     let read = request.work(settings, |session| {
         Box::pin(async move {
             group_reads(session).await?;

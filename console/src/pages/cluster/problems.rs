@@ -186,11 +186,8 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
             let left = counted(node.voted, "shard");
             (format!("Node {} is draining and is still a voter in {left}.", node.id), "undrain")
         };
-        problems.push(Problem {
-            is_bad: false,
-            text,
-            commands: vec![command(format!("{more} {}", node.id))],
-        });
+        let commands = vec![command(format!("{more} {}", node.id))];
+        problems.push(Problem { is_bad: false, text, commands });
     }
     let moving = shards.iter().filter(|shard| !shard.to_vote.is_empty()).count();
     if moving > 0 {

@@ -13,7 +13,7 @@ use super::{alarm, unsaved, wording};
 use crate::changes::{describe_save, record_failure};
 use crate::error::{HttpError, Result};
 use crate::format::{Address, grouped};
-use crate::sessions::{AuthenticatedRequest, fetch, navigation_settings, settings};
+use crate::sessions::{AuthenticatedRequest, navigation_settings, settings_with};
 
 /// The paths and labels of the navigation entries that require SELECT on `legs`.
 const PLANNING_PAGES: [(&str, &str); 6] = [
@@ -69,20 +69,15 @@ async fn head(request: &AuthenticatedRequest) -> Result<Head> {
 /// Returns the name of the page at `/cluster`. The query also works on a partitioned node.
 pub(crate) async fn cluster_title(request: &AuthenticatedRequest) -> &'static str {
     const NODES: &str = "SELECT node FROM rotabase.nodes";
-    let mut settings = settings();
-    settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
-
-    let plan = request.within(None);
-    let nodes = plan.work(settings, |session| Box::pin(fetch::<()>(session, NODES, &[]))).await;
+    let settings = settings_with("rotabase.consistency", "eventual");
+    let nodes = request.within(None).query_with::<()>(settings, NODES.to_owned(), Vec::new()).await;
     if nodes.is_ok_and(|it| it.value.len() == 1) { "Server" } else { "Cluster" }
 }
 
 /// Counts the violations and the unassigned legs.
 async fn counts(request: &AuthenticatedRequest) -> Result<[u64; 2]> {
     let sql = format!("SELECT (SELECT count(*) FROM schedule_violations), ({COUNT_UNASSIGNED})");
-    let read = request.work(navigation_settings(), move |session| {
-        Box::pin(async move { fetch::<[u64; 2]>(session, &sql, &[]).await })
-    });
+    let read = request.query_with(navigation_settings(), sql, Vec::new());
     Ok(read.await?.value.pop().unwrap_or_default())
 }
 
@@ -306,8 +301,8 @@ pub(crate) fn sql_error(error: &SqlError) -> Html {
     }
 }
 
-/// Renders the error page for a request that `guard` rejected.
-pub(crate) fn rejected_by_guard(refusal: &HttpError) -> Response {
+/// Renders an error as a page without the navigation bar.
+pub(crate) fn bare_error(refusal: &HttpError) -> Response {
     let body = html! { main.page { (error(refusal)) } };
     (refusal.status, bare("Rotabase", body)).into_response()
 }
@@ -323,26 +318,20 @@ fn failed(request: &AuthenticatedRequest, refusal: &HttpError) -> Response {
     (refusal.status, bare("Rotabase", body)).into_response()
 }
 
-/// Renders the message for an empty schedule to a role that may add legs.
-fn no_legs(request: &AuthenticatedRequest) -> Html {
-    html! { "No legs yet. " a href=(request.link("/data")) { "Import a schedule" } " or " a href=(request.link("/flights/new")) { "create a flight" } "." }
-}
-
 /// Renders the message that pages show for an empty schedule, with the commands that the role may use.
 pub(crate) async fn empty_schedule(request: &AuthenticatedRequest) -> Html {
-    if request.rights("legs").await.is_ok_and(|it| it.insert) {
-        no_legs(request)
-    } else {
-        html! { "No legs yet." }
+    let may_add = request.rights("legs").await.is_ok_and(|it| it.insert);
+    html! {
+        "No legs yet."
+        @if may_add {
+            " " a href=(request.link("/data")) { "Import a schedule" } " or " a href=(request.link("/flights/new")) { "create a flight" } "."
+        }
     }
 }
 
 /// Renders a notice or warning.
 pub(crate) fn notice(TypedNotice { notice, .. }: &TypedNotice) -> Html {
-    let severity = match notice.severity {
-        Severity::Warning => "Warning: ",
-        _ => "",
-    };
+    let severity = if notice.severity == Severity::Warning { "Warning: " } else { "" };
     html! {
         div.notice {
             p { (severity) (notice.error.message) }

@@ -12,14 +12,12 @@ use serde::Deserialize;
 
 use super::next_step::next_step;
 use super::tables::{Column, Kind, TABLES, Table};
-use crate::error::{HttpError, Result, SqlResult};
+use crate::error::{HttpError, Result};
 use crate::format::{Address, counted, encoded, or_blank, time};
 use crate::pages::common::{
     ROWS, Reader, SortColumn, axis_zone, key_field, layout, listing, named, saved,
 };
-use crate::sessions::{
-    AuthenticatedRequest, FromRow, Rights, Row, TextRow, bound, fetch, settings,
-};
+use crate::sessions::{AuthenticatedRequest, FromRow, Rights, TextRow, bound, settings_with};
 
 /// The maximum number of unregistered airports that are named. The button registers all of them.
 const UNREGISTERED_MAX: usize = 40;
@@ -68,18 +66,8 @@ impl PageParams {
     }
 }
 
-/// A row of [`Table::select`].
-struct StoredRow {
-    key: String,
-    revision: String,
-    cells: TextRow,
-}
-
-impl FromRow for StoredRow {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self { key: row.at(0)?, revision: row.at(1)?, cells: row.at(2)? })
-    }
-}
+/// A row of [`Table::select`]: its key, its revision and its cells.
+type StoredRow = (String, String, TextRow);
 
 /// The state that rendering a row needs.
 struct View<'v> {
@@ -152,12 +140,8 @@ async fn read(
     sql: String,
     parameters: &[&str],
 ) -> Result<Vec<StoredRow>> {
-    let (mut settings, parameters) = (settings(), bound(parameters));
-    settings.extend(zone.map(|zone| ("timezone".to_owned(), zone.to_owned())));
-    let rows = request.work(settings, move |session| {
-        Box::pin(async move { fetch(session, &sql, &parameters).await })
-    });
-    Ok(rows.await?.value)
+    let settings = settings_with("timezone", zone.unwrap_or("UTC"));
+    Ok(request.query_with(settings, sql, bound(parameters)).await?.value)
 }
 
 /// Returns `zone` if the table has times and the database knows the zone, which a browser has named.
@@ -187,7 +171,7 @@ async fn body(
 
     // Another user's change can delete the row of a rejected edit, or move it off this page.
     let (mut moved, mut deleted) = (None, None);
-    let is_listed = |key: &String| rows.iter().take(ROWS).any(|row| row.key == *key);
+    let is_listed = |key: &String| rows.iter().take(ROWS).any(|row| row.0 == *key);
     if let Some((_, fields)) = refused
         && fields.get("do").is_some_and(|it| it == "update")
         && !asked.edit.is_empty()
@@ -422,7 +406,7 @@ impl View<'_> {
         }
     }
 
-    fn row(&self, StoredRow { key, revision, cells }: &StoredRow) -> Html {
+    fn row(&self, (key, revision, cells): &StoredRow) -> Html {
         let Self { request, table, asked, rights, .. } = self;
 
         let first_seen = self.entered("update", "revision").filter(|_| !self.is_conflict);

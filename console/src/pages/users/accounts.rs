@@ -13,7 +13,7 @@ use crate::changes::{Applied, BEGIN_SNAPSHOT, Transaction, preview_or_save, stal
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
 use crate::pages::common::listing;
-use crate::sessions::{AuthenticatedRequest, FromRow, Row, TextRow, ask, bound, fetch, settings};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, TextRow, ask, bound, fetch};
 
 /// The maximum length of a name. The parser would truncate a longer one.
 const NAME_BYTES_MAX: usize = 63;
@@ -158,12 +158,7 @@ pub(super) async fn apply(
 
     let is_removal = matches!(change, Change::Remove);
     let (plan, user) = (request.within(None), name.to_owned());
-    let transaction = Transaction {
-        begin: Some(BEGIN_SNAPSHOT),
-        settings: settings(),
-        is_preview: false,
-        seen: None,
-    };
+    let transaction = Transaction::unconditional(BEGIN_SNAPSHOT);
     let saved = preview_or_save(&plan, transaction, move |session| {
         Box::pin(async move {
             if let Some(seen) = seen

@@ -44,23 +44,8 @@ pub(crate) struct Fields {
     key: String,
     /// The version of the closures that the page showed.
     seen: String,
-    airport: String,
-    closes: String,
-    opens: String,
-    aircraft_type: String,
-    registration: String,
-}
-
-impl Fields {
-    fn closure(&self) -> Closure {
-        Closure {
-            airport: self.airport.clone(),
-            closes: self.closes.clone(),
-            opens: self.opens.clone(),
-            aircraft_type: self.aircraft_type.clone(),
-            registration: self.registration.clone(),
-        }
-    }
+    #[serde(flatten)]
+    closure: Closure,
 }
 
 /// The registration and the type of an airplane.
@@ -86,7 +71,7 @@ async fn save(request: &AuthenticatedRequest, fields: &Fields) -> Result<()> {
         return Err(HttpError::forbidden("only an administrator can change closures"));
     }
 
-    let added = if fields.action == "delete" { None } else { Some(fields.closure().checked()?) };
+    let added = if fields.action == "delete" { None } else { Some(fields.closure.checked()?) };
     view::change(&request.within(None), fields.seen.clone(), fields.key.clone(), added).await
 }
 
@@ -108,7 +93,7 @@ async fn body(
             let may_edit = is_writer && closures.is_editable;
             let entered = refused.map(|(_, fields)| fields).filter(|it| it.action != "delete");
             let table = Table { request, closures, fleet: &fleet, may_edit };
-            table.render(&asked.edit, entered.map(Fields::closure))
+            table.render(&asked.edit, entered.map(|it| it.closure.clone()))
         }
         Err(error) => {
             html! { p { "The view planning_closures cannot be read." } (layout::error(&error)) }

@@ -4,11 +4,12 @@ use rotabase_database::internal::session::Session;
 use rotabase_engine::schedule::{AircraftType, AirportCode, Registration};
 use rotabase_queries::error::{SqlState, bail, error};
 use rotabase_queries::types::functions::quote_literal;
+use serde::Deserialize;
 
 use crate::changes::{Applied, Transaction, preview_or_save, stale};
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
-use crate::sessions::{AuthenticatedRequest, ask, bound, fetch, settings};
+use crate::sessions::{AuthenticatedRequest, ask, bound, fetch};
 
 /// The maximum number of closures that the page shows and stores.
 pub(super) const ROWS_MAX: usize = 2_000;
@@ -27,7 +28,8 @@ const GUARD: &str = "DROP VIEW IF EXISTS console_closures_guard;
     SELECT 'The console recreates this view to detect concurrent saves of closures.' AS purpose";
 
 /// A row of the view, with an empty string for NULL. The times have the form `23:00`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(default)]
 pub(super) struct Closure {
     pub(super) airport: String,
     pub(super) closes: String,
@@ -184,12 +186,7 @@ pub(super) async fn change(
     added: Option<Closure>,
 ) -> Result<()> {
     // The version must be read after the guard, not from an earlier snapshot. The transaction locks no rows.
-    let transaction = Transaction {
-        begin: Some("BEGIN ISOLATION LEVEL READ COMMITTED"),
-        settings: settings(),
-        is_preview: false,
-        seen: None,
-    };
+    let transaction = Transaction::unconditional("BEGIN ISOLATION LEVEL READ COMMITTED");
     let saved = preview_or_save(request, transaction, move |session| {
         Box::pin(async move {
             session.run_text(GUARD, &[], 0).await?;
