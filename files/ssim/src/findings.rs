@@ -5,7 +5,7 @@ use super::error::{ERRORS_MAX, Fault, SsimError, SsimRefused, SsimWarning};
 use super::skipped::SkippedRecords;
 
 /// The first error of each bad record, and one warning per kind of deviation.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Findings {
     strict: bool,
     /// Whether a leg without a date variation may depart before the previous leg arrives.
@@ -22,16 +22,7 @@ pub(super) struct Findings {
 
 impl Findings {
     pub(super) fn new(strict: bool) -> Self {
-        Self {
-            strict,
-            allows_early_departures: false,
-            skipped: None,
-            record: 0,
-            errors: Vec::new(),
-            count: 0,
-            last: None,
-            warnings: Vec::new(),
-        }
+        Self { strict, ..Self::default() }
     }
 
     pub(super) fn is_strict(&self) -> bool {

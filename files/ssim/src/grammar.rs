@@ -20,7 +20,7 @@ use super::waiting::Waiting;
 const SERIAL_AFTER_LAST: u32 = 2;
 
 /// The parser's state between records.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Grammar {
     options: SsimOptions,
     /// Whether any record of types 1 to 5 has been read.
@@ -58,20 +58,7 @@ struct Modes {
 
 impl Grammar {
     pub(super) fn new(options: SsimOptions) -> Self {
-        Self {
-            options,
-            started: false,
-            header: false,
-            carrier: false,
-            serial: None,
-            block: None,
-            trailer: None,
-            assembly: Assembly::default(),
-            waiting: Waiting::default(),
-            modes: Modes::default(),
-            legs: 0,
-            blocks: Blocks::default(),
-        }
+        Self { options, ..Self::default() }
     }
 
     pub(super) fn legs(&self) -> u64 {

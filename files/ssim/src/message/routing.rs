@@ -369,24 +369,15 @@ impl Router<'_> {
         let mut legs = Vec::with_capacity(times.len());
         for ((leg_sequence, line), times) in (1..).zip(&it.legs).zip(times) {
             let departure_airport = line.departure.airport;
+            let day_of_origin = DayOfOrigin(date);
+            let designator =
+                FlightDesignator { flight: it.flight, departure_airport, day_of_origin };
             let leg = Leg {
-                id: LegId(uuid::Uuid::nil()),
-                designator: FlightDesignator {
-                    flight: it.flight,
-                    departure_airport,
-                    day_of_origin: DayOfOrigin(date),
-                },
-                arrival_airport: line.arrival.airport,
-                block: times.block,
                 departure_utc_offset_minutes: times.offsets.0,
                 arrival_utc_offset_minutes: times.offsets.1,
                 leg_sequence,
                 itinerary_variation: replaced.first().map_or(1, |it| it.leg.itinerary_variation),
-                service_type: "J".parse().expect("a letter is a service type"),
-                aircraft_type: None,
-                operating_carrier: None,
-                revision: 1,
-                is_pinned: false,
+                ..Leg::new(LegId(uuid::Uuid::nil()), designator, line.arrival.airport, times.block)
             };
             let mut planned = PlannedLeg {
                 leg,
