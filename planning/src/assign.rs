@@ -17,6 +17,7 @@ use rotabase_engine::schedule::{
     AggregateId, AircraftType, AirportCode, Command, Registration, RotationId,
 };
 use rotabase_executor::tables::CommandRequest;
+use rotabase_executor::tables::command::request;
 use rotabase_projection::Snapshot;
 use rotabase_projection::assignment::AssignedRotation;
 use rotabase_projection::key::table;
@@ -79,7 +80,6 @@ impl Assigned {
     /// Returns the commands that make the assignments.
     pub fn commands(&self) -> impl Iterator<Item = CommandRequest> {
         self.airplanes.iter().flat_map(|(registration, rotation)| {
-            let request = |id, command| CommandRequest { id, expected_version: None, command };
             [
                 request(AggregateId::Rotation(*rotation), Command::RequireRotation),
                 request(AggregateId::Airplane(*registration), Command::AddRotation(*rotation)),

@@ -28,6 +28,10 @@ const FASTEST: Pace = Pace { time: HOUR, kilometres: 950 };
 /// An aircraft type, a departure airport and an arrival airport.
 type Route = (Option<AircraftType>, AirportCode, AirportCode);
 
+pub(crate) fn route_of(leg: &Leg) -> Route {
+    (leg.aircraft_type, leg.designator.departure_airport, leg.arrival_airport)
+}
+
 /// Collects the block times of legs.
 #[derive(Debug, Default)]
 pub(crate) struct Samples {
@@ -60,7 +64,7 @@ impl Samples {
             return;
         }
 
-        let route = (leg.aircraft_type, leg.designator.departure_airport, leg.arrival_airport);
+        let route = route_of(leg);
         let time = leg.block.arrival().0.saturating_sub(leg.block.departure().0);
         self.all.entry(route).or_default().push(time);
         if leg.service_type.as_str() == POSITIONING {

@@ -66,6 +66,14 @@ pub struct ChainedLegs {
     pub short_turns: Vec<BrokenLink>,
 }
 
+impl ChainedLegs {
+    /// Returns each pair of consecutive legs in a rotation.
+    pub fn turns<'l>(&self, legs: &'l [Leg]) -> impl Iterator<Item = (&'l Leg, &'l Leg)> {
+        let pairs = self.rotations.iter().flat_map(|rotation| rotation.array_windows());
+        pairs.map(|[leg, next]| (&legs[*leg], &legs[*next]))
+    }
+}
+
 /// The aircraft type and airport, which must both match for one leg to follow another.
 type TypeAndAirport = (Option<AircraftType>, AirportCode);
 
@@ -290,8 +298,7 @@ mod tests {
         let mut seen: Vec<usize> = chained.rotations.concat();
         seen.sort_unstable();
         assert_eq!(seen, (0..legs.len()).collect::<Vec<_>>(), "each leg is in one rotation");
-        for pair in chained.rotations.iter().flat_map(|rotation| rotation.windows(2)) {
-            let (leg, next) = (&legs[pair[0]], &legs[pair[1]]);
+        for (leg, next) in chained.turns(legs) {
             assert_eq!(leg.arrival_airport, next.designator.departure_airport);
             assert_eq!(leg.aircraft_type, next.aircraft_type);
             let ground = next.block.departure().0 - leg.block.arrival().0;

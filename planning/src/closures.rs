@@ -1,11 +1,10 @@
 //! The curfews and bans of the view `planning_closures`, which everything that chooses an airplane obeys.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId, RotationId, UtcTime};
 use rotabase_projection::key::{Key, table};
-use rotabase_projection::rows::{Direction, Range, ReadRows as _};
+use rotabase_projection::rows::{Range, ReadRows as _};
 use rotabase_projection::{AirplaneRow, LegRow, RotationLeg, Snapshot};
 use rotabase_solver::{Airport, Curfew, Curfews};
 use rotabase_values::Datum;
@@ -120,9 +119,10 @@ pub(crate) fn entered_curfews(
 fn check_airports(snapshot: &Snapshot, closures: &[Closure], cancel: &Cancel) -> Result<()> {
     let mut unknown = BTreeSet::new();
     for airport in closures.iter().map(|it| it.airport).collect::<BTreeSet<_>>() {
+        let mut departures = Range::prefix(Key::table(table::DEPARTURES).code(airport.as_str(), 3));
         if rotabase_airports::find(airport).is_none()
             && snapshot.airport(airport)?.is_none()
-            && !has_departures(snapshot, airport)?
+            && snapshot.chunk(&mut departures, 1, |_, _| Ok(()))?.is_empty()
         {
             unknown.insert(airport);
         }
@@ -145,16 +145,6 @@ fn check_airports(snapshot: &Snapshot, closures: &[Closure], cancel: &Cancel) ->
         codes.join(", ")
     );
     Err(invalid(&detail).with_hint("Use the airport's IATA code, or remove the row."))
-}
-
-fn has_departures(snapshot: &Snapshot, airport: AirportCode) -> Result<bool> {
-    let departures = Range::prefix(Key::table(table::DEPARTURES).code(airport.as_str(), 3));
-    let mut is_found = false;
-    snapshot.visit(&departures, Direction::Forward, &mut |_, _| {
-        is_found = true;
-        Ok(ControlFlow::Break(()))
-    })?;
-    Ok(is_found)
 }
 
 /// A row of the view: a curfew if it has hours, and otherwise a ban.

@@ -9,9 +9,9 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{
-    AggregateId, AirportCode, BlockTime, Command, Leg, LegId, Registration, RotationId, UtcTime,
+    AirportCode, BlockTime, Leg, LegId, Registration, RotationId, UtcTime,
 };
-use rotabase_executor::tables::legs::move_leg;
+use rotabase_executor::tables::legs::{change_leg, move_leg};
 use rotabase_executor::tables::{CommandRequest, follow_clocks_of_leg};
 use rotabase_projection::{LegRow, RotationLeg, Snapshot, TimeZones};
 use rotabase_values::context::Cancel;
@@ -99,16 +99,9 @@ impl Delayed {
     /// overlaps a following leg that has yet to move.
     pub fn commands(&self) -> impl Iterator<Item = CommandRequest> {
         let open = |(row, leg): &(LegRow, Leg)| move_leg(&row.leg, row.rotation(), leg, None);
-        self.opened.iter().flat_map(open).chain(self.legs.iter().rev().map(|(before, after)| {
-            let (leg, expected) = (Box::new(*after), Some(Box::new(before.leg)));
-            let (id, command) = match before.rotation() {
-                Some(rotation) => {
-                    (AggregateId::Rotation(rotation), Command::RescheduleLeg { leg, expected })
-                }
-                None => (before.leg.flight(), Command::RescheduleOpenLeg { leg, expected }),
-            };
-            CommandRequest { id, expected_version: None, command }
-        }))
+        let delay =
+            |(row, leg): &(LegRow, Leg)| change_leg(&row.leg, row.rotation(), leg, row.rotation());
+        self.opened.iter().flat_map(open).chain(self.legs.iter().rev().flat_map(delay))
     }
 }
 

@@ -1,18 +1,17 @@
 //! The table function `ferry_time`, which returns the block time that `plan_season` gives a new ferry flight.
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, RotationId};
+use rotabase_engine::schedule::{AircraftType, AirportCode};
 use rotabase_executor::exec::ExecContext;
 use rotabase_projection::key::table;
 use rotabase_projection::verdict::Limits;
-use rotabase_projection::{AssignedRotation, LegRow, Snapshot};
+use rotabase_projection::{LegRow, Snapshot};
 use rotabase_values::datetime::MINUTE;
 use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::define::RowIterator;
 use rotabase_values::{Datum, Interval};
-use rustc_hash::FxHashSet;
 
 use crate::block_times::{BlockTimes, Samples};
-use crate::ground::{all_rows, try_scan};
+use crate::ground::{flown_rotations, try_scan};
 
 /// Returns the row of `ferry_time`. An empty aircraft type means null.
 #[expect(clippy::needless_pass_by_value, reason = "the signature of all table functions")]
@@ -54,8 +53,7 @@ fn parse_aircraft_type(code: &str) -> Result<Option<AircraftType>> {
 }
 
 fn read_block_times(snapshot: &Snapshot, limits: &Limits) -> Result<BlockTimes> {
-    let assignments = all_rows(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)?;
-    let flown: FxHashSet<RotationId> = assignments.iter().map(|it| it.rotation).collect();
+    let flown = flown_rotations(snapshot)?;
 
     let (mut samples, mut memory) = (Samples::default(), limits.reservation());
     try_scan(snapshot, table::LEGS, limits.cancel(), &mut |key, value| {

@@ -2,7 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Leg};
+use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, RotationId};
+use rotabase_projection::AssignedRotation;
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::{AirplaneRow, AirportRow};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
@@ -11,7 +12,7 @@ use rotabase_projection::{
 };
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The minimum ground times of each airport, and the smallest one among the airplanes of each type, in microseconds.
 #[derive(Clone, Debug, Default)]
@@ -126,6 +127,12 @@ pub(super) fn try_scan(
         Ok(if visited.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
     })?;
     visited
+}
+
+/// Returns the rotations that have an airplane.
+pub(super) fn flown_rotations(snapshot: &Snapshot) -> Result<FxHashSet<RotationId>> {
+    let assignments = all_rows(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)?;
+    Ok(assignments.iter().map(|it| it.rotation).collect())
 }
 
 /// Reads all rows of a table in key order.

@@ -1,18 +1,17 @@
 //! Selects the open legs to chain, and the other legs that their flights or onward flights link them to.
 
 use std::collections::BTreeSet;
-use std::ops::{ControlFlow, RangeInclusive};
+use std::ops::RangeInclusive;
 
 use rotabase_engine::schedule::{Carrier, FlightId, Leg};
 use rotabase_projection::Snapshot;
-use rotabase_projection::key::{Key, table};
+use rotabase_projection::key::table;
 use rotabase_projection::row::LegRow;
-use rotabase_projection::rows::{Direction, Range, ReadRows};
+use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rustc_hash::FxHashSet;
 
-/// The number of legs read between cancellation checks.
-const CANCEL_CHECK_LEGS: usize = 1 << 14;
+use crate::ground::scan;
 
 /// The service types of surface transport, and the aircraft types of trucks, buses and trains.
 pub(crate) const SURFACE_SERVICES: [&str; 2] = ["U", "V"];
@@ -48,23 +47,10 @@ pub struct OpenLegs {
 }
 
 impl OpenLegs {
-    /// Reads the matching open legs that need an airplane. `stopped` returns an error to cancel the scan.
-    pub fn select(
-        &self,
-        snapshot: &Snapshot,
-        stopped: &dyn Fn() -> Result<()>,
-    ) -> Result<LegSelection> {
+    /// Reads the matching open legs that need an airplane.
+    pub fn select(&self, snapshot: &Snapshot, cancel: &Cancel) -> Result<LegSelection> {
         let (mut legs, mut surface, mut passed_over) = (Vec::new(), 0, FxHashSet::default());
-        let (mut read, mut ended) = (0_usize, Ok(()));
-        let all = Range::prefix(Key::table(table::LEGS));
-        snapshot.visit(&all, Direction::Forward, &mut |key, value| {
-            read += 1;
-            if read.is_multiple_of(CANCEL_CHECK_LEGS) {
-                ended = stopped();
-                if ended.is_err() {
-                    return Ok(ControlFlow::Break(()));
-                }
-            }
+        scan(snapshot, table::LEGS, cancel, &mut |key, value| {
             let row = LegRow::decode(key, value)?;
             match (self.matches(&row), needs_airplane(&row.leg)) {
                 (true, true) => legs.push(row.leg),
@@ -74,10 +60,10 @@ impl OpenLegs {
                 }
                 (false, false) => {}
             }
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })?;
         let (filter, selected) = (self.clone(), legs.len());
-        ended.map(|()| LegSelection { filter, legs, selected, passed_over, surface })
+        Ok(LegSelection { filter, legs, selected, passed_over, surface })
     }
 
     fn matches(&self, row: &LegRow) -> bool {
@@ -121,14 +107,14 @@ impl LegSelection {
         &mut self,
         snapshot: &Snapshot,
         onward: impl Iterator<Item = FlightId>,
-        stopped: &dyn Fn() -> Result<()>,
+        cancel: &Cancel,
     ) -> Result<()> {
         let Self { filter, legs, selected, passed_over, .. } = self;
         let own = legs[..*selected].iter().map(|leg| leg.designator.flight);
         let flights: BTreeSet<FlightId> =
             own.chain(onward).filter(|flight| passed_over.remove(flight)).collect();
         for flight in flights {
-            stopped()?;
+            cancel.check()?;
             let rows = snapshot.legs_of_flight(flight)?.into_iter();
             let others = rows.filter(|row| needs_airplane(&row.leg) && !filter.matches(row));
             legs.extend(others.map(|row| row.leg));

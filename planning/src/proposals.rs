@@ -45,12 +45,6 @@ pub struct ChainInput<'a> {
     pub filed: &'a dyn Fn(&Leg) -> FiledLinks,
 }
 
-impl std::fmt::Debug for ChainInput<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ChainInput").field("selected", &self.selected).finish_non_exhaustive()
-    }
-}
-
 /// A link that the schedule calls for. Legs are identified by their index in the input.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Proposal {

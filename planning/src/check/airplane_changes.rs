@@ -27,8 +27,7 @@ pub(super) fn check(
 ) -> Result<()> {
     let mut stops = 0_usize;
     let mut changes: Vec<(&Leg, &Leg)> = Vec::new();
-    for pair in chained.rotations.iter().flat_map(|rotation| rotation.windows(2)) {
-        let (leg, next) = (&input.legs[pair[0]], &input.legs[pair[1]]);
+    for (leg, next) in chained.turns(input.legs) {
         if !is_through_stop(leg, next) || (input.filed)(next).changes_airplane {
             continue;
         }

@@ -80,12 +80,6 @@ pub struct CheckInput<'a> {
     pub zones: ZoneOffsets<'a>,
 }
 
-impl std::fmt::Debug for CheckInput<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("CheckInput").finish_non_exhaustive()
-    }
-}
-
 /// Checks the whole schedule.
 pub fn check(
     snapshot: &Snapshot,

@@ -121,8 +121,7 @@ fn suffixed_departures(legs: &[Leg]) -> BTreeSet<((FlightId, AirportCode), i64)>
 
 /// Returns the legs whose airplane has arrived within half a day. A later arrival that names such a flight stays overnight.
 fn fed_departures(input: &ChainInput<'_>, chained: &ChainedLegs) -> FxHashSet<LegId> {
-    let turns = chained.rotations.iter().flat_map(|rotation| rotation.windows(2));
-    let turns = turns.map(|pair| (&input.legs[pair[0]], &input.legs[pair[1]]));
+    let turns = chained.turns(input.legs);
     turns.filter(|(leg, next)| ground_time(leg, next) <= DAY / 2).map(|(_, next)| next.id).collect()
 }
 

@@ -81,8 +81,7 @@ fn check_partners(
     found: &mut Collector<'_>,
 ) {
     let (mut continued, mut has_airplane) = (FxHashSet::default(), after_night_stop);
-    for pair in chained.rotations.iter().flat_map(|rotation| rotation.windows(2)) {
-        let (leg, next) = (&input.legs[pair[0]], &input.legs[pair[1]]);
+    for (leg, next) in chained.turns(input.legs) {
         if is_through_stop(leg, next) {
             continued.insert(leg.id);
         }

@@ -8,7 +8,7 @@ use rotabase_projection::{MaintenanceProblem, Period, Snapshot};
 use rotabase_solver as solver;
 use rotabase_values::context::Cancel;
 use rotabase_values::datetime::{HOUR, MINUTE};
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, error};
 
 use super::ferries::{FerryFlight, IdleAirplane, Unreachable};
 use super::fleet::{Fleets, Purpose, REPAIR_SIZE_MAX, RoutingWindow};
@@ -104,9 +104,7 @@ pub fn repair(
     let mut fleets = window.read(snapshot, purpose, cancel)?;
     let options =
         solver::Options { max_delay: *max_delay, delay_unit: DELAY_UNIT, ferry_cost: *ferry_cost };
-    let (mut ferry_flights, mut unreachable) = (Vec::new(), Vec::new());
-    let mut idle_airplanes = Vec::new();
-    let mut lower_ferry_cost_keeps_legs = false;
+    let mut repaired = Repaired::default();
     let (rerouting, changes) =
         reroute(snapshot, window, restrictions, &mut fleets, cancel, new_id, |model| {
             if let Some(scope) = registrations {
@@ -119,26 +117,22 @@ pub fn repair(
             if solution.may_need_ferries {
                 let (flights, ferries) =
                     model.plan_ferries(snapshot, options, &mut solution.plan, cancel)?;
-                ferry_flights.extend(flights);
-                unreachable.extend(ferries.unreachable.iter().map(|it| model.unreachable(it)));
+                repaired.ferry_flights.extend(flights);
+                repaired
+                    .unreachable
+                    .extend(ferries.unreachable.iter().map(|it| model.unreachable(it)));
                 let idle = ferries.of_idle_airplanes.iter();
-                idle_airplanes
+                repaired
+                    .idle_airplanes
                     .extend(idle.map(|(ferry, flight)| model.idle_airplane(ferry, *flight)));
-                lower_ferry_cost_keeps_legs |= ferries.lower_cost_keeps_legs;
+                repaired.lower_ferry_cost_keeps_legs |= ferries.lower_cost_keeps_legs;
             }
             Ok(Some(solution.plan))
         })?;
-    ferry_flights.sort_by_key(|it| (it.free_from, it.registration));
-    unreachable.sort_by_key(|it| (it.due, it.registration));
-    idle_airplanes.sort_by_key(|it| (it.leg.block.departure(), it.registration));
-    let mut repaired = Repaired {
-        changes,
-        ferry_flights,
-        unreachable,
-        idle_airplanes,
-        lower_ferry_cost_keeps_legs,
-        ..Repaired::default()
-    };
+    repaired.changes = changes;
+    repaired.ferry_flights.sort_by_key(|it| (it.free_from, it.registration));
+    repaired.unreachable.sort_by_key(|it| (it.due, it.registration));
+    repaired.idle_airplanes.sort_by_key(|it| (it.leg.block.departure(), it.registration));
     let after = snapshot.with(snapshot.newest(), &rerouting.events()?)?;
     repaired.add_violations([snapshot, &after], repair, &fleets, cancel)?;
     Ok((rerouting, repaired))
@@ -195,14 +189,11 @@ fn check_in_fleet(
         return Ok(());
     }
     let has = ty.map_or("no aircraft type".to_owned(), |ty| format!("type {ty}"));
-    Err(SqlError::new(
-        SqlState::INVALID_PARAMETER_VALUE,
-        format!("airplane {registration} is not in the fleet to repair"),
-    )
-    .with_detail(format!(
-        "It has {has}, and only airplanes of the given aircraft_types are repaired."
-    ))
-    .with_hint("Add its type to aircraft_types, or omit that argument."))
+    Err(error!(INVALID_PARAMETER_VALUE, "airplane {registration} is not in the fleet to repair")
+        .with_detail(format!(
+            "It has {has}, and only airplanes of the given aircraft_types are repaired."
+        ))
+        .with_hint("Add its type to aircraft_types, or omit that argument."))
 }
 
 /// Solves each fleet with `solve`, which returns no plan once the statement is cancelled.

@@ -15,19 +15,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId, RowKey, RowState, ScenarioEntry};
 use rotabase_projection::history::Subject;
-use rotabase_projection::history::read::states;
 use rotabase_projection::history::state::until;
 use rotabase_projection::rows::{Range, ReadRows as _};
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::edits::is_dropped;
-use super::rows::{filing_of, planned_legs};
+use super::rows::{entry_in, filing_of, past_states, planned_legs};
 use super::shared_imports::SharedImports;
 use super::{Edits, moved_legs, old_entries};
+use crate::undo::Limits;
 use crate::undo::filing::{added_legs, is_equivalent, renumbered, with_ids};
 use crate::undo::state::State;
-use crate::undo::{Limits, cancelled};
 
 /// The entries of a scenario with the adopted ids, and with the base of [shared imports](super::shared_imports).
 pub(super) struct Adoption {
@@ -122,7 +121,7 @@ fn adopt_ids(
 }
 
 fn has_entry(entries: &[ScenarioEntry], leg: &Leg) -> bool {
-    entries.binary_search_by_key(&RowKey::Leg(leg.id), |it| it.key).is_ok()
+    entry_in(entries, RowKey::Leg(leg.id)).is_some()
 }
 
 /// Returns the legs that both sides have added to a filing, and that the scenario has deleted again.
@@ -206,15 +205,15 @@ fn new_legs(
     designators: &[FlightDesignator],
     limits: &Limits,
 ) -> Result<Vec<Leg>> {
-    let Some(feed) = plan.feed().filter(|_| !designators.is_empty()) else { return Ok(Vec::new()) };
+    if plan.feed().is_none() || designators.is_empty() {
+        return Ok(Vec::new());
+    }
     let mut rows = planned_legs(plan, designators, limits)?;
     // A leg is also claimed when it moves to another rotation, so its history decides.
     rows.retain(|row| row.claimed >= scenario.changed_at);
     let subjects = rows.iter().map(|row| Subject::Leg(row.leg.id));
-    let then = states(plan, &**feed, subjects, scenario.changed_at, &|| limits.check().is_err())?;
-    let mut then = then.ok_or_else(cancelled)?;
-    let legs = rows.into_iter().map(|row| row.leg).filter(|leg| {
-        then.remove(&Subject::Leg(leg.id)).is_none_or(|it| State::of(it) == State::Leg(None))
-    });
-    Ok(legs.collect())
+    let then = past_states(plan, subjects, scenario.changed_at, limits.cancel())?;
+    let is_new =
+        |leg: &Leg| then.get(&Subject::Leg(leg.id)).is_none_or(|it| *it == State::Leg(None));
+    Ok(rows.into_iter().map(|row| row.leg).filter(is_new).collect())
 }

@@ -55,10 +55,6 @@ pub(super) enum Reason {
 }
 
 impl EntryConflict {
-    pub(super) fn new(row: String, reason: Reason) -> Self {
-        Self { row, reason }
-    }
-
     /// Returns the sentence for the conflict. `rival` is its subject, such as `The plan`.
     pub(super) fn describe(&self, rival: &str) -> String {
         let row = &self.row;

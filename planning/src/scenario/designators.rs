@@ -6,20 +6,19 @@
 //! An entry has the time of its commit. If the planner chose the designator earlier and has never seen the other leg, the
 //! commit [backdates](backdated_entries) the entry.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Event, FlightDesignator, Leg, LegId, RowKey, ScenarioEntry};
 use rotabase_projection::history::Subject;
-use rotabase_projection::history::read::states;
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::conflict::Reason;
-use super::rows::{leg_in, planned_legs};
+use super::rows::{leg_in, past_states, planned_legs};
 use super::{AppliedScenario, ScenarioView};
+use crate::undo::Limits;
 use crate::undo::state::State;
-use crate::undo::{Limits, cancelled};
 
 /// Rejects the entries of `scenario` that would duplicate a designator by accident.
 pub(super) fn reject_duplicates(
@@ -28,7 +27,9 @@ pub(super) fn reject_duplicates(
     scenario: &ScenarioRow,
     limits: &Limits,
 ) -> Result<()> {
-    let Some(feed) = plan.feed() else { return Ok(()) };
+    if plan.feed().is_none() {
+        return Ok(());
+    }
     let mut pairs: BTreeMap<Timestamp, Vec<(usize, Leg)>> = BTreeMap::new();
     for (index, twin) in twins(applied, plan, limits)? {
         let time = plan.scenario_entry_time(scenario.id(), applied.entries[index].entry.key)?;
@@ -36,14 +37,11 @@ pub(super) fn reject_duplicates(
     }
 
     for (time, pairs) in pairs {
-        let mut subjects: Vec<_> = pairs.iter().map(|(_, twin)| Subject::Leg(twin.id)).collect();
-        subjects.sort_unstable();
-        subjects.dedup();
-        let then = states(plan, &**feed, subjects.into_iter(), time, &|| limits.check().is_err())?;
-        let then = then.ok_or_else(cancelled)?;
+        let subjects: BTreeSet<_> = pairs.iter().map(|(_, twin)| Subject::Leg(twin.id)).collect();
+        let then = past_states(plan, subjects, time, limits.cancel())?;
 
         for (index, twin) in pairs {
-            let earlier = then.get(&Subject::Leg(twin.id)).cloned().map(State::of);
+            let earlier = then.get(&Subject::Leg(twin.id));
             if !matches!(earlier, Some(State::Leg(Some(it))) if it.leg.designator == twin.designator)
             {
                 applied.entries[index].reject(Reason::Designator(twin.id));

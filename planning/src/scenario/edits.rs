@@ -12,7 +12,7 @@ use super::companions::drop_companions;
 use super::designators::{backdated_successors, vacated_designator};
 use super::earlier_changes::{keeping_shared, keeping_undecided};
 use super::filed_change::FiledChange;
-use super::rows::{filing_of, filing_row, leg_in};
+use super::rows::{entry_in, filing_of, filing_row, leg_in};
 use super::{AppliedScenario, ENTRIES_MAX, ScenarioView, adoption, compare, merge_filing};
 use crate::undo::filing::Days;
 use crate::undo::{Limits, filing};
@@ -235,10 +235,7 @@ pub fn drop_entry(
         return Ok(None);
     };
     let (key, backdated) = (entry.key, backdated_successors(&entry, &entries));
-    let find = |key| {
-        let found = entries.binary_search_by_key(&key, |it| it.key);
-        Ok(found.ok().map(|at| entries[at].clone()))
-    };
+    let find = |key| Ok(entry_in(&entries, key).cloned());
     edits.extend(drop_companions(plan, &entry, &find)?);
     edits.insert(key, None);
     let mark = drop_mark(&entry);
@@ -292,8 +289,7 @@ fn imported_rows(
     let [before, after] = [&filing.before, &filing.after].map(|row| filing_of(row.as_ref()));
     let mut imported = Vec::new();
     for change in FiledChange::between(&before, &after, days) {
-        let Ok(index) = entries.binary_search_by_key(&change.key(), |it| it.key) else { continue };
-        let entry = &entries[index];
+        let Some(entry) = entry_in(entries, change.key()) else { continue };
         let own_edit =
             ScenarioEntry { before: change.applied_to(entry.before.as_ref()), ..entry.clone() };
         if !own_edit.is_change() {

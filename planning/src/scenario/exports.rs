@@ -18,7 +18,7 @@ use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rotabase_values::{Datum, compare};
 
-use super::rows::{read_row, subject_of};
+use super::rows::{past_states, read_row, subject_of};
 use super::{AppliedEntry, exported_rows};
 use crate::undo::cancelled;
 use crate::undo::fields::Tolerance;
@@ -100,10 +100,8 @@ pub(super) fn row_at(
     at: Timestamp,
     cancel: &Cancel,
 ) -> Result<Option<RowState>> {
-    let Some(feed) = plan.feed() else { return Ok(None) };
-    let (subject, stopped) = (subject_of(key), || cancel.check().is_err());
-    let then = read::states(plan, &**feed, [subject].into_iter(), at, &stopped)?;
-    Ok(then.ok_or_else(cancelled)?.remove(&subject).and_then(|it| State::of(it).row(key)))
+    let subject = subject_of(key);
+    Ok(past_states(plan, [subject], at, cancel)?.get(&subject).and_then(|it| it.row(key)))
 }
 
 /// Returns the row that an updating entry has shown under a revision, if any, and the plan's row without later edits.

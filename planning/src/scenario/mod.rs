@@ -106,7 +106,7 @@ impl AppliedEntry {
             }
         };
         let mut applied = Self { entry, conflict: None, now, target };
-        applied.conflict = reason.map(|reason| EntryConflict::new(applied.name(), reason));
+        applied.conflict = reason.map(|reason| EntryConflict { row: applied.name(), reason });
         applied
     }
 
@@ -119,7 +119,7 @@ impl AppliedEntry {
     fn reject(&mut self, reason: Reason) {
         self.target.clone_from(&self.now);
         let row = self.name();
-        self.conflict.get_or_insert(EntryConflict::new(row, reason));
+        self.conflict.get_or_insert(EntryConflict { row, reason });
     }
 
     /// Returns the row that the scenario shows. Its revision counts the edits of the plan and those of the scenario.
@@ -363,11 +363,8 @@ pub fn compare(
 ) -> Result<Vec<ScenarioEntry>> {
     let (old, new) = (states(before, keys.iter().copied())?, states(after, keys.iter().copied())?);
     let entry = |&key: &RowKey| {
-        Ok(ScenarioEntry {
-            key,
-            before: row_in(&old, before, key)?,
-            after: row_in(&new, after, key)?,
-        })
+        let (before, after) = (row_in(&old, before, key)?, row_in(&new, after, key)?);
+        Ok(ScenarioEntry { key, before, after })
     };
     keys.iter().map(entry).collect()
 }

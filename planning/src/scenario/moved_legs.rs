@@ -7,17 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{Leg, LegId, RowKey, RowState, ScenarioEntry};
 use rotabase_projection::history::Subject;
-use rotabase_projection::history::read::states;
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
 use rotabase_ssim::has_id_of_its_day;
 use rotabase_values::error::Result;
 
-use super::rows::{leg_in, planned_legs};
+use super::rows::{entry_in, leg_in, past_states, planned_legs};
 use super::{Edits, renumbered_legs, target};
+use crate::undo::Limits;
 use crate::undo::fields::Tolerance;
 use crate::undo::filing::renumbered;
-use crate::undo::state::State;
-use crate::undo::{Limits, cancelled};
 
 /// Adds the edits that join legs to the earlier `edits` of the sorted `entries`. Returns the plan's leg for each id that
 /// no longer has an entry.
@@ -38,7 +36,7 @@ pub(super) fn join(
             continue;
         }
 
-        let now = plan.leg(id)?.map(|row| RowState::Leg(row.owner.rotation(), Box::new(row.leg)));
+        let now = plan.leg(id)?.map(|row| RowState::Leg(row.rotation(), Box::new(row.leg)));
         let Ok(Some(RowState::Leg(rotation, leg))) = target(entry, now.as_ref(), Tolerance::Merge)
         else {
             continue;
@@ -70,7 +68,9 @@ fn candidates<'e>(
     edits: &Edits,
     limits: &Limits,
 ) -> Result<Vec<(&'e ScenarioEntry, Leg)>> {
-    let Some(feed) = plan.feed() else { return Ok(Vec::new()) };
+    if plan.feed().is_none() {
+        return Ok(Vec::new());
+    }
     let mut arrivals: BTreeMap<_, Vec<&ScenarioEntry>> = BTreeMap::new();
     for entry in entries {
         let Some(leg) = leg_in(entry.after.as_ref()) else { continue };
@@ -84,16 +84,14 @@ fn candidates<'e>(
     let mut rows = planned_legs(plan, &designators, limits)?;
     rows.retain(|row| {
         let key = RowKey::Leg(row.leg.id);
-        !edits.contains_key(&key) && entries.binary_search_by_key(&key, |it| it.key).is_err()
+        !edits.contains_key(&key) && entry_in(entries, key).is_none()
     });
     let subjects = rows.iter().map(|row| Subject::Leg(row.leg.id));
-    let then = states(plan, &**feed, subjects, scenario.changed_at, &|| limits.check().is_err())?;
-    let mut then = then.ok_or_else(cancelled)?;
+    let then = past_states(plan, subjects, scenario.changed_at, limits.cancel())?;
 
     let mut pairs = Vec::new();
     for LegRow { leg, .. } in rows {
-        let earlier = then.remove(&Subject::Leg(leg.id)).map(State::of);
-        let earlier = earlier.and_then(|it| it.row(RowKey::Leg(leg.id)));
+        let earlier = then.get(&Subject::Leg(leg.id)).and_then(|it| it.row(RowKey::Leg(leg.id)));
         let fits = |entry: &&&ScenarioEntry| match leg_in(earlier.as_ref()) {
             None => entry.before.is_some() && has_id_of_its_day(&leg),
             Some(earlier) => entry.before.is_none() && !earlier.has_flight_and_day_of(&leg),

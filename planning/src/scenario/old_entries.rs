@@ -15,18 +15,17 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
     ChildRow, MaintenancePeriod, Registration, RowKey, RowState, ScenarioEntry,
 };
-use rotabase_projection::history::read::states;
 use rotabase_projection::history::{Record, Subject};
 use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::Edits;
 use super::placements::{airplanes, period_on};
-use super::rows::{child_of, read_row};
-use crate::undo::fields::{OwnerRow, difference};
+use super::rows::{child_of, past_states, read_row};
+use crate::undo::Limits;
+use crate::undo::fields::difference;
 use crate::undo::obstacle::culprit;
 use crate::undo::state::State;
-use crate::undo::{Limits, cancelled};
 
 /// Some airplanes of a row. Those of a period have its values.
 type Holders = BTreeMap<Registration, Option<MaintenancePeriod>>;
@@ -57,7 +56,8 @@ pub(super) fn converted(
             (RowKey::Airplane(airplane), rows.map(|it| State::of_row(entry.key, it)));
         let [before, after] = states.each_ref().map(|state| state.row(key));
         edits.insert(key, Some(ScenarioEntry { key, before, after }));
-        let rotations = states.each_ref().map(|it| it.owner().map_or_default(OwnerRow::rotations));
+        let rotations =
+            states.each_ref().map(|it| it.owner().map_or_default(|it| &it.rotations[..]));
         for side in 0..2 {
             for id in difference(rotations[side], rotations[1 - side]) {
                 moves.entry(RowKey::Assignment(*id)).or_default()[side].insert(airplane, None);
@@ -123,11 +123,9 @@ impl PlanAtCreation<'_> {
     /// Returns whether an airplane had the assignment or period `key`, and has not lost and regained it since.
     fn has_kept(&mut self, airplane: Registration, key: RowKey) -> Result<bool> {
         let subject = Subject::Airplane(airplane);
-        if let Some(feed) = self.plan.feed().filter(|_| !self.airplanes.contains_key(&subject)) {
-            let (at, stopped) = (self.scenario.created_at, || self.limits.check().is_err());
-            let then = states(self.plan, &**feed, [subject].into_iter(), at, &stopped)?;
-            let then = then.ok_or_else(cancelled)?.into_iter();
-            self.airplanes.extend(then.map(|(subject, state)| (subject, State::of(state))));
+        if !self.airplanes.contains_key(&subject) {
+            let (at, cancel) = (self.scenario.created_at, self.limits.cancel());
+            self.airplanes.extend(past_states(self.plan, [subject], at, cancel)?);
         }
 
         let had = self.airplanes.get(&subject).is_some_and(|it| has(it, key));

@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{
 use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
-use super::rows::{filing_of, leg_in};
+use super::rows::{entry_in, filing_of, leg_in};
 use crate::undo::filing::effective_legs;
 
 /// Returns whether `entry` and the plan's row `now` combine a renumbering with an imported route or time. `entries` are
@@ -34,10 +34,7 @@ pub(super) fn is_in_conflict(
         return Ok(false);
     }
 
-    let Ok(index) = entries.binary_search_by_key(&RowKey::Filing(flight), |it| it.key) else {
-        return Ok(false);
-    };
-    let imported = &entries[index];
+    let Some(imported) = entry_in(entries, RowKey::Filing(flight)) else { return Ok(false) };
     Ok(match filed_in(&filing_of(imported.after.as_ref())) {
         Some(filed) => has_route_of(&filed, own),
         // A later import in the scenario has filed the leg under its new number, but has left the entry as it was.

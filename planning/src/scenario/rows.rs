@@ -4,21 +4,23 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
-    ChildKey, ChildRow, Children, Filing, FlightDesignator, Leg, RowKey, RowState,
+    ChildKey, ChildRow, Children, Filing, FlightDesignator, Leg, RowKey, RowState, ScenarioEntry,
 };
-use rotabase_projection::history::Subject;
 use rotabase_projection::history::state::{
     AirplaneWithRotations, AirportWithRules, HistoricalState, NamedRotation,
 };
+use rotabase_projection::history::{Subject, read};
 use rotabase_projection::{AirplaneRow, AirportRow, DesignatorLegs, LegRow, Snapshot};
+use rotabase_values::context::Cancel;
 use rotabase_values::error::{Result, SqlError};
 
 use super::placements::{airplanes, is_placed, place};
 use crate::undo::commands::leg_of;
 use crate::undo::fields::{OwnerRow, PlacedLeg};
 use crate::undo::state::{self, State};
-use crate::undo::{Limits, obstacle};
+use crate::undo::{Limits, cancelled, obstacle};
 
 /// The states of some subjects.
 pub(super) type States = BTreeMap<Subject, State>;
@@ -45,6 +47,23 @@ pub(super) fn states(snapshot: &Snapshot, keys: impl Iterator<Item = RowKey>) ->
     let mut subjects: Vec<Subject> = keys.filter(|it| !is_of_fleet(*it)).map(subject_of).collect();
     subjects.dedup();
     Ok(state::now(snapshot, &subjects)?.into_iter().collect())
+}
+
+/// Returns the states that some subjects had at a past time. A snapshot that cannot read the log has none.
+pub(super) fn past_states(
+    plan: &Snapshot,
+    subjects: impl IntoIterator<Item = Subject>,
+    at: Timestamp,
+    cancel: &Cancel,
+) -> Result<States> {
+    let Some(feed) = plan.feed() else { return Ok(States::new()) };
+    let then = read::states(plan, &**feed, subjects.into_iter(), at, &|| cancel.check().is_err())?;
+    Ok(then.ok_or_else(cancelled)?.into_iter().map(|(key, it)| (key, State::of(it))).collect())
+}
+
+/// Returns the entry for a row among entries that are sorted by key.
+pub(super) fn entry_in(entries: &[ScenarioEntry], key: RowKey) -> Option<&ScenarioEntry> {
+    entries.binary_search_by_key(&key, |it| it.key).ok().map(|at| &entries[at])
 }
 
 /// Returns a row of `snapshot`, from its [`states`] if they have it.

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Event, Filing, FlightId, Leg, RowKey, RowState, ScenarioEntry};
-use rotabase_projection::history::read::{records, states};
-use rotabase_projection::history::state::{HistoricalState, until};
+use rotabase_projection::history::read::records;
+use rotabase_projection::history::state::until;
 use rotabase_projection::history::{Row, Subject};
 use rotabase_projection::rows::ReadRows as _;
 use rotabase_projection::{ScenarioRow, Snapshot};
@@ -18,12 +18,12 @@ use rotabase_values::error::Result;
 use super::Edits;
 use super::edits::is_dropped;
 use super::filed_change::FiledChange;
-use super::rows::{filing_of, filing_row, subject_of};
+use super::rows::{filing_of, filing_row, past_states, subject_of};
+use crate::undo::Limits;
 use crate::undo::filing::{
     Days, added_legs, effective_legs, is_equivalent, renumbered, shared_days, with_days,
 };
 use crate::undo::state::State;
-use crate::undo::{Limits, cancelled};
 
 /// The number of filings that are read from the log at a time.
 const FILINGS_TOGETHER: usize = 4;
@@ -150,18 +150,18 @@ impl SharedImports<'_> {
 
     /// Gives each leg without an entry the row that the scenario showed at its latest write, which was the plan's.
     fn fill_missing_entries(&self, legs: &mut [SharedLeg]) -> Result<()> {
-        let Some(feed) = self.plan.feed() else { return Ok(()) };
+        if self.plan.feed().is_none() {
+            return Ok(());
+        }
         let missing: Vec<_> =
             legs.iter_mut().map(|it| &mut it.entry).filter(|it| !it.is_change()).collect();
 
         let subjects = missing.iter().map(|entry| subject_of(entry.key));
-        let stopped = || self.limits.check().is_err();
-        let then = states(self.plan, &**feed, subjects, self.scenario.changed_at, &stopped)?;
-        let mut then = then.ok_or_else(cancelled)?;
+        let then =
+            past_states(self.plan, subjects, self.scenario.changed_at, self.limits.cancel())?;
 
         for entry in missing {
-            let state = then.remove(&subject_of(entry.key)).map(State::of);
-            entry.before = state.and_then(|it| it.row(entry.key));
+            entry.before = then.get(&subject_of(entry.key)).and_then(|it| it.row(entry.key));
             entry.after.clone_from(&entry.before);
         }
         Ok(())
@@ -231,10 +231,8 @@ fn visit_imports(
     history.from = from;
 
     let first_filing = || -> Result<Filing> {
-        let then =
-            states(plan, &**feed, [subject].into_iter(), since, &|| limits.check().is_err())?;
-        match then.ok_or_else(cancelled)?.remove(&subject) {
-            Some(HistoricalState::Filing(filing)) => Ok(filing),
+        match past_states(plan, [subject], since, limits.cancel())?.remove(&subject) {
+            Some(State::Filing(filing)) => Ok(filing),
             _ => Ok(Filing::default()),
         }
     };

@@ -9,7 +9,7 @@ use rotabase_projection::{Commits, Count, ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::dependencies::apply_dependent;
-use super::rows::{States, child_keys, read_row, read_state, row_in, states, with_rows};
+use super::rows::{States, child_keys, entry_in, read_row, read_state, row_in, states, with_rows};
 use super::{AppliedScenario, ENTRY_BYTES, Edits, target};
 use crate::undo::Limits;
 use crate::undo::fields::Tolerance;
@@ -138,7 +138,7 @@ impl ScenarioView {
 
     /// Returns the entry for a row, if it is in conflict.
     pub fn conflict(&self, key: RowKey) -> Option<&ScenarioEntry> {
-        self.conflicts.binary_search_by_key(&key, |it| it.key).ok().map(|at| &self.conflicts[at])
+        entry_in(&self.conflicts, key)
     }
 
     /// Compares the entries in conflict with those in `plan`, which has a transaction's events and the sorted `conflicts`.
@@ -161,8 +161,7 @@ impl ScenarioView {
 
             let is_kept = target(old, row.as_ref(), Tolerance::Any).is_ok_and(|it| !differs(it));
             edited.replaced += usize::from(!is_kept);
-            edited.remaining +=
-                usize::from(conflicts.binary_search_by_key(&key, |it| it.key).is_ok());
+            edited.remaining += usize::from(entry_in(conflicts, key).is_some());
         }
         Ok(edited)
     }

@@ -134,20 +134,13 @@ impl<'f> FerryLegs<'f> {
         let number = self.take_number(carrier, day_of_origin)?;
 
         let flight = FlightId { carrier, number, suffix: Suffix::NONE };
+        let designator = FlightDesignator { flight, departure_airport: ferry.from, day_of_origin };
         let leg = Leg {
-            id,
-            designator: FlightDesignator { flight, departure_airport: ferry.from, day_of_origin },
-            arrival_airport: ferry.to,
-            block: ferry.block,
             departure_utc_offset_minutes: offset,
             arrival_utc_offset_minutes: self.offset(ferry.to, ferry.block.arrival())?,
-            leg_sequence: 1,
-            itinerary_variation: 1,
             service_type: POSITIONING.parse().expect("P is a service type"),
             aircraft_type,
-            operating_carrier: None,
-            revision: 1,
-            is_pinned: false,
+            ..Leg::new(id, designator, ferry.to, ferry.block)
         };
         Ok(Leg { id: marked_id(&leg), ..leg })
     }

@@ -1,14 +1,12 @@
 //! Passes the airplanes and flights of each aircraft type to the solver, for a call without options.
 
 use rotabase_engine::schedule::{AircraftType, UtcTime};
-use rotabase_projection::{AirplaneRow, Snapshot};
 use rotabase_solver::season::{self, Fleet, Shortage};
 use rotabase_values::error::Result;
 
 use super::model::Model;
 use super::route::{Plan, Route};
 use super::selection::Selection;
-use crate::ground::GroundMinimums;
 use crate::undo::Limits;
 
 /// The steps that the search may take for a whole call, and its further steps for each flight. The fleets share them in
@@ -31,23 +29,17 @@ pub(super) fn cancellable<T>(
     Ok(solution.expect("only a cancellation stops the solver"))
 }
 
-pub(super) fn solve_all(
-    snapshot: &Snapshot,
-    selection: &Selection<'_>,
-    airplanes: &[AirplaneRow],
-    minimums: &GroundMinimums,
-    limits: &Limits,
-) -> Result<Plan> {
+pub(super) fn solve_all(selection: &Selection<'_>) -> Result<Plan> {
     let mut plan = Plan::default();
     if selection.flights.is_empty() {
         return Ok(plan);
     }
 
     let time = (UtcTime(selection.time.start), UtcTime(selection.time.end));
-    plan.routes = Route::read_all(snapshot, selection.legs, airplanes, time, limits)?;
+    plan.routes = Route::read_all(selection, time)?;
 
     for (aircraft_type, flights) in selection.by_type(&selection.flights) {
-        plan.solve(Model::new(selection, minimums), aircraft_type, &flights, limits)?;
+        plan.solve(selection, aircraft_type, &flights)?;
     }
     Ok(plan)
 }
@@ -55,25 +47,25 @@ pub(super) fn solve_all(
 impl Plan {
     fn solve(
         &mut self,
-        mut model: Model<'_>,
+        selection: &Selection<'_>,
         aircraft_type: Option<AircraftType>,
         flights: &[&[usize]],
-        limits: &Limits,
     ) -> Result<()> {
+        let mut model = Model::new(selection);
         let mut routes: Vec<&mut Route> = self.routes.iter_mut().collect();
         routes.retain(|it| aircraft_type.is_some() && it.airplane.aircraft_type == aircraft_type);
         let least = if routes.is_empty() { Shortage::NoAirplane } else { Shortage::AllBusy };
         routes.retain(|route| !route.is_skipped);
 
         let fleet = Fleet {
-            steps_max: steps_max(flights.len(), model.selection.flights.len()),
+            steps_max: steps_max(flights.len(), selection.flights.len()),
             ..model.fleet(routes.iter().map(|route| &**route), flights)
         };
-        let solution = cancellable(limits, |stopped| season::plan(&fleet, stopped))?;
+        let solution = cancellable(selection.limits, |stopped| season::plan(&fleet, stopped))?;
 
         for (flight, airplane) in flights.iter().zip(solution.airplanes) {
             match airplane {
-                Ok(airplane) => routes[airplane].gain_flight(flight, model.selection.legs.all()),
+                Ok(airplane) => routes[airplane].gain_flight(flight, selection.legs.all()),
                 Err(shortage) => self.left.entry(shortage.max(least)).or_default().extend(*flight),
             }
         }

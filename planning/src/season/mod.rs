@@ -34,7 +34,7 @@ use self::rotations::Commands;
 use self::route::Plan;
 pub use self::selection::SeasonLegs;
 use self::selection::Selection;
-use crate::ground::{GroundMinimums, all_rows};
+use crate::ground::all_rows;
 use crate::new_turns::NewTurns;
 pub use crate::open_legs::needs_planning;
 use crate::routing::Rerouting;
@@ -64,16 +64,15 @@ pub fn plan_season(
     new_id: &dyn Fn() -> RotationId,
     new_leg_id: &dyn Fn() -> LegId,
 ) -> Result<(Rerouting, SeasonReport)> {
-    let minimums = GroundMinimums::read(snapshot)?;
     let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
-    let selection = Selection::of(snapshot, legs, &airplanes, &minimums, limits)?;
+    let selection = Selection::of(snapshot, legs, &airplanes, limits)?;
     let plan = if legs.options.has_any() {
-        upkeep::solve_all(snapshot, &selection, &airplanes, &minimums, limits, new_leg_id)?
+        upkeep::solve_all(&selection, new_leg_id)?
     } else {
-        fleet::solve_all(snapshot, &selection, &airplanes, &minimums, limits)?
+        fleet::solve_all(&selection)?
     };
 
-    check_facts(snapshot, &selection, &minimums, &plan)?;
+    check_facts(&selection, &plan)?;
 
     let mut commands = Commands::new(snapshot, legs, new_id);
     for route in &plan.routes {
@@ -83,18 +82,18 @@ pub fn plan_season(
     commands.open(plan.left.values().flatten().copied());
     commands.delete(&plan.deleted);
 
-    let mut report = SeasonReport::of(&selection, &airplanes, &plan);
+    let mut report = SeasonReport::of(&selection, &plan);
     let planned = Planned {
         snapshot,
         moves: &commands.moves,
         window: &legs.window,
-        minimums: &minimums,
+        minimums: &selection.minimums,
         closures: &legs.closures,
         limits,
     };
     let deleted = plan.deleted.iter().map(|at| legs.all()[*at].id).collect();
     report.remaining = planned.remaining(&airplanes, &deleted)?;
-    report.dissolved = commands.dissolve(&minimums, limits)?;
+    report.dissolved = commands.dissolve(&selection.minimums, limits)?;
     report.rotations = commands.created();
 
     // Any airplane could take a dissolved rotation in the meantime, and its legs would then no longer be selected.
@@ -107,12 +106,7 @@ pub fn plan_season(
 }
 
 /// Fails if a plan relies on a closure that matches no airplane, or on a missing minimum ground time.
-fn check_facts(
-    snapshot: &Snapshot,
-    selection: &Selection<'_>,
-    minimums: &GroundMinimums,
-    plan: &Plan,
-) -> Result<()> {
+fn check_facts(selection: &Selection<'_>, plan: &Plan) -> Result<()> {
     let legs = selection.legs;
     let selected = legs.all().iter().enumerate().filter(|(at, leg)| {
         legs.window.contains(leg) && (legs.options.replan || !legs.has_airplane(*at))
@@ -120,7 +114,7 @@ fn check_facts(
     let gained = plan.routes.iter().flat_map(|route| route.gained().map(|it| &it.leg));
     legs.closures.check_legs(selected.map(|(_, leg)| leg).chain(gained))?;
 
-    let mut turns = NewTurns::new(snapshot, minimums);
+    let mut turns = NewTurns::new(selection.snapshot, &selection.minimums);
     for route in &plan.routes {
         for [one, next] in route.legs.array_windows() {
             let is_new = one.kept_in.is_none() || next.kept_in.is_none();

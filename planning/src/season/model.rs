@@ -8,7 +8,7 @@ use rotabase_solver::season::{Airplane, Fleet, NEW_FERRY};
 use super::ferries::Ferry;
 use super::route::{PlannedLeg, Route};
 use super::selection::Selection;
-use crate::ground::{GroundMinimums, continues};
+use crate::ground::continues;
 use crate::routing::{AirportNumbers, Line};
 
 /// The cost of leaving a positioning flight, which carries no load.
@@ -25,17 +25,16 @@ pub(super) fn worth(leg: &Leg) -> i64 {
 
 /// Translates one fleet for the solver. The id of a leg is its index.
 pub(super) struct Model<'m> {
-    pub(super) selection: &'m Selection<'m>,
-    minimums: &'m GroundMinimums,
+    selection: &'m Selection<'m>,
     pub(super) airports: AirportNumbers,
     /// An id above all indexes and all ids so far, for an assigned leg that the season lacks.
     unused_id: usize,
 }
 
 impl<'m> Model<'m> {
-    pub(super) fn new(selection: &'m Selection<'m>, minimums: &'m GroundMinimums) -> Self {
+    pub(super) fn new(selection: &'m Selection<'m>) -> Self {
         let unused_id = selection.legs.all().len();
-        Self { selection, minimums, airports: AirportNumbers::default(), unused_id }
+        Self { selection, airports: AirportNumbers::default(), unused_id }
     }
 
     /// Returns the airplane of a line, with the legs that it has to keep and without its bans.
@@ -130,7 +129,7 @@ impl<'m> Model<'m> {
             arrival: ferry.block.arrival().0,
             from: self.airports.number(ferry.from),
             to: self.airports.number(ferry.to),
-            minimum: self.minimums.at(ferry.to, aircraft_type),
+            minimum: self.selection.minimums.at(ferry.to, aircraft_type),
             onward: None,
             worth: 0,
         }
@@ -147,6 +146,6 @@ impl<'m> Model<'m> {
         let onward = self.selection.onward.get(id).copied().flatten();
         let worth =
             if self.selection.legs.options.has_any() { worth(leg) } else { solver::OPEN_LEG_COST };
-        solver::Leg { onward, worth, ..self.airports.leg(id, leg, self.minimums) }
+        solver::Leg { onward, worth, ..self.airports.leg(id, leg, &self.selection.minimums) }
     }
 }

@@ -15,9 +15,8 @@ use super::fleet::cancellable;
 use super::model::Model;
 use super::route::Route;
 use super::selection::{LINK_MARGIN, SeasonLegs, Selection};
-use super::task::Fleets;
 use crate::closures::Restrictions;
-use crate::ground::{GroundMinimums, all_rows};
+use crate::ground::all_rows;
 use crate::routing::RoutingWindow;
 use crate::undo::Limits;
 
@@ -59,14 +58,12 @@ pub fn unassigned_reasons(
         &Restrictions::default(),
         limits,
     )?;
-    let minimums = GroundMinimums::read(snapshot)?;
-    let selection = Selection::of(snapshot, &season, &airplanes, &minimums, limits)?;
+    let selection = Selection::of(snapshot, &season, &airplanes, limits)?;
     let time = (UtcTime(selection.time.start), UtcTime(selection.time.end));
-    let routes = Route::read_all(snapshot, &season, &airplanes, time, limits)?;
-    let fleets = Fleets { selection: &selection, minimums: &minimums, routes: &routes, limits };
+    let routes = Route::read_all(&selection, time)?;
 
     let mut reasons = FxHashMap::default();
-    for (flight, shortage) in fleets.explain(&selection.flights, &season.schedule)? {
+    for (flight, shortage) in selection.explain(&routes, &selection.flights, &season.schedule)? {
         let text = shortage.map_or("not planned", reason);
         reasons.extend(flight.iter().map(|leg| (season.all()[*leg].id, text)));
     }
@@ -75,16 +72,17 @@ pub fn unassigned_reasons(
     Ok(legs.iter().map(|leg| reasons.get(&leg.id).copied().unwrap_or(without_fleet)).collect())
 }
 
-impl Fleets<'_> {
+impl Selection<'_> {
     /// Returns each of `flights` with the reason why no airplane can add it to its route, or `None` if one can.
     pub(super) fn explain<'l>(
         &self,
+        routes: &[Route],
         flights: &'l [Vec<usize>],
         season: &Range<i64>,
     ) -> Result<Vec<(&'l [usize], Option<Shortage>)>> {
         let mut explained = Vec::new();
-        for (aircraft_type, flights) in self.selection.by_type(flights) {
-            let mut routes: Vec<&Route> = self.routes.iter().collect();
+        for (aircraft_type, flights) in self.by_type(flights) {
+            let mut routes: Vec<&Route> = routes.iter().collect();
             routes
                 .retain(|it| aircraft_type.is_some() && it.airplane.aircraft_type == aircraft_type);
             if routes.is_empty() {
@@ -93,7 +91,7 @@ impl Fleets<'_> {
             }
 
             routes.retain(|route| !route.is_skipped);
-            let mut model = Model::new(self.selection, self.minimums);
+            let mut model = Model::new(self);
             let fleet =
                 Fleet { season: season.clone(), ..model.fleet(routes.into_iter(), &flights) };
             let shortages = cancellable(self.limits, |stopped| season::explain(&fleet, stopped))?;

@@ -13,6 +13,7 @@ use super::parked::Parked;
 use super::remaining::Remaining;
 use super::route::{Plan, Route};
 use super::selection::Selection;
+use crate::block_times::route_of;
 use crate::chain::{BrokenLink, LinkObstacle};
 use crate::open_legs::needs_planning;
 
@@ -95,8 +96,8 @@ pub struct AirplaneHours {
 }
 
 impl SeasonReport {
-    pub(super) fn of(selection: &Selection<'_>, airplanes: &[AirplaneRow], plan: &Plan) -> Self {
-        let legs = selection.legs.all();
+    pub(super) fn of(selection: &Selection<'_>, plan: &Plan) -> Self {
+        let (legs, airplanes) = (selection.legs.all(), selection.airplanes);
         let mut left = plan.left.clone();
         left.retain(|_, left| {
             left.retain(|at| needs_planning(&legs[*at]));
@@ -120,7 +121,7 @@ impl SeasonReport {
         report.add_changes(selection, plan);
         report.add_pinned_legs(selection, plan);
         report.add_unflown_ferries(legs, plan);
-        report.add_banned_fleets(selection, airplanes);
+        report.add_banned_fleets(selection);
         for route in &plan.routes {
             report.had_assigned_legs |= !route.line.inside.is_empty();
             report.airplanes.push(hours(route, selection));
@@ -158,12 +159,8 @@ impl SeasonReport {
                     }
                     None => {
                         let leg = planned.leg;
-                        let flown = (
-                            leg.aircraft_type,
-                            leg.designator.departure_airport,
-                            leg.arrival_airport,
-                        );
-                        let is_estimated = selection.legs.block_times.scheduled(flown).is_none();
+                        let is_estimated =
+                            selection.legs.block_times.scheduled(route_of(&leg)).is_none();
                         let registration = route.registration();
                         self.added_ferries.push(AddedFerry { leg, registration, is_estimated });
                     }
@@ -186,12 +183,10 @@ impl SeasonReport {
     }
 
     fn add_unflown_ferries(&mut self, legs: &[Leg], plan: &Plan) {
-        let route =
-            |leg: &Leg| (leg.aircraft_type, leg.designator.departure_airport, leg.arrival_airport);
         let mut automatic: BTreeMap<_, Vec<&Leg>> = BTreeMap::new();
         let flown = plan.routes.iter().flat_map(|it| &it.legs).map(|it| &it.leg);
         for leg in flown.filter(|leg| is_automatic(leg)) {
-            automatic.entry(route(leg)).or_default().push(leg);
+            automatic.entry(route_of(leg)).or_default().push(leg);
         }
 
         for at in self.left.values().flatten() {
@@ -201,7 +196,7 @@ impl SeasonReport {
             }
 
             let gap = |leg: &Leg| leg.block.departure().0.abs_diff(own.block.departure().0);
-            let same_route = automatic.get(&route(own)).into_iter().flatten().map(|it| **it);
+            let same_route = automatic.get(&route_of(own)).into_iter().flatten().map(|it| **it);
             let replacement =
                 same_route.min_by_key(gap).filter(|it| gap(it) <= REPLACEMENT_GAP_MAX);
             if replacement.is_some() || self.former_airplanes.contains_key(at) {
@@ -210,8 +205,8 @@ impl SeasonReport {
         }
     }
 
-    fn add_banned_fleets(&mut self, selection: &Selection<'_>, airplanes: &[AirplaneRow]) {
-        let season = selection.legs;
+    fn add_banned_fleets(&mut self, selection: &Selection<'_>) {
+        let (season, airplanes) = (selection.legs, selection.airplanes);
         for leg in self.left.values().flatten().map(|at| &season.all()[*at]) {
             let Some(aircraft_type) = leg.aircraft_type else { continue };
             for airport in BTreeSet::from([leg.designator.departure_airport, leg.arrival_airport]) {

@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{DayOfOrigin, Leg, Registration, RotationId, UtcTime};
-use rotabase_projection::{AirplaneRow, Period, Snapshot};
+use rotabase_projection::{AirplaneRow, Period};
 use rotabase_solver::season::Shortage;
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
 
-use super::selection::SeasonLegs;
+use super::selection::Selection;
 use crate::ground::continues;
 use crate::routing::Line;
-use crate::undo::Limits;
 
 #[derive(Default)]
 pub(super) struct Plan {
@@ -52,12 +51,10 @@ pub(super) struct PlannedLeg {
 impl Route {
     /// Reads the airplanes of the selected types, with their legs during a time.
     pub(super) fn read_all(
-        snapshot: &Snapshot,
-        season: &SeasonLegs,
-        airplanes: &[AirplaneRow],
+        selection: &Selection<'_>,
         time: (UtcTime, UtcTime),
-        limits: &Limits,
     ) -> Result<Vec<Self>> {
+        let Selection { snapshot, legs: season, airplanes, limits, .. } = *selection;
         let mut routes = Vec::new();
         for &airplane in airplanes.iter().filter(|it| season.window.includes_type(it.aircraft_type))
         {

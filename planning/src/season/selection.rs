@@ -9,11 +9,11 @@ use rotabase_engine::schedule::{
 };
 use rotabase_projection::key::table;
 use rotabase_projection::memory::Reservation;
-use rotabase_projection::{AirplaneRow, AssignedRotation, LegOwner, LegRow, Snapshot};
+use rotabase_projection::{AirplaneRow, LegOwner, LegRow, Snapshot};
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::{Result, error};
 use rotabase_values::wording::{counted, grouped};
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 use super::SeasonOptions;
 use super::ferries::FerrySchedule;
@@ -23,7 +23,7 @@ use crate::chain::{ScheduledLinks, scheduled_links};
 use crate::clocks::Clocks;
 use crate::closures::{Closures, Restrictions};
 use crate::filed_links::Filings;
-use crate::ground::{GroundMinimums, all_rows, try_scan};
+use crate::ground::{GroundMinimums, all_rows, flown_rotations, try_scan};
 use crate::open_legs::{is_flown, needs_airplane, needs_planning};
 use crate::proposals::ChainInput;
 use crate::routing::RoutingWindow;
@@ -79,8 +79,7 @@ impl SeasonLegs {
         restrictions: &Restrictions,
         limits: &Limits,
     ) -> Result<Self> {
-        let assignments = all_rows(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)?;
-        let flown: FxHashSet<RotationId> = assignments.iter().map(|it| it.rotation).collect();
+        let flown = flown_rotations(snapshot)?;
         let has_airplane =
             |rotation: Option<RotationId>| rotation.is_some_and(|it| flown.contains(&it));
         let near =
@@ -237,7 +236,12 @@ impl Size {
 
 /// The flights to plan.
 pub(super) struct Selection<'s> {
+    pub(super) snapshot: &'s Snapshot,
     pub(super) legs: &'s SeasonLegs,
+    /// The airplanes of all types.
+    pub(super) airplanes: &'s [AirplaneRow],
+    pub(super) minimums: GroundMinimums,
+    pub(super) limits: &'s Limits,
     /// The links between all legs.
     pub(super) links: ScheduledLinks,
     /// The leg that the airplane of each leg should fly next: its link, or with an option also its standard turn.
@@ -251,12 +255,12 @@ pub(super) struct Selection<'s> {
 
 impl<'s> Selection<'s> {
     pub(super) fn of(
-        snapshot: &Snapshot,
+        snapshot: &'s Snapshot,
         season: &'s SeasonLegs,
-        airplanes: &[AirplaneRow],
-        minimums: &GroundMinimums,
-        limits: &Limits,
+        airplanes: &'s [AirplaneRow],
+        limits: &'s Limits,
     ) -> Result<Self> {
+        let minimums = GroundMinimums::read(snapshot)?;
         let mut filings = Filings::default();
         filings.read(snapshot, season.all(), limits.cancel())?;
         let filed = &|leg: &Leg| filings.of(leg);
@@ -264,7 +268,7 @@ impl<'s> Selection<'s> {
         let links = scheduled_links(&ChainInput { legs, selected: legs.len(), minimum, filed });
         let mut onward = links.next.clone();
         if season.options.has_any() {
-            add_standard_turns(legs, &mut onward, airplanes, minimums);
+            add_standard_turns(legs, &mut onward, airplanes, &minimums);
         }
 
         let (mut flights, mut is_in_flight) = (Vec::new(), vec![false; legs.len()]);
@@ -295,7 +299,8 @@ impl<'s> Selection<'s> {
         let blocks = || spanned.iter().map(|leg| &legs[*leg].block).chain(leased);
         let start = blocks().map(|block| block.departure().0).min().unwrap_or(season.window.from.0);
         let end = blocks().map(|block| block.arrival().0).max().unwrap_or(start);
-        Ok(Self { legs: season, links, onward, flights, time: start..end })
+        let (legs, time) = (season, start..end);
+        Ok(Self { snapshot, legs, airplanes, minimums, limits, links, onward, flights, time })
     }
 
     /// Groups flights by the aircraft type of their first leg.

@@ -14,7 +14,6 @@ use super::model::Model;
 use super::route::Route;
 use super::selection::Selection;
 use super::turns::TURN_MAX;
-use crate::ground::GroundMinimums;
 use crate::undo::Limits;
 
 /// The longest time that one search repairs. Most airplanes of a fleet meet within a week.
@@ -30,15 +29,6 @@ const CHECK_MARGIN: i64 = 3 * HOUR;
 const FLIGHT_BYTES: usize = 600;
 const BLOCK_TIME_BYTES: usize = 16;
 
-/// The inputs that all rounds of a call share.
-#[derive(Clone, Copy)]
-pub(super) struct Fleets<'f> {
-    pub(super) selection: &'f Selection<'f>,
-    pub(super) minimums: &'f GroundMinimums,
-    pub(super) routes: &'f [Route],
-    pub(super) limits: &'f Limits,
-}
-
 pub(super) struct FleetTask {
     pub(super) task: Task,
     /// The index of the route of each of the task's airplanes.
@@ -50,16 +40,16 @@ pub(super) struct FleetTask {
 
 impl FleetTask {
     pub(super) fn of(
-        fleets: Fleets<'_>,
+        selection: &Selection<'_>,
+        all_routes: &[Route],
         holdings: &Holdings,
         aircraft_type: Option<AircraftType>,
     ) -> Result<Self> {
-        let Fleets { selection, minimums, limits, .. } = fleets;
         let is_member =
             |route: &Route| route.airplane.aircraft_type == aircraft_type && !route.is_skipped;
         let routes: Vec<usize> =
-            (0..fleets.routes.len()).filter(|at| is_member(&fleets.routes[*at])).collect();
-        let mut model = Model::new(selection, minimums);
+            (0..all_routes.len()).filter(|at| is_member(&all_routes[*at])).collect();
+        let mut model = Model::new(selection);
         let mut fleet = Fleet { season: selection.time.clone(), ..Fleet::default() };
 
         let (continuing, mut total) = (holdings.continuing_legs(selection), 0);
@@ -77,7 +67,7 @@ impl FleetTask {
         }
         fleet.steps_max = steps_max(fleet.flights.len(), total);
 
-        for route in routes.iter().map(|at| &fleets.routes[*at]) {
+        for route in routes.iter().map(|at| &all_routes[*at]) {
             let fixed = route
                 .legs
                 .iter()
@@ -90,7 +80,7 @@ impl FleetTask {
             let own = holdings.ferries[*route].iter();
             ferries.push(own.map(|ferry| model.ferry(ferry, aircraft_type)).collect());
         }
-        model.add_bans(&mut fleet, routes.iter().map(|at| &fleets.routes[*at]));
+        model.add_bans(&mut fleet, routes.iter().map(|at| &all_routes[*at]));
         let task =
             Task { fleet, ferries, rules: None, part_duration: PART_DURATION, turn_max: TURN_MAX };
 
@@ -104,20 +94,20 @@ impl FleetTask {
         let stored =
             stored.map(|at| model.ferry(&Ferry::of_stored(at, &all[at]), aircraft_type)).collect();
 
-        let mut fleet =
-            Self { task, routes, airports: model.airports.codes, memory: limits.reservation() };
+        let memory = selection.limits.reservation();
+        let mut fleet = Self { task, routes, airports: model.airports.codes, memory };
         fleet.memory.grow(FLIGHT_BYTES * fleet.task.fleet.flights.len())?;
-        fleet.add_ferry_rules(fleets, aircraft_type, stored)?;
+        fleet.add_ferry_rules(selection, aircraft_type, stored)?;
         Ok(fleet)
     }
 
     fn add_ferry_rules(
         &mut self,
-        fleets: Fleets<'_>,
+        selection: &Selection<'_>,
         aircraft_type: Option<AircraftType>,
         stored: Vec<solver::Leg>,
     ) -> Result<()> {
-        let season = fleets.selection.legs;
+        let season = selection.legs;
         let Some(cost) = season.options.ferry_cost else { return Ok(()) };
         self.memory.grow(BLOCK_TIME_BYTES * self.airports.len().pow(2))?;
 
@@ -129,7 +119,7 @@ impl FleetTask {
             window: season.window.first_ferry_departure(&season.schedule).0..season.window.to.0,
             unit: MINUTE,
             block_times: airports.clone().map(block_times).collect(),
-            minimums: airports.clone().map(|it| fleets.minimums.at(it, aircraft_type)).collect(),
+            minimums: airports.clone().map(|it| selection.minimums.at(it, aircraft_type)).collect(),
             departures: airports.clone().map(|it| times.departures(aircraft_type, it)).collect(),
             lead_max: DAY,
             check_margin: CHECK_MARGIN,

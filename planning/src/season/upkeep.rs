@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{AircraftType, Leg, LegId, UtcTime};
-use rotabase_projection::{AirplaneRow, Snapshot};
+use rotabase_projection::AirplaneRow;
 use rotabase_solver::season::{Replanner, Shortage};
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
@@ -17,9 +17,7 @@ use super::holdings::{Holder, Holdings};
 use super::model::worth;
 use super::route::{Plan, Route};
 use super::selection::Selection;
-use super::task::{FleetTask, Fleets};
-use crate::ground::GroundMinimums;
-use crate::undo::Limits;
+use super::task::FleetTask;
 
 /// The maximum number of rounds for one fleet. Each lowers the cost, and about five are usual.
 const ROUNDS_MAX: usize = 200;
@@ -30,21 +28,14 @@ const ATTEMPTS_MAX: usize = 8;
 
 type Types = BTreeSet<Option<AircraftType>>;
 
-pub(super) fn solve_all(
-    snapshot: &Snapshot,
-    selection: &Selection<'_>,
-    airplanes: &[AirplaneRow],
-    minimums: &GroundMinimums,
-    limits: &Limits,
-    new_id: &dyn Fn() -> LegId,
-) -> Result<Plan> {
+pub(super) fn solve_all(selection: &Selection<'_>, new_id: &dyn Fn() -> LegId) -> Result<Plan> {
     let season = selection.legs;
     let time = (season.window.from, season.window.to.max(UtcTime(selection.time.end)));
-    let routes = Route::read_all(snapshot, season, airplanes, time, limits)?;
+    let routes = Route::read_all(selection, time)?;
     let stored = Holdings::of(selection, &routes);
-    let fleets = Fleets { selection, minimums, routes: &routes, limits };
     let types = routes.iter().filter(|it| !it.is_skipped).map(|it| it.airplane.aircraft_type);
-    let mut upkeep = Upkeep { fleets, types: types.collect(), replanners: BTreeMap::new() };
+    let mut upkeep =
+        Upkeep { selection, routes: &routes, types: types.collect(), replanners: BTreeMap::new() };
 
     let mut holdings = stored.clone();
     if season.options.replan {
@@ -66,12 +57,11 @@ pub(super) fn solve_all(
 
     let mut plan = Plan { routes, ..Plan::default() };
     plan.move_legs(selection, &stored, &holdings);
-    plan.add_ferries(snapshot, selection, &holdings, new_id)?;
+    plan.add_ferries(selection, &holdings, new_id)?;
 
     let mut left = holdings.flights(selection);
     left.retain(|flight| holdings.legs[flight[0]] == Holder::Open);
-    let fleets = Fleets { selection, minimums, routes: &plan.routes, limits };
-    for (flight, shortage) in fleets.explain(&left, &selection.time)? {
+    for (flight, shortage) in selection.explain(&plan.routes, &left, &selection.time)? {
         // A flight that fits is left only for a check after the window, which the reasons ignore.
         plan.left.entry(shortage.unwrap_or(Shortage::NeededElsewhere)).or_default().extend(flight);
     }
@@ -79,7 +69,8 @@ pub(super) fn solve_all(
 }
 
 struct Upkeep<'u> {
-    fleets: Fleets<'u>,
+    selection: &'u Selection<'u>,
+    routes: &'u [Route],
     /// The types that have airplanes to plan.
     types: Types,
     replanners: BTreeMap<Option<AircraftType>, Replanner>,
@@ -89,8 +80,8 @@ impl Upkeep<'_> {
     /// Adds open flights and ferry flights to some fleets.
     fn extend(&self, holdings: &mut Holdings, types: &Types) -> Result<()> {
         for aircraft_type in types {
-            let fleet = FleetTask::of(self.fleets, holdings, *aircraft_type)?;
-            let routing = cancellable(self.fleets.limits, |stopped| fleet.task.extend(stopped))?;
+            let fleet = FleetTask::of(self.selection, self.routes, holdings, *aircraft_type)?;
+            let routing = cancellable(self.selection.limits, |stopped| fleet.task.extend(stopped))?;
             fleet.apply(&routing, holdings);
         }
         Ok(())
@@ -100,8 +91,8 @@ impl Upkeep<'_> {
     fn balance(&self, holdings: &mut Holdings, stored: &Holdings) -> Result<Types> {
         let (stored, mut changed) = (stored.routes(), Types::new());
         for aircraft_type in &self.types {
-            let fleet = FleetTask::of(self.fleets, holdings, *aircraft_type)?;
-            let routing = fleet.balance(&stored, self.fleets.limits)?;
+            let fleet = FleetTask::of(self.selection, self.routes, holdings, *aircraft_type)?;
+            let routing = fleet.balance(&stored, self.selection.limits)?;
             if routing.is_better {
                 fleet.apply(&routing, holdings);
                 changed.insert(*aircraft_type);
@@ -136,7 +127,7 @@ impl Upkeep<'_> {
         stored: &Holdings,
     ) -> Result<Holdings> {
         self.replan(&mut holdings, types)?;
-        let divided = holdings.divided_flights(self.fleets.selection, stored);
+        let divided = holdings.divided_flights(self.selection, stored);
         holdings = self.reassign(&holdings, divided)?.unwrap_or(holdings);
         while let Some(returned) = self.return_to_own_types(&holdings)? {
             holdings = returned;
@@ -150,15 +141,15 @@ impl Upkeep<'_> {
             let borrowed = self.on_other_types(holdings);
             let replanner = self.replanners.entry(aircraft_type).or_default();
             for _ in 0..ROUNDS_MAX {
-                let fleet = FleetTask::of(self.fleets, holdings, aircraft_type)?;
-                let routing = cancellable(self.fleets.limits, |stopped| {
+                let fleet = FleetTask::of(self.selection, self.routes, holdings, aircraft_type)?;
+                let routing = cancellable(self.selection.limits, |stopped| {
                     replanner.improve(&fleet.task, stopped)
                 })?;
                 if !routing.is_better {
                     break;
                 }
                 fleet.apply(&routing, holdings);
-                holdings.release_open_ferries(self.fleets.selection);
+                holdings.release_open_ferries(self.selection);
             }
 
             let opened = borrowed.iter().filter(|flight| holdings.legs[flight[0]] == Holder::Open);
@@ -170,7 +161,7 @@ impl Upkeep<'_> {
     /// Returns a plan in which some flights have left another type's airplane for their own type.
     fn return_to_own_types(&mut self, holdings: &Holdings) -> Result<Option<Holdings>> {
         let mut flights = self.on_other_types(holdings);
-        let continuing = holdings.continuing_legs(self.fleets.selection);
+        let continuing = holdings.continuing_legs(self.selection);
         flights.retain(|flight| !continuing.contains(&flight[0]));
         self.reassign(holdings, flights)
     }
@@ -221,7 +212,7 @@ impl Upkeep<'_> {
 
     /// Returns the flights that an airplane of another type has, although their own type has airplanes.
     fn on_other_types(&self, holdings: &Holdings) -> Vec<Vec<usize>> {
-        let mut flights = holdings.flights(self.fleets.selection);
+        let mut flights = holdings.flights(self.selection);
         flights.retain(|flight| {
             let own = self.leg(flight[0]).aircraft_type;
             self.airplane(holdings, flight[0]).is_some_and(|it| it.aircraft_type != own)
@@ -235,17 +226,19 @@ impl Upkeep<'_> {
     fn harm(&self, holdings: &Holdings) -> Result<(i64, i64)> {
         let mut violations = 0;
         for aircraft_type in &self.types {
-            violations += FleetTask::of(self.fleets, holdings, *aircraft_type)?.task.violations();
+            violations += FleetTask::of(self.selection, self.routes, holdings, *aircraft_type)?
+                .task
+                .violations();
         }
         Ok((violations, holdings.open_legs().map(|leg| worth(self.leg(leg))).sum()))
     }
 
     fn leg(&self, at: usize) -> &Leg {
-        &self.fleets.selection.legs.all()[at]
+        &self.selection.legs.all()[at]
     }
 
     fn airplane(&self, holdings: &Holdings, leg: usize) -> Option<AirplaneRow> {
-        holdings.legs[leg].route().map(|route| self.fleets.routes[route].airplane)
+        holdings.legs[leg].route().map(|route| self.routes[route].airplane)
     }
 }
 
@@ -272,7 +265,6 @@ impl Plan {
     /// Adds the new ferry flights, which get their numbers in the order of time.
     fn add_ferries(
         &mut self,
-        snapshot: &Snapshot,
         selection: &Selection<'_>,
         holdings: &Holdings,
         new_id: &dyn Fn() -> LegId,
@@ -286,7 +278,7 @@ impl Plan {
         }
         added.sort_by_key(|(route, ferry)| (ferry.block.departure(), *route));
 
-        let mut legs = FerryLegs::new(snapshot, selection.legs, &self.deleted)?;
+        let mut legs = FerryLegs::new(selection.snapshot, selection.legs, &self.deleted)?;
         for (route, ferry) in added {
             let route = &mut self.routes[route];
             let leg = legs.leg(ferry, route.airplane.aircraft_type, new_id())?;

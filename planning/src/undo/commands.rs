@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{
-    AggregateId, BlockTime, Children, Command, Filing, FlightId, Leg, LegId, RotationId, RowState,
+    AggregateId, BlockTime, Children, Command, Filing, FlightId, Leg, LegId, RotationId, RowKey,
+    RowState,
 };
 use rotabase_executor::tables::CommandRequest;
 use rotabase_executor::tables::command::{CommandRequests, request};
@@ -17,7 +18,7 @@ use rotabase_values::error::{Result, SqlError};
 use super::fields::{OwnerRow, PlacedLeg, changed_children, difference};
 use super::obstacle::{self, Changed, Obstacle, culprit, is_moved};
 use super::state::{State, aggregate};
-use super::{Limits, SubjectUndo, SubjectUndos, UndoPlan};
+use super::{Limits, SubjectUndo, SubjectUndos};
 
 /// Builds the commands that take each subject in `works` to its target state, or returns the first obstacle to
 /// executing them.
@@ -25,7 +26,7 @@ pub(super) fn commands(
     snapshot: &Snapshot,
     works: &SubjectUndos,
     limits: &Limits,
-) -> Result<std::result::Result<UndoPlan, Obstacle>> {
+) -> Result<Result<Vec<CommandRequest>, Obstacle>> {
     let mut plan = Plan { restores: true, ..Plan::default() };
     for (subject, work) in works.iter().filter(|(_, work)| work.now != work.back) {
         limits.check()?;
@@ -34,7 +35,7 @@ pub(super) fn commands(
             return Ok(Err(Obstacle::Changed(Changed { what, by })));
         }
     }
-    if let Some(changed) = plan.obstacle(snapshot, works, limits)? {
+    if let Some(changed) = (ConflictSearch { snapshot, works, limits }).first(&plan.filled)? {
         return Ok(Err(Obstacle::Changed(changed)));
     }
     plan.finish(snapshot).map(Ok)
@@ -51,7 +52,7 @@ pub(crate) fn valid_commands(
         limits.check()?;
         plan.take(*subject, work).map_err(SqlError::internal)?;
     }
-    Ok(plan.finish(snapshot)?.commands)
+    plan.finish(snapshot)
 }
 
 /// The commands of an undo, grouped into phases in execution order.
@@ -73,7 +74,7 @@ struct Plan {
 }
 
 impl Plan {
-    fn take(&mut self, subject: Subject, work: &SubjectUndo) -> std::result::Result<(), String> {
+    fn take(&mut self, subject: Subject, work: &SubjectUndo) -> Result<(), String> {
         match (subject, &work.now, &work.back) {
             (_, State::Owner(now), State::Owner(back)) => {
                 let id = aggregate(subject).ok_or("a leg has the state of an aggregate")?;
@@ -102,14 +103,14 @@ impl Plan {
         {
             let commands = column_commands(now.map(|it| &it.row), &back.row);
             self.phase(id).extend(commands.into_iter().map(|command| request(id, command)));
-        } else if now.is_some_and(|now| now.rotations() == back.rotations()) {
+        } else if now.is_some_and(|now| now.rotations == back.rotations) {
             return self.children(id, now.map(|it| &it.children), &back.children);
         }
-        let assigned = now.map_or_default(OwnerRow::rotations);
-        for rotation in difference(assigned, back.rotations()) {
+        let assigned = now.map_or_default(|it| &it.rotations[..]);
+        for rotation in difference(assigned, &back.rotations) {
             self.then.push(request(id, Command::UnassignRotation(Some(*rotation))));
         }
-        for rotation in difference(back.rotations(), assigned) {
+        for rotation in difference(&back.rotations, assigned) {
             self.then.push(request(AggregateId::Rotation(*rotation), Command::RequireRotation));
             self.then.push(request(id, Command::AddRotation(*rotation)));
         }
@@ -140,11 +141,7 @@ impl Plan {
         self.then.extend(commands.map(|command| request(id, command)));
     }
 
-    fn leg(
-        &mut self,
-        now: Option<&PlacedLeg>,
-        back: Option<&PlacedLeg>,
-    ) -> std::result::Result<(), String> {
+    fn leg(&mut self, now: Option<&PlacedLeg>, back: Option<&PlacedLeg>) -> Result<(), String> {
         let Some(back) = back else {
             let gone = now.map(|now| remove_leg(&now.leg, now.rotation));
             self.legs.push(gone.into_iter().collect());
@@ -175,69 +172,7 @@ impl Plan {
         self.then.push(request(AggregateId::Flight(flight), command));
     }
 
-    /// Returns the first conflict: an overlapping leg, a missing rotation, or a rotation to remove that is still in
-    /// use.
-    fn obstacle(
-        &self,
-        snapshot: &Snapshot,
-        works: &SubjectUndos,
-        limits: &Limits,
-    ) -> Result<Option<Changed>> {
-        // This check comes first, because the others would report such a rotation as deleted.
-        for (subject, work) in works {
-            limits.check()?;
-            if let (Subject::Rotation(id), State::Owner(None)) = (subject, &work.back)
-                && work.now != work.back
-                && let Some(changed) = still_used(snapshot, works, *id, &work.now, limits)?
-            {
-                return Ok(Some(changed));
-            }
-        }
-
-        let mut staying: BTreeMap<RotationId, Vec<(BlockTime, LegId)>> = BTreeMap::new();
-        for work in works.values() {
-            let State::Leg(Some(back)) = &work.back else { continue };
-            if let Some(rotation) = back.rotation.filter(|it| self.filled.contains_key(it)) {
-                let block = BlockTime::new(back.departure, back.arrival);
-                staying.entry(rotation).or_default().extend(block.map(|it| (it, back.leg.id)));
-            }
-        }
-        for (rotation, legs) in &self.filled {
-            limits.check()?;
-            let found = match missing(snapshot, works, *rotation, &obstacle::leg(&legs[0]), limits)?
-            {
-                Some(missing) => Some(missing),
-                None => {
-                    let staying = staying.remove(rotation).unwrap_or_default();
-                    overlap_conflict(snapshot, works, (*rotation, legs), staying, limits)?
-                }
-            };
-            if found.is_some() {
-                return Ok(found);
-            }
-        }
-        for (subject, work) in works {
-            limits.check()?;
-            let found = match (subject, &work.back) {
-                (Subject::Airplane(registration), State::Owner(Some(back)))
-                    if work.now != work.back =>
-                {
-                    let name = format!("airplane {registration}");
-                    let missing = |rotation: &RotationId| {
-                        missing(snapshot, works, *rotation, &name, limits).transpose()
-                    };
-                    back.rotations().iter().find_map(missing).transpose()?
-                }
-                _ => None,
-            };
-            if found.is_some() {
-                return Ok(found);
-            }
-        }
-        Ok(None)
-    }
-
-    fn finish(mut self, snapshot: &Snapshot) -> Result<UndoPlan> {
+    fn finish(mut self, snapshot: &Snapshot) -> Result<Vec<CommandRequest>> {
         let order = arrange(&mut self.legs.iter_mut().collect::<Vec<_>>());
         let mut commands = self.first;
         match order {
@@ -257,7 +192,7 @@ impl Plan {
                 break;
             }
         }
-        Ok(UndoPlan { commands })
+        Ok(commands)
     }
 }
 
@@ -297,7 +232,7 @@ fn column_commands(now: Option<&RowState>, back: &RowState) -> Vec<Command> {
 }
 
 /// Builds the restored leg. Fails if a later change to one of its times would make it arrive no later than it departs.
-pub(crate) fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
+pub(crate) fn leg_of(back: &PlacedLeg) -> Result<Leg, String> {
     let leg = back.leg;
     let block = BlockTime::new(back.departure, back.arrival).ok_or_else(|| {
         let leg = obstacle::leg(&leg);
@@ -313,98 +248,152 @@ pub(crate) fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
     })
 }
 
-/// Returns a conflict if rotation `id` will not exist after the undo. `what` names the leg or airplane that needs it.
-fn missing(
-    snapshot: &Snapshot,
-    works: &SubjectUndos,
-    id: RotationId,
-    what: &str,
-    limits: &Limits,
-) -> Result<Option<Changed>> {
-    let subject = Subject::Rotation(id);
-    let is_there = match works.get(&subject) {
-        Some(work) => !matches!(work.back, State::Owner(None)),
-        None => snapshot.rotation(id)?.is_some(),
-    };
-    if is_there {
-        return Ok(None);
-    }
-    let by = culprit(snapshot, subject, &|_, is, _| matches!(is, State::Owner(None)), limits)?;
-    let rotation = obstacle::rotation(id, None);
-    Ok(Some(Changed { what: format!("The {rotation} of {what} was deleted"), by }))
+/// Checks the target states of an undo against the rows that it does not change.
+struct ConflictSearch<'a> {
+    snapshot: &'a Snapshot,
+    works: &'a SubjectUndos,
+    limits: &'a Limits,
 }
 
-/// Returns a conflict if any two legs of the rotation would overlap after the undo. `legs` are the legs that are
-/// restored into the rotation or retimed within it. `staying` holds the target times of the rotation's legs that the
-/// undone changes touched.
-fn overlap_conflict(
-    snapshot: &Snapshot,
-    works: &SubjectUndos,
-    (rotation, legs): (RotationId, &[Leg]),
-    staying: Vec<(BlockTime, LegId)>,
-    limits: &Limits,
-) -> Result<Option<Changed>> {
-    let mut all: Vec<(BlockTime, LegId)> = Vec::new();
-    for leg in snapshot.rotation_legs(rotation)? {
-        if !works.contains_key(&Subject::Leg(leg.id)) {
-            all.extend(BlockTime::new(leg.departure, leg.arrival).map(|block| (block, leg.id)));
+impl ConflictSearch<'_> {
+    /// Returns the first conflict: an overlapping leg, a missing rotation, or a rotation to remove that is still in
+    /// use. `filled` is that of the [`Plan`].
+    fn first(&self, filled: &BTreeMap<RotationId, Vec<Leg>>) -> Result<Option<Changed>> {
+        let Self { works, limits, .. } = *self;
+        // This check comes first, because the others would report such a rotation as deleted.
+        for (subject, work) in works {
+            limits.check()?;
+            if let (Subject::Rotation(id), State::Owner(None)) = (subject, &work.back)
+                && work.now != work.back
+                && let Some(changed) = self.still_used(*id, &work.now)?
+            {
+                return Ok(Some(changed));
+            }
         }
-    }
-    let others: BTreeSet<LegId> = all.iter().map(|(_, id)| *id).collect();
-    all.extend(staying);
-    all.sort_unstable_by_key(|(block, id)| (block.departure(), *id));
-    let Some(pair) = all.windows(2).find(|pair| pair[0].0.overlaps(pair[1].0)) else {
-        return Ok(None);
-    };
-    let (blocking, blocked) =
-        if others.contains(&pair[0].1) { (pair[0].1, pair[1].1) } else { (pair[1].1, pair[0].1) };
-    let blocked = legs.iter().find(|leg| leg.id == blocked).unwrap_or(&legs[0]);
-    let name = match snapshot.leg(blocking)? {
-        Some(row) => obstacle::leg(&row.leg),
-        None => format!("leg {blocking}"),
-    };
-    let what = format!(
-        "Restoring {} would overlap {name}, which was placed there later",
-        obstacle::leg(blocked)
-    );
-    let by = culprit(snapshot, Subject::Leg(blocking), &is_moved, limits)?;
-    Ok(Some(Changed { what, by }))
-}
 
-/// Returns a conflict if a rotation that the undo removes would still have legs or an airplane.
-fn still_used(
-    snapshot: &Snapshot,
-    works: &SubjectUndos,
-    id: RotationId,
-    now: &State,
-    limits: &Limits,
-) -> Result<Option<Changed>> {
-    let name = obstacle::rotation(id, now.owner().and_then(OwnerRow::name));
-    let legs = snapshot.rotation_legs(id)?;
-    let stays = |leg| works.get(&Subject::Leg(leg)).is_none_or(|work| is_in(&work.back, id));
-    let mut left = legs.iter().filter(|leg| stays(leg.id));
-    if let Some(first) = left.next() {
-        let row = snapshot.leg(first.id)?;
-        let leg = row.map_or_else(|| format!("leg {}", first.id), |row| obstacle::leg(&row.leg));
-        let what = match left.count() {
-            0 => format!("The {name} was later given {leg}"),
-            more => format!("The {name} was later given {leg} and {more} more"),
+        let mut staying: BTreeMap<RotationId, Vec<(BlockTime, LegId)>> = BTreeMap::new();
+        for work in works.values() {
+            let State::Leg(Some(back)) = &work.back else { continue };
+            if let Some(rotation) = back.rotation.filter(|it| filled.contains_key(it)) {
+                let block = BlockTime::new(back.departure, back.arrival);
+                staying.entry(rotation).or_default().extend(block.map(|it| (it, back.leg.id)));
+            }
+        }
+        for (rotation, legs) in filled {
+            limits.check()?;
+            if let Some(changed) = self.missing(*rotation, &obstacle::leg(&legs[0]))? {
+                return Ok(Some(changed));
+            }
+            let staying = staying.remove(rotation).unwrap_or_default();
+            if let Some(changed) = self.overlap(*rotation, legs, staying)? {
+                return Ok(Some(changed));
+            }
+        }
+        for (subject, work) in works {
+            limits.check()?;
+            if let (Subject::Airplane(registration), State::Owner(Some(back))) =
+                (subject, &work.back)
+                && work.now != work.back
+            {
+                let name = format!("airplane {registration}");
+                for rotation in &back.rotations {
+                    if let Some(changed) = self.missing(*rotation, &name)? {
+                        return Ok(Some(changed));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns a conflict if rotation `id` will not exist after the undo. `what` names the leg or airplane that needs it.
+    fn missing(&self, id: RotationId, what: &str) -> Result<Option<Changed>> {
+        let Self { snapshot, works, limits } = *self;
+        let subject = Subject::Rotation(id);
+        let is_there = match works.get(&subject) {
+            Some(work) => !matches!(work.back, State::Owner(None)),
+            None => snapshot.rotation(id)?.is_some(),
         };
-        let comes = |was: &State, is: &State, _: &Record| is_in(is, id) && !is_in(was, id);
-        let by = culprit(snapshot, Subject::Leg(first.id), &comes, limits)?;
-        return Ok(Some(Changed { what, by }));
-    }
-    for airplane in snapshot.airplanes_of_rotation(id)? {
-        let subject = Subject::Airplane(airplane.registration);
-        if works.get(&subject).is_some_and(|work| !flies(&work.back, id)) {
-            continue;
+        if is_there {
+            return Ok(None);
         }
-        let what = format!("The {name} was later assigned to airplane {}", airplane.registration);
-        let by =
-            culprit(snapshot, subject, &|was, is, _| flies(is, id) && !flies(was, id), limits)?;
-        return Ok(Some(Changed { what, by }));
+        let by = culprit(snapshot, subject, &|_, is, _| matches!(is, State::Owner(None)), limits)?;
+        let rotation = obstacle::rotation(id, None);
+        Ok(Some(Changed { what: format!("The {rotation} of {what} was deleted"), by }))
     }
-    Ok(None)
+
+    /// Returns a conflict if any two legs of the rotation would overlap after the undo. `legs` are the legs that are
+    /// restored into the rotation or retimed within it. `staying` holds the target times of the rotation's legs that the
+    /// undone changes touched.
+    fn overlap(
+        &self,
+        rotation: RotationId,
+        legs: &[Leg],
+        staying: Vec<(BlockTime, LegId)>,
+    ) -> Result<Option<Changed>> {
+        let Self { snapshot, works, limits } = *self;
+        let mut all: Vec<(BlockTime, LegId)> = Vec::new();
+        for leg in snapshot.rotation_legs(rotation)? {
+            if !works.contains_key(&Subject::Leg(leg.id)) {
+                all.extend(BlockTime::new(leg.departure, leg.arrival).map(|block| (block, leg.id)));
+            }
+        }
+        let others: BTreeSet<LegId> = all.iter().map(|(_, id)| *id).collect();
+        all.extend(staying);
+        all.sort_unstable_by_key(|(block, id)| (block.departure(), *id));
+        let Some(pair) = all.windows(2).find(|pair| pair[0].0.overlaps(pair[1].0)) else {
+            return Ok(None);
+        };
+        let (blocking, blocked) = if others.contains(&pair[0].1) {
+            (pair[0].1, pair[1].1)
+        } else {
+            (pair[1].1, pair[0].1)
+        };
+        let blocked = legs.iter().find(|leg| leg.id == blocked).unwrap_or(&legs[0]);
+        let name = match snapshot.leg(blocking)? {
+            Some(row) => obstacle::leg(&row.leg),
+            None => format!("leg {blocking}"),
+        };
+        let what = format!(
+            "Restoring {} would overlap {name}, which was placed there later",
+            obstacle::leg(blocked)
+        );
+        let by = culprit(snapshot, Subject::Leg(blocking), &is_moved, limits)?;
+        Ok(Some(Changed { what, by }))
+    }
+
+    /// Returns a conflict if a rotation that the undo removes would still have legs or an airplane.
+    fn still_used(&self, id: RotationId, now: &State) -> Result<Option<Changed>> {
+        let Self { snapshot, works, limits } = *self;
+        let name = obstacle::rotation(id, now.owner().and_then(OwnerRow::name));
+        let legs = snapshot.rotation_legs(id)?;
+        let stays = |leg| works.get(&Subject::Leg(leg)).is_none_or(|work| is_in(&work.back, id));
+        let mut left = legs.iter().filter(|leg| stays(leg.id));
+        if let Some(first) = left.next() {
+            let row = snapshot.leg(first.id)?;
+            let leg =
+                row.map_or_else(|| format!("leg {}", first.id), |row| obstacle::leg(&row.leg));
+            let what = match left.count() {
+                0 => format!("The {name} was later given {leg}"),
+                more => format!("The {name} was later given {leg} and {more} more"),
+            };
+            let comes = |was: &State, is: &State, _: &Record| is_in(is, id) && !is_in(was, id);
+            let by = culprit(snapshot, Subject::Leg(first.id), &comes, limits)?;
+            return Ok(Some(Changed { what, by }));
+        }
+        for airplane in snapshot.airplanes_of_rotation(id)? {
+            let subject = Subject::Airplane(airplane.registration);
+            if works.get(&subject).is_some_and(|work| !flies(&work.back, id)) {
+                continue;
+            }
+            let what =
+                format!("The {name} was later assigned to airplane {}", airplane.registration);
+            let by =
+                culprit(snapshot, subject, &|was, is, _| flies(is, id) && !flies(was, id), limits)?;
+            return Ok(Some(Changed { what, by }));
+        }
+        Ok(None)
+    }
 }
 
 fn is_in(leg: &State, id: RotationId) -> bool {
@@ -412,5 +401,5 @@ fn is_in(leg: &State, id: RotationId) -> bool {
 }
 
 fn flies(airplane: &State, id: RotationId) -> bool {
-    airplane.owner().is_some_and(|it| it.rotations().binary_search(&id).is_ok())
+    airplane.owner().is_some_and(|it| it.has(RowKey::Assignment(id)))
 }

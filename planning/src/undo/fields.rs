@@ -107,11 +107,6 @@ pub(crate) struct OwnerRow {
 }
 
 impl OwnerRow {
-    /// Returns the rotations of an airplane, sorted.
-    pub(crate) fn rotations(&self) -> &[RotationId] {
-        &self.rotations
-    }
-
     /// Returns whether an airplane has the assignment or maintenance period `key`.
     pub(crate) fn has(&self, key: RowKey) -> bool {
         match key {
@@ -304,7 +299,7 @@ impl Fields for OwnerRow {
         Field {
             name: "rotation_id",
             leg: None,
-            is_same: |_, one, other| one.rotations() == other.rotations(),
+            is_same: |_, one, other| one.rotations == other.rotations,
             revert: |_, change, back| revert_rotations(change, back),
         },
         children!("ground time rule" of Airport),
@@ -361,7 +356,7 @@ fn revert_times(change: &RowVersions<'_, MaintenancePeriod>, back: &mut Maintena
 /// assignment is reverted independently.
 fn revert_rotations(change: &RowVersions<'_, OwnerRow>, back: &mut OwnerRow) -> bool {
     let back = &mut back.rotations;
-    let [found, left, now] = [change.found, change.left, change.now].map(OwnerRow::rotations);
+    let [found, left, now] = [change.found, change.left, change.now].map(|it| &it.rotations[..]);
     if [found, left, now].iter().all(|rotations| rotations.len() < 2) {
         *back = found.to_vec();
         return left == now;

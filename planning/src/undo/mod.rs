@@ -59,13 +59,6 @@ pub fn limits(cancel: &Cancel, pool: &Arc<MemoryPool>) -> Limits {
     Limits::new(cancel, Reservation::new(&Budget::new(usize::MAX, pool)))
 }
 
-/// The plan for undoing a set of changes.
-#[derive(Clone, Debug, Default)]
-pub struct UndoPlan {
-    /// The commands, in execution order.
-    pub commands: Vec<CommandRequest>,
-}
-
 /// A kind of SQL write statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WriteKind {
@@ -85,12 +78,12 @@ pub(crate) struct SubjectUndo {
 
 pub(crate) type SubjectUndos = BTreeMap<Subject, SubjectUndo>;
 
-/// Plans one atomic undo of the changes `ids` against `snapshot`, or returns the obstacle that prevents it.
+/// Returns the commands of one atomic undo of the changes `ids` in execution order, or the obstacle that prevents it.
 pub fn undo(
     snapshot: &Snapshot,
     ids: &[Uuid],
     limits: &Limits,
-) -> Result<Result<UndoPlan, Obstacle>> {
+) -> Result<Result<Vec<CommandRequest>, Obstacle>> {
     let mut changes = Vec::with_capacity(ids.len());
     for id in ids.iter().copied().collect::<BTreeSet<_>>() {
         limits.check()?;

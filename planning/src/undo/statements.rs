@@ -44,9 +44,9 @@ pub fn reversing_statements(
 fn statement_between(subject: Subject, from: &State, to: &State) -> (Target, WriteKind) {
     if let Some((from, to)) = from.owner().zip(to.owner())
         && from.has_columns_of(to)
-        && from.rotations() != to.rotations()
+        && from.rotations != to.rotations
     {
-        let assigns = difference(from.rotations(), to.rotations()).next().is_none();
+        let assigns = difference(&from.rotations, &to.rotations).next().is_none();
         return (Target::AirplaneRotations, statement(!assigns, assigns));
     }
     let target = match subject {

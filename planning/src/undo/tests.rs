@@ -68,13 +68,13 @@ impl World {
         let snapshot = self.follower.projections.snapshot();
         let id = transaction_of(statement);
         let Ok(undoing) = undo(&snapshot, &[id], &unlimited()).unwrap() else { return false };
-        for command in &undoing.commands {
+        for command in &undoing {
             if let Some(version) = command.expected_version {
                 assert_eq!(version, snapshot.version(&command.id).unwrap());
             }
         }
         let commands: Vec<(AggregateId, Command)> =
-            undoing.commands.into_iter().map(|it| (it.id, it.command)).collect();
+            undoing.into_iter().map(|it| (it.id, it.command)).collect();
         assert!(self.model.execute(&commands), "the planned commands are accepted: {commands:?}");
         self.follow();
         true

@@ -87,7 +87,7 @@ impl Undoable {
         let undoing = undo(seen, &[change], &limits(&Cancel::default(), &MemoryPool::unlimited()))
             .ok()?
             .ok()?;
-        let commands = undoing.commands.into_iter();
+        let commands = undoing.into_iter();
         let requests =
             commands.map(|it| Request::new(it.id, it.command).expecting(it.expected_version));
         let requests: Vec<_> = requests.collect();

@@ -29,19 +29,19 @@ pub(super) fn chain_open_legs(
 ) -> Result<ComputedChange> {
     let (open, new_id) = (open_legs(arguments)?, rotation_ids(context));
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
-        let mut selection = open.select(snapshot, &|| cancel.check())?;
+        let mut selection = open.select(snapshot, &cancel)?;
         let minimums = GroundMinimums::read(snapshot)?;
         let mut filings = Filings::default();
         filings.read(snapshot, selection.selected(), &cancel)?;
-        selection.add_related(snapshot, filings.onward_flights(), &|| cancel.check())?;
+        selection.add_related(snapshot, filings.onward_flights(), &cancel)?;
         filings.read(snapshot, selection.related(), &cancel)?;
         let (legs, selected) = (selection.all(), selection.selected().len());
         let (minimum, filed) = (|leg: &Leg| minimums.after(leg), |leg: &Leg| filings.of(leg));
         let chained = chain_legs(&ChainInput { legs, selected, minimum: &minimum, filed: &filed });
 
         let mut turns = NewTurns::new(snapshot, &minimums);
-        for [leg, next] in chained.rotations.iter().flat_map(|it| it.array_windows()) {
-            turns.add_chained(&legs[*leg], &legs[*next]);
+        for (leg, next) in chained.turns(legs) {
+            turns.add_chained(leg, next);
         }
         turns.check()?;
 

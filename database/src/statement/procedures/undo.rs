@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::env::Timestamp;
-use rotabase_planning::undo::{self, Limits, Obstacle, SecondAirplane, UndoPlan, WriteKind};
+use rotabase_planning::undo::{self, Limits, Obstacle, SecondAirplane, WriteKind};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Remedy, Result, SqlError, error};
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::tables::Target;
+use rotabase_queries::tables::{CommandRequest, Target};
 use rotabase_queries::types::Datum;
 use uuid::Uuid;
 
@@ -31,7 +31,7 @@ pub(super) fn undo(context: &StatementContext, arguments: &[Datum]) -> Result<Co
     let mut change = ComputedChange::new(Origin::Restored, move |snapshot, limits| {
         refuse_repairs(snapshot, &ids)?;
         match plan(snapshot, &ids, limits)? {
-            Ok((UndoPlan { commands }, doubled)) => {
+            Ok((commands, doubled)) => {
                 let readable: Vec<_> = privileges.readable.iter().map(|it| it.table()).collect();
                 let notices = second_airplanes::warnings("undo", &doubled, &readable);
                 Ok(Computation { notices, ..commands.into() })
@@ -47,14 +47,13 @@ pub(super) fn undo(context: &StatementContext, arguments: &[Datum]) -> Result<Co
     Ok(change)
 }
 
-/// Plans an undo, and returns it with the rows that regain a second airplane. An airplane that came later is an obstacle.
-fn plan(
-    snapshot: &Snapshot,
-    ids: &[Uuid],
-    limits: &Limits,
-) -> Result<Result<(UndoPlan, Vec<SecondAirplane>), Obstacle>> {
-    let plan = match undo::undo(snapshot, ids, limits)? {
-        Ok(plan) => plan,
+/// The commands of an undo, and the rows that regain a second airplane.
+type Undo = (Vec<CommandRequest>, Vec<SecondAirplane>);
+
+/// Plans an undo. An airplane that came later is an obstacle.
+fn plan(snapshot: &Snapshot, ids: &[Uuid], limits: &Limits) -> Result<Result<Undo, Obstacle>> {
+    let commands = match undo::undo(snapshot, ids, limits)? {
+        Ok(commands) => commands,
         Err(obstacle) => return Ok(Err(obstacle)),
     };
 
@@ -62,13 +61,13 @@ fn plan(
     for id in ids {
         oldest = snapshot.change(*id)?.map_or(oldest, |it| oldest.min(it.timestamp));
     }
-    let doubled = undo::second_airplanes(snapshot, &plan.commands, limits)?;
+    let doubled = undo::second_airplanes(snapshot, &commands, limits)?;
     for row in &doubled {
         if let Some(later) = row.later_change(snapshot, oldest, limits)? {
             return Ok(Err(Obstacle::Changed(later)));
         }
     }
-    Ok(Ok((plan, doubled)))
+    Ok(Ok((commands, doubled)))
 }
 
 /// The privileges of the session's role that decide how an obstacle to an undo is reported.
