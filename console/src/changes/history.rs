@@ -4,13 +4,14 @@
 
 use rotabase_queries::error::SqlError;
 use rotabase_queries::tables::{Target, sample_changes};
+use serde::Deserialize;
 use uuid::Uuid;
 
 use super::aircraft::Assignments;
 use super::difference::{Difference, phrases};
 use crate::error::{HttpError, Result, SqlResult};
 use crate::format::{counted, description};
-use crate::sessions::{AuthenticatedRequest, FromRow, Row, parse_id};
+use crate::sessions::AuthenticatedRequest;
 
 /// The query for [`ChangeRow`]s.
 pub(crate) const CHANGES: &str =
@@ -30,10 +31,11 @@ pub(crate) const IMPORT_NOTE: &str = "Import of ";
 const SEASON_NOTE: &str = "Season planned";
 
 /// The numbers of rows that a change affected.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Deserialize)]
 pub(crate) struct Extent {
     pub(crate) legs: u64,
     /// The numbers of rotations, airplanes and airports.
+    #[serde(rename = "rotations")]
     pub(crate) others: [u64; 3],
 }
 
@@ -55,33 +57,20 @@ impl std::fmt::Display for Extent {
 }
 
 /// A row of the `changes` table.
-#[derive(Debug)]
+#[derive(Debug, Deserialize)]
 pub(crate) struct ChangeRow {
     pub(crate) id: Uuid,
+    #[serde(rename = "changed_at")]
     pub(crate) at: String,
+    #[serde(rename = "changed_by")]
     pub(crate) by: String,
     pub(crate) application: String,
     pub(crate) note: Option<String>,
+    #[serde(rename = "legs")]
     pub(crate) extent: Extent,
-    /// The ids of the changes that this one undoes.
-    pub(crate) undoes: Vec<String>,
+    /// The ids of the changes that this one undoes, with spaces between them.
+    pub(crate) undoes: Option<String>,
     pub(crate) undone_by: Option<String>,
-}
-
-impl FromRow for ChangeRow {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        let undoes = row.get::<Option<String>>("undoes")?.unwrap_or_default();
-        Ok(Self {
-            id: parse_id(&row.get::<String>("id")?)?,
-            at: row.get("changed_at")?,
-            by: row.get("changed_by")?,
-            application: row.get("application")?,
-            note: row.get("note")?,
-            extent: Extent { legs: row.get("legs")?, others: row.get("rotations")? },
-            undoes: undoes.split_whitespace().map(str::to_owned).collect(),
-            undone_by: row.get("undone_by")?,
-        })
-    }
 }
 
 impl ChangeRow {

@@ -7,10 +7,10 @@ use rotabase_sheets::tables::Kind;
 use serde::Deserialize;
 
 use super::common::{Reader, layout, listing};
-use crate::error::{Result, SqlResult};
+use crate::error::Result;
 use crate::exchange::reports::{REPORTS, Report, SEASON_FLEET, Selection};
 use crate::format::{Address, counted, or_blank, time};
-use crate::sessions::{AuthenticatedRequest, FromRow, Row, TextRow};
+use crate::sessions::{AuthenticatedRequest, TextRow};
 
 /// The query parameters besides the selection.
 #[derive(Debug, Default, Deserialize)]
@@ -110,16 +110,12 @@ async fn body(
 }
 
 /// A row of [`SEASON_FLEET`].
+#[derive(Deserialize)]
 struct FleetRow {
+    #[serde(rename = "aircraft_type")]
     cells: TextRow,
     needed: u64,
     note: Option<String>,
-}
-
-impl FromRow for FleetRow {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self { cells: row.at(0)?, needed: row.get("needed")?, note: row.get("note")? })
-    }
 }
 
 /// Renders the number of aircraft that the whole schedule needs. A failure does not prevent the rest of the page.

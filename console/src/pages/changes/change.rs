@@ -157,7 +157,7 @@ pub(super) fn violations_link(change: &ChangeRow, text: &str) -> Html {
 pub(super) fn undo_links(change: &ChangeRow) -> Html {
     html! {
         @if let Some(undo) = &change.undone_by { a.badge href=(Address::of_change(undo, "")) { "undone" } " " }
-        @for other in &change.undoes { a.badge href=(Address::of_change(other, "")) { "undo of an earlier change" } " " }
+        @for other in or_blank(&change.undoes).split_whitespace() { a.badge href=(Address::of_change(other, "")) { "undo of an earlier change" } " " }
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_queries::error::SqlError;
 use rotabase_queries::tables::Target;
+use serde::Deserialize;
 use serde_json::Value;
 
 use super::conflict::{PlanRows, Versions, plan_rows};
@@ -70,19 +71,12 @@ pub(super) struct Changes {
 }
 
 /// A rotation with one of its airplanes.
+#[derive(Deserialize)]
 struct Owner {
     id: String,
     registration: Option<String>,
+    #[serde(rename = "name")]
     rotation: Rotation,
-}
-
-impl FromRow for Owner {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        let departure: Option<String> = row.get("first_departure")?;
-        let times = departure.zip(row.get::<Option<String>>("last_arrival")?).map(Into::into);
-        let rotation = Rotation { name: row.get("name")?, times };
-        Ok(Self { id: row.get("id")?, registration: row.get("registration")?, rotation })
-    }
 }
 
 /// The ways in which the page refers to rotations.

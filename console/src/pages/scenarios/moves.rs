@@ -2,15 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use serde::Deserialize;
 use serde_json::Value;
 
 use crate::changes::{Difference, given_name, registrations, text};
 use crate::format::time;
 
 /// The name, the first departure and the last arrival of a rotation.
-#[derive(Debug)]
+#[derive(Debug, Deserialize)]
 pub(super) struct Rotation {
     pub(super) name: Option<String>,
+    #[serde(rename = "first_departure")]
     pub(super) times: Option<[String; 2]>,
 }
 
