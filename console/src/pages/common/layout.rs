@@ -32,40 +32,6 @@ const FLEET_PAGES: [&str; 2] = ["/violations", "/reports"];
 const STYLE: &str = "/assets/any/style.css";
 const ICON: &str = "/assets/any/pages/icon.svg";
 
-/// The state that the navigation bar displays.
-struct Head {
-    /// The planning pages that the role can read.
-    pages: Vec<(&'static str, &'static str)>,
-    /// The entries that are in the user menu, unless the role is an administrator or has no other pages.
-    technical_pages: [(&'static str, &'static str); 2],
-    /// Whether this node is a read replica.
-    is_replica: bool,
-    violations: u64,
-    /// The number of legs that need an aircraft and have none.
-    unassigned: u64,
-    alarm: Html,
-    scenarios: Selector,
-}
-
-async fn head(request: &AuthenticatedRequest) -> Result<Head> {
-    const RIGHTS: &str = "SELECT has_table_privilege('legs', 'SELECT'), pg_is_in_recovery(),
-        has_table_privilege('rotations', 'SELECT') AND has_table_privilege('airplanes', 'SELECT') AND has_table_privilege('airports', 'SELECT')";
-    let [may_read, is_replica, may_read_fleet]: [bool; 3] = request.row(RIGHTS, &[]).await?;
-    // Ignore a failed count, so that a partitioned node can still show its pages.
-    let counts = if may_read { counts(request).await.ok() } else { None };
-    let [violations, unassigned] = counts.unwrap_or_default();
-    let is_readable = |path| may_read && (may_read_fleet || !FLEET_PAGES.contains(&path));
-    Ok(Head {
-        pages: PLANNING_PAGES.into_iter().filter(|it| is_readable(it.0)).collect(),
-        technical_pages: [("/sql", "SQL"), ("/cluster", cluster_title(request).await)],
-        is_replica,
-        violations,
-        unassigned,
-        scenarios: Selector::read(request).await,
-        alarm: alarm::render(request),
-    })
-}
-
 /// Returns the name of the page at `/cluster`. The query also works on a partitioned node.
 pub(crate) async fn cluster_title(request: &AuthenticatedRequest) -> &'static str {
     const NODES: &str = "SELECT node FROM rotabase.nodes";
@@ -90,8 +56,8 @@ pub(crate) async fn page(
     body: Html,
 ) -> Response {
     describe_save(&format!("Your change on the page \"{title}\""));
-    let head = match head(request).await {
-        Ok(head) => head,
+    let header = match header(request, path).await {
+        Ok(header) => header,
         Err(refusal) => return failed(request, &refusal),
     };
     let files = &request.console.files;
@@ -100,9 +66,7 @@ pub(crate) async fn page(
         @if path != "/" { @for module in files.page_modules() { link rel="modulepreload" href=(module); } }
         (more)
     };
-    let body = html! {
-        (header(request, &head, path)) (head.scenarios.banner(request, path)) (unsaved::render(request)) (body)
-    };
+    let body = html! { (header) (unsaved::render(request)) (body) };
     let addresses = [files.address("style.css"), files.address("pages/icon.svg")];
     let scenario = request.scenario.as_ref().map_or_default(|name| format!("[{name}] "));
     document(&format!("{scenario}{title} · Rotabase"), &addresses, &more, &body).into_response()
@@ -208,39 +172,51 @@ pub(crate) fn refused(refusal: &HttpError, role: &str) -> Html {
     html! { h1 { (title) } p { (advice) } (error(refusal)) }
 }
 
-fn header(request: &AuthenticatedRequest, head: &Head, path: &str) -> Html {
+/// Renders the navigation bar, and the banner of a scenario.
+async fn header(request: &AuthenticatedRequest, path: &str) -> Result<Html> {
+    const RIGHTS: &str = "SELECT has_table_privilege('legs', 'SELECT'), pg_is_in_recovery(),
+        has_table_privilege('rotations', 'SELECT') AND has_table_privilege('airplanes', 'SELECT') AND has_table_privilege('airports', 'SELECT')";
+    let [may_read, is_replica, may_read_fleet]: [bool; 3] = request.row(RIGHTS, &[]).await?;
+    // Ignore a failed count, so that a partitioned node can still show its pages.
+    let counts = if may_read { counts(request).await.ok() } else { None };
+    let [violations, unassigned] = counts.unwrap_or_default();
+    let cluster_title = cluster_title(request).await;
+    let scenarios = Selector::read(request).await;
+
+    let is_readable = |path| may_read && (may_read_fleet || !FLEET_PAGES.contains(&path));
+    let pages: Vec<_> = PLANNING_PAGES.into_iter().filter(|it| is_readable(it.0)).collect();
     let entry = |(other, name): (&str, &str)| {
         html! {
             a href=(request.link(other)) aria-current=[(other == path).then_some("page")] {
                 (name)
-                @if other == "/violations" && head.violations > 0 { " " b.count { (grouped(head.violations)) } }
+                @if other == "/violations" && violations > 0 { " " b.count { (grouped(violations)) } }
                 @if other == "/changes" && request.scenario.is_none() { " " b.count.news hidden title="Changes by other users since your last visit" {} }
             }
         }
     };
-    let is_technical = request.is_administrator() || head.pages.is_empty();
+    let is_technical = request.is_administrator() || pages.is_empty();
     let is_temporary = request.console.options().is_temporary;
-    let technical_pages = || {
-        head.technical_pages.into_iter().filter(|(path, _)| !is_temporary || *path != "/cluster")
-    };
-    html! {
+    // These entries are in the user menu, unless the role is an administrator or has no other pages.
+    let technical_pages =
+        [Some(("/sql", "SQL")), (!is_temporary).then_some(("/cluster", cluster_title))];
+    Ok(html! {
         header.head.in-scenario[request.scenario.is_some()] {
             a.brand href=(request.link("/")) { "Rotabase" }
             nav aria-label="Pages" {
-                @for page in &head.pages {
+                @for page in &pages {
                     @if page.0 == "/changes" {
-                        a #unassigned href=(request.link("/unassigned")) hidden[head.unassigned == 0] aria-current=[(path == "/unassigned").then_some("page")] {
-                            "Unassigned " b.count { (grouped(head.unassigned)) }
+                        a #unassigned href=(request.link("/unassigned")) hidden[unassigned == 0] aria-current=[(path == "/unassigned").then_some("page")] {
+                            "Unassigned " b.count { (grouped(unassigned)) }
                         }
                     }
                     (entry(*page))
                 }
                 @if request.is_administrator() && !is_temporary { (entry(("/users", "Users"))) }
-                @if is_technical { @for page in technical_pages() { (entry(page)) } }
+                @if is_technical { @for page in technical_pages.into_iter().flatten() { (entry(page)) } }
             }
-            (head.scenarios.menu(request, path))
-            span #health role="status" { (head.alarm) }
-            @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
+            (scenarios.menu(request, path))
+            span #health role="status" { (alarm::render(request)) }
+            @if is_replica { span.state title="This node is a read replica." { "read-only" } }
             @if is_temporary {
                 a.state href=(request.link("/data")) title="Your files stay unchanged, and all edits are lost when rotabase check stops." {
                     "Edits are temporary: export to keep them"
@@ -250,15 +226,16 @@ fn header(request: &AuthenticatedRequest, head: &Head, path: &str) -> Html {
                 summary.role title="User menu" { (request.login.role) }
                 div {
                     ul {
-                        @if !head.is_replica && !is_temporary { li { (entry(("/password", "Change password"))) } }
-                        @if !is_technical { @for page in technical_pages() { li { (entry(page)) } } }
+                        @if !is_replica && !is_temporary { li { (entry(("/password", "Change password"))) } }
+                        @if !is_technical { @for page in technical_pages.into_iter().flatten() { li { (entry(page)) } } }
                     }
                     form method="post" action=(Address::in_plan("/logout")) { button type="submit" { "Log out" } }
                 }
             }
             a.help href=(request.link("/keys")) data-dialog title="Keyboard shortcuts" aria-label="Keyboard shortcuts" { "?" }
         }
-    }
+        (scenarios.banner(request, path))
+    })
 }
 
 fn document(title: &str, [style, icon]: &[String; 2], more: &Html, body: &Html) -> Html {
