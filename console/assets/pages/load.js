@@ -4,18 +4,11 @@ import { isEdited, listTimeZones, register } from './airports.js';
 import { Choices, VERSION_FIELDS, filledIn } from './choices.js';
 import { Decisions } from './conflicts.js';
 import { HEAD_BYTES, objection } from './file-type.js';
-import { BASE, countAgain, part, savedPart } from './parts.js';
+import { BASE, countAgain, find, part, savedPart } from './parts.js';
 import { KEY_FIELD, UnknownOutcome, newKey } from './resend.js';
 
 /** The file types that are not CSV tables. */
 const FORMATS = ['auto', 'ssim', 'messages', 'xlsx'];
-
-/** @template {HTMLElement} T @param {string} selector @param {new () => T} kind */
-function find(selector, kind) {
-    const found = document.querySelector(selector);
-    if (!(found instanceof kind)) throw new Error(`the page has no ${selector}`);
-    return found;
-}
 
 class ImportForm {
     /** @type {File | null} */

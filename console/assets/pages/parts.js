@@ -19,6 +19,13 @@ let underway = 0;
 /** The interval for polling an unreachable server, in milliseconds. */
 const CALLED_EVERY = 2000;
 
+/** @template {Element} T @param {string} selector @param {new () => T} kind */
+export function find(selector, kind) {
+    const found = document.querySelector(selector);
+    if (!(found instanceof kind)) throw new Error(`the page has no ${selector}`);
+    return found;
+}
+
 /** Shows an alert until the server is reachable again. The page's content stays visible. */
 export function tellLost() {
     if (document.getElementById('lost')) return;

@@ -1,17 +1,10 @@
 // The SQL page. Runs statements without a page reload and stores saved statements in the browser.
 
-import { BASE, partOf } from './parts.js';
+import { BASE, find, partOf } from './parts.js';
 import { KEY_FIELD, UNKNOWN, UnknownOutcome, fieldsOf, newKey, post } from './resend.js';
 
 const SAVED = 'rotabase.sql.saved';
 const DRAFT = 'rotabase.sql.draft';
-
-/** @template {Element} T @param {string} selector @param {new () => T} kind */
-function find(selector, kind) {
-    const found = document.querySelector(selector);
-    if (!(found instanceof kind)) throw new Error(`the page has no ${selector}`);
-    return found;
-}
 
 const form = find('#statement', HTMLFormElement);
 const text = find('#statement textarea', HTMLTextAreaElement);
