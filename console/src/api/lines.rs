@@ -11,7 +11,7 @@ use rotabase_queries::types::datetime::calendar::UNIX_DAYS;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::error::Result;
+use crate::error::{Result, SqlResult};
 use crate::exchange::filter::{FilterTerm, condition, unassigned_condition};
 use crate::sessions::{AuthenticatedRequest, Plan, SessionResult, ask, ask_optional, group_reads};
 
@@ -75,7 +75,7 @@ fn read(
     body: LinesRequest,
     condition: Option<String>,
     unassigned: Option<String>,
-) -> BoxFuture<'_, std::result::Result<Value, SqlError>> {
+) -> BoxFuture<'_, SqlResult<Value>> {
     Box::pin(async move {
         group_reads(session).await?;
         let filter = condition.as_ref().map_or_else(String::new, |it| format!(" AND {it}"));

@@ -22,6 +22,7 @@ pub(crate) use difference::{
 };
 pub(crate) use disconnect::{describe_save, finish_saves, record_failure};
 pub(crate) use effects::counts::Counts;
+pub(crate) use effects::select::by_keys;
 pub(crate) use effects::series::{DaysBySeries, Pattern, ViolationSeries};
 pub(crate) use effects::summary::Departed;
 pub(crate) use effects::{Detail, Effects};

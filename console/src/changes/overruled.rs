@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::Side;
 use rotabase_engine::schedule::LegField;
-use rotabase_queries::error::SqlError;
 use serde_json::Value;
 
 use super::difference::{Difference, flight, leg_verbs, text};
+use crate::error::SqlResult;
 use crate::sessions::{Sql, array, finds, inspected};
 
 const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('filed_legs', 'SELECT') AND has_table_privilege('leg_history', 'SELECT')";
@@ -39,7 +39,7 @@ pub(crate) async fn authors(
     session: &mut Session,
     rows: &[Difference],
     base: EditBase,
-) -> Result<Authors, SqlError> {
+) -> SqlResult<Authors> {
     const HISTORY: &str = "SELECT leg_id, changed_by, change FROM leg_history
         WHERE leg_id = ANY ($1::uuid[]) AND change IS NOT NULL ORDER BY changed_at";
     let planned = || LegField::planned().map(LegField::name);
@@ -132,7 +132,7 @@ pub(crate) struct Overruled(pub(crate) BTreeMap<[String; 3], BTreeSet<String>>);
 pub(crate) async fn overruled_by_transaction(
     session: &mut Session,
     base: EditBase,
-) -> Result<Overruled, SqlError> {
+) -> SqlResult<Overruled> {
     let rows = session.changed_rows(EVENTS_MAX).await?.unwrap_or_default();
     let rows: Vec<Difference> = rows
         .iter()
@@ -170,7 +170,7 @@ pub(crate) async fn overruled_by_transaction(
 async fn cancellers(
     session: &mut Session,
     rows: &[Difference],
-) -> Result<BTreeMap<String, String>, SqlError> {
+) -> SqlResult<BTreeMap<String, String>> {
     const FILED: &str = "SELECT leg_id, concat(carrier, flight_number, suffix), day_of_origin::text, departure_airport
         FROM filed_legs WHERE carrier = ANY ($1) AND day_of_origin = ANY ($2::date[])";
     const HISTORY: &str = "SELECT leg_id, changed_by, after IS NULL FROM leg_history

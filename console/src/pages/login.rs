@@ -7,6 +7,7 @@ use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Form, Json};
 use maud::{Html, html};
+use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -16,9 +17,6 @@ use crate::format::Address;
 use crate::sessions::{
     AuthenticatedRequest, ConsoleState, LoginForm, Peer, authentication, local_redirect,
 };
-
-/// The built-in role that every database has.
-const OWNER: &str = "rotabase";
 
 const TITLE: &str = "Log in · Rotabase";
 
@@ -43,10 +41,10 @@ pub(super) async fn page(
     let continue_link = html! {
         @if may_continue {
             form method="post" action=(Address::in_plan("/login")) {
-                input type="hidden" name="user" value=(OWNER);
+                input type="hidden" name="user" value=(BOOTSTRAP_ROLE);
                 input type="hidden" name="key" value=(asked.key);
                 input type="hidden" name="next" value=(asked.next);
-                button.main type="submit" autofocus { "Continue as " (OWNER) }
+                button.main type="submit" autofocus { "Continue as " (BOOTSTRAP_ROLE) }
             }
             p.or { "or log in with a password" }
         }

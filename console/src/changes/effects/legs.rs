@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::{Side, WrittenRows};
 use rotabase_engine::schedule::LegField;
-use rotabase_queries::error::SqlError;
 use serde::{Deserialize, Serialize};
 
 use super::counts::LegCounts;
 use super::rotations::{Aircraft, RotationChanges, Rotations, is_same_fleet};
 use super::select::{KEYS_MAX, SIDES, by_keys, distinct};
 use super::summary::{Departed, Placements};
+use crate::error::SqlResult;
 use crate::format::{Digest, blank_if_none, minutes};
 use crate::sessions::finds;
 
@@ -176,7 +176,7 @@ impl LegChanges {
         written: &WrittenRows,
         rotations: &Rotations,
         drawn_around: Option<i64>,
-    ) -> Result<Self, SqlError> {
+    ) -> SqlResult<Self> {
         let ids = affected_ids(session, written, rotations).await?;
         Self::compare(session, &ids, rotations, drawn_around).await
     }
@@ -186,7 +186,7 @@ impl LegChanges {
         session: &mut Session,
         written: &WrittenRows,
         rotations: &Rotations,
-    ) -> Result<Departed, SqlError> {
+    ) -> SqlResult<Departed> {
         const ANY_DEPARTED: &str = "SELECT 1 FROM legs WHERE departure_time < now() LIMIT 1";
         const DEPARTED: &str =
             "SELECT id FROM legs WHERE id = ANY ($1::uuid[]) AND departure_time < now()";
@@ -204,7 +204,7 @@ impl LegChanges {
         ids: &[String],
         rotations: &Rotations,
         drawn_around: Option<i64>,
-    ) -> Result<Self, SqlError> {
+    ) -> SqlResult<Self> {
         let mut changes = Self::default();
         for ids in ids.chunks(KEYS_MAX) {
             let mut states: BTreeMap<String, [Option<Leg>; 2]> = BTreeMap::new();
@@ -360,7 +360,7 @@ async fn affected_ids(
     session: &mut Session,
     written: &WrittenRows,
     rotations: &Rotations,
-) -> Result<Vec<String>, SqlError> {
+) -> SqlResult<Vec<String>> {
     // A leg that is in such a rotation in only one state is among the written legs.
     let reassigned = rotations.with_other_aircraft();
     let mut ids: Vec<String> = by_keys(session, Side::Before, OF_ROTATIONS, &reassigned).await?;

@@ -7,7 +7,7 @@ pub(crate) mod counts;
 mod digest;
 mod legs;
 mod rotations;
-mod select;
+pub(super) mod select;
 pub(crate) mod series;
 pub(crate) mod summary;
 mod violations;

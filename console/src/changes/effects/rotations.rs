@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::WrittenRows;
-use rotabase_queries::error::SqlError;
 use serde::Serialize;
 
 use super::counts::RotationCounts;
 use super::select::{SIDES, by_keys, distinct, on_both_sides};
 use crate::changes::difference::is_generated;
+use crate::error::SqlResult;
 use crate::format::{Digest, blank_if_none};
 
 /// Selects the rotations of the airplanes in `$1`.
@@ -74,10 +74,7 @@ pub(super) struct Rotations {
 }
 
 impl Rotations {
-    pub(super) async fn read(
-        session: &mut Session,
-        written: &WrittenRows,
-    ) -> Result<Self, SqlError> {
+    pub(super) async fn read(session: &mut Session, written: &WrittenRows) -> SqlResult<Self> {
         let airplanes: Vec<String> = written.airplanes.iter().cloned().collect();
         let mut ids = on_both_sides(session, OF_AIRPLANES, &airplanes).await?;
         ids.extend(written.rotations.iter().map(ToString::to_string));

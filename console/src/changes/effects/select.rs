@@ -2,8 +2,8 @@
 
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::Side;
-use rotabase_queries::error::SqlError;
 
+use crate::error::SqlResult;
 use crate::sessions::{FromRow, decode};
 
 /// The maximum number of keys in one statement.
@@ -13,12 +13,12 @@ pub(super) const KEYS_MAX: usize = 10_000;
 pub(super) const SIDES: [Side; 2] = [Side::Before, Side::After];
 
 /// Runs a SELECT whose only parameter is an array of UUIDs or registrations.
-pub(super) async fn by_keys<T: FromRow>(
+pub(crate) async fn by_keys<T: FromRow>(
     session: &mut Session,
     side: Side,
     select: &str,
     keys: &[String],
-) -> Result<Vec<T>, SqlError> {
+) -> SqlResult<Vec<T>> {
     let mut rows = Vec::new();
     for keys in keys.chunks(KEYS_MAX) {
         // Quote the keys, because NULL is a valid registration.
@@ -34,7 +34,7 @@ pub(super) async fn on_both_sides(
     session: &mut Session,
     select: &str,
     keys: &[String],
-) -> Result<Vec<String>, SqlError> {
+) -> SqlResult<Vec<String>> {
     let mut values = Vec::new();
     for side in SIDES {
         values.extend(by_keys::<String>(session, side, select, keys).await?);

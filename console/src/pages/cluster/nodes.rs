@@ -119,27 +119,23 @@ pub(super) fn replicas(nodes: &[Node], is_superuser: bool) -> Html {
         .collect();
     html! {
         @if !replicas.is_empty() {
-            div.frame tabindex="0" role="region" aria-label="Read replicas" {
-                table.rows.sortable.replicas {
-                    thead { tr { th { "Address" } th { "Upstream" } th { "State" } th.number { "Lag" } } }
-                    tbody {
-                        @for (node, StreamReport { client, lag, .. }) in &replicas {
-                            tr {
-                                td { @match client { Some(client) if is_superuser => code { (client) }, _ => (unknown()) } }
-                                td { "node " (node.id) }
-                                td {
-                                    @match lag {
-                                        None => span.badge.warned { "catching up" },
-                                        Some(lag) if lag.as_secs_f64() > LAG_MAX => span.badge.warned { "behind" },
-                                        Some(_) => span.badge.good { "streaming" },
-                                    }
-                                }
-                                td.number data-sort=(lag.unwrap_or_default().as_millis()) { @match lag { Some(lag) => (duration(*lag)), None => (unknown()) } }
+            @let headings = html! { th { "Address" } th { "Upstream" } th { "State" } th.number { "Lag" } };
+            (listing::table("Read replicas", "rows sortable replicas", &headings, &html! {
+                @for (node, StreamReport { client, lag, .. }) in &replicas {
+                    tr {
+                        td { @match client { Some(client) if is_superuser => code { (client) }, _ => (unknown()) } }
+                        td { "node " (node.id) }
+                        td {
+                            @match lag {
+                                None => span.badge.warned { "catching up" },
+                                Some(lag) if lag.as_secs_f64() > LAG_MAX => span.badge.warned { "behind" },
+                                Some(_) => span.badge.good { "streaming" },
                             }
                         }
+                        td.number data-sort=(lag.unwrap_or_default().as_millis()) { @match lag { Some(lag) => (duration(*lag)), None => (unknown()) } }
                     }
                 }
-            }
+            }))
         }
         p.quiet {
             @if !replicas.is_empty() { "Lag is the age of the data that a replica serves." }

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use maud::{Html, html};
 use parking_lot::Mutex;
 use rotabase_database::Database;
+use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::session::ClientInfo;
 use rotabase_queries::error::SqlError;
 
@@ -30,9 +31,6 @@ const SETTINGS: [(&str, &str); 8] = [
     ("log_statement", "none"),
     ("pg_stat_statements.track", "none"),
 ];
-
-/// The built-in role that every database has.
-const OWNER: &str = "rotabase";
 
 /// The most recent samples, oldest first.
 #[derive(Default)]
@@ -57,7 +55,7 @@ async fn take(database: &Database) -> Result<Sample, SqlError> {
         (SELECT max(extract(epoch FROM lag)) FROM rotabase.projections)";
     let settings = SETTINGS.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
     let mut session =
-        database.session_of(OWNER, ClientInfo { settings, ..ClientInfo::default() })?;
+        database.session_of(BOOTSTRAP_ROLE, ClientInfo { settings, ..ClientInfo::default() })?;
     let rows = fetch::<[Option<f64>; 4]>(&mut session, SAMPLE, &[]).await;
     session.end().await;
     let row = rows?.pop().ok_or_else(|| SqlError::internal("the sample has no row"))?;

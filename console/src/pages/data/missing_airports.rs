@@ -7,10 +7,10 @@ use axum::response::Response;
 use maud::{Html, html};
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::Side;
-use rotabase_queries::error::SqlError;
 
+use crate::error::SqlResult;
 use crate::format::{counted, grouped, or_blank, time};
-use crate::pages::common::{Reader, layout};
+use crate::pages::common::{Reader, layout, listing};
 use crate::sessions::{array, fetch_optional, finds, inspected, may_write, settings};
 
 /// The maximum number of airports that the form shows. The busiest come first. The button registers the others too.
@@ -35,10 +35,7 @@ pub(super) enum Offer {
 }
 
 /// Returns unregistered airports, or none if the role cannot register them.
-pub(super) async fn read(
-    session: &mut Session,
-    offer: Offer,
-) -> Result<Vec<MissingAirport>, SqlError> {
+pub(super) async fn read(session: &mut Session, offer: Offer) -> SqlResult<Vec<MissingAirport>> {
     const MAY_REGISTER: &str = concat!(
         "SELECT 1 WHERE has_table_privilege('airports', 'SELECT')
         AND ",
@@ -78,7 +75,7 @@ pub(super) async fn read(
 pub(super) async fn known_zones(
     session: &mut Session,
     codes: Option<String>,
-) -> Result<Option<BTreeMap<String, Option<String>>>, SqlError> {
+) -> SqlResult<Option<BTreeMap<String, Option<String>>>> {
     const ZONES: &str = "SELECT code, time_zone FROM known_airports WHERE code = ANY ($1)";
     let rows = fetch_optional::<(String, Option<String>)>(session, ZONES, &[codes]).await?;
     Ok(rows.map(BTreeMap::from_iter))
@@ -107,21 +104,17 @@ pub(super) fn form(airports: &[MissingAirport]) -> Html {
                     label { span { "Default minimum ground time" } input.default-minutes autocomplete="off" placeholder="0:00"; }
                     button.register type="button" { "Register " (count) }
                 }
-                div.frame tabindex="0" role="region" aria-label="Unregistered airports" {
-                    table.rows {
-                        thead { tr { th { "Airport" } th.number { "Legs" } th { "Minimum ground time" } th { "Time zone" } } }
-                        tbody {
-                            @for MissingAirport { code, legs, zone, offsets } in shown {
-                                tr data-code=(code) {
-                                    td { b { (code) } }
-                                    td.number { (grouped(*legs)) }
-                                    td.tight { input.minutes autocomplete="off" aria-label={ "Minimum ground time at " (code) }; }
-                                    td { (time_zone_picker(code, or_blank(zone), offsets)) }
-                                }
-                            }
+                @let headings = html! { th { "Airport" } th.number { "Legs" } th { "Minimum ground time" } th { "Time zone" } };
+                (listing::table("Unregistered airports", "rows", &headings, &html! {
+                    @for MissingAirport { code, legs, zone, offsets } in shown {
+                        tr data-code=(code) {
+                            td { b { (code) } }
+                            td.number { (grouped(*legs)) }
+                            td.tight { input.minutes autocomplete="off" aria-label={ "Minimum ground time at " (code) }; }
+                            td { (time_zone_picker(code, or_blank(zone), offsets)) }
                         }
                     }
-                }
+                }))
                 @if !others.is_empty() {
                     p.quiet {
                         "The list shows the " (AIRPORTS_MAX) " busiest airports. The others get the default minimum and their known time zone."

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use maud::{Html, html};
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::Side;
-use rotabase_queries::error::SqlError;
 
 use crate::error::SqlResult;
 use crate::format::{counted, grouped, or_blank, time};
@@ -48,7 +47,7 @@ pub(super) async fn read(
     session: &mut Session,
     side: Side,
     carriers: &str,
-) -> Result<Option<Flights>, SqlError> {
+) -> SqlResult<Option<Flights>> {
     let (condition, parameters) = match carriers {
         "" => ("", Vec::new()),
         _ => (" WHERE carrier = ANY ($1)", vec![array(carriers.split(','))]),

@@ -5,11 +5,9 @@ use std::collections::BTreeSet;
 use rotabase_database::internal::session::Session;
 use rotabase_database::internal::session::inspection::Side;
 
+use crate::changes::by_keys;
 use crate::error::SqlResult;
-use crate::sessions::{array, finds, inspected};
-
-/// The maximum number of ids in one statement.
-const IDS_MAX: usize = 10_000;
+use crate::sessions::finds;
 
 /// Counts the legs that lose their rotation in the session's open transaction, or that are new and have none. A schedule
 /// without rotations has none to report.
@@ -23,15 +21,9 @@ pub(super) async fn count(session: &mut Session) -> SqlResult<u64> {
         return Ok(0);
     }
 
-    let mut legs = 0;
     let written: Vec<_> = session.written_rows().legs.iter().map(ToString::to_string).collect();
-    for ids in written.chunks(IDS_MAX) {
-        let ids = [array(ids.iter().map(String::as_str))];
-        let before = inspected::<String>(session, Side::Before, OPEN, &ids).await?;
-        let before: BTreeSet<_> = before.into_iter().collect();
-        for leg in inspected::<String>(session, Side::After, OPEN, &ids).await? {
-            legs += u64::from(!before.contains(&leg));
-        }
-    }
-    Ok(legs)
+    let before =
+        BTreeSet::from_iter(by_keys::<String>(session, Side::Before, OPEN, &written).await?);
+    let after = by_keys::<String>(session, Side::After, OPEN, &written).await?;
+    Ok(after.iter().map(|leg| u64::from(!before.contains(leg))).sum())
 }
