@@ -52,34 +52,33 @@ pub(super) fn read(
     block: &mut Block,
     findings: &mut Findings,
 ) -> Result<(), Fault> {
-    let fault = |first, last, code, text: &str| Fault::field(record, first, last, code, text);
     let mode = match record.byte(2) {
         b'L' => TimeMode::Local,
         b'U' => TimeMode::Utc,
-        _ => return Err(fault(2, 2, "E200", "time mode: not U or L")),
+        _ => return Err(record.fault(2, 2, "E200", "time mode: not U or L")),
     };
     block.mode = Some(mode);
     let airline = record.array(3);
     let Some(carrier) = leg_fields::carrier(airline) else {
         let text = "airline designator: not 2 letters or digits, or 3 letters";
-        return Err(fault(3, 5, "E201", text));
+        return Err(record.fault(3, 5, "E201", text));
     };
     block.airline = Some((airline, carrier));
     block.validity = read_validity(record, findings)?;
     if value::date(record.array(29)).is_none() {
-        let fault = fault(29, 35, "E205", "creation date: not a valid date");
+        let fault = record.fault(29, 35, "E205", "creation date: not a valid date");
         findings.allow(fault, "carrier records without a creation date")?;
     }
     if !record.is_blank(65, 71) && value::date(record.array(65)).is_none() {
-        let fault = fault(65, 71, "E206", "release date: neither blank nor a date");
+        let fault = record.fault(65, 71, "E206", "release date: neither blank nor a date");
         findings.allow(fault, "carrier records with an invalid release date")?;
     }
     if !matches!(record.byte(72), b'P' | b'C') {
-        let fault = fault(72, 72, "E207", "schedule status: not P or C");
+        let fault = record.fault(72, 72, "E207", "schedule status: not P or C");
         findings.allow(fault, "carrier records without a schedule status")?;
     }
     if value::time(record.array(191)).is_none() {
-        let fault = fault(191, 194, "E208", "creation time: not HHMM");
+        let fault = record.fault(191, 194, "E208", "creation time: not HHMM");
         findings.allow(fault, "carrier records without a creation time")?;
     }
     Ok(())
@@ -91,17 +90,16 @@ fn read_validity(
     findings: &mut Findings,
 ) -> Result<Option<(i32, Limit)>, Fault> {
     const PASSED_OVER: &str = "invalid schedule validity periods are ignored";
-    let fault = |first, last, code, text: &str| Fault::field(record, first, last, code, text);
     let Some(from) = value::date(record.array(15)) else {
-        let fault = fault(15, 21, "E202", "schedule validity from: not a valid date");
+        let fault = record.fault(15, 21, "E202", "schedule validity from: not a valid date");
         return findings.allow(fault, PASSED_OVER).map(|()| None);
     };
     let Some(to) = value::limit(record.array(22)) else {
-        let fault = fault(22, 28, "E203", "schedule validity to: not a valid date");
+        let fault = record.fault(22, 28, "E203", "schedule validity to: not a valid date");
         return findings.allow(fault, PASSED_OVER).map(|()| None);
     };
     if matches!(to, Limit::Day(to) if to < from) {
-        let fault = fault(15, 28, "E204", "schedule validity: ends before it starts");
+        let fault = record.fault(15, 28, "E204", "schedule validity: ends before it starts");
         return findings.allow(fault, PASSED_OVER).map(|()| None);
     }
     Ok(Some((from, to)))

@@ -54,16 +54,18 @@ impl Fault {
     pub(super) fn new(byte: usize, code: &'static str, text: impl Into<String>) -> Self {
         Self { byte, code, text: text.into(), field: None }
     }
+}
 
-    /// Creates an error that quotes the field in bytes `first` to `last` of `record`.
-    pub(super) fn field(
-        record: Record<'_>,
+impl Record<'_> {
+    /// Creates an error that quotes the field in bytes `first` to `last`.
+    pub(super) fn fault(
+        self,
         first: usize,
         last: usize,
         code: &'static str,
         text: impl Into<String>,
-    ) -> Self {
-        Self { byte: first, code, text: text.into(), field: Some(record.printable(first, last)) }
+    ) -> Fault {
+        Fault { byte: first, code, text: text.into(), field: Some(self.printable(first, last)) }
     }
 }
 

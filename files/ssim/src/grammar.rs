@@ -111,7 +111,7 @@ impl Grammar {
             return findings.allow(fault, "zero records with blanks are ignored");
         }
         if !(b'1'..=b'5').contains(&record_type) {
-            return Err(Fault::field(record, 1, 1, "E103", "unknown record type"));
+            return Err(record.fault(1, 1, "E103", "unknown record type"));
         }
         if let Some((trailer, b'E')) = self.trailer.take() {
             let text = "the trailer ends the file, but another record follows";
@@ -130,8 +130,7 @@ impl Grammar {
             _ => self.trailer(record, findings, sink),
         };
         if first && record_type != b'1' {
-            let fault =
-                Fault::field(record, 1, 1, "E002", "the first record is not a header (type 1)");
+            let fault = record.fault(1, 1, "E002", "the first record is not a header (type 1)");
             findings.allow(fault, "the file does not start with a header")?;
         }
         result
@@ -214,12 +213,12 @@ impl Grammar {
         }
         if record.bytes(2, 35) != TITLE {
             let text = "the title is not AIRLINE STANDARD SCHEDULE DATA SET";
-            let fault = Fault::field(record, 2, 35, "E110", text);
+            let fault = record.fault(2, 35, "E110", text);
             findings.allow(fault, "the header has a nonstandard title")?;
         }
         if value::digits(record.bytes(192, 194)).is_none() {
             let text = "data set serial number: not three digits";
-            let fault = Fault::field(record, 192, 194, "E111", text);
+            let fault = record.fault(192, 194, "E111", text);
             findings
                 .allow(fault, "a header record without a data set serial number is accepted")?;
         }
@@ -228,7 +227,7 @@ impl Grammar {
             None => ("E105", "record serial number: not six digits", SERIALS_MISSING),
             Some(_) => ("E112", "record serial number: not 000001 in the header", SERIALS_OFF),
         };
-        findings.allow(Fault::field(record, 195, 200, code, text), kind)
+        findings.allow(record.fault(195, 200, code, text), kind)
     }
 
     /// Checks that the serial number follows the previous one, and returns the previous one.
@@ -240,7 +239,7 @@ impl Grammar {
         let before = self.serial.take();
         let Some(serial) = value::digits(record.bytes(195, 200)) else {
             let text = "record serial number: not six digits";
-            let fault = Fault::field(record, 195, 200, "E105", text);
+            let fault = record.fault(195, 200, "E105", text);
             return findings.allow(fault, SERIALS_MISSING).map(|()| None);
         };
         self.serial = Some(serial);
@@ -249,7 +248,7 @@ impl Grammar {
         match expected {
             Some(expected) if expected != serial => {
                 let text = format!("record serial number: {expected:06} expected");
-                let fault = Fault::field(record, 195, 200, "E106", text);
+                let fault = record.fault(195, 200, "E106", text);
                 findings.allow(fault, SERIALS_OFF).map(|()| None)
             }
             _ => Ok(before),
@@ -384,23 +383,23 @@ impl Grammar {
         let before = before?;
         if airline.is_some_and(|(airline, _)| airline != record.array(3)) {
             let text = "airline designator: does not match the carrier record";
-            let fault = Fault::field(record, 3, 5, "E500", text);
+            let fault = record.fault(3, 5, "E500", text);
             findings.allow(fault, "trailers name a different airline than the carrier record")?;
         }
         if !record.is_blank(6, 12) && value::date(record.array(6)).is_none() {
             let text = "release date: neither blank nor a date";
-            let fault = Fault::field(record, 6, 12, "E503", text);
+            let fault = record.fault(6, 12, "E503", text);
             findings.allow(fault, "carrier records with an invalid release date")?;
         }
         let reference = value::digits(record.bytes(188, 193));
         if reference.is_none() || before.is_some_and(|before| reference != Some(before)) {
             let text =
                 "serial number check reference: not the serial number of the previous record";
-            let fault = Fault::field(record, 188, 193, "E501", text);
+            let fault = record.fault(188, 193, "E501", text);
             findings.allow(fault, SERIALS_OFF)?;
         }
         if !matches!(code, b'C' | b'E') {
-            let fault = Fault::field(record, 194, 194, "E502", "continuation code: not C or E");
+            let fault = record.fault(194, 194, "E502", "continuation code: not C or E");
             findings.allow(fault, "trailers without a continuation code")?;
         }
         Ok(())

@@ -72,20 +72,19 @@ pub(super) fn key(
     airline: Option<([u8; 3], Carrier)>,
     findings: &mut Findings,
 ) -> Result<Key, Fault> {
-    let fault = |first, last, code, text: &str| Fault::field(record, first, last, code, text);
     let suffix = match record.byte(2) {
         b' ' => Some(Suffix::NONE),
         letter => Suffix::from_stored(letter),
     };
     let Some(suffix) = suffix else {
-        return Err(fault(2, 2, "E300", "operational suffix: neither blank nor a letter"));
+        return Err(record.fault(2, 2, "E300", "operational suffix: neither blank nor a letter"));
     };
     let carrier = read_carrier(record, airline, findings)?;
     let number = read_number(record, findings)?;
     let variation = read_variation(record, findings)?;
     let sequence = value::digits(record.bytes(12, 13)).filter(|sequence| *sequence > 0);
     let Some(sequence) = sequence.and_then(|it| u8::try_from(it).ok()) else {
-        return Err(fault(12, 13, "E304", "leg sequence number: not 01 to 99"));
+        return Err(record.fault(12, 13, "E304", "leg sequence number: not 01 to 99"));
     };
     Ok(Key { carrier, suffix, number, variation, sequence })
 }
@@ -95,7 +94,7 @@ fn read_number(record: Record<'_>, findings: &mut Findings) -> Result<u32, Fault
         return Ok(number);
     }
     let text = "flight number: not a right-justified number from 1 to 9999";
-    let fault = Fault::field(record, 6, 9, "E302", text);
+    let fault = record.fault(6, 9, "E302", text);
     let Some(number) = value::loose_number(record.bytes(6, 9)) else { return Err(fault) };
     findings.allow(fault, "flight numbers that are not right-justified are accepted")?;
     Ok(number)
@@ -112,7 +111,7 @@ fn read_carrier(
     {
         return Ok(carrier);
     }
-    let fault = |text| Fault::field(record, 3, 5, "E301", text);
+    let fault = |text| record.fault(3, 5, "E301", text);
     if airline.is_some() {
         findings.allow(
             fault("airline designator: does not match the carrier record"),
@@ -130,7 +129,7 @@ fn read_variation(record: Record<'_>, findings: &mut Findings) -> Result<u32, Fa
         digit @ b'0'..=b'9' => u32::from(digit - b'0') * 100,
         _ => {
             let text = "itinerary variation overflow: neither blank nor a digit";
-            return Err(Fault::field(record, 128, 128, "E319", text));
+            return Err(record.fault(128, 128, "E319", text));
         }
     };
     let field = record.bytes(10, 11);
@@ -138,8 +137,7 @@ fn read_variation(record: Record<'_>, findings: &mut Findings) -> Result<u32, Fa
     if let Some(variation) = variation.filter(|variation| *variation > 0) {
         return Ok(variation);
     }
-    let fault =
-        Fault::field(record, 10, 11, "E303", "itinerary variation identifier: not 01 to 99");
+    let fault = record.fault(10, 11, "E303", "itinerary variation identifier: not 01 to 99");
     let is_blank = field.iter().all(|byte| matches!(byte, b' ' | b'0'));
     let Some(variation) = value::loose_number(field).or(is_blank.then_some(1)) else {
         return Err(fault);
@@ -153,22 +151,21 @@ fn read_variation(record: Record<'_>, findings: &mut Findings) -> Result<u32, Fa
 
 /// Parses all fields of a leg record except its key.
 pub(super) fn fields(record: Record<'_>, findings: &mut Findings) -> Result<Fields, Fault> {
-    let fault = |first, last, code, text: &str| Err(Fault::field(record, first, last, code, text));
     let Some(service_type) = ServiceType::from_stored(record.bytes(14, 14)) else {
-        return fault(14, 14, "E305", "service type: not a letter");
+        return Err(record.fault(14, 14, "E305", "service type: not a letter"));
     };
     let Some(from) = value::limit(record.array(15)) else {
-        return fault(15, 21, "E306", "period of operation from: not a valid date");
+        return Err(record.fault(15, 21, "E306", "period of operation from: not a valid date"));
     };
     let Some(to) = value::limit(record.array(22)) else {
-        return fault(22, 28, "E307", "period of operation to: not a valid date");
+        return Err(record.fault(22, 28, "E307", "period of operation to: not a valid date"));
     };
     let days = read_days(record, findings)?;
     let fortnightly = match record.byte(36) {
         b' ' => false,
         b'2' => true,
         byte => {
-            let fault = Fault::field(record, 36, 36, "E311", "frequency rate: neither blank nor 2");
+            let fault = record.fault(36, 36, "E311", "frequency rate: neither blank nor 2");
             if byte != b'1' {
                 return Err(fault);
             }
@@ -181,7 +178,7 @@ pub(super) fn fields(record: Record<'_>, findings: &mut Findings) -> Result<Fiel
     let aircraft_type = read_aircraft_type(record, findings)?;
     if record.is_blank(76, 95) && record.is_blank(173, 192) {
         let text = "booking classes and aircraft configuration: both blank";
-        let fault = Fault::field(record, 76, 95, "E318", text);
+        let fault = record.fault(76, 95, "E318", text);
         findings.allow(fault, "legs have neither booking classes nor an aircraft configuration")?;
     }
     check_onward_flight(record, findings)?;
@@ -194,26 +191,25 @@ fn read_days(record: Record<'_>, findings: &mut Findings) -> Result<u8, Fault> {
         return Ok(days);
     }
     let text = "days of operation: not digits in their weekday positions";
-    let fault = Fault::field(record, 29, 35, "E309", text);
+    let fault = record.fault(29, 35, "E309", text);
     let Some(days) = value::loose_days(record.array(29)) else { return Err(fault) };
     findings.allow(fault, "days of operation in the wrong position are read by their digits")?;
     Ok(days)
 }
 
 fn read_departure(record: Record<'_>, findings: &mut Findings) -> Result<Point, Fault> {
-    let fault = |first, last, code, text: &str| Err(Fault::field(record, first, last, code, text));
     let Some(airport) = AirportCode::from_stored(record.bytes(37, 39)) else {
-        return fault(37, 39, "E313", "departure station: not three letters");
+        return Err(record.fault(37, 39, "E313", "departure station: not three letters"));
     };
     let passenger_time = value::time(record.array(40));
     if passenger_time.is_none() {
         allow_blank_time(record, 40, "passenger departure time: not HHMM", findings)?;
     }
     let Some(time) = value::time(record.array(44)) else {
-        return fault(44, 47, "E315", "aircraft departure time: not HHMM");
+        return Err(record.fault(44, 47, "E315", "aircraft departure time: not HHMM"));
     };
     let Some(offset) = value::variation(record.array(48)) else {
-        return fault(48, 52, "E316", "UTC variation at departure: not -1200 to +1400");
+        return Err(record.fault(48, 52, "E316", "UTC variation at departure: not -1200 to +1400"));
     };
     Ok(Point { airport, time, passenger_time, offset, days: None })
 }
@@ -223,24 +219,22 @@ fn read_arrival(
     departure: AirportCode,
     findings: &mut Findings,
 ) -> Result<Point, Fault> {
-    let fault = |first, last, code, text: &str| Err(Fault::field(record, first, last, code, text));
     let Some(airport) = AirportCode::from_stored(record.bytes(55, 57)) else {
-        return fault(55, 57, "E313", "arrival station: not three letters");
+        return Err(record.fault(55, 57, "E313", "arrival station: not three letters"));
     };
     if airport == departure && !returns(record.byte(14)) {
-        let fault =
-            Fault::field(record, 55, 57, "E314", "arrival station: same as the departure station");
+        let fault = record.fault(55, 57, "E314", "arrival station: same as the departure station");
         findings.allow(fault, "legs arrive at their departure station")?;
     }
     let Some(time) = value::arrival_time(record.array(58)) else {
-        return fault(58, 61, "E315", "aircraft arrival time: not HHMM");
+        return Err(record.fault(58, 61, "E315", "aircraft arrival time: not HHMM"));
     };
     let passenger_time = value::arrival_time(record.array(62));
     if passenger_time.is_none() {
         allow_blank_time(record, 62, "passenger arrival time: not HHMM", findings)?;
     }
     let Some(offset) = value::variation(record.array(66)) else {
-        return fault(66, 70, "E316", "UTC variation at arrival: not -1200 to +1400");
+        return Err(record.fault(66, 70, "E316", "UTC variation at arrival: not -1200 to +1400"));
     };
     Ok(Point { airport, time, passenger_time, offset, days: None })
 }
@@ -252,7 +246,7 @@ fn allow_blank_time(
     text: &str,
     findings: &mut Findings,
 ) -> Result<(), Fault> {
-    let fault = Fault::field(record, first, first + 3, "E315", text);
+    let fault = record.fault(first, first + 3, "E315", text);
     if !record.is_blank(first, first + 3) {
         return Err(fault);
     }
@@ -275,7 +269,7 @@ fn read_aircraft_type(
     if let Some(aircraft_type) = AircraftType::from_stored(bytes) {
         return Ok(Some(aircraft_type));
     }
-    let fault = Fault::field(record, 73, 75, "E317", "aircraft type: not three letters or digits");
+    let fault = record.fault(73, 75, "E317", "aircraft type: not three letters or digits");
     if !record.is_blank(73, 75) {
         return Err(fault);
     }
@@ -298,7 +292,7 @@ fn check_onward_flight(record: Record<'_>, findings: &mut Findings) -> Result<()
     } else {
         return Ok(());
     };
-    let fault = Fault::field(record, 138, 146, "E327", text);
+    let fault = record.fault(138, 146, "E327", text);
     findings.allow(fault, "incomplete onward flights are kept unchanged")
 }
 
@@ -315,7 +309,7 @@ fn read_date_variations(
             return Ok(days);
         }
         let text = format!("date variation of {what}: not 0 to 7 or A, or only one given");
-        let fault = Fault::field(record, at, at, "E320", text);
+        let fault = record.fault(at, at, "E320", text);
         match record.byte(at) {
             b' ' => findings
                 .allow(

@@ -196,7 +196,7 @@ fn check_sequence(
     let last = before.map_or(0, |before| before.sequence);
     if before.is_some_and(|before| before.has(key.sequence)) {
         let text = "flight, itinerary variation and leg sequence occur twice in the block";
-        let fault = Fault::field(record, 10, 13, "E328", text);
+        let fault = record.fault(10, 13, "E328", text);
         return findings.allow(
             fault,
             "duplicate records for one leg and itinerary variation are all imported",
@@ -204,7 +204,7 @@ fn check_sequence(
     }
     if key.sequence != last + 1 && !has_unread {
         let text = format!("leg sequence number: {:02} expected", last + 1);
-        let fault = Fault::field(record, 12, 13, "E304", text);
+        let fault = record.fault(12, 13, "E304", text);
         return findings.allow(fault, "legs of a flight are out of order or missing");
     }
     Ok(())
@@ -237,7 +237,7 @@ fn departure_days(
     };
     if key.sequence == 1 && departure != 0 {
         let text = "date variation of departure: the first leg departs on the day of origin";
-        let fault = Fault::field(record, 193, 193, "E322", text);
+        let fault = record.fault(193, 193, "E322", text);
         findings.allow(fault, "first legs do not depart on their day of origin")?;
     }
     Ok(departure)
@@ -275,7 +275,7 @@ fn times(
                 "aircraft arrival time: {hours}:{minutes:02} hours after the departure, \
                  which needs the day of the arrival in byte 194"
             );
-            return Err(Fault::field(record, 58, 61, "E321", text));
+            return Err(record.fault(58, 61, "E321", text));
         }
         return Ok((departure, departure + minutes));
     };
@@ -286,7 +286,7 @@ fn times(
         return Ok((departure, arrival));
     }
     let text = format!("date variation of arrival: the leg would take {minutes} minutes");
-    let fault = Fault::field(record, 194, 194, "E321", text);
+    let fault = record.fault(194, 194, "E321", text);
     if minutes < 1 || !is_surface(fields) {
         return Err(fault);
     }
@@ -310,7 +310,7 @@ fn check_connection(
 ) -> Result<(), Fault> {
     if before.arrival_airport != fields.departure.airport.stored() {
         let text = "departure station: not the arrival station of the previous leg";
-        let fault = Fault::field(record, 37, 39, "E323", text);
+        let fault = record.fault(37, 39, "E323", text);
         return findings.allow(
             fault,
             "legs of a flight do not depart from the arrival station of the previous leg",
@@ -319,7 +319,7 @@ fn check_connection(
     if departure >= before.arrival_minutes {
         return Ok(());
     }
-    let fault = Fault::field(record, 44, 47, "E324", "departure: before the previous leg arrives");
+    let fault = record.fault(44, 47, "E324", "departure: before the previous leg arrives");
     if fields.departure.days.is_none() && !findings.allows_early_departures {
         // This is ambiguous: the leg may belong to the previous day's flight, or its period may be that of the first
         // leg.

@@ -30,7 +30,7 @@ pub(super) fn period(
 ) -> Result<Option<Period>, Fault> {
     let &Fields { days, fortnightly, .. } = fields;
     if fortnightly && (fields.from == Limit::Open || fields.to == Limit::Open) {
-        let fault = Fault::field(record, 36, 36, "E312", "frequency rate: 2 with an open period");
+        let fault = record.fault(36, 36, "E312", "frequency rate: 2 with an open period");
         if fields.from == Limit::Open {
             return Err(fault);
         }
@@ -40,8 +40,7 @@ pub(super) fn period(
     let ends_at_horizon =
         fields.to == Limit::Open && !matches!(bounds.validity, Some((_, Limit::Day(_))));
     if to < from {
-        let fault =
-            Fault::field(record, 15, 28, "E308", "period of operation: ends before it starts");
+        let fault = record.fault(15, 28, "E308", "period of operation: ends before it starts");
         if fields.to != Limit::Open {
             return Err(fault);
         }
@@ -55,7 +54,7 @@ pub(super) fn period(
     }
     if i64::from(to) - i64::from(from) >= i64::from(PERIOD_DAYS_MAX) {
         let text = format!("period of operation: longer than {PERIOD_DAYS_MAX} days");
-        return Err(Fault::field(record, 15, 28, "E329", text));
+        return Err(record.fault(15, 28, "E329", text));
     }
 
     let mut period = Period { from, to, days, fortnightly };
@@ -70,10 +69,10 @@ pub(super) fn period(
         let text = format!(
             "days of operation: day {} does not occur between {} and {}",
             day + 1,
-            date_name(from),
-            date_name(to)
+            value::date_name(from),
+            value::date_name(to)
         );
-        let fault = Fault::field(record, 29, 35, "E310", text);
+        let fault = record.fault(29, 35, "E310", text);
         period.days &= period.occurring_days();
         if period.days == 0 {
             return Err(fault);
@@ -91,7 +90,7 @@ fn check_fortnights(
     departure_days: i32,
     findings: &mut Findings,
 ) -> Result<(), Fault> {
-    let fault = |text: &str| Fault::field(record, 36, 36, "E312", text);
+    let fault = |text: &str| record.fault(36, 36, "E312", text);
     if [period, series::shifted(period, -departure_days)].iter().all(depends_on_week_start) {
         return Err(fault(
             "frequency rate: 2, but the dates depend on whether weeks begin on Monday or with the period",
@@ -119,7 +118,7 @@ fn limits(record: Record<'_>, fields: &Fields, bounds: Bounds) -> Result<(i32, i
         (Limit::Open, Some((from, _))) => from + bounds.departure_days,
         (Limit::Open, None) => {
             let text = "period of operation from: open, and there is no schedule validity";
-            return Err(Fault::field(record, 15, 21, "E326", text));
+            return Err(record.fault(15, 21, "E326", text));
         }
     };
     let to = match (fields.to, bounds.validity, bounds.horizon) {
@@ -130,18 +129,10 @@ fn limits(record: Record<'_>, fields: &Fields, bounds: Bounds) -> Result<(i32, i
         }
         (Limit::Open, _, None) => {
             let text = "period of operation to: needs HORIZON, because the schedule validity is open-ended too";
-            return Err(Fault::field(record, 22, 28, "E326", text));
+            return Err(record.fault(22, 28, "E326", text));
         }
     };
     Ok((from, to))
-}
-
-fn date_name(day: i32) -> String {
-    let text = value::date_text(day);
-    text.map_or_else(
-        || DayOfOrigin(day).to_string(),
-        |text| text.iter().map(|byte| char::from(*byte)).collect(),
-    )
 }
 
 /// Checks that the first leg of a flight operates within the validity of the carrier record.
@@ -160,6 +151,6 @@ pub(super) fn check_validity(
         return Ok(());
     }
     let text = "period of operation: outside the validity of the carrier record";
-    let fault = Fault::field(record, 15, 28, "E325", text);
+    let fault = record.fault(15, 28, "E325", text);
     findings.allow(fault, "legs operate outside the validity of their carrier record")
 }

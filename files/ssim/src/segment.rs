@@ -145,15 +145,14 @@ pub(super) fn check(
         && leg != key(record)
     {
         let text = "segment data: the flight leg does not match the previous record";
-        let fault = Fault::field(record, 2, 14, "E400", text);
+        let fault = record.fault(2, 14, "E400", text);
         if names_other_leg(&key(record), &leg) {
             return Err(fault);
         }
         findings.allow(fault, "segment data repeats the fields of its leg inexactly")?;
     }
-    let mut allow = |first, last, code, text: &str| {
-        findings.allow(Fault::field(record, first, last, code, text), KEPT)
-    };
+    let mut allow =
+        |first, last, code, text: &str| findings.allow(record.fault(first, last, code, text), KEPT);
     let (board, off) = (record.byte(29), record.byte(30));
     if !board.is_ascii_uppercase() {
         allow(29, 29, "E401", "board point indicator: not a letter")?;

@@ -59,6 +59,12 @@ pub(super) fn date_text(day: i32) -> Option<[u8; 7]> {
     Some([d1, d2, m1, m2, m3, y1, y2])
 }
 
+/// Like [`date_text`], but falls back on the ISO format.
+pub(super) fn date_name(day: i32) -> String {
+    let text = date_text(day).map(|it| String::from_utf8_lossy(&it).into_owned());
+    text.unwrap_or_else(|| DayOfOrigin(day).to_string())
+}
+
 /// Formats the two lowest digits of a number.
 pub(super) fn two_digits(number: u32) -> [u8; 2] {
     let digit = |it: u32| b'0' + u8::try_from(it % 10).expect("a digit");

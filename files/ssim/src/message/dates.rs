@@ -150,15 +150,9 @@ fn days_of_operation(word: &str) -> Result<(u8, bool), Cause> {
     if days == 0 { Err(invalid()) } else { Ok((days, fortnightly)) }
 }
 
-/// Formats a date as in `02NOV26`.
-pub(super) fn date_text(date: i32) -> String {
-    let text = value::date_text(date).map(|it| String::from_utf8_lossy(&it).into_owned());
-    text.unwrap_or_else(|| DayOfOrigin(date).to_string())
-}
-
 /// Formats a period as in `02NOV26 29NOV26 135`.
 pub(super) fn period_line(period: &Period) -> String {
     let days = String::from_utf8_lossy(&value::days_text(period.days)).replace(' ', "");
     let rate = if period.fortnightly { "/W2" } else { "" };
-    format!("{} {} {days}{rate}", date_text(period.from), date_text(period.to))
+    format!("{} {} {days}{rate}", value::date_name(period.from), value::date_name(period.to))
 }

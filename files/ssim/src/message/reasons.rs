@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::dates::date_text;
 use super::error::MessageError;
 use super::instruction::Instruction;
 use super::parse::Messages;
 use super::unused::Leftovers;
 use crate::codeshare::designator;
+use crate::value::date_name;
 
 /// The maximum number of reasons that a note lists.
 const LISTED_MAX: usize = 10;
@@ -28,7 +28,7 @@ impl Reasons {
         for (instruction, action) in actions_with_reasons(messages, skipped) {
             reasons.count += 1;
             if reasons.listed.len() < LISTED_MAX {
-                let date = instruction.period_ends().next().map_or_default(date_text);
+                let date = instruction.period_ends().next().map_or_default(date_name);
                 reasons.listed.push(format!("{}/{date} {action}", designator(instruction.flight)));
             }
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::Leg;
+use rotabase_engine::schedule::{Leg, LegEnd};
 
 use super::clock::UtcOffsets;
 use super::instruction::Kind;
@@ -61,11 +61,9 @@ impl UnsentFields {
     /// Adds the legs whose UTC offsets contradict their time zones, from which a receiver of their times derives its own.
     pub(super) fn add_offsets(&mut self, legs: &[SentLeg], zones: UtcOffsets<'_>) {
         for SentLeg { leg, .. } in legs {
-            let departure = zones(leg.designator.departure_airport, leg.block.departure());
-            let arrival = zones(leg.arrival_airport, leg.block.arrival());
-            if departure.is_some_and(|it| it != leg.departure_utc_offset_minutes)
-                || arrival.is_some_and(|it| it != leg.arrival_utc_offset_minutes)
-            {
+            let differs =
+                |end: LegEnd| zones(end.airport, end.time).is_some_and(|it| it != end.offset);
+            if LegEnd::both(leg).into_iter().any(differs) {
                 self.add(leg, BTreeSet::from(["UTC offsets"]));
             }
         }

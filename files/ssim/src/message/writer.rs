@@ -18,10 +18,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AirportCode, DayOfOrigin, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{AirportCode, DayOfOrigin, FlightId, Leg, LegEnd, LegId};
 
 use super::clock::{self, UtcOffsets, local_date, utc_date};
-use super::dates::{date_text, period_line};
+use super::dates::period_line;
 use super::difference::{Body, Notation};
 use super::instruction::{Action, Kind, OTHER_DAYS_REMARK};
 use super::retiming::is_far_apart;
@@ -338,10 +338,9 @@ impl<'a> MessageWriter<'a> {
 
     /// Returns whether the UTC offsets of a leg are those of its airports' time zones.
     fn follows_zones(&self, leg: &Leg) -> bool {
-        let departure = (self.offsets)(leg.designator.departure_airport, leg.block.departure());
-        let arrival = (self.offsets)(leg.arrival_airport, leg.block.arrival());
-        departure.zip(arrival)
-            == Some((leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes))
+        LegEnd::both(leg)
+            .iter()
+            .all(|end| (self.offsets)(end.airport, end.time) == Some(end.offset))
     }
 
     fn write_flight(&mut self, flight: FlightId, mut changes: Vec<DayChange>) {
@@ -473,7 +472,7 @@ impl<'a> MessageWriter<'a> {
     }
 
     fn write_asm(&mut self, flight: FlightId, mode: TimeMode, date: i32, body: Body) {
-        let dated = |flight| format!("{}/{}", designator(flight), date_text(date));
+        let dated = |flight| format!("{}/{}", designator(flight), value::date_name(date));
         let mut words = vec![dated(flight)];
         words.extend(Some(body.stations).filter(|it| !it.is_empty()));
         words.extend(body.renumbered.map(dated));
