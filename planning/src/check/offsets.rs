@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AggregateId, AirportCode, Leg, UtcTime};
+use rotabase_engine::schedule::{AggregateId, AirportCode, Leg, LegEnd, UtcTime};
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rotabase_values::wording::listed;
@@ -30,17 +30,8 @@ pub(super) fn check(
     let mut unknown: BTreeMap<AirportCode, Vec<&Leg>> = BTreeMap::new();
     for leg in legs {
         cancel.check()?;
-        let ends = [
-            (
-                leg.designator.departure_airport,
-                leg.block.departure(),
-                leg.departure_utc_offset_minutes,
-            ),
-            (leg.arrival_airport, leg.block.arrival(), leg.arrival_utc_offset_minutes),
-        ];
-
         let mut wrong = Vec::new();
-        for (airport, time, stored) in ends {
+        for LegEnd { airport, time, offset: stored } in LegEnd::both(leg) {
             match zones(airport, time) {
                 // Zero is also the default, so it counts only in a filed leg.
                 Some(right)
