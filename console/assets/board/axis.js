@@ -1,8 +1,8 @@
 // Draws the time axis above the lines.
 
-import { font, widthOf } from './bar.js';
+import { fillBox, font, setText, widthOf } from './bar.js';
 import { hoursStep } from './scale.js';
-import { DAY, HOUR, clock, dateOf, dayName, dayOf, monthName, weekday, weekdayName } from './time.js';
+import { DAY, HOUR, clock, dateOf, dayName, dayOf, monthName, monthOf, weekday, weekdayName } from './time.js';
 
 /** @typedef {import('./theme.js').Look} Look */
 /** @typedef {import('./draw.js').Part} Part */
@@ -56,13 +56,10 @@ function days(first, last, look) {
 function months(first, last, look) {
     /** @type {Span[]} */
     const spans = [];
-    for (let day = first; day <= last;) {
-        const [year, month] = dateOf(day);
-        const next = Date.UTC(year, month + 1, 1) / 86400e3;
-        const begin = Date.UTC(year, month, 1) / 86400e3;
+    for (let day = first; day <= last; day = monthOf(day)[1]) {
+        const [start, end] = monthOf(day).map(it => look.zone.start(it));
         const name = monthName(day);
-        spans.push({ start: look.zone.start(begin), end: look.zone.start(next), texts: [name, name.slice(0, 3)] });
-        day = next;
+        spans.push({ start, end, texts: [name, name.slice(0, 3)] });
     }
     return spans;
 }
@@ -100,15 +97,13 @@ function hours(first, last, look) {
  */
 export function drawAxis(context, part, x, y, height, look) {
     const { theme, hour } = look;
-    context.fillStyle = theme.ground;
-    context.fillRect(x, y, part.width, height);
+    fillBox(context, theme.ground, x, y, part.width, height);
     const half = Math.round(height / 2);
     const hasHours = hour * 24 >= 90;
     drawSpans(context, part, spansOf(hasHours ? days : months, part, look), x, y, half, look, true);
     const below = hasHours ? hours : hour * 24 >= 17 ? days : weeks;
     drawSpans(context, part, spansOf(below, part, look), x, y + half, height - half, look, false);
-    context.fillStyle = theme.day;
-    context.fillRect(x, y + height - 1, part.width, 1);
+    fillBox(context, theme.day, x, y + height - 1, part.width, 1);
 }
 
 /** @param {Span} span @param {string} ofFont */
@@ -129,9 +124,7 @@ function drawSpans(context, { left, width, perPixel }, spans, x, y, height, look
     const at = time => Math.round(time / perPixel) - left;
     context.fillStyle = look.theme.day;
     for (const { start } of spans) if (at(start) >= 0 && at(start) < width) context.fillRect(x + at(start), y, 1, height);
-    context.font = ofFont;
-    context.textAlign = 'left';
-    context.textBaseline = 'middle';
+    setText(context, ofFont, look.theme.text);
     // All labels in a row use the same format.
     const form = spans.reduce((most, span) => {
         const room = (span.end - span.start) / perPixel - space - 2;

@@ -122,29 +122,21 @@ export function drawBar(context, leg, x, y, width, height, state = {}) {
     const hasText = !state.isSilent && levelOf(look.hour) >= LEVEL.numbers && height >= 11 * look.em;
     if (wide < 4) {
         // The narrowest bars have no space for both outline and fill.
-        context.fillStyle = state.isPicked ? fill : colours.edge;
-        if (!state.isEmpty) context.fillRect(left, y, wide, height);
+        if (!state.isEmpty) fillBox(context, state.isPicked ? fill : colours.edge, left, y, wide, height);
     } else if (colours.isDashed || state.isEmpty) {
-        context.fillStyle = fill;
-        if (!state.isEmpty) context.fillRect(left, y, wide, height);
-        context.strokeStyle = colours.edge;
-        context.lineWidth = 1;
-        context.setLineDash([4, 3]);
-        context.strokeRect(left + 0.5, y + 0.5, wide - 1, height - 1);
-        context.setLineDash([]);
+        if (!state.isEmpty) fillBox(context, fill, left, y, wide, height);
+        outline(context, colours.edge, left + 0.5, y + 0.5, wide - 1, height - 1, true);
     } else {
         // Omitting the corner pixels rounds the bar without the cost of an antialiased path.
         context.fillStyle = colours.edge;
         context.fillRect(left + 1, y, wide - 2, height);
         context.fillRect(left, y + 1, wide, height - 2);
-        context.fillStyle = fill;
-        context.fillRect(left + 1, y + 1, wide - 2, height - 2);
+        fillBox(context, fill, left + 1, y + 1, wide - 2, height - 2);
     }
     if (state.isPending) drawStripes(context, left, y, wide, height, state.isPicked ? theme.picked.text : colours.edge);
     if (!hasText) return;
-    const text = state.isPicked && !state.isEmpty ? theme.picked.text : theme.text;
     const [centre, middle] = [left + wide / 2, y + height / 2];
-    context.fillStyle = text;
+    context.fillStyle = state.isPicked && !state.isEmpty ? theme.picked.text : theme.text;
     context.textAlign = 'center';
     context.textBaseline = 'middle';
     const lines = tallLines(leg, width, height, look);
@@ -159,7 +151,7 @@ export function drawBar(context, leg, x, y, width, height, state = {}) {
     if (brief) {
         context.font = font(look, false, 10);
         context.fillText(brief, centre, middle + 0.5, wide - 3);
-    } else if (fitsNumber(leg, width, look)) drawText(context, leg, left, middle, wide, text, look);
+    } else if (fitsNumber(leg, width, look)) drawText(context, leg, left, middle, wide, look);
 }
 
 /** The distance between the lines of text in a tall bar, in pixels. */
@@ -181,9 +173,9 @@ function tallLines(leg, width, height, look) {
     return lines.map(text => ({ text, font: text === number ? strong : plain }));
 }
 
-/** @param {CanvasRenderingContext2D} context @param {Leg} leg @param {number} x @param {number} middle
- * @param {number} width @param {string} colour @param {Look} look */
-function drawText(context, leg, x, middle, width, colour, look) {
+/** @param {CanvasRenderingContext2D} context set to centred text @param {Leg} leg @param {number} x
+ * @param {number} middle @param {number} width @param {Look} look */
+function drawText(context, leg, x, middle, width, look) {
     const strong = font(look, true);
     const plain = font(look);
     const short = flightOf(leg, false);
@@ -191,12 +183,8 @@ function drawText(context, leg, x, middle, width, colour, look) {
     const hasAirports = saysAirports(leg, width, look);
     const ends = hasAirports ? Math.max(widthOf(leg.from, plain), widthOf(leg.to, plain)) + space : 0;
     const room = width - 2 * (ends + space);
-    context.textBaseline = 'middle';
     if (!hasAirports && widthOf(short, strong) > width - 3) {
-        const small = font(look, false, widthOf(short, font(look, false, 10)) <= width - 2 ? 10 : 9);
-        context.fillStyle = colour;
-        context.textAlign = 'center';
-        context.font = small;
+        context.font = font(look, false, widthOf(short, font(look, false, 10)) <= width - 2 ? 10 : 9);
         context.fillText(short, x + width / 2, middle + 0.5);
         return;
     }
@@ -207,8 +195,6 @@ function drawText(context, leg, x, middle, width, colour, look) {
         const withType = `${text} · ${leg.type}`;
         if (widthOf(withType, strong) <= room) text = withType;
     }
-    context.fillStyle = colour;
-    context.textAlign = 'center';
     context.font = strong;
     context.fillText(text, x + width / 2, middle + 0.5);
     if (!hasAirports) return;
@@ -217,6 +203,34 @@ function drawText(context, leg, x, middle, width, colour, look) {
     context.fillText(leg.from, x + space, middle + 0.5);
     context.textAlign = 'right';
     context.fillText(leg.to, x + width - space, middle + 0.5);
+}
+
+/**
+ * Sets the style of the following texts, which are centred vertically.
+ * @param {CanvasRenderingContext2D} context @param {string} ofFont @param {string} colour @param {CanvasTextAlign} align
+ */
+export function setText(context, ofFont, colour, align = 'left') {
+    context.font = ofFont;
+    context.fillStyle = colour;
+    context.textAlign = align;
+    context.textBaseline = 'middle';
+}
+
+/** @param {CanvasRenderingContext2D} context @param {string} colour @param {number} x @param {number} y
+ * @param {number} width @param {number} height */
+export function fillBox(context, colour, x, y, width, height) {
+    context.fillStyle = colour;
+    context.fillRect(x, y, width, height);
+}
+
+/** @param {CanvasRenderingContext2D} context @param {string} colour @param {number} x @param {number} y
+ * @param {number} width @param {number} height */
+export function outline(context, colour, x, y, width, height, isDashed = false) {
+    context.strokeStyle = colour;
+    context.lineWidth = 1;
+    if (isDashed) context.setLineDash([4, 3]);
+    context.strokeRect(x, y, width, height);
+    if (isDashed) context.setLineDash([]);
 }
 
 /**

@@ -110,6 +110,8 @@ export class Board extends EventTarget {
     get airports() { return this.schedule.airports; }
     get airplanes() { return this.schedule.airplanes; }
     get picked() { return this.#picked; }
+    /** The most recently selected leg, from which keyboard navigation starts. */
+    get lastPicked() { return this.leg([...this.#picked].at(-1) ?? ''); }
     get lineHeight() { return this.sheet.lineHeight; }
     /** The width of the row headers on the left, where the chart area starts. */
     get headWidth() { return this.sheet.headWidth; }

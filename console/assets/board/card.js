@@ -25,8 +25,7 @@ export class Card {
         this.board = board;
         this.history = new History(board);
         this.reason = new Reason(board);
-        board.addEventListener('pick', () => this.show());
-        for (const name of ['legs', 'lines', 'breaches']) board.addEventListener(name, () => this.show());
+        for (const name of ['pick', 'legs', 'lines', 'breaches']) board.addEventListener(name, () => this.show());
     }
 
     show() {
@@ -49,8 +48,7 @@ export class Card {
         const name = [first.id, ...content.map(it => it.textContent)].join();
         if (name === this.#shown) return;
         this.#shown = name;
-        const close = button('×', () => board.pick([]), 'Close (Esc)');
-        close.className = 'plain close';
+        const close = button('×', () => board.pick([]), 'Close (Esc)', 'plain close');
         close.setAttribute('aria-label', 'Close');
         // The commands stay in the document, so that an update loses neither their focus nor a click.
         const { card, commands } = board.parts;
@@ -109,9 +107,7 @@ export class Card {
      */
     #stay({ minutes, needed, airport, leg }) {
         const minimum = needed ? `Minimum ground time ${duration(needed)}. ` : '';
-        const other = button(`${duration(minutes)} at ${airport}`, () => void this.board.show({ leg }), `${minimum}Go to ${titleOf(leg)}`);
-        other.className = 'plain';
-        return other;
+        return button(`${duration(minutes)} at ${airport}`, () => void this.board.show({ leg }), `${minimum}Go to ${titleOf(leg)}`, 'plain');
     }
 
     /** @param {Leg[]} legs */
@@ -123,8 +119,7 @@ export class Card {
         const list = make('ul', { class: 'legs' });
         for (const leg of sorted.slice(0, NAMED_MAX)) {
             const offset = look.isLocal ? offsetsOf(leg, look)[0] : 0;
-            const go = button(`${titleOf(leg)} · ${dayName(leg.day)} ${timeOf(leg, leg.departure, offset)}${look.isLocal ? '' : 'Z'}`, () => this.board.show({ leg }));
-            go.className = 'plain';
+            const go = button(`${titleOf(leg)} · ${dayName(leg.day)} ${timeOf(leg, leg.departure, offset)}${look.isLocal ? '' : 'Z'}`, () => this.board.show({ leg }), '', 'plain');
             list.append(make('li', {}, go));
         }
         if (sorted.length > NAMED_MAX) list.append(make('li', { class: 'quiet' }, `and ${sorted.length - NAMED_MAX} more`));

@@ -1,6 +1,6 @@
 // Marks the differences between the drawn legs and an earlier state, for scenarios, past plans and previews.
 
-import { clip, drawBar } from './bar.js';
+import { clip, drawBar, fillBox } from './bar.js';
 import { look } from './theme.js';
 
 /** @typedef {import('./layout.js').Place} Place */
@@ -22,8 +22,7 @@ export function drawComparison(context, sheet, origins, changed) {
     clip(context, sheet.headWidth, sheet.axisHeight, sheet.planWidth, sheet.planHeight + sheet.poolHeight);
     for (const { leg, place, target, isCovered, isCancelled } of origins) {
         // Clear the label of the gap that the leg has left.
-        context.fillStyle = look.theme.ground;
-        if (!isCovered) context.fillRect(place.x, place.y, place.width, place.height);
+        if (!isCovered) fillBox(context, look.theme.ground, place.x, place.y, place.width, place.height);
         drawBar(context, leg, place.x, place.y, place.width, place.height, { isEmpty: true, isSilent: isCovered });
         if (isCancelled && !isCovered) drawStrike(context, place);
         // No arrow is needed if the old and new bars overlap.
@@ -52,8 +51,7 @@ function drawStrike(context, { x, y, width, height }) {
 /** @param {CanvasRenderingContext2D} context @param {number} x @param {number} y */
 function drawPlus(context, x, y) {
     // Draw in the corner, clear of the bar's text.
-    context.fillStyle = look.theme.ground;
-    context.fillRect(x - 5, y - 5, 10, 10);
+    fillBox(context, look.theme.ground, x - 5, y - 5, 10, 10);
     context.fillStyle = look.theme.text;
     context.fillRect(x - 4, y - 1, 8, 2);
     context.fillRect(x - 1, y - 4, 2, 8);

@@ -3,7 +3,7 @@
 import { look } from './theme.js';
 import { DAY, isoTime } from './time.js';
 
-/** @typedef {{ first: number, minutes: Uint16Array, legs: Uint8Array }} Sums */
+/** @typedef {{ first: number, minutes: Uint16Array }} Sums */
 
 /** The maximum number of rotations per request. */
 const ROTATIONS_MAX = 100;
@@ -64,12 +64,10 @@ export class Days {
     #put(buffer) {
         const length = new DataView(buffer).getUint32(4, true);
         const head = JSON.parse(new TextDecoder().decode(new Uint8Array(buffer, 8, length)));
-        const cells = head.days * head.rotations.length;
-        const minutes = new Uint16Array(buffer, 8 + length, cells);
-        const legs = new Uint8Array(buffer, 8 + length + Math.ceil(cells * 2 / 8) * 8, cells);
+        const minutes = new Uint16Array(buffer, 8 + length, head.days * head.rotations.length);
         for (const [place, id] of head.rotations.entries()) {
-            const [start, end] = [place * head.days, (place + 1) * head.days];
-            this.#sums.set(id, { first: head.first_day, minutes: minutes.subarray(start, end), legs: legs.subarray(start, end) });
+            const start = place * head.days;
+            this.#sums.set(id, { first: head.first_day, minutes: minutes.subarray(start, start + head.days) });
         }
     }
 

@@ -1,6 +1,6 @@
 // Draws a section of a line: the background, the legs and the gaps between them. Works for both canvas and SVG.
 
-import { coloursOf, contentsOf, drawBar, font, saysAirports, widthOf } from './bar.js';
+import { coloursOf, contentsOf, drawBar, fillBox, font, outline, saysAirports, setText, widthOf } from './bar.js';
 import { drawLabel, drawTimes, outerStart, outerLabel, outerWidth } from './labels.js';
 import { WHOLE } from './lines.js';
 import { drawMark, hasWarning, worst } from './marks.js';
@@ -47,17 +47,13 @@ export function drawGround(context, part, y, height, look) {
     const { theme, zone, hour } = look;
     /** @param {number} time */
     const x = time => Math.round(time / perPixel) - left;
-    context.fillStyle = theme.ground;
-    context.fillRect(0, y, width, height);
+    fillBox(context, theme.ground, 0, y, width, height);
     const step = hoursStep(hour);
     const start = left * perPixel;
     const last = dayOf((left + width) * perPixel, zone.offset((left + width) * perPixel));
     for (let day = dayOf(start, zone.offset(start)); day <= last; day++) {
         const [begin, end] = [zone.start(day), zone.start(day + 1)];
-        if (weekday(day) > 4) {
-            context.fillStyle = theme.weekend;
-            context.fillRect(x(begin), y, x(end) - x(begin), height);
-        }
+        if (weekday(day) > 4) fillBox(context, theme.weekend, x(begin), y, x(end) - x(begin), height);
         if (levelOf(hour) >= LEVEL.airports) {
             context.fillStyle = theme.night;
             context.fillRect(x(begin), y, x(begin + 6 * HOUR) - x(begin), height);
@@ -65,12 +61,9 @@ export function drawGround(context, part, y, height, look) {
         }
         context.fillStyle = theme.hour;
         for (const at of step ? zone.hours(day, step).slice(1) : []) context.fillRect(x(at), y, 1, height);
-        if (!hasDays(hour) && weekday(day) !== 0) continue;
-        context.fillStyle = theme.day;
-        context.fillRect(x(begin), y, 1, height);
+        if (hasDays(hour) || weekday(day) === 0) fillBox(context, theme.day, x(begin), y, 1, height);
     }
-    context.fillStyle = theme.row;
-    context.fillRect(0, y + height - 1, width, 1);
+    fillBox(context, theme.row, 0, y + height - 1, width, 1);
 }
 
 /**
@@ -147,9 +140,8 @@ export function drawLegs(context, part, content, y, height, look) {
  */
 function drawOverlap(context, x, y, width, height, hasMarker, look) {
     const left = Math.round(x);
-    context.strokeStyle = look.theme.marks.airplane ?? look.theme.text;
-    context.lineWidth = 1;
-    context.strokeRect(left + 0.5, y + 0.5, Math.max(2, Math.round(x + width) - left) - 1, height - 1);
+    const wide = Math.max(2, Math.round(x + width) - left);
+    outline(context, look.theme.marks.airplane ?? look.theme.text, left + 0.5, y + 0.5, wide - 1, height - 1);
     // A full-size marker would hide the previous bar when bars are narrow.
     const size = (look.hour < LABELLED_HOUR_MIN ? MARKER / 2 : MARKER) * look.em;
     if (hasMarker) drawMark(context, 'airplane', left - size / 2 - 2, y + height / 2, size, look);
@@ -252,10 +244,7 @@ function drawViolation(context, violation, x, written, y, row, look) {
     drawMark(context, violation.kind, x, middle, size, look);
     if (!isLabelled(violation, x, written, row, look)) return;
     const { left, right } = labelsOf(violation, look);
-    context.font = labelFont(look);
-    context.fillStyle = look.theme.marks[violation.kind] ?? look.theme.text;
-    context.textBaseline = 'middle';
-    context.textAlign = 'right';
+    setText(context, labelFont(look), look.theme.marks[violation.kind] ?? look.theme.text, 'right');
     if (left) context.fillText(left, x - LABEL_GAP * look.em, middle + 1);
     context.textAlign = 'left';
     if (right) context.fillText(right, x + LABEL_GAP * look.em, middle + 1);
@@ -274,16 +263,12 @@ function drawStations(context, turns, leg, next, part, y, row, look) {
     const needed = widthOf(row.below ? text : leg.to + next.from, labelFont(look)) + (row.below ? 0 : 2 * LABEL_GAP * look.em);
     if (needed + 2 > Math.min(DAY, next.departure - leg.arrival) / part.perPixel) return false;
     const [x, middle] = [placeOf(mismatch, leg, next, part), y + row.top + row.bar / 2];
-    context.font = labelFont(look);
-    context.fillStyle = look.theme.marks.continuity ?? look.theme.text;
-    context.textBaseline = 'middle';
+    setText(context, labelFont(look), look.theme.marks.continuity ?? look.theme.text, row.below ? 'center' : 'right');
     if (row.below) {
-        context.textAlign = 'center';
         context.fillText(text, x, middle);
         return true;
     }
     // The marker is inside the gap and serves as the sign.
-    context.textAlign = 'right';
     context.fillText(leg.to, x - LABEL_GAP * look.em, middle);
     context.textAlign = 'left';
     context.fillText(next.from, x + LABEL_GAP * look.em, middle);
@@ -301,8 +286,7 @@ function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, is
     const end = next.departure / perPixel - left;
     if (end <= start || end < 0 || start > width) return;
     if (isThrough(leg, next)) {
-        context.fillStyle = coloursOf(leg, look).edge;
-        context.fillRect(Math.round(start), y + row.top + Math.round(row.bar / 2) - 1, Math.round(end) - Math.round(start), 2);
+        fillBox(context, coloursOf(leg, look).edge, Math.round(start), y + row.top + Math.round(row.bar / 2) - 1, Math.round(end) - Math.round(start), 2);
         return;
     }
     if (isWrong && row.below === 0) return;
@@ -315,10 +299,7 @@ function drawGap(context, leg, next, { left, perPixel, width }, y, row, look, is
         : isNamed ? [`${leg.to} · ${time}`, contentsOf(leg, barWidth, row.bar, look).hasDestination ? time : leg.to] : [time];
     const text = texts.find(it => widthOf(it, small) + 4 <= end - reserved - start);
     if (!text) return;
-    context.font = small;
-    context.fillStyle = look.theme.quiet;
-    context.textAlign = 'center';
-    context.textBaseline = 'middle';
+    setText(context, small, look.theme.quiet, 'center');
     context.fillText(text, (start + end - reserved) / 2, y + row.top + row.bar / 2 + 0.5);
 }
 
@@ -340,8 +321,7 @@ export function drawCorners(context, leg, type, x, y, width, look) {
     const size = 6 * look.em;
     if (leg.isPinned) drawMark(context, 'pin', x + width - Math.min(width / 2, leg.isShared ? 2 * size + 1 : size - 3), y + 2 * look.em, MARKER * look.em, look);
     if (!leg.isShared) return;
-    context.fillStyle = look.theme.ground;
-    context.fillRect(x + width - size - 1, y - 2, size + 3, size);
+    fillBox(context, look.theme.ground, x + width - size - 1, y - 2, size + 3, size);
     drawMark(context, 'designator', x + width - size / 2, y + size / 2 - 2, size, look);
 }
 
@@ -369,10 +349,8 @@ export function drawDays(context, { left, width, perPixel }, content, y, height,
         const wide = Math.max(1, Math.round(look.zone.start(day + 1) / perPixel) - left - x - 1);
         const high = Math.round(room * Math.min(1, cell.minutes / DAY_FULL));
         if (high) {
-            context.fillStyle = theme.cell;
-            context.fillRect(x, y + height - 2 - high, wide, high);
-            context.fillStyle = theme.passenger.edge;
-            context.fillRect(x, y + height - 2 - high, wide, 1);
+            fillBox(context, theme.cell, x, y + height - 2 - high, wide, high);
+            fillBox(context, theme.passenger.edge, x, y + height - 2 - high, wide, 1);
         }
         if (cell.worst) marks.push([cell.worst, (look.zone.start(day) + DAY / 2) / perPixel - left]);
     }

@@ -5,6 +5,7 @@ import { goToDay } from './go.js';
 import { copyButton } from './history.js';
 import { button, make } from './page.js';
 import { dayName, dayOf } from './time.js';
+import { sumIn } from './unassigned.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
@@ -39,7 +40,7 @@ function whatIsMissing(board) {
     // The edges are rounded to pixels and may reach into the adjacent days.
     const edge = 2 * board.scale.perPixel;
     const [from, to] = [board.span[0] + edge, board.span[1] - edge];
-    const hasUnassigned = reading.countOpen(from, to) > 0 || layout.pool.firstSurface > 0;
+    const hasUnassigned = sumIn(reading.openDays, from, to) > 0 || layout.pool.firstSurface > 0;
     if (hasUnassigned) return schedule.season || board.remote.asOf ? '' : board.airplanes.size ? 'rotations' : 'fleet';
     if (layout.pool.lanes.length || reading.countPool(from, to)) return '';
     return board.filter.length ? 'filtered' : board.season.join(' ');
@@ -81,9 +82,7 @@ function unplanned(board) {
 function action(board, key, name, style = '') {
     const shortcut = board.keys.get(key)?.[0];
     if (!shortcut || !board.me?.grants?.update || board.me.read_only) return [];
-    const element = button(name, () => void shortcut.run(), `${name} (${key})`);
-    element.className = style;
-    return [element];
+    return [button(name, () => void shortcut.run(), `${name} (${key})`, style)];
 }
 
 /**

@@ -40,11 +40,10 @@ export function addWord(board, word) {
 export function attachFilters(board) {
     const words = make('span', { class: 'words' });
     const adder = menu('Filter', 'Filter aircraft and unassigned legs (F)', close => form(board, close));
-    const show = () => words.replaceChildren(...board.filter.map(word => {
-        const remove = button(`${nameOf(word)} ×`, () => void board.setFilter(board.filter.filter(it => it !== word)), 'Remove this filter');
-        remove.className = 'word';
-        return remove;
-    }));
+    /** @param {Word} word */
+    const remove = word => void board.setFilter(board.filter.filter(it => it !== word));
+    const show = () => words.replaceChildren(...board.filter.map(word =>
+        button(`${nameOf(word)} ×`, () => remove(word), 'Remove this filter', 'word')));
     board.addEventListener('lines', show);
     board.key('F', 'filter', adder.open);
     return [adder.place, words];

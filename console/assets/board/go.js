@@ -2,7 +2,7 @@
 
 import { Scale } from './scale.js';
 import { look } from './theme.js';
-import { DAY, HOUR, dateOf, dayOf, weekday } from './time.js';
+import { DAY, HOUR, dayOf, monthOf, weekday } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
@@ -21,6 +21,13 @@ export const localDay = time => dayOf(time, look.zone.offset(time));
  */
 export function goToDay(board, day) {
     board.scale.from = look.zone.start(day);
+    board.moved();
+}
+
+/** @param {Board} board @param {number} from @param {number} to */
+function fit(board, from, to) {
+    board.scale.fit(from, to, board.sheet.planWidth);
+    board.sheet.zoomed();
     board.moved();
 }
 
@@ -45,22 +52,17 @@ function focusedDay(board) {
  */
 export function showDays(board, days, focused = focusedDay(board)) {
     const day = days === 7 ? focused - weekday(focused) : focused;
-    board.scale.fit(look.zone.start(day), look.zone.start(day + days), board.sheet.planWidth);
-    board.sheet.zoomed();
-    board.moved();
+    fit(board, look.zone.start(day), look.zone.start(day + days));
 }
 
 /**
  * Zooms to the month at the centre of the view.
  * @param {Board} board
  */
-export function showMonth(board) {
+function showMonth(board) {
     const [from, to] = board.span;
-    const [year, month] = dateOf(localDay((from + to) / 2));
-    const [first, next] = [Date.UTC(year, month, 1) / 86400e3, Date.UTC(year, month + 1, 1) / 86400e3];
-    board.scale.fit(look.zone.start(first), look.zone.start(next), board.sheet.planWidth);
-    board.sheet.zoomed();
-    board.moved();
+    const [first, next] = monthOf(localDay((from + to) / 2));
+    fit(board, look.zone.start(first), look.zone.start(next));
 }
 
 /**
@@ -69,13 +71,8 @@ export function showMonth(board) {
  */
 function showSpan(board, from, to) {
     const space = (to - from) * SPAN_MARGIN;
-    board.scale.fit(from - space, to + space, board.sheet.planWidth);
-    board.sheet.zoomed();
-    board.moved();
+    fit(board, from - space, to + space);
 }
-
-/** @param {Board} board */
-export const showSeason = board => showSpan(board, ...board.season);
 
 /**
  * The zoom presets, in the order of their keys 1 to 5. `days` returns the lengths that the preset can show.
@@ -86,7 +83,7 @@ export const PRESETS = [
     { name: '3 days', show: board => showDays(board, 3), days: () => [3] },
     { name: 'Week', show: board => showDays(board, 7), days: () => [7] },
     { name: 'Month', show: showMonth, days: () => [28, 29, 30, 31] },
-    { name: 'Season', show: showSeason, days: ({ hasLegs, season }) => (hasLegs ? [(season[1] - season[0]) * (1 + 2 * SPAN_MARGIN) / DAY] : []) },
+    { name: 'Season', show: board => showSpan(board, ...board.season), days: ({ hasLegs, season }) => (hasLegs ? [(season[1] - season[0]) * (1 + 2 * SPAN_MARGIN) / DAY] : []) },
 ];
 
 /** The relative difference up to which a zoom matches a preset. It allows for a day of 23 or 25 hours. */
@@ -136,11 +133,11 @@ export function goToNow(board) {
 }
 
 /**
- * Zooms around the centre of the view.
+ * Zooms around a pixel of the chart area, which is its centre by default.
  * @param {Board} board @param {number} factor
  */
-export function zoom(board, factor) {
-    board.scale.zoom(factor, board.sheet.planWidth / 2);
+export function zoom(board, factor, x = board.sheet.planWidth / 2) {
+    board.scale.zoom(factor, x);
     board.sheet.zoomed();
     board.moved();
 }

@@ -16,7 +16,7 @@ export function attachGrid(board) {
     const focused = make('div', { class: 'focused' });
     surface.append(focused);
     const place = () => {
-        const leg = board.leg([...board.picked].at(-1) ?? '');
+        const leg = board.lastPicked;
         const at = leg && board.layout.place(leg);
         if (!at) return;
         // Screen magnifiers and the focus indicators of screen readers track this element.
@@ -25,7 +25,7 @@ export function attachGrid(board) {
         focused.style.height = `${Math.round(at.height)}px`;
     };
     board.addEventListener('pick', () => {
-        const leg = board.leg([...board.picked].at(-1) ?? '');
+        const leg = board.lastPicked;
         if (!leg) {
             surface.removeAttribute('aria-activedescendant');
             return focused.replaceChildren();

@@ -1,6 +1,6 @@
 // Draws the row headers: aircraft, rotation, block hours and worst violation.
 
-import { font, widthOf } from './bar.js';
+import { fillBox, font, setText, widthOf } from './bar.js';
 import { drawMark } from './marks.js';
 
 /** @typedef {import('./theme.js').Look} Look */
@@ -25,12 +25,9 @@ export function shortened(text, ofFont, width) {
  * @param {number} width @param {number} height @param {Look} look */
 export function drawHead(context, head, x, y, width, height, look) {
     const { theme, em } = look;
-    context.fillStyle = theme.weekend;
-    context.fillRect(x, y, width, height);
-    context.fillStyle = theme.row;
-    context.fillRect(x, y + height - 1, width, 1);
-    context.fillStyle = theme.day;
-    context.fillRect(x + width - 1, y, 1, height);
+    fillBox(context, theme.weekend, x, y, width, height);
+    fillBox(context, theme.row, x, y + height - 1, width, 1);
+    fillBox(context, theme.day, x + width - 1, y, 1, height);
     const hasTwo = height >= 29 * em;
     const [upper, lower] = hasTwo && head.rotation ? [y + height / 2 - 6.5 * em, y + height / 2 + 6.5 * em] : [y + height / 2, y + height / 2];
     if (head.worst) drawMark(context, head.worst, x + 9 * em, upper, 8 * em, look);
@@ -38,19 +35,13 @@ export function drawHead(context, head, x, y, width, height, look) {
     const end = x + width - 8 * em;
     const strong = font(look, true, 12);
     const plain = font(look, false, 11);
-    context.textBaseline = 'middle';
-    context.textAlign = 'right';
-    context.font = plain;
-    context.fillStyle = theme.quiet;
+    setText(context, plain, theme.quiet, 'right');
     context.fillText(head.hours, end, upper);
     const room = end - start - widthOf(head.hours, plain) - 8 * em;
     const title = shortened(head.title, strong, room);
-    context.textAlign = 'left';
-    context.font = strong;
-    context.fillStyle = head.isTitle ? theme.quiet : theme.text;
+    setText(context, strong, head.isTitle ? theme.quiet : theme.text);
     context.fillText(title, start, upper);
-    context.font = plain;
-    context.fillStyle = theme.quiet;
+    setText(context, plain, theme.quiet);
     const behind = widthOf(title, strong) + 6 * em;
     if (hasTwo) context.fillText(shortened(head.rotation, plain, end - start), start, lower);
     if (head.type && room - behind >= widthOf(head.type, plain)) context.fillText(head.type, start + behind, upper);

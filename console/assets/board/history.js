@@ -30,9 +30,11 @@ const FIELDS = {
 const filled = (sql, parameters) => `${sql.replace(/\$(\d)/g, (_, at) => `'${parameters[Number(at) - 1]}'`)};`;
 
 export class History {
-    /** Whether the history is expanded. The state persists when another leg is selected. */
-    #isOpen = false;
-    #isSql = false;
+    /**
+     * The expanded section. It stays expanded when another leg is selected.
+     * @type {'history'|'sql'|null}
+     */
+    #section = null;
     /** @type {Leg|null} */
     #leg = null;
     #place = make('div', { class: 'history' });
@@ -40,7 +42,7 @@ export class History {
     /** @param {Board} board */
     constructor(board) {
         this.board = board;
-        board.addEventListener('saved', () => this.#isOpen && this.#leg && this.#read(this.#leg));
+        board.addEventListener('saved', () => this.#section === 'history' && this.#leg && this.#read(this.#leg));
     }
 
     /**
@@ -53,10 +55,9 @@ export class History {
         const causes = make('div', { class: 'causes' });
         const history = button(SCENARIO ? 'History in the plan' : 'History', () => this.toggle(), 'H');
         history.hidden = !this.board.me?.grants.history;
-        const buttons = make('div', { class: 'row links' }, history, ...this.board.me?.superuser ? [button('SQL', () => this.#toggleSql())] : []);
+        const buttons = make('div', { class: 'row links' }, history, ...this.board.me?.superuser ? [button('SQL', () => this.toggle('sql'))] : []);
         if (leg.rotation && (leg.isShared || this.#isWrong(leg))) this.#readCauses(leg, causes).catch(error => showFailure(causes, 'The causes of the violations', error));
-        if (this.#isOpen) this.#read(leg);
-        else if (this.#isSql) this.#showSql(leg);
+        this.#fill(leg);
         return make('div', {}, causes, buttons, this.#place);
     }
 
@@ -68,21 +69,21 @@ export class History {
         return store.after(leg).length > 0 || (before && store.after(before).length > 0);
     }
 
-    /** Expands or collapses the history of the selected leg. */
-    toggle() {
+    /**
+     * Expands or collapses a section of the selected leg.
+     * @param {'history'|'sql'} section
+     */
+    toggle(section = 'history') {
         if (!this.#leg) return;
-        this.#isOpen = !this.#isOpen;
-        this.#isSql = false;
+        this.#section = this.#section === section ? null : section;
         this.#place.replaceChildren();
-        if (this.#isOpen) this.#read(this.#leg);
+        this.#fill(this.#leg);
     }
 
-    #toggleSql() {
-        if (!this.#leg) return;
-        this.#isSql = !this.#isSql;
-        this.#isOpen = false;
-        this.#place.replaceChildren();
-        if (this.#isSql) this.#showSql(this.#leg);
+    /** @param {Leg} leg */
+    #fill(leg) {
+        if (this.#section === 'history') this.#read(leg);
+        else if (this.#section === 'sql') this.#showSql(leg);
     }
 
     /** @param {Leg} leg @param {HTMLElement} place */
@@ -119,8 +120,7 @@ export class History {
         if (undoneBy) item.append(make('p', { class: 'quiet' }, 'Undone'));
         else if (id && this.board.me?.grants?.update && !this.board.me.read_only && !this.board.remote.asOf && !SCENARIO) {
             // Planning handles the event: it previews the undo and asks for confirmation.
-            const undo = button('Undo this change…', () => this.board.dispatchEvent(new CustomEvent('undo', { detail: id })));
-            undo.className = 'undo';
+            const undo = button('Undo this change…', () => this.board.dispatchEvent(new CustomEvent('undo', { detail: id })), '', 'undo');
             item.append(make('p', {}, undo));
         }
         return item;

@@ -1,6 +1,6 @@
 // Keyboard shortcuts. They apply only while the board or its toolbar has focus, so they do not interfere with typing elsewhere.
 
-import { goToNow, showDays, showMonth, showPicked, showSeason, zoom } from './go.js';
+import { PRESETS, goToNow, showPicked, zoom } from './go.js';
 import { revealLane } from './reveal.js';
 import { DAY } from './time.js';
 
@@ -18,15 +18,6 @@ export function nameOf({ key, ctrlKey, metaKey, altKey, shiftKey }) {
     const isLetter = /^\p{L}$/u.test(key);
     const hasShift = shiftKey && (isLetter || key.length > 1);
     return `${ctrlKey || metaKey ? 'Ctrl+' : ''}${altKey ? 'Alt+' : ''}${hasShift ? 'Shift+' : ''}${isLetter ? key.toUpperCase() : key}`;
-}
-
-/**
- * Returns the most recently selected leg, from which keyboard navigation starts.
- * @param {Board} board
- */
-function current(board) {
-    const picked = [...board.picked].at(-1);
-    return picked === undefined ? undefined : board.leg(picked);
 }
 
 /** @param {Board} board */
@@ -70,7 +61,7 @@ function across(board, leg, step) {
 
 /** @param {Board} board @param {(leg: Leg) => Leg|undefined} find @param {boolean} [isRange] */
 function go(board, find, isRange = false) {
-    const from = current(board);
+    const from = board.lastPicked;
     const leg = from ? find(from) : firstInView(board);
     if (!leg) return;
     board.goTo(leg.rotation, leg.departure);
@@ -83,7 +74,7 @@ function go(board, find, isRange = false) {
  * @param {Board} board @param {1|-1} step
  */
 async function goToViolation(board, step) {
-    const from = current(board);
+    const from = board.lastPicked;
     const shown = new Set(board.lines.flatMap(line => line.rotations.map(it => it.id)));
     const isFiltered = board.filter.length > 0;
     const [start, end] = board.span;
@@ -116,11 +107,8 @@ export function attachKeys(board) {
     board.key('Shift+ArrowLeft', 'extend the selection to the previous leg', () => go(board, leg => along(board, leg, -1), true));
     board.key('N', 'next violation', () => void goToViolation(board, 1));
     board.key('P', 'previous violation', () => void goToViolation(board, -1));
-    for (const [key, title, days] of /** @type {const} */ ([['1', 'a day', 1], ['2', 'three days', 3], ['3', 'a week', 7]])) {
-        board.key(key, title, () => showDays(board, days));
-    }
-    board.key('4', 'the month', () => showMonth(board));
-    board.key('5', 'the season', () => showSeason(board));
+    const titles = ['a day', 'three days', 'a week', 'the month', 'the season'];
+    for (const [at, { show }] of PRESETS.entries()) board.key(String(at + 1), titles[at], () => show(board));
     board.key('0', 'fit the selection', () => showPicked(board));
     board.key('+', 'zoom in', () => zoom(board, 1.4));
     board.key('=', 'zoom in', () => zoom(board, 1.4));
@@ -128,7 +116,7 @@ export function attachKeys(board) {
     board.key('Home', 'today', () => goToNow(board));
     const page = (/** @type {number} */ step) => () => {
         const { sheet } = board;
-        const isPool = current(board)?.rotation === null || !board.lines.length;
+        const isPool = board.lastPicked?.rotation === null || !board.lines.length;
         if (isPool) sheet.poolTop += step * Math.max(1, sheet.lanes - 1) * sheet.laneHeight;
         else sheet.top += step * (sheet.planHeight - board.lineHeight);
         board.moved();

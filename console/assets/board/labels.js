@@ -1,6 +1,6 @@
 // Draws the text around bars: times, and the flight numbers and destinations that do not fit inside their bars.
 
-import { contentsOf, flightOf, font, widthOf } from './bar.js';
+import { contentsOf, flightOf, font, setText, widthOf } from './bar.js';
 import { LEVEL, levelOf } from './scale.js';
 import { clock, zoneAt } from './time.js';
 
@@ -10,14 +10,6 @@ import { clock, zoneAt } from './time.js';
  * The horizontal position of a bar, and the free range below it. The range may extend beyond the bar.
  * @typedef {{ x: number, width: number, start: number, end: number }} Space
  */
-
-/** @param {CanvasRenderingContext2D} context @param {string} ofFont @param {string} colour */
-function prepare(context, ofFont, colour) {
-    context.font = ofFont;
-    context.fillStyle = colour;
-    context.textAlign = 'left';
-    context.textBaseline = 'middle';
-}
 
 /**
  * Returns the UTC offsets in minutes at which a leg's departure and arrival are shown.
@@ -43,7 +35,7 @@ export function drawTimes(context, leg, { x, width, start, end }, y, look) {
     const one = widthOf(departure, small);
     const [left, right] = [Math.max(x, start), Math.min(x + width, end)];
     if (left > x + width - 4 * look.em) return start;
-    prepare(context, small, look.theme.quiet);
+    setText(context, small, look.theme.quiet);
     if (right - left >= 2 * one + 8 * look.em) {
         context.fillText(departure, left, y);
         context.fillText(arrival, right - one, y);
@@ -95,6 +87,6 @@ export function outerStart(outer, { x, width, start, end }, following, look) {
  * @param {CanvasRenderingContext2D} context @param {string} label @param {number} x @param {number} y @param {Look} look
  */
 export function drawLabel(context, label, x, y, look) {
-    prepare(context, font(look, false, 9), look.theme.quiet);
+    setText(context, font(look, false, 9), look.theme.quiet);
     context.fillText(label, x, y);
 }

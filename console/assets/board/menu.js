@@ -2,15 +2,13 @@
 
 import { button, make } from './page.js';
 
-/** @typedef {HTMLElement & { showPopover(): void, hidePopover(): void }} Popover */
-
 /**
  * Creates a button with a popover. The browser closes the popover on an outside click or Escape.
  * @param {string} name @param {string} title
  * @param {(close: () => void) => (Node|string)[]} content called each time the menu opens
  */
 export function menu(name, title, content) {
-    const box = /** @type {Popover} */ (/** @type {HTMLElement} */ (make('div', { class: 'menu', popover: 'auto' })));
+    const box = make('div', { class: 'menu', popover: 'auto' });
     const opener = button(name, () => {
         if (box.matches(':popover-open')) return box.hidePopover();
         box.replaceChildren(...content(() => box.hidePopover()));
@@ -64,7 +62,7 @@ export function toggle(label, isOn, set) {
  */
 export function contextMenu(groups, x, y, owner) {
     // An automatic popover would close when the mouse button that opened it is released.
-    const box = /** @type {Popover} */ (/** @type {HTMLElement} */ (make('div', { class: 'context-menu', role: 'menu', 'aria-label': 'Edit', popover: 'manual' })));
+    const box = make('div', { class: 'context-menu', role: 'menu', 'aria-label': 'Edit', popover: 'manual' });
     const listening = new AbortController();
     const close = () => {
         listening.abort();

@@ -1,6 +1,6 @@
 // Draws the overlay above the strips: the current-time marker, the selected legs and the selection rectangle.
 
-import { clip, drawBar } from './bar.js';
+import { clip, drawBar, outline } from './bar.js';
 import { drawCorners } from './draw.js';
 import { make } from './page.js';
 import { look } from './theme.js';
@@ -68,10 +68,7 @@ export class Overlay {
     #drawFrame(context) {
         if (!this.frame) return;
         const [x, y, toX, toY] = this.frame;
-        context.strokeStyle = look.theme.focus;
-        context.lineWidth = 1;
-        context.setLineDash([4, 3]);
-        context.strokeRect(Math.min(x, toX) + 0.5, Math.min(y, toY) + 0.5, Math.abs(toX - x), Math.abs(toY - y));
-        context.setLineDash([]);
+        const [left, top] = [Math.min(x, toX) + 0.5, Math.min(y, toY) + 0.5];
+        outline(context, look.theme.focus, left, top, Math.abs(toX - x), Math.abs(toY - y), true);
     }
 }

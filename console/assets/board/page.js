@@ -15,13 +15,21 @@ export function make(tag, attributes = {}, ...children) {
 
 /**
  * Creates a button with a label and a click handler.
- * @param {string} name @param {() => void} run @param {string} [title]
+ * @param {string} name @param {() => void} run @param {string} [title] @param {string} [style] its classes
  */
-export function button(name, run, title = '') {
+export function button(name, run, title = '', style = '') {
     const element = make('button', { type: 'button' }, name);
     if (title) element.title = title;
+    if (style) element.className = style;
     element.addEventListener('click', run);
     return element;
+}
+
+/** @param {Blob} content @param {string} name of the file */
+export function download(content, name) {
+    const link = make('a', { href: URL.createObjectURL(content), download: name });
+    link.click();
+    setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
 }
 
 /**

@@ -2,7 +2,7 @@
 // date. The browser produces the PDF. This module is loaded after the board has been drawn.
 
 import { drawAxis } from './axis.js';
-import { clip, font, widthOf } from './bar.js';
+import { clip, fillBox, font, setText, widthOf } from './bar.js';
 import { drawDays, drawGround, drawLegs } from './draw.js';
 import { SCENARIO } from './early.js';
 import { nameOf } from './filters.js';
@@ -11,7 +11,7 @@ import { drawHead } from './heads.js';
 import { legendOf } from './legend.js';
 import { drawMark } from './marks.js';
 import { choice } from './menu.js';
-import { button, make } from './page.js';
+import { button, download, make } from './page.js';
 import { SvgContext } from './svg.js';
 import { LIGHT, look as screen } from './theme.js';
 import { DAY, HOUR, daysName, timestampName } from './time.js';
@@ -72,15 +72,11 @@ function scaleOf(from, to, width) {
  */
 function drawPage(context, board, page, foot, width, height) {
     const look = { ...screen, theme: LIGHT, em: 1 };
-    context.fillStyle = LIGHT.ground;
-    context.fillRect(0, 0, width, height);
-    context.fillStyle = LIGHT.text;
-    context.font = font(look, true, Math.min(width < WIDTH ? 18 : 24, 10 * width / widthOf(page.title, font(look, true, 10))));
-    context.textAlign = 'left';
-    context.textBaseline = 'middle';
+    fillBox(context, LIGHT.ground, 0, 0, width, height);
+    const size = Math.min(width < WIDTH ? 18 : 24, 10 * width / widthOf(page.title, font(look, true, 10)));
+    setText(context, font(look, true, size), LIGHT.text);
     context.fillText(page.title, 0, 20);
-    context.font = font(look, false, 11);
-    context.textAlign = 'right';
+    setText(context, font(look, false, 11), LIGHT.text, 'right');
     context.fillText(foot, width, HEAD - 10);
     page.paint(context);
     drawLegend(context, board, look, height - FOOT / 2 + 3);
@@ -115,15 +111,10 @@ function drawChart(context, board, page, width, line) {
 function drawLegend(context, board, look, y) {
     const { colours, marks } = legendOf(board);
     const small = font(look, false, 11);
-    context.font = small;
-    context.textBaseline = 'middle';
-    context.textAlign = 'left';
     let x = 0;
     /** @param {string} name */
     const say = name => {
-        context.font = small;
-        context.fillStyle = LIGHT.text;
-        context.textAlign = 'left';
+        setText(context, small, LIGHT.text);
         context.fillText(name, x, y);
         x += widthOf(name, small) + 16;
     };
@@ -368,10 +359,5 @@ export function savePicture(board) {
     if (!context) return;
     context.scale(2, 2);
     drawPage(context, board, { title: chartTitle(page), paint: () => drawChart(context, board, page, width, LINE) }, footOf(board, 1, 1), width, height);
-    canvas.toBlob(blob => {
-        if (!blob) return;
-        const link = make('a', { href: URL.createObjectURL(blob), download: 'board.png' });
-        link.click();
-        setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
-    });
+    canvas.toBlob(blob => blob && download(blob, 'board.png'));
 }

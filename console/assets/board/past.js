@@ -2,7 +2,7 @@
 
 import { drawComparison } from './comparison.js';
 import { BASE, SCENARIO } from './early.js';
-import { choice, menu } from './menu.js';
+import { choice, menu, toggle } from './menu.js';
 import { button, make } from './page.js';
 import { DATE_TIME_FIELD, DAY, MINUTE, dateTimeText, duration, readDateTime, timestampName } from './time.js';
 
@@ -236,11 +236,9 @@ export class Past {
         } else if (comparedWith) {
             const text = `${this.#conflicts} ${this.#conflicts === 1 ? 'change is' : 'changes are'} in conflict with the plan and not shown`;
             const conflicts = this.#conflicts ? [make('a', { href: `${BASE}/changes`, class: 'bad' }, text)] : [];
-            const only = make('input', { type: 'checkbox' });
-            only.checked = this.#isOnly;
-            only.addEventListener('change', () => this.#showOnly(only.checked));
+            const only = toggle('Only differences', this.#isOnly, isOn => this.#showOnly(isOn));
             this.place.replaceChildren(make('b', {}, `Compared with ${SCENARIO ? comparedWith : named(comparedWith)}`), this.#isReading ? 'Loading…' : this.#sum(), ...conflicts,
-                make('label', { class: 'toggle' }, only, 'Only differences'), ...SCENARIO ? [] : [button('End comparison', () => this.leave())]);
+                only, ...SCENARIO ? [] : [button('End comparison', () => this.leave())]);
         }
     }
 

@@ -1,6 +1,6 @@
 // Maintenance periods: their descriptions and their bars.
 
-import { font, widthOf } from './bar.js';
+import { fillBox, font, outline, setText, widthOf } from './bar.js';
 import { formZone } from './theme.js';
 import { clock, dayName, dayOf } from './time.js';
 
@@ -53,20 +53,13 @@ export function drawPeriod(context, { left, width, perPixel }, period, y, height
     const [from, to] = [Math.max(start, -2), Math.min(end, width + 2)];
     if (from >= to) return;
     const { fill, edge } = look.theme.maintenance;
-    context.fillStyle = fill;
-    context.fillRect(from, y + 1, to - from, height - 3);
+    fillBox(context, fill, from, y + 1, to - from, height - 3);
     context.fillStyle = edge;
     const first = start + Math.ceil((from - start) / STRIPES_EVERY) * STRIPES_EVERY;
     for (let x = first; x < to; x += STRIPES_EVERY)
         context.fillRect(x, y + height - 6, Math.min(STRIPES_EVERY / 2, to - x), 4);
-    context.strokeStyle = edge;
-    context.lineWidth = 1;
-    context.strokeRect(from + 0.5, y + 1.5, to - from - 1, height - 4);
-    context.font = font(look, false, 10.5);
+    outline(context, edge, from + 0.5, y + 1.5, to - from - 1, height - 4);
+    setText(context, font(look, false, 10.5), look.theme.text);
     const label = [periodTitle(period), period.airport ?? ''].find(it => widthOf(it, context.font) + 8 <= end - start);
-    if (!label) return;
-    context.fillStyle = look.theme.text;
-    context.textAlign = 'left';
-    context.textBaseline = 'middle';
-    context.fillText(label, start + 4, y + (height - 4) / 2);
+    if (label) context.fillText(label, start + 4, y + (height - 4) / 2);
 }

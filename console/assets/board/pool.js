@@ -1,6 +1,6 @@
 // The pool below the lines: lanes of unassigned legs, then lanes of surface transport, and daily counts above them.
 
-import { font, widthOf } from './bar.js';
+import { font, setText, widthOf } from './bar.js';
 import { isSurface } from './marks.js';
 import { DAY, weekday } from './time.js';
 
@@ -91,10 +91,7 @@ export function poolOf(legs, endOf, [from, to]) {
 export function drawCounts(context, { left, width, perPixel }, counts, x, middle, look) {
     const ofFont = font(look, false, 10.5);
     const days = DAY / perPixel >= widthOf('000', ofFont) ? 1 : 7;
-    context.font = ofFont;
-    context.fillStyle = look.theme.quiet;
-    context.textAlign = 'center';
-    context.textBaseline = 'middle';
+    setText(context, ofFont, look.theme.quiet, 'center');
     const first = Math.floor(left * perPixel / DAY) - 1;
     for (let day = days === 1 ? first : first - weekday(first); look.zone.start(day) < (left + width) * perPixel; day += days) {
         let count = 0;

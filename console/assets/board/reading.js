@@ -159,15 +159,7 @@ export class Reading {
     }
 
     /**
-     * Returns the number of the pool's flights that depart on the days of a time range.
-     * @param {number} from @param {number} to
-     */
-    countOpen(from, to) {
-        return sumIn(this.openDays, from, to);
-    }
-
-    /**
-     * Returns the same count including surface transport.
+     * Returns the number of the pool's legs that depart on the days of a time range, including surface transport.
      * @param {number} from @param {number} to
      */
     countPool(from, to) {

@@ -1,9 +1,10 @@
 // The season overview above the time axis. It shows all violations, and dragging in it scrolls the board.
 
-import { font, widthOf } from './bar.js';
+import { fillBox, font, setText, widthOf } from './bar.js';
 import { COLOURS, KINDS, drawMark } from './marks.js';
+import { make } from './page.js';
 import { look } from './theme.js';
-import { DAY, dateOf, dayOf, monthName } from './time.js';
+import { DAY, dayOf, monthName, monthOf } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 
@@ -16,9 +17,8 @@ export class Season {
     constructor(board) {
         this.board = board;
         const { season } = board.parts;
-        this.canvas = document.createElement('canvas');
-        this.window = document.createElement('div');
-        this.window.className = 'window';
+        this.canvas = make('canvas');
+        this.window = make('div', { class: 'window' });
         season.append(this.canvas, this.window);
         season.title = 'Season overview with violations. Drag to go to another day.';
         season.addEventListener('pointerdown', event => {
@@ -83,8 +83,7 @@ export class Season {
         const context = canvas.getContext('2d', { alpha: false });
         if (!context) return;
         context.scale(ratio, ratio);
-        context.fillStyle = look.theme.weekend;
-        context.fillRect(0, 0, width, height);
+        fillBox(context, look.theme.weekend, 0, 0, width, height);
         const months = Math.round(13 * look.em);
         this.#drawMonths(context, months, height);
         this.#drawFindings(context, width, months, height);
@@ -95,16 +94,12 @@ export class Season {
     #drawMonths(context, height, bottom) {
         const [first, last] = this.board.season;
         const perPixel = this.#perPixel;
-        context.font = font(look, false, 10);
-        context.textBaseline = 'middle';
-        context.textAlign = 'left';
+        setText(context, font(look, false, 10), look.theme.quiet);
         for (let day = dayOf(first); day * DAY < last;) {
-            const [year, month] = dateOf(day);
-            const next = Date.UTC(year, month + 1, 1) / 86400e3;
+            const [, next] = monthOf(day);
             const x = Math.round((Math.max(day * DAY, first) - first) / perPixel);
             const end = (next * DAY - first) / perPixel;
-            context.fillStyle = look.theme.day;
-            if (x > 0) context.fillRect(x, 0, 1, bottom);
+            if (x > 0) fillBox(context, look.theme.day, x, 0, 1, bottom);
             const name = [monthName(day), monthName(day).slice(0, 3)].find(it => widthOf(it, context.font) < end - x - 6);
             context.fillStyle = look.theme.quiet;
             if (name) context.fillText(name, x + 4, height / 2 + 0.5);

@@ -2,7 +2,7 @@
 // pointer feedback. Frames are drawn only when something has changed.
 
 import { drawAxis } from './axis.js';
-import { font, widthOf } from './bar.js';
+import { fillBox, font, setText, widthOf } from './bar.js';
 import { drawDays, drawGround, drawLegs } from './draw.js';
 import { drawHead } from './heads.js';
 import { make } from './page.js';
@@ -74,9 +74,8 @@ export class Sheet {
         });
         this.heads = new Strips(element, 1, 16, (context, index, _left, width, y) => {
             const head = board.layout.head(index);
-            context.fillStyle = look.theme.ground;
             if (head) drawHead(context, head, 0, y, width, this.lineHeight, look);
-            else context.fillRect(0, y, width, this.lineHeight);
+            else fillBox(context, look.theme.ground, 0, y, width, this.lineHeight);
         });
         this.axis = this.#canvas(false);
         this.band = this.#canvas(false);
@@ -119,8 +118,7 @@ export class Sheet {
         const content = this.board.layout.content(index, part, isPool);
         if (!content) {
             // The row is a group title or represents collapsed lines.
-            context.fillStyle = index < this.board.layout.rows ? look.theme.weekend : look.theme.ground;
-            context.fillRect(0, y, part.width, height);
+            fillBox(context, index < this.board.layout.rows ? look.theme.weekend : look.theme.ground, 0, y, part.width, height);
             return;
         }
         drawGround(context, part, y, height, look);
@@ -278,20 +276,14 @@ export class Sheet {
         const { axis, board, headWidth, axisHeight, ratio } = this;
         const { theme, em } = look;
         axis.setTransform(ratio, 0, 0, ratio, 0, 0);
-        axis.fillStyle = theme.weekend;
-        axis.fillRect(0, 0, headWidth, axisHeight);
+        fillBox(axis, theme.weekend, 0, 0, headWidth, axisHeight);
         drawAxis(axis, part, headWidth, 0, axisHeight, { ...look, hour: board.scale.hour });
         axis.fillStyle = theme.day;
         axis.fillRect(headWidth - 1, 0, 1, axisHeight);
         axis.fillRect(0, axisHeight - 1, headWidth, 1);
-        axis.textBaseline = 'middle';
-        axis.textAlign = 'left';
-        axis.fillStyle = theme.text;
-        axis.font = font(look, true, 11);
+        setText(axis, font(look, true, 11), theme.text);
         axis.fillText(board.layout.titles.lines, 18 * em, axisHeight - 11 * em);
-        axis.textAlign = 'right';
-        axis.font = font(look, false, 10.5);
-        axis.fillStyle = theme.quiet;
+        setText(axis, font(look, false, 10.5), theme.quiet, 'right');
         axis.fillText(board.layout.titles.hours, headWidth - 8 * em, axisHeight - 11 * em);
     }
 
@@ -304,8 +296,7 @@ export class Sheet {
         const { theme, em } = look;
         band.canvas.style.transform = `translateY(${this.lanesTop - poolTitle}px)`;
         band.setTransform(ratio, 0, 0, ratio, 0, 0);
-        band.fillStyle = theme.weekend;
-        band.fillRect(0, 0, width, poolTitle);
+        fillBox(band, theme.weekend, 0, 0, width, poolTitle);
         band.fillStyle = theme.day;
         band.fillRect(0, 0, width, 1);
         band.fillRect(0, poolTitle - 1, width, 1);
@@ -313,10 +304,7 @@ export class Sheet {
         // Leave space on the right for the buttons.
         const free = { ...part, width: part.width - (this.lanes ? 200 : 90) * em };
         drawCounts(band, free, board.reading.unassigned.days, headWidth, poolTitle / 2 + 0.5, look);
-        band.textBaseline = 'middle';
-        band.textAlign = 'left';
-        band.fillStyle = theme.text;
-        band.font = font(look, true, 12);
+        setText(band, font(look, true, 12), theme.text);
         band.fillText(board.layout.titles.pool, 18 * em, poolTitle / 2 + 0.5);
         // Without these words, the count would seem to contradict the total in the navigation bar.
         const end = 18 * em + widthOf(board.layout.titles.pool, font(look, true, 12));

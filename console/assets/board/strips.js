@@ -89,15 +89,10 @@ export class Strips {
         const isStretched = lineHeight === this.lineHeight && ratio === this.ratio;
         if (isStretched && perPixel === this.perPixel) return;
         const before = this.#layer;
-        if (isStretched && [...before.strips.values()].some(it => it.isWhole)) {
-            this.#forget(this.#old);
-            this.#old = before;
-        } else {
-            this.#forget(before);
-        }
+        if (isStretched && [...before.strips.values()].some(it => it.isWhole)) this.#setOld(before);
+        else this.#forget(before);
         if (!isStretched) {
-            this.#forget(this.#old);
-            this.#old = null;
+            this.#setOld(null);
             this.#spare = [];
         }
         this.#wanted = [];
@@ -109,10 +104,15 @@ export class Strips {
     clear() {
         const { perPixel } = this;
         this.#forget(this.#layer);
-        this.#forget(this.#old);
-        this.#old = null;
+        this.#setOld(null);
         this.#wanted = [];
         this.#layer = this.#newLayer(perPixel);
+    }
+
+    /** @param {Layer|null} layer */
+    #setOld(layer) {
+        this.#forget(this.#old);
+        this.#old = layer;
     }
 
     /** @param {Layer|null} layer */
@@ -156,10 +156,7 @@ export class Strips {
         if (Math.abs(this.perPixel / view.perPixel - 1) < 1e-9) {
             this.#want(area, view);
             const isDone = this.#wanted.slice(0, this.#seen).every(it => it.isWhole);
-            if (isDone && this.#old) {
-                this.#forget(this.#old);
-                this.#old = null;
-            }
+            if (isDone) this.#setOld(null);
         }
         this.#move(this.#layer, area, view);
         if (this.#old) this.#move(this.#old, area, view);

@@ -86,8 +86,7 @@ export class Table {
         const go = button(flightOf(leg), () => {
             this.toggle();
             void board.show({ leg });
-        });
-        go.className = 'plain';
+        }, '', 'plain');
         const ground = before ? duration(before.minutes) : '';
         const rotation = board.schedule.rotations.get(leg.rotation ?? '')?.name ?? '';
         const [out, back] = offsetsOf(leg, look);

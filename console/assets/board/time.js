@@ -38,6 +38,15 @@ export function dateOf(day) {
 }
 
 /**
+ * Returns the first day of a day's month, and that of the next month.
+ * @param {number} day
+ */
+export function monthOf(day) {
+    const [year, month] = dateOf(day);
+    return [month, month + 1].map(it => Date.UTC(year, it, 1) / 86400e3);
+}
+
+/**
  * Returns the weekday, from 0 for Monday to 6 for Sunday.
  * @param {number} day
  */

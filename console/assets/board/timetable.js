@@ -1,7 +1,7 @@
 // The printed timetable: a column for each day, and a line of text for each leg. The bars of a week are too narrow for
 // stations and times, so paper lists the legs, either by aircraft or as the turns at one station.
 
-import { coloursOf, flightOf, font, widthOf } from './bar.js';
+import { coloursOf, fillBox, flightOf, font, outline, setText, widthOf } from './bar.js';
 import { shortened } from './heads.js';
 import { offsetsOf } from './labels.js';
 import { drawMark, hasWarning, isSurface, worst } from './marks.js';
@@ -238,7 +238,7 @@ function typeset({ columns, rows }, dayWidth) {
  * @param {string} [colour]
  */
 function write(context, text, ofFont, x, y, colour = LIGHT.text) {
-    Object.assign(context, { font: ofFont, fillStyle: colour, textAlign: 'left', textBaseline: 'middle' });
+    setText(context, ofFont, colour);
     if (text) context.fillText(text, x, y);
 }
 
@@ -253,10 +253,8 @@ function drawRows(context, days, rows, type, { top, width, height }) {
     const heading = font(paper, false, Math.min(HEADING_MAX, size * HEADING_SCALE));
     for (const [at, day] of days.entries()) {
         const x = TITLES + at * dayWidth;
-        context.fillStyle = LIGHT.weekend;
-        if (weekday(day) > 4) context.fillRect(x, top, dayWidth, height);
-        context.fillStyle = LIGHT.quiet;
-        context.fillRect(x, top, 1, height);
+        if (weekday(day) > 4) fillBox(context, LIGHT.weekend, x, top, dayWidth, height);
+        fillBox(context, LIGHT.quiet, x, top, 1, height);
         write(context, dayName(day), font(paper, true, 18), x + INDENT * size, top + 14);
         for (const column of columns) write(context, column.name, heading, x + column.x, top + 36, LIGHT.quiet);
     }
@@ -265,17 +263,10 @@ function drawRows(context, days, rows, type, { top, width, height }) {
     let y = top + HEADER;
     for (const row of rows) {
         const first = y + (pitch * (1 + PADDING)) / 2;
-        context.fillStyle = LIGHT.quiet;
-        context.fillRect(0, y, width, 1);
+        fillBox(context, LIGHT.quiet, 0, y, width, 1);
         write(context, row.title, font(paper, true, 17), 0, first);
-        write(
-            context,
-            shortened(row.note, font(paper, false, 14), TITLES - 4),
-            font(paper, false, 14),
-            0,
-            first + 18,
-            LIGHT.quiet,
-        );
+        const plain = font(paper, false, 14);
+        write(context, shortened(row.note, plain, TITLES - 4), plain, 0, first + 18, LIGHT.quiet);
         for (const [at, cell] of row.cells.entries()) {
             for (const [index, { fields, colours, mark }] of cell.entries()) {
                 const [x, middle] = [TITLES + at * dayWidth, first + index * pitch];
@@ -287,8 +278,7 @@ function drawRows(context, days, rows, type, { top, width, height }) {
         }
         y += linesOf(row) * line;
     }
-    context.fillStyle = LIGHT.quiet;
-    context.fillRect(0, top + height, width, 1);
+    fillBox(context, LIGHT.quiet, 0, top + height, width, 1);
 }
 
 /**
@@ -297,11 +287,8 @@ function drawRows(context, days, rows, type, { top, width, height }) {
  * @param {[number, number, number, number]} box
  */
 export function drawSwatch(context, { fill, edge, isDashed }, ...box) {
-    Object.assign(context, { fillStyle: fill, strokeStyle: edge, lineWidth: 1 });
-    context.fillRect(...box);
-    context.setLineDash(isDashed ? [4, 3] : []);
-    context.strokeRect(...box);
-    context.setLineDash([]);
+    fillBox(context, fill, ...box);
+    outline(context, edge, ...box, isDashed);
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { currentView, openView } from './address.js';
 import { choice, menu, toggle } from './menu.js';
-import { button, make } from './page.js';
+import { button, download, make } from './page.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./lines.js').Sorting} Sorting */
@@ -58,12 +58,7 @@ export function attachViews(board) {
 const keep = views => localStorage.setItem(KEPT, JSON.stringify(views));
 
 /** Exports all saved views to a file, for use in another browser. */
-function unload() {
-    const file = new Blob([JSON.stringify(kept(), null, 2)], { type: 'application/json' });
-    const link = make('a', { href: URL.createObjectURL(file), download: 'views.json' });
-    link.click();
-    setTimeout(() => URL.revokeObjectURL(link.href), 10_000);
-}
+const unload = () => download(new Blob([JSON.stringify(kept(), null, 2)], { type: 'application/json' }), 'views.json');
 
 /**
  * Imports the views in a file and merges them with the saved ones.

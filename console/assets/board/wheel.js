@@ -1,5 +1,6 @@
 // Scrolling and zooming with the mouse wheel, touchpad and touch gestures.
 
+import { zoom } from './go.js';
 import { make } from './page.js';
 
 /** @typedef {import('./board.js').Board} Board */
@@ -38,10 +39,7 @@ export function attachWheel(board) {
             // A touchpad pinch arrives as wheel events with Ctrl and small deltas.
             const speed = Math.abs(event.deltaY * unit) < STEP_MIN ? 90 : 360;
             const x = event.clientX - board.surface.getBoundingClientRect().left - board.headWidth;
-            board.scale.zoom(Math.exp(-event.deltaY * unit / speed), Math.max(0, x));
-            board.sheet.zoomed();
-            board.moved();
-            return;
+            return zoom(board, Math.exp(-event.deltaY * unit / speed), Math.max(0, x));
         }
         rest.isPool = board.hit(event).inPool && board.layout.pool.lanes.length > board.sheet.lanes;
         const [x, y] = event.shiftKey && !event.deltaX ? [event.deltaY, 0] : [event.deltaX, event.deltaY];
