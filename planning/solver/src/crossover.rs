@@ -14,10 +14,6 @@ struct Components {
 }
 
 impl Components {
-    fn new(stretches: usize) -> Self {
-        Self { parents: (0..stretches).collect(), costs: vec![0; stretches] }
-    }
-
     fn root(&mut self, mut stretch: usize) -> usize {
         while self.parents[stretch] != stretch {
             self.parents[stretch] = self.parents[self.parents[stretch]];
@@ -48,7 +44,8 @@ pub(crate) fn improve(rules: &[Rules<'_>], best: &mut Routes, other: &Routes) ->
         }
     }
     // A stretch has the number of the shared flight that it follows. The airplanes' first stretches come after those.
-    let mut components = Components::new(flights + rules.len());
+    let count = flights + rules.len();
+    let mut components = Components { parents: (0..count).collect(), costs: vec![0; count] };
     let mut stretches = vec![None; flights];
     for (routes, sign) in [(&*best, -1), (other, 1)] {
         for airplane in &differing {

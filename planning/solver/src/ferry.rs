@@ -149,16 +149,7 @@ impl FerryPlanner<'_> {
 
     /// Returns the ferry flight to a further flight, if the airplane then still reaches its own legs and checks.
     fn reach_flight(&self, legs: &[Leg], Flown { first, last, .. }: &Flown) -> Option<Ferry> {
-        let airplane = self.rules.airplane;
-        let (earlier, later) =
-            legs.split_at(legs.partition_point(|it| it.departure < first.departure));
-        let previous = earlier.last().or(airplane.before.as_ref());
-        let next = later.first().or(airplane.after.as_ref());
-        if previous.is_some_and(|it| airplane.ready(it) > first.departure)
-            || next.is_some_and(|it| airplane.ready(last) > it.departure)
-        {
-            return None;
-        }
+        let [previous, next] = self.rules.airplane.legs_around(legs, [first, last])?;
 
         let mut detour = Ferries::default();
         self.add_stay(previous, Some(first), &mut detour);
@@ -186,16 +177,7 @@ impl FerryPlanner<'_> {
         }
         let block_time = (self.times.block_time)(rules.index, from, to);
         let minimum = self.times.minimums.get(usize::from(to)).copied().unwrap_or(0);
-        let leg = Leg {
-            id: 0,
-            departure: 0,
-            arrival: block_time,
-            from,
-            to,
-            minimum,
-            onward: None,
-            worth: 0,
-        };
+        let leg = Leg { arrival: block_time, from, to, minimum, ..Leg::default() };
         if !rules.airplane.may_serve(&leg) {
             return None;
         }
@@ -218,14 +200,8 @@ impl FerryPlanner<'_> {
 
         let (usable, free, Leg { departure, arrival, .. }) = best;
         let needed = rules.airplane.ready(&leg).max(1);
-        (usable >= needed).then_some(Ferry {
-            airplane: rules.index,
-            from,
-            to,
-            free,
-            departure,
-            arrival,
-        })
+        let ferry = Ferry { airplane: rules.index, from, to, free, departure, arrival };
+        (usable >= needed).then_some(ferry)
     }
 }
 

@@ -32,7 +32,7 @@ pub struct Assignment {
 }
 
 /// A nonstop leg.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Leg {
     /// A number that no other leg of the problem has.
     pub id: usize,
@@ -53,7 +53,7 @@ pub struct Leg {
 }
 
 /// Connected legs that move together.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Flight {
     /// At least one leg, in departure order.
     pub legs: Vec<Leg>,
@@ -166,14 +166,7 @@ impl Leg {
 impl Flight {
     /// Returns a flight that no airplane has.
     pub fn open(legs: Vec<Leg>) -> Self {
-        Self {
-            legs,
-            owner: None,
-            is_pinned: false,
-            is_kept: false,
-            continues_at: None,
-            aircraft_types: Vec::new(),
-        }
+        Self { legs, ..Self::default() }
     }
 
     pub(crate) fn first(&self) -> &Leg {
@@ -182,6 +175,10 @@ impl Flight {
 
     pub(crate) fn last(&self) -> &Leg {
         &self.legs[self.legs.len() - 1]
+    }
+
+    pub(crate) fn on_time(&self, airplane: usize) -> Assignment {
+        Assignment { airplane, delays: vec![0; self.legs.len()] }
     }
 
     pub(crate) fn worth(&self) -> i64 {
@@ -221,6 +218,20 @@ impl Airplane {
             && (!self.banned.contains(&leg.from) || self.exit == Some(exit))
     }
 
+    /// Returns the legs before and after a further flight from `first` to `last`, if it fits between the airplane's `legs`.
+    pub(crate) fn legs_around<'l>(
+        &'l self,
+        legs: &'l [Leg],
+        [first, last]: [&Leg; 2],
+    ) -> Option<[Option<&'l Leg>; 2]> {
+        let later = legs.partition_point(|it| it.departure < first.departure);
+        let previous = legs[..later].last().or(self.before.as_ref());
+        let next = legs.get(later).or(self.after.as_ref());
+        let fits = previous.is_none_or(|it| self.ready(it) <= first.departure)
+            && next.is_none_or(|it| self.ready(last) <= it.departure);
+        fits.then_some([previous, next])
+    }
+
     /// Returns the minimum ground time after a leg.
     pub(crate) fn turn_time(&self, leg: &Leg) -> i64 {
         leg.minimum.max(self.minimum_at(leg.to))
@@ -240,11 +251,7 @@ impl Airplane {
 impl Problem {
     /// Returns the plan in which every flight stays where it is.
     pub fn current(&self) -> Plan {
-        let on_time = |flight: &Flight| {
-            let delays = vec![0; flight.legs.len()];
-            Some(Assignment { airplane: flight.owner?, delays })
-        };
-        self.flights.iter().map(on_time).collect()
+        self.flights.iter().map(|flight| Some(flight.on_time(flight.owner?))).collect()
     }
 
     /// Returns each airplane's legs in a plan, with their new times and in departure order.

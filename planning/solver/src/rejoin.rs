@@ -4,7 +4,7 @@
 //! lose all flights from there, although one ferry flight keeps them.
 
 use crate::ferry::{Ferries, FerryPlanner, Position, stays};
-use crate::problem::{Airport, Assignment, Leg, Plan, VIOLATION_COST};
+use crate::problem::{Airport, Leg, Plan, VIOLATION_COST};
 use crate::rules::{Departure, Rules};
 
 /// The cost at which a ferry flight is worth five legs.
@@ -16,8 +16,7 @@ pub(crate) fn rejoin(planner: &FerryPlanner<'_>, legs: &[Leg], plan: &mut Plan) 
     let rules = planner.rules;
     for (last, next) in stays(rules, legs) {
         for flight in best_run(planner, last, next, plan) {
-            let delays = vec![0; rules.problem.flights[flight].legs.len()];
-            plan[flight] = Some(Assignment { airplane: rules.index, delays });
+            plan[flight] = Some(rules.problem.flights[flight].on_time(rules.index));
         }
     }
 }
@@ -41,24 +40,18 @@ pub(crate) fn replace_ferries(planner: &FerryPlanner<'_>, mut legs: Vec<Leg>, pl
         {
             continue;
         }
-        let (earlier, later) =
-            legs.split_at(legs.partition_point(|it| it.departure < first.departure));
-        let (previous, next) = (
-            earlier.last().or(rules.airplane.before.as_ref()),
-            later.first().or(rules.airplane.after.as_ref()),
-        );
         let flown = rules.fly(Departure { flight: at, time: first.departure }, |_| ());
         if flown.is_none_or(|it| it.cost > 0)
-            || previous.is_some_and(|it| rules.airplane.ready(it) > first.departure)
-            || next.is_some_and(|it| rules.airplane.ready(last) > it.departure)
+            || rules.airplane.legs_around(&legs, [first, last]).is_none()
         {
             continue;
         }
+        let (earlier, later) =
+            legs.split_at(legs.partition_point(|it| it.departure < first.departure));
         let longer: Vec<Leg> = earlier.iter().chain(&flight.legs).chain(later).copied().collect();
         let rest = ferries_of(&longer);
         if rest.flights.len() < needed.flights.len() && rest.unreachable == needed.unreachable {
-            plan[at] =
-                Some(Assignment { airplane: rules.index, delays: vec![0; flight.legs.len()] });
+            plan[at] = Some(flight.on_time(rules.index));
             (legs, needed) = (longer, rest);
         }
     }

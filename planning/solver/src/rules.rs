@@ -211,6 +211,13 @@ impl<'p> Rules<'p> {
         rules
     }
 
+    /// Returns the rules of all airplanes, as if none had a current leg or a tolerated turn.
+    pub(crate) fn without_legs(problem: &'p Problem, objective: Objective) -> Vec<Self> {
+        static NO_TURNS: ToleratedTurns = ToleratedTurns::new();
+        let airplanes = 0..problem.airplanes.len();
+        airplanes.map(|at| Self::new(problem, objective, &NO_TURNS, (at, &[]))).collect()
+    }
+
     /// Returns the reward for keeping all pinned flights.
     pub(crate) fn pinned_reward(&self) -> i64 {
         self.objective.unpinned * count(self.pinned.iter().filter(|is_pinned| **is_pinned).count())

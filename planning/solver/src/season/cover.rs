@@ -265,6 +265,7 @@ fn merged_periods(slot: &Slot, gap: &Gap) -> Vec<Period> {
 }
 
 /// The arcs of a flow. The first ones lead from the source to each airport, and the first nodes are the timeline's.
+#[derive(Default)]
 struct Network {
     nodes: usize,
     source: usize,
@@ -282,15 +283,8 @@ impl Network {
         let Demand { flights, timeline, duties, .. } = demand;
         let (starting, waiting) = full_flow(demand);
         let source = timeline.nodes.len();
-        let mut network = Self {
-            nodes: source + 2,
-            source,
-            sink: source + 1,
-            arcs: Vec::new(),
-            flight_arcs: Vec::new(),
-            duty_arcs: Vec::new(),
-            unplaced: starting.iter().sum(),
-        };
+        let (sink, unplaced) = (source + 1, starting.iter().sum());
+        let mut network = Self { nodes: sink + 1, source, sink, unplaced, ..Self::default() };
         for (first_node, airplanes) in starting.into_iter().enumerate() {
             network.add_wait(source, first_node, airplanes);
         }

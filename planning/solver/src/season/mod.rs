@@ -41,7 +41,7 @@ use self::cover::Cover;
 pub use self::ferries::{FerryRules, NEW_FERRY};
 use self::flights::Flights;
 pub use self::leftover::explain;
-use self::slot::{Score, Slot};
+use self::slot::{Score, Slot, Turn};
 use self::timeline::Timeline;
 pub use self::upkeep::{Replanner, Routing, Task};
 use crate::problem::{Airport, Flight, Period};
@@ -79,6 +79,13 @@ pub struct Airplane {
 }
 
 impl Airplane {
+    /// Returns the times before, between and after the assigned flights.
+    fn turns(&self) -> impl Iterator<Item = Turn<'_>> {
+        (0..=self.assigned.len()).map(|at| Turn {
+            leg: self.assigned[..at].last().map(Flight::last),
+            next: self.assigned.get(at).map(Flight::first),
+        })
+    }
     fn without_legs(&self) -> crate::Airplane {
         let Self { minimum, exit, .. } = *self;
         let (periods, banned) = (self.periods.clone(), self.banned.clone());

@@ -11,7 +11,7 @@ use super::proceed;
 use super::slot::{Score, Slot, open_flights};
 use crate::network::{Network, real};
 use crate::problem::{OPEN_LEG_COST, Problem, VIOLATION_COST, count};
-use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns};
+use crate::rules::{Departure, Objective, Routes, Rules};
 use crate::search::{Effort, Random, search};
 use crate::sweep::Sweep;
 
@@ -190,10 +190,7 @@ impl<'d> Draft<'d> {
         range: Range<usize>,
         stopped: &dyn Fn() -> bool,
     ) -> Option<()> {
-        let positions = |slot: &Slot| {
-            let position = |flight| slot.route.partition_point(|it| *it < flight);
-            position(range.start)..position(range.end)
-        };
+        let positions = |slot: &Slot| slot.positions(&range);
         let parts = slots.iter().map(|at| &self.slots[*at]);
         let mut parts: Vec<Slot> = parts.map(|it| it.part(positions(it), self.flights)).collect();
         let before: Score = parts.iter().map(|part| part.score(self.flights)).sum();
@@ -282,8 +279,6 @@ struct Window {
     problem: Problem,
     /// The position in the fleet of each of the problem's flights.
     flights: Vec<usize>,
-    /// No turn is tolerated.
-    turns: ToleratedTurns,
 }
 
 impl Window {
@@ -295,13 +290,11 @@ impl Window {
             airplanes: slots.iter().map(|slot| slot.airplane.clone()).collect(),
             flights: flights.iter().map(|flight| all[*flight].clone()).collect(),
         };
-        Self { problem, flights, turns: ToleratedTurns::new() }
+        Self { problem, flights }
     }
 
     fn rules(&self, violation_cost: i64) -> Vec<Rules<'_>> {
-        let objective = Objective::of_season(violation_cost);
-        let airplanes = 0..self.problem.airplanes.len();
-        airplanes.map(|at| Rules::new(&self.problem, objective, &self.turns, (at, &[]))).collect()
+        Rules::without_legs(&self.problem, Objective::of_season(violation_cost))
     }
 
     fn departures(&self, route: &[usize]) -> Vec<Departure> {

@@ -8,7 +8,7 @@ use super::Fleet;
 use super::flights::Flights;
 use crate::problem::{Airplane, Airport, Flight, Leg, Period, count};
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Slot {
     /// The index of the airplane in the fleet.
     pub(super) owner: usize,
@@ -106,14 +106,9 @@ impl Slot {
             let mut season = Self::of(owner, airplane.without_legs());
             season.ignore_checks_after(fleet.season.end);
 
-            for at in 0..=airplane.assigned.len() {
-                let (earlier, later) = airplane.assigned.split_at(at);
-                let leg = earlier.last().map(Flight::last);
-                let turn = Turn { leg, next: later.first().map(Flight::first) };
-                if flights.any_between(turn.starts(), turn.ends()) {
-                    let destination = season.destination.filter(|_| later.is_empty());
-                    slots.push(Self { destination, ..season.between(turn) });
-                }
+            for turn in airplane.turns().filter(|it| flights.any_between(it.starts(), it.ends())) {
+                let destination = season.destination.filter(|_| turn.next.is_none());
+                slots.push(Self { destination, ..season.between(turn) });
             }
         }
         slots
@@ -148,15 +143,7 @@ impl Slot {
             *latest = period.ends.max(*latest);
             Some(*latest)
         });
-        Self {
-            owner,
-            latest_ends: ends.collect(),
-            airplane,
-            destination: None,
-            route: Vec::new(),
-            closed_by: None,
-            may_miss_checks: false,
-        }
+        Self { owner, latest_ends: ends.collect(), airplane, ..Self::default() }
     }
 
     /// Returns an empty slot for the time between two legs.
@@ -182,6 +169,12 @@ impl Slot {
     pub(super) fn part(&self, positions: Range<usize>, flights: &[Flight]) -> Self {
         let around = self.around(positions.clone(), flights);
         Self { route: self.route[positions].to_vec(), ..self.between(around) }
+    }
+
+    /// Returns the positions in the route of the flights in a range.
+    pub(super) fn positions(&self, flights: &Range<usize>) -> Range<usize> {
+        let position = |flight| self.route.partition_point(|it| *it < flight);
+        position(flights.start)..position(flights.end)
     }
 
     /// Returns the legs before and after some positions of the route.

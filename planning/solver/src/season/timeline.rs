@@ -6,6 +6,7 @@ use super::flights::Flights;
 use super::gap::Gap;
 use crate::problem::Airport;
 
+#[derive(Default)]
 pub(super) struct Timeline {
     /// The time and the airport of each node.
     pub(super) nodes: Vec<(i64, Airport)>,
@@ -43,14 +44,7 @@ impl Timeline {
             earlier.push(node);
         }
 
-        let mut timeline = Self {
-            nodes,
-            next,
-            previous,
-            departures: Vec::new(),
-            arrivals: Vec::new(),
-            by_airport,
-        };
+        let mut timeline = Self { nodes, next, previous, by_airport, ..Self::default() };
         for flight in flights.iter() {
             let (first, last) = (flight.first(), flight.last());
             timeline.departures.push(timeline.node(first.from, first.departure));

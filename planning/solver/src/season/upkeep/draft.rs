@@ -35,10 +35,8 @@ impl<'d> Draft<'d> {
             let season = Slot::of(owner, airplane.without_legs());
             let (mut route, mut ferries) =
                 (owned[owner].as_slice(), task.ferries[owner].as_slice());
-            for at in 0..=airplane.assigned.len() {
-                let (earlier, later) = airplane.assigned.split_at(at);
-                let until = Turn { leg: None, next: later.first().map(Flight::first) };
-                let turn = Turn { leg: earlier.last().map(Flight::last), ..until };
+            for turn in airplane.turns() {
+                let until = Turn { leg: None, ..turn };
                 let (own, own_ferries);
                 (own, route) = route.split_at(
                     route.partition_point(|it| flights[*it].first().departure < turn.ends()),
@@ -175,16 +173,9 @@ fn close_ends(line: &mut Line, task: &Task, flights: &Flights<'_>) {
         && let Some(airport) = origin(line, task, flights)
     {
         // All steps start from the leg before a slot, so an imaginary one states the position.
-        line.slot.airplane.before = Some(Leg {
-            id: NEW_FERRY,
-            departure: i64::MIN,
-            arrival: i64::MIN + 1,
-            from: airport,
-            to: airport,
-            minimum: 0,
-            onward: None,
-            worth: 0,
-        });
+        let position = Leg { id: NEW_FERRY, from: airport, to: airport, ..Leg::default() };
+        line.slot.airplane.before =
+            Some(Leg { departure: i64::MIN, arrival: i64::MIN + 1, ..position });
     }
 }
 

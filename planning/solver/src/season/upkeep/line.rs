@@ -97,12 +97,6 @@ impl Line {
         slot
     }
 
-    /// Returns the positions in the route of the flights in a range.
-    pub(super) fn positions(&self, flights: &Range<usize>) -> Range<usize> {
-        let position = |flight| self.slot.route.partition_point(|it| *it < flight);
-        position(flights.start)..position(flights.end)
-    }
-
     /// Replaces each new ferry flight by an `unused` stored one that serves as well, or else gives it its final times.
     pub(super) fn settle_ferries(
         &mut self,

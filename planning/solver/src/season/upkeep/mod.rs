@@ -62,16 +62,6 @@ impl Task {
         fill::around(self, has_owner, self.fleet.steps_max, stopped)
     }
 
-    /// Exchanges flights to undo moves, restore links and balance the hours, in that order. Moves are counted from the
-    /// `stored_owner` of each leg id, so a stored plan stays as it is. Returns `None` once `stopped` returns true.
-    pub fn balance(
-        &self,
-        stored_owner: &dyn Fn(usize) -> Option<usize>,
-        stopped: &dyn Fn() -> bool,
-    ) -> Option<Routing> {
-        balance::exchange(self, stored_owner, stopped)
-    }
-
     /// Returns the number of violations around the flights of the current plan.
     pub fn violations(&self) -> i64 {
         let cost = Draft::of(self).cost();

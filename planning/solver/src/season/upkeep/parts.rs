@@ -8,7 +8,7 @@ use super::Task;
 use super::draft::{Draft, Mixed};
 use super::line::{Line, ferries_during};
 use crate::problem::{Flight, Leg, OPEN_LEG_COST, Problem, VIOLATION_COST};
-use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns};
+use crate::rules::{Departure, Objective, Routes, Rules};
 use crate::search::{Effort, search};
 use crate::season::cover::Cover;
 use crate::season::flights::Flights;
@@ -90,7 +90,7 @@ impl Part {
         let [from, until] = [range.start, range.end - 1].map(|it| all[it].first().departure);
         let (mut lines, mut line_sources) = (Vec::new(), Vec::new());
         for (at, line) in draft.lines.iter().enumerate().filter(|it| includes(it.1.slot.owner)) {
-            let positions = line.positions(&range);
+            let positions = line.slot.positions(&range);
             let around = line.slot.around(positions.clone(), all);
             if positions.is_empty() && (until < around.starts() || around.ends() <= from) {
                 continue;
@@ -121,7 +121,7 @@ impl Part {
         for (at, Line { slot, ferries }) in self.line_sources.iter().zip(lines) {
             let line = &mut draft.lines[*at];
             line.ferries.splice(ferries_during(&line.ferries, slot.bounds()), ferries);
-            let positions = line.positions(&self.range);
+            let positions = line.slot.positions(&self.range);
             line.slot.route.splice(positions, slot.route.iter().map(|it| self.flight_sources[*it]));
         }
     }
@@ -168,9 +168,7 @@ fn propose<'d>(
     // Rerouting ends a violation with about two ferry flights, which can each displace a leg.
     let violation_cost = ferry_cost.map_or(VIOLATION_COST, |cost| 2 * (cost + OPEN_LEG_COST));
     let objective = Objective::of_season(violation_cost);
-    let turns = ToleratedTurns::new();
-    let rules: Vec<_> =
-        (0..slots.len()).map(|at| Rules::new(&problem, objective, &turns, (at, &[]))).collect();
+    let rules = Rules::without_legs(&problem, objective);
 
     let departure =
         |flight: usize| Departure { flight, time: problem.flights[flight].first().departure };
