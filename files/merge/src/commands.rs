@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{AggregateId, Command, Filing, FlightId, Leg, LegId, RotationId};
+use rotabase_engine::schedule::{AggregateId, Command, FlightId, Leg, LegId, RotationId};
 use rotabase_executor::exec::Cancel;
 use rotabase_executor::tables::command::{CommandRequest, request};
 use rotabase_projection::Snapshot;
@@ -115,11 +115,8 @@ impl ImportState {
                     continue;
                 }
                 LegChange::Rescheduled(row, leg) if let Some(rotation) = target => {
-                    self.add_arrival(
-                        rotation,
-                        record,
-                        Leg { revision: row.leg.next_revision(), ..leg },
-                    );
+                    let leg = Leg { revision: row.leg.next_revision(), ..leg };
+                    self.add_arrival(rotation, record, leg);
                     (row, None)
                 }
                 LegChange::Scheduled(leg) => {
@@ -144,7 +141,8 @@ impl ImportState {
             }
         }
         if let Some(filing) = filing {
-            output.send(0, file_flight(flight, &before, filing))?;
+            let command = Command::FileFlight { filing, replaced: Some(before.checksum()) };
+            output.send(0, request(id, command))?;
         }
         self.tally.add(compared.tally);
         Ok(())
@@ -154,12 +152,6 @@ impl ImportState {
         self.in_rotations.entry(rotation).or_default();
         self.arrivals.entry(rotation).or_default().push((record, leg));
     }
-}
-
-/// Returns the request that replaces the filing `before`.
-fn file_flight(flight: FlightId, before: &Filing, filing: Filing) -> CommandRequest {
-    let command = Command::FileFlight { filing, replaced: Some(before.checksum()) };
-    request(AggregateId::Flight(flight), command)
 }
 
 /// Returns the command that reschedules an open leg, or cancels it if `after` is `None`.

@@ -8,7 +8,6 @@ use rotabase_values::error::{SqlError, error};
 use rotabase_values::wording::{counted, grouped};
 
 use crate::flight::{LegChange, designated};
-use crate::omissions::{FlightList, Omissions};
 use crate::report::{AffectedEdit, LegCounts, MergeReport};
 use crate::warnings::{Input, LegWarnings};
 use crate::wording::describe;
@@ -136,14 +135,12 @@ impl ImportCounts {
         self.counts.ended += number(before.difference(after).count());
     }
 
+    /// Adds the counts of a flight, which has neither released legs nor affected edits.
     pub(crate) fn add(&mut self, other: Self) {
         self.counts.add(other.counts);
         self.deleted += other.deleted;
         self.files_edits |= other.files_edits;
         self.warnings.add(other.warnings);
-        self.released_count += other.released_count;
-        let room = NAMED_MAX - self.released.len();
-        self.released.extend(other.released.into_iter().take(room));
     }
 
     pub(crate) fn into_report(self, input: Input) -> MergeReport {
@@ -157,11 +154,7 @@ impl ImportCounts {
             suppression_summary: self.warnings.suppression_summary(input),
             boundary: self.warnings.boundary(input),
             warnings: self.warnings.into_errors(input).collect(),
-            omissions: Omissions::default(),
-            changed: FlightList::default(),
-            has_filed_flight: false,
-            skipped_flights: BTreeSet::new(),
-            skipped_legs: 0,
+            ..MergeReport::default()
         }
     }
 }

@@ -135,10 +135,7 @@ impl LogReader {
     fn record(&self, row: &Row) -> Result<Option<Record>> {
         self.cancel.check()?;
         let Some(feed) = self.plan.feed() else { return Ok(None) };
-        Ok(self
-            .entries
-            .records(&**feed, std::slice::from_ref(row))?
-            .pop()
-            .map(|(_, record)| record))
+        let mut records = self.entries.records(&**feed, std::slice::from_ref(row))?;
+        Ok(records.pop().map(|(_, record)| record))
     }
 }

@@ -258,8 +258,8 @@ impl MessageMerge<'_> {
         let filed = filing::dated(&before)?;
         let mut filed_ids = FxHashSet::default();
         for day in filed.chunk_by(|one, next| one.day() == next.day()) {
-            let is_effective = |it: &&FileLeg| FilingLayer::split(&it.attributes).0.is_effective();
-            let ids: Vec<LegId> = day.iter().filter(is_effective).map(|it| it.leg.id).collect();
+            let effective = day.iter().filter(|it| it.layer().is_effective());
+            let ids: Vec<LegId> = effective.map(|it| it.leg.id).collect();
             if wiped.is_some_and(|(first, last)| (*first..=*last).contains(&day[0].day()))
                 && !ids.is_empty()
                 && self.snapshot.legs(&ids)?.iter().all(Option::is_none)

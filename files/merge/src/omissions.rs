@@ -15,7 +15,7 @@ const FLIGHTS_LISTED_MAX: usize = 50;
 const LEGS_NAMED_MAX: usize = 20;
 
 /// The number of some legs of one flight, and their first and last day of origin.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Span {
     /// The number of legs.
     pub legs: u64,
@@ -37,8 +37,7 @@ impl FlightList {
     /// Counts a leg.
     pub fn add(&mut self, leg: &Leg) {
         let day = leg.designator.day_of_origin.0;
-        let earliest = BTreeSet::new();
-        let empty = Span { legs: 0, first: day, last: day, earliest, has_other_date: false };
+        let empty = Span { first: day, last: day, ..Span::default() };
         let span = self.0.entry(leg.designator.flight).or_insert(empty);
 
         (span.legs, span.first, span.last) =

@@ -10,7 +10,7 @@ use serde::Serialize;
 use crate::omissions::{FlightList, Omissions};
 
 /// The effects of a file or of messages on the schedule.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct MergeReport {
     /// The effects on legs and violations.
     pub counts: LegCounts,

@@ -36,9 +36,7 @@ impl OccupiedTimes {
     /// Returns whether `leg` overlaps no other leg in the set.
     fn is_free_for(&self, leg: &Leg) -> bool {
         let departure = leg.block.departure();
-        let is_free = |(_, (block, id)): (_, &(BlockTime, LegId))| {
-            *id == leg.id || !block.overlaps(leg.block)
-        };
+        let is_free = |(_, (block, _)): (_, &(BlockTime, LegId))| !block.overlaps(leg.block);
         let is_own = |it: &(&UtcTime, &(BlockTime, LegId))| it.1.1 == leg.id;
         let mut before = self.0.range(..=departure).rev().filter(|it| !is_own(it));
         let mut after = self.0.range((Excluded(departure), Unbounded)).filter(|it| !is_own(it));
@@ -59,7 +57,7 @@ impl OccupiedTimes {
 pub(crate) fn replan(
     rotation: RotationId,
     legs: &[Leg],
-    changes: Vec<RotationLegChange>,
+    mut changes: Vec<RotationLegChange>,
 ) -> Replanned {
     let id = AggregateId::Rotation(rotation);
     let mut replanned = Replanned::default();
@@ -73,7 +71,6 @@ pub(crate) fn replan(
         settled.insert(leg);
         replanned.legs.push(*leg);
     }
-    let mut changes = changes;
     // Place the legs whose times are unchanged first, because they cannot overlap each other.
     changes.sort_by_key(|it| {
         it.after.map(|leg| (leg.block != it.before.block, leg.block.departure(), leg.id))
