@@ -1,6 +1,7 @@
 //! Parses dates and periods.
 
 use rotabase_values::datetime::calendar;
+pub(crate) use rotabase_values::datetime::calendar::days_since_monday as weekday;
 
 use super::days::is_name_of;
 use super::words::folded;
@@ -60,11 +61,6 @@ pub(crate) fn month(name: &str) -> Option<i64> {
     let is_named =
         |names: &str| name.len() <= 10 && names.split(' ').any(|it| name.starts_with(it));
     (1..).zip(MONTHS).find(|(_, names)| is_named(names)).map(|(month, _)| month)
-}
-
-/// Returns the 0-based day of the week, beginning with Monday.
-pub(crate) fn weekday(day: i64) -> i64 {
-    calendar::days_since_monday(day)
 }
 
 /// Returns whether a text begins with a date such as `02/11/26`, whose meaning depends on the order.

@@ -1,25 +1,19 @@
 //! Parses block times and ground times.
 
-use rotabase_values::context::Settings;
 use rotabase_values::datetime::{DAY, HOUR, MINUTE, SECOND};
 use rotabase_values::error::{Result, error};
-use rotabase_values::{Datum, Interval, PgType, text};
+use rotabase_values::{Datum, Interval, PgType};
 
 use super::dates::Calendar;
 use super::notation::{Notation, Notations, Reading, likely_if, notation};
 use super::words::Unit;
 use super::{
     clock_text, decimals, digits, dotted, has_leading_zero, hhmm, is_digits, is_round, rounded,
-    scaled, whole_number,
+    scaled, sql_value, whole_number,
 };
 
 /// The shortest likely block time. A smaller number counts hours.
 const BLOCK_TIME_MIN: i64 = 10 * MINUTE;
-
-const DOTTED: Notation<i64> = notation("dotted", "hours.minutes", Some(Unit::Hours), |text, _| {
-    let time = dotted(text).filter(|time| *time < DAY)?;
-    likely_if(is_round(time), time)
-});
 
 const DAY_FRACTION: Notation<i64> =
     notation("day_fraction", "fractions of a day", None, |text, _| {
@@ -43,7 +37,10 @@ pub(crate) static BLOCK_TIMES: Notations<i64> = Notations {
             let time = scaled(text, HOUR).filter(|time| *time < DAY && !has_leading_zero(text))?;
             likely_if(time >= BLOCK_TIME_MIN, rounded(time))
         }),
-        DOTTED,
+        notation("dotted", "hours.minutes", Some(Unit::Hours), |text, _| {
+            let time = dotted(text).filter(|time| *time < DAY)?;
+            likely_if(is_round(time), time)
+        }),
         notation("seconds", "seconds", Some(Unit::Seconds), |text, _| {
             let time = digits(whole_number(text)).filter(|_| !has_leading_zero(text))? * SECOND;
             likely_if(time >= BLOCK_TIME_MIN && time % MINUTE == 0, time)
@@ -67,22 +64,16 @@ pub(crate) static GROUND_TIMES: Notations<i64> = Notations {
             let time = scaled(text, HOUR).filter(|time| *time <= DAY && !has_leading_zero(text))?;
             likely_if(is_round(time) && (1..5 * HOUR).contains(&time), rounded(time))
         }),
-        DOTTED_GROUND_TIME,
+        notation("dotted", "hours.minutes", Some(Unit::Hours), |text, _| {
+            let time = dotted(text).filter(|time| *time <= DAY)?;
+            likely_if(is_round(time) && (1..5 * HOUR).contains(&time), time)
+        }),
         notation("seconds", "seconds", Some(Unit::Seconds), |text, _| {
             likely_if(false, digits(whole_number(text))? * SECOND)
         }),
     ],
     customary: 3,
     show: |time| clock_text(*time),
-};
-
-const DOTTED_GROUND_TIME: Notation<i64> = Notation {
-    read: |text, _| {
-        dotted(text)
-            .and_then(|time| likely_if(is_round(time) && (1..5 * HOUR).contains(&time), time))
-            .filter(|it| it.value <= DAY)
-    },
-    ..DOTTED
 };
 
 fn minutes(text: &str) -> Option<Reading<i64>> {
@@ -149,12 +140,8 @@ fn duration(text: &str, _: &Calendar) -> Option<i64> {
 
 /// Parses an interval of PostgreSQL that has no months.
 fn interval(text: &str) -> Option<i64> {
-    match text::read(
-        PgType::Interval,
-        text,
-        &text::ReadContext { settings: &Settings::default(), now: 0 },
-    ) {
-        Ok(Datum::Interval(Interval { months: 0, days, microseconds })) => {
+    match sql_value(PgType::Interval, text) {
+        Some(Datum::Interval(Interval { months: 0, days, microseconds })) => {
             i64::from(days).checked_mul(DAY)?.checked_add(microseconds)
         }
         _ => None,

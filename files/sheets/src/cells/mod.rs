@@ -24,7 +24,9 @@ pub use durations::parse_ground_time;
 pub(crate) use durations::{BLOCK_TIMES, GROUND_TIMES};
 pub(crate) use grid::{COLUMNS_MAX, Cell, CellKind, Grid, GridColumn, index};
 pub(crate) use notation::{MIXED, Notation, Notations};
+use rotabase_values::context::Settings;
 use rotabase_values::datetime::{HOUR, MINUTE};
+use rotabase_values::{Datum, PgType, text};
 pub(crate) use times::{Moment, TIMES, TimeBase, UTC, date, has_dotted_clock, infinite, moment};
 pub(crate) use words::{Meaning, Stage, Unit, folded, has_word};
 
@@ -61,6 +63,11 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
         "f" | "false" | "n" | "no" | "0" | "falsch" | "faux" | "falso" => Some(false),
         _ => None,
     }
+}
+
+/// Parses a value as PostgreSQL does with its default settings.
+fn sql_value(pg_type: PgType, text: &str) -> Option<Datum> {
+    text::read(pg_type, text, &text::ReadContext { settings: &Settings::default(), now: 0 }).ok()
 }
 
 /// Parses up to nine digits.

@@ -1,18 +1,17 @@
 //! Parses times of day and timestamps.
 
 use jiff::tz::TimeZone;
-use rotabase_values::context::Settings;
 use rotabase_values::datetime::{
     DAY, HOUR, MINUTE, SECOND, TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY, calendar, zone,
 };
-use rotabase_values::{Datum, PgType, text};
+use rotabase_values::{Datum, PgType};
 
 use super::dates::{Calendar, SERIAL_DATES, date_text, month};
 use super::notation::{Notations, Reading, likely_if, notation};
 use super::words::Unit;
 use super::{
     clock_text, decimals, digits, dotted, has_leading_zero, hhmm, is_digits, is_round, offsets,
-    rounded, scaled, whole_number,
+    rounded, scaled, sql_value, whole_number,
 };
 use crate::options::TimeMode;
 
@@ -84,12 +83,8 @@ pub(crate) struct Moment {
 
 impl Moment {
     fn dated(time: i64, base: Option<TimeBase>) -> Self {
-        Self {
-            date: Some(time.div_euclid(DAY)),
-            clock: Some(time.rem_euclid(DAY)),
-            days: None,
-            base,
-        }
+        let (date, clock) = (time.div_euclid(DAY), time.rem_euclid(DAY));
+        Self { date: Some(date), clock: Some(clock), days: None, base }
     }
 
     /// Returns the time in the cell's clock. A time of day counts from `date`.
@@ -218,24 +213,13 @@ fn other_timestamp(text: &str) -> Option<Moment> {
     if !text.contains(':') || !has_year || !(has_month || begins_with_year) {
         return None;
     }
-    let settings = Settings::default();
-    let read = |text: &str| match text::read(
-        PgType::TimestampTz,
-        text,
-        &text::ReadContext { settings: &settings, now: 0 },
-    ) {
-        Ok(Datum::TimestampTz(time))
-            if (1900..=9999).contains(&calendar::civil(time / DAY).year) =>
-        {
-            Some(time)
-        }
+    let is_plausible = |time: i64| (1900..=9999).contains(&calendar::civil(time / DAY).year);
+    let read = |text: &str| match sql_value(PgType::TimestampTz, text) {
+        Some(Datum::TimestampTz(time)) if is_plausible(time) => Some(time),
         _ => None,
     };
     // Only a time without a zone accepts one.
-    Some(Moment::dated(
-        read(text)?,
-        read(&format!("{text} +01")).is_none().then_some(TimeBase::Offset(0)),
-    ))
+    Some(Moment::dated(read(text)?, read(&format!("{text} +01")).is_none().then_some(UTC)))
 }
 
 /// Parses a time such as `8:05`, `8h05` or `8 pm` at the start of `text`, and returns the rest.

@@ -137,10 +137,8 @@ pub(crate) fn check_unread_rows(sheet: &Sheet<'_>, head_rows: usize) -> Result<(
     let (line, content) = (sheet.grid.lines[row], quoted(&texts(sheet.grid, row).join(" ")));
     let message = format!("line {line} looks like a flight, but is not read");
     let choice = if row + 1 == head_rows {
-        Some(sheet.choice(
-            "The file has no headings",
-            Layout { heading_line: Some(0), ..Layout::default() },
-        ))
+        let layout = Layout { heading_line: Some(0), ..Layout::default() };
+        Some(sheet.choice("The file has no headings", layout))
     } else {
         exclusion_of(sheet, row, &content)
     };
@@ -198,8 +196,7 @@ pub(crate) fn skipped_sheet(sheet: &Recognised<'_>, options: &Options) -> Option
     };
 
     let choice = |text: String, table: &str| {
-        let layout = Layout { table: Some(table.to_owned()), ..Layout::default() };
-        Choice { text, answer: Answer::Layout(Box::new(layout.for_sheet(Some(name)))) }
+        Choice::new(text, Answer::Layout(Box::new(Layout::of_table(table).for_sheet(Some(name)))))
     };
     let mut tables: Vec<&Table> = TABLES.iter().filter(|it| is_offered(it)).collect();
     tables.sort_by_key(|it| it.id == TableId::Airplanes);

@@ -1,7 +1,7 @@
 //! Reads the flight of each row. Its carrier, number and suffix can be in one cell or in three.
 
 use rotabase_engine::schedule::{Carrier, FlightId, FlightNumber, Suffix};
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlState, error};
 
 use super::parsed::Parsed;
 use super::sheet::Sheet;
@@ -117,9 +117,10 @@ impl<'s> Flights<'s> {
             (own, _) => own,
         };
         let missing = || {
-            SqlError::new(
-                SqlState::NOT_NULL_VIOLATION,
-                format!("{}: flight {number} has no carrier", self.flights.place(row)),
+            error!(
+                NOT_NULL_VIOLATION,
+                "{}: flight {number} has no carrier",
+                self.flights.place(row)
             )
         };
         Ok(FlightId { carrier: carrier.ok_or_else(missing)?, number, suffix })
@@ -132,10 +133,7 @@ fn ask_for_carrier(sheet: &Sheet<'_>, flights: Option<&Field<'_>>, row: usize) {
     if let Some(column) = sheet.table.get(ColumnId::Carrier) {
         choices.extend(sheet.unused_like(column.id).map(|it| sheet.choice_to_use(it, column)));
     }
-    choices.push(Choice {
-        text: "All such flights belong to one airline".to_owned(),
-        answer: Answer::Carrier,
-    });
+    choices.push(Choice::new("All such flights belong to one airline", Answer::Carrier));
     choices.extend(choice_to_replace_names(sheet));
     let text = match flights {
         Some(field) => format!(

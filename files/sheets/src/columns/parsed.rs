@@ -33,13 +33,8 @@ impl<'s, T> Parsed<'s, T> {
         expected: &'static str,
         mut parse: impl FnMut(&'s str) -> Option<T>,
     ) -> Self {
-        let is_text = |it: &&Distinct<'_>| {
-            it.count > 0 && it.cell.kind != CellKind::Fault && !it.text().is_empty()
-        };
-        let values = field
-            .iter()
-            .flat_map(|it| &it.values)
-            .map(|it| Some(it).filter(is_text).and_then(|it| parse(it.text())));
+        let cells = field.iter().flat_map(|it| &it.values);
+        let values = cells.map(|it| if it.has_text() { parse(it.text()) } else { None });
         Self { sheet, field, values: values.collect(), expected }
     }
 
@@ -112,23 +107,14 @@ impl<'s, T> Parsed<'s, T> {
 
     pub(crate) fn map<U>(self, convert: impl Fn(T) -> U) -> Parsed<'s, U> {
         let Self { sheet, field, values, expected } = self;
-        Parsed {
-            sheet,
-            field,
-            values: values.into_iter().map(|it| it.map(&convert)).collect(),
-            expected,
-        }
+        let values = values.into_iter().map(|it| it.map(&convert)).collect();
+        Parsed { sheet, field, values, expected }
     }
 
     /// Returns the cells that have text but no value yet, with their ids.
     fn unread(&self) -> impl Iterator<Item = (usize, &'s Distinct<'s>)> {
         let values = self.field.into_iter().flat_map(|it| it.values.iter().enumerate());
-        values.filter(|(id, it)| {
-            it.count > 0
-                && it.cell.kind != CellKind::Fault
-                && !it.text().is_empty()
-                && self.values[*id].is_none()
-        })
+        values.filter(|(id, it)| it.has_text() && self.values[*id].is_none())
     }
 
     fn unread_texts(&self) -> impl Iterator<Item = &'s str> {
@@ -181,6 +167,15 @@ impl<'s> Sheet<'s> {
         Parsed::new(self, self.field(id), expected, parse)
     }
 
+    /// Parses the cells of a field that have one meaning in all `notations`.
+    fn parse_plain<T>(
+        &'s self,
+        field: Option<&'s Field<'s>>,
+        notations: &Notations<T>,
+    ) -> Parsed<'s, T> {
+        Parsed::new(self, field, notations.expected, |it| (notations.plain)(it, &self.calendar))
+    }
+
     /// Parses a field in the notation with a name.
     pub(crate) fn parse_as<T: PartialEq>(
         &'s self,
@@ -188,9 +183,7 @@ impl<'s> Sheet<'s> {
         notations: &Notations<T>,
         name: &str,
     ) -> Parsed<'s, T> {
-        let mut parsed = Parsed::new(self, Some(field), notations.expected, |text| {
-            (notations.plain)(text, &self.calendar)
-        });
+        let mut parsed = self.parse_plain(Some(field), notations);
         let cells: Vec<&str> = parsed.unread_texts().collect();
         parsed.complete(notations, name, &cells);
         parsed
@@ -202,14 +195,9 @@ impl<'s> Sheet<'s> {
         field: &'s Field<'s>,
         notations: &Notations<T>,
     ) -> Vec<Parsed<'s, T>> {
-        let plain = Parsed::new(self, Some(field), notations.expected, |text| {
-            (notations.plain)(text, &self.calendar)
-        });
-        let cells: Vec<&str> = plain
-            .unread()
-            .map(|(_, it)| it.text())
-            .filter(|it| notations.admits(it, &self.calendar))
-            .collect();
+        let plain = self.parse_plain(Some(field), notations);
+        let cells: Vec<&str> =
+            plain.unread_texts().filter(|it| notations.admits(it, &self.calendar)).collect();
         let reads_all = |notation: &&Notation<T>| {
             !cells.is_empty()
                 && cells.iter().all(|it| (notation.read)(it, &self.calendar).is_some())
@@ -229,9 +217,7 @@ impl<'s> Sheet<'s> {
         ids: [ColumnId; N],
         notations: &Notations<T>,
     ) -> Result<[Parsed<'s, T>; N]> {
-        let mut columns = ids.map(|id| {
-            self.parse(id, notations.expected, |text| (notations.plain)(text, &self.calendar))
-        });
+        let mut columns = ids.map(|id| self.parse_plain(self.field(id), notations));
         let texts: Vec<&str> = columns.iter().flat_map(Parsed::unread_texts).collect();
 
         let mut open = Vec::new();
@@ -302,13 +288,8 @@ impl<'s> Sheet<'s> {
                 notations.read_as(name, value.text(), &self.calendar)
             };
             let read = read.map_or_else(|| "an error".to_owned(), |it| (notations.show)(&it));
-            let choices =
-                ColumnLayout { notation: Some(name.to_owned()), ..ColumnLayout::default() };
-            self.choice_for(
-                format!("As {title}, {} is {read}", self.example(field, value.row)),
-                &fields,
-                &choices,
-            )
+            let text = format!("As {title}, {} is {read}", self.example(field, value.row));
+            self.choice_for(text, &fields, &ColumnLayout::of_notation(name))
         };
         let is_mixed = shortlist.is_mixed && notations.customary > 1;
         let mixed = is_mixed.then(|| choice(MIXED, "a mix of notations"));
@@ -380,9 +361,8 @@ impl<'s> Sheet<'s> {
         };
         let cells: Vec<_> = cells
             .map(|(field, it)| (field, it, [Dmy, Mdy, Ymd].map(|order| read(it.text(), order))))
+            .filter(|(.., days)| days.iter().any(Option::is_some))
             .collect();
-        let cells: Vec<_> =
-            cells.into_iter().filter(|(.., days)| days.iter().any(Option::is_some)).collect();
         let Some((_, first, _)) = cells.first() else { return Dmy };
         self.check_converted_dates(self.fields.iter().filter(is_dated));
         let all = || [Dmy, Mdy, Ymd].into_iter().enumerate();
@@ -405,14 +385,9 @@ impl<'s> Sheet<'s> {
             let choice = |(at, order): &(usize, DateOrder)| {
                 let read =
                     days[*at].map_or_else(|| "an error".to_owned(), |(day, _)| date_text(day));
-                Choice {
-                    text: format!(
-                        "{}, {} is {read}",
-                        title(*order),
-                        self.example(field, value.row)
-                    ),
-                    answer: Answer::DateOrder(*order),
-                }
+                let example = self.example(field, value.row);
+                let text = format!("{}, {example} is {read}", title(*order));
+                Choice::new(text, Answer::DateOrder(*order))
             };
             let is_only_year = valid.len() == 2 && valid[1].1 == Ymd;
             let date = format!("the date {} in {}", quoted(value.text()), field.name());

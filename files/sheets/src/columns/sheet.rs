@@ -224,18 +224,9 @@ impl<'g> Sheet<'g> {
         let (Some(width), line) = (self.grid.widths.get(row), self.grid.lines[row]) else {
             return Ok(());
         };
-        if let Some(field) = self
-            .fields
-            .iter()
-            .rev()
-            .take_while(|it| it.at >= usize::from(*width))
-            .filter(|it| it.column().is_some_and(Column::is_imported))
-            .last()
-        {
-            return Err(bad_file(format!(
-                "missing data for column \"{}\" in line {line}",
-                field.heading
-            )));
+        if let Some(field) = self.read_fields().find(|it| it.at >= usize::from(*width)) {
+            let heading = field.heading;
+            return Err(bad_file(format!("missing data for column \"{heading}\" in line {line}")));
         }
         let surplus = self
             .fields
@@ -293,7 +284,7 @@ impl<'g> Sheet<'g> {
 
     /// Returns the field of the table's column `id`, if the sheet has it.
     pub(crate) fn field(&self, id: ColumnId) -> Option<&Field<'g>> {
-        self.fields.iter().find(|it| it.column().is_some_and(|column| column.id == id))
+        self.fields.iter().find(|it| it.is_used_as(id))
     }
 
     pub(crate) fn has(&self, id: ColumnId) -> bool {
@@ -347,7 +338,7 @@ impl<'g> Sheet<'g> {
 
     /// Returns the choice of a layout for this sheet.
     pub(crate) fn choice(&self, text: impl Into<String>, layout: Layout) -> Choice {
-        Choice { text: text.into(), answer: Answer::Layout(Box::new(layout.for_sheet(self.name))) }
+        Choice::new(text, Answer::Layout(Box::new(layout.for_sheet(self.name))))
     }
 
     /// Returns the choice that gives the same `choices` to several fields.
@@ -468,14 +459,12 @@ impl<'g> Sheet<'g> {
             TableId::MaintenancePeriods => ", during which the airplanes cannot fly",
             _ => "",
         };
-        let layout = Layout { table: Some(table.name.to_owned()), ..Layout::default() };
-        self.choice(format!("Load them as {}{effect}", table.title), layout)
+        self.choice(format!("Load them as {}{effect}", table.title), Layout::of_table(table.name))
     }
 
     /// Returns the choice to skip a sheet of a workbook.
     pub(crate) fn choice_to_skip(&self) -> Option<Choice> {
-        let layout = Layout { table: Some(IGNORED.to_owned()), ..Layout::default() };
-        self.name.map(|_| self.choice("Skip the sheet", layout))
+        self.name.map(|_| self.choice("Skip the sheet", Layout::of_table(IGNORED)))
     }
 }
 

@@ -124,16 +124,9 @@ impl Sheet<'_> {
         }
         if let Some((field, row, moment)) = open.first() {
             let fields: Vec<&Field<'_>> = open.iter().map(|it| it.0).collect();
-            self.ask_time_mode(
-                &fields,
-                &format!(
-                    "{} is {}",
-                    self.example(field, *row),
-                    clock_text(moment.clock.unwrap_or(0))
-                ),
-                zone_in(*row),
-                objection,
-            );
+            let clock = clock_text(moment.clock.unwrap_or(0));
+            let example = format!("{} is {clock}", self.example(field, *row));
+            self.ask_time_mode(&fields, &example, zone_in(*row), objection);
         }
         Ok(bases)
     }
@@ -202,25 +195,17 @@ impl Sheet<'_> {
         zone: Option<String>,
         objection: Option<&Statement>,
     ) {
+        let place = zone.map_or_else(|| "at the airport".to_owned(), |it| format!("in {it}"));
         let texts = [
             (TimeMode::Utc, format!("In UTC, {example} UTC")),
-            (
-                TimeMode::Local,
-                format!(
-                    "In local time, {example} {}",
-                    zone.map_or_else(|| "at the airport".to_owned(), |it| format!("in {it}"))
-                ),
-            ),
+            (TimeMode::Local, format!("In local time, {example} {place}")),
         ];
         let has_vague_heading = fields.iter().any(|it| it.meaning.names_zone);
         let with_mode = |text: String, name: &str| {
             let time_mode = Some(name.to_owned());
             if has_vague_heading {
-                self.choice_for(
-                    text,
-                    fields,
-                    &ColumnLayout { time_mode, ..ColumnLayout::default() },
-                )
+                let choices = ColumnLayout { time_mode, ..ColumnLayout::default() };
+                self.choice_for(text, fields, &choices)
             } else {
                 self.choice(text, Layout { time_mode, ..Layout::default() })
             }
@@ -234,10 +219,8 @@ impl Sheet<'_> {
             let text = format!("the time zone of {} is not certain{reason}", names(fields));
             (text, choices.chain([one_zone]).collect())
         } else {
-            let choices = texts
-                .into_iter()
-                .map(|(mode, text)| Choice { text, answer: Answer::TimeMode(mode) })
-                .collect();
+            let choices =
+                texts.map(|(mode, text)| Choice::new(text, Answer::TimeMode(mode))).into();
             (format!("the times in {} can be in UTC or in local time", names(fields)), choices)
         };
         self.ask_as(SqlState::INVALID_DATETIME_FORMAT, text, choices);

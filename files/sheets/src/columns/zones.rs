@@ -69,21 +69,13 @@ impl Zones {
         let layout: BTreeMap<String, TimeZone> = layout.collect::<Result<_>>()?;
         let mut zones = FxHashMap::default();
         for code in airports.collect::<BTreeSet<_>>() {
-            let binding = layout
-                .get(code.as_str())
-                .cloned()
-                .or_else(|| zone::find(stored.get(&code)?.as_str()))
-                .map(|zone| AirportZone { zone, is_binding: true });
-            let listed = || {
-                known_airports::find(code)
-                    .and_then(|it| zone::find(it.time_zone))
-                    .or_else(|| layout.get("*").cloned())
-            };
-            zones.extend(
-                binding
-                    .or_else(|| Some(AirportZone { zone: listed()?, is_binding: false }))
-                    .map(|zone| (code, zone)),
-            );
+            let stored = || zone::find(stored.get(&code)?.as_str());
+            let binding = layout.get(code.as_str()).cloned().or_else(stored);
+            let is_binding = binding.is_some();
+            let listed = || zone::find(known_airports::find(code)?.time_zone);
+            if let Some(zone) = binding.or_else(listed).or_else(|| layout.get("*").cloned()) {
+                zones.insert(code, AirportZone { zone, is_binding });
+            }
         }
         Ok(Self(zones))
     }
@@ -137,10 +129,7 @@ impl Sheet<'_> {
         let text = format!("{subject} no time zone: {}", listed(airports.iter()));
         let choice = "For local times and dates, store the time zones in the table of airports, or give them here";
         let mut choices = Vec::from_iter(StatedZones::read(self).choice(&airports));
-        choices.push(Choice {
-            text: choice.to_owned(),
-            answer: Answer::Zones(airports.into_iter().collect()),
-        });
+        choices.push(Choice::new(choice, Answer::Zones(airports.into_iter().collect())));
         self.ask_as(SqlState::INVALID_DATETIME_FORMAT, text, choices);
     }
 }

@@ -22,11 +22,7 @@ pub(crate) fn describe(report: &mut Report, found: &[Recognised<'_>], layout: &L
             let columns = headings
                 .iter()
                 .filter_map(|it| Some((it.key.clone(), ColumnLayout::named(it.column?.name))));
-            let own = Layout {
-                table: Some(table.name.to_owned()),
-                columns: columns.collect(),
-                ..Layout::default()
-            };
+            let own = Layout { columns: columns.collect(), ..Layout::of_table(table.name) };
             report.layout.merge(&own.for_sheet(sheet.name));
         }
         report.sheets.push(SheetReport {

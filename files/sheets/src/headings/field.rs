@@ -51,6 +51,11 @@ impl<'g> Distinct<'g> {
     pub(crate) fn text(&self) -> &'g str {
         self.cell.text.trim()
     }
+
+    /// Returns whether a counted row has the value, and it is neither blank nor a fault.
+    pub(crate) fn has_text(&self) -> bool {
+        self.count > 0 && self.cell.kind != CellKind::Fault && !self.text().is_empty()
+    }
 }
 
 /// The use of a column.
@@ -80,7 +85,7 @@ pub(crate) struct Field<'g> {
     pub(crate) values: Vec<Distinct<'g>>,
     cells: &'g GridColumn,
     /// The results of [`Self::fits`] so far.
-    fits: RefCell<Vec<(ColumnId, Kind, bool)>>,
+    fits: RefCell<Vec<((ColumnId, Kind), bool)>>,
 }
 
 impl<'g> Field<'g> {
@@ -99,11 +104,8 @@ impl<'g> Field<'g> {
                 .rev()
                 .find_map(|it| it.values.get(text.trim()))
                 .filter(|_| cell.kind != CellKind::Fault);
-            Distinct {
-                cell: Cell { text: replaced.map_or(text, String::as_str), ..cell },
-                count: 0,
-                row: 0,
-            }
+            let cell = Cell { text: replaced.map_or(text, String::as_str), ..cell };
+            Distinct { cell, count: 0, row: 0 }
         };
         let mut merged = ColumnLayout::default();
         for choice in choices {
@@ -144,6 +146,10 @@ impl<'g> Field<'g> {
         if let Role::Used(column) = self.role { Some(column) } else { None }
     }
 
+    pub(crate) fn is_used_as(&self, id: ColumnId) -> bool {
+        self.column().is_some_and(|column| column.id == id)
+    }
+
     /// Returns whether the cells are ignored, although the layout does not state so.
     pub(crate) fn is_unused(&self) -> bool {
         !matches!(self.role, Role::Used(_) | Role::Ignored)
@@ -174,12 +180,7 @@ impl<'g> Field<'g> {
 
     /// Returns the counted values that have text, other than placeholders such as `NULL`.
     pub(crate) fn texts(&self) -> impl Iterator<Item = &Distinct<'g>> {
-        self.values.iter().filter(|it| {
-            it.count > 0
-                && it.cell.kind != CellKind::Fault
-                && !it.text().is_empty()
-                && !is_placeholder(it.text())
-        })
+        self.values.iter().filter(|it| it.has_text() && !is_placeholder(it.text()))
     }
 
     /// Returns whether the column has no value at all.
@@ -221,17 +222,13 @@ impl<'g> Field<'g> {
 
     /// Returns whether the values are mostly those of a column.
     pub(crate) fn fits(&self, column: &'static Column, calendar: &Calendar) -> bool {
-        let known = self
-            .fits
-            .borrow()
-            .iter()
-            .find(|it| (it.0, it.1) == (column.id, column.kind))
-            .map(|it| it.2);
-        known.unwrap_or_else(|| {
-            let fits = self.is_mostly(|text| self.admits(column, text, calendar));
-            self.fits.borrow_mut().push((column.id, column.kind, fits));
-            fits
-        })
+        let key = (column.id, column.kind);
+        if let Some((_, fits)) = self.fits.borrow().iter().find(|it| it.0 == key) {
+            return *fits;
+        }
+        let fits = self.is_mostly(|text| self.admits(column, text, calendar));
+        self.fits.borrow_mut().push((key, fits));
+        fits
     }
 
     fn admits(&self, column: &Column, text: &str, calendar: &Calendar) -> bool {
@@ -362,11 +359,6 @@ pub(crate) fn time_base_named(name: &str) -> Result<TimeBase> {
 
 /// Returns the clock that the layout or the heading gives to a column.
 pub(crate) fn own_base(field: &Field<'_>) -> Result<Option<TimeBase>> {
-    Ok(field
-        .choices
-        .time_mode
-        .as_deref()
-        .map(time_base_named)
-        .transpose()?
-        .or_else(|| field.meaning.base.clone()))
+    let chosen = field.choices.time_mode.as_deref().map(time_base_named).transpose()?;
+    Ok(chosen.or_else(|| field.meaning.base.clone()))
 }

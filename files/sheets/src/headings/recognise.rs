@@ -92,13 +92,9 @@ pub(crate) fn recognise<'g>(
         }
     }
     // An exported workbook has its flights in both forms.
-    if found.iter().any(|it| {
-        it.table().is_some_and(|it| it.id == TableId::Legs)
-            && it.fields.iter().any(|it| it.column().is_some_and(|it| it.id == ColumnId::Id))
-    }) {
-        for sheet in
-            found.iter_mut().filter(|it| it.table().is_some_and(|it| it.id == TableId::Timetable))
-        {
+    let is_of = |sheet: &Recognised<'_>, id| sheet.table().is_some_and(|it| it.id == id);
+    if found.iter().any(|it| is_of(it, TableId::Legs) && it.field(ColumnId::Id).is_some()) {
+        for sheet in found.iter_mut().filter(|it| is_of(it, TableId::Timetable)) {
             sheet.edited_rows = sheet.find_edited_rows(calendar);
             match &sheet.edited_rows {
                 Some(rows) if rows.is_empty() => {
@@ -273,12 +269,16 @@ impl<'g> Recognised<'g> {
         self.assignment.as_ref().ok().map(|it| it.table)
     }
 
+    pub(crate) fn field(&self, id: ColumnId) -> Option<&Field<'g>> {
+        self.fields.iter().find(|it| it.is_used_as(id))
+    }
+
     /// Uses a column with cells such as `RB : Rota Air` if a flight has no carrier of its own.
     pub(crate) fn use_named_carriers(&mut self) {
-        let user = |id| self.fields.iter().find(|it| it.column().is_some_and(|it| it.id == id));
         let is_bare = |text| codes::flight(text).is_some_and(|it| it.carrier.is_none());
-        let is_needed = user(ColumnId::Carrier).is_none()
-            && user(ColumnId::FlightNumber)
+        let is_needed = self.field(ColumnId::Carrier).is_none()
+            && self
+                .field(ColumnId::FlightNumber)
                 .is_none_or(|field| field.texts().any(|it| is_bare(it.text())));
 
         let named = self.fields.iter_mut().find(|field| {
@@ -294,8 +294,7 @@ impl<'g> Recognised<'g> {
 
     /// Of several columns of days, uses the one in the clock of the departures, or else one that names no clock.
     pub(crate) fn prefer_days_in_clock_of_times(&mut self, option: Option<TimeMode>) -> Result<()> {
-        let position =
-            |id| self.fields.iter().position(|it| it.column().is_some_and(|it| it.id == id));
+        let position = |id| self.fields.iter().position(|it| it.is_used_as(id));
         let (Some(used), Some(times)) =
             (position(ColumnId::DaysOfOperation), position(ColumnId::DepartureTime))
         else {

@@ -206,9 +206,7 @@ pub struct Export {
 
 impl Recognised<'_> {
     fn stamps(&self) -> Option<&Field<'_>> {
-        let has_stamps =
-            |field: &&Field<'_>| field.column().is_some_and(|it| it.id == ColumnId::ExportStamp);
-        self.fields.iter().find(has_stamps).filter(|it| !it.is_empty())
+        self.field(ColumnId::ExportStamp).filter(|it| !it.is_empty())
     }
 
     /// Returns the added rows and all rows of the edited flights, or `None` if the sheet has no stamps.

@@ -136,6 +136,11 @@ impl Layout {
         self.sheets.values().try_for_each(Self::refuse_placeholders)
     }
 
+    /// Returns the choice of a table, or of [`IGNORED`].
+    pub(crate) fn of_table(table: &str) -> Self {
+        Self { table: Some(table.to_owned()), ..Self::default() }
+    }
+
     /// Returns a layout with the choices for one column.
     pub fn of_column(key: &str, choices: ColumnLayout) -> Self {
         Self { columns: BTreeMap::from([(key.to_owned(), choices)]), ..Self::default() }
@@ -182,6 +187,10 @@ impl ColumnLayout {
     /// Returns the choice of a table's column, or of [`IGNORED`].
     pub fn named(column: &str) -> Self {
         Self { column: Some(column.to_owned()), ..Self::default() }
+    }
+
+    pub(crate) fn of_notation(name: &str) -> Self {
+        Self { notation: Some(name.to_owned()), ..Self::default() }
     }
 
     pub(crate) fn merge(&mut self, other: &Self) {

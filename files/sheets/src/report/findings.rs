@@ -123,11 +123,8 @@ fn choices(question: &Question, given: &Layout) -> String {
 
 /// Returns the error that asks all `questions`, if there are any.
 pub(crate) fn asking(questions: &[Question], given: &Layout) -> Option<SqlError> {
-    let error = |question: &Question| {
-        in_sheet(
-            question.sheet.as_deref(),
-            Topic::Question.message(question.state, question.text.clone()),
-        )
+    let error = |it: &Question| {
+        in_sheet(it.sheet.as_deref(), Topic::Question.message(it.state, it.text.clone()))
     };
     let first = questions.first()?;
     let detail = match questions {
@@ -167,13 +164,8 @@ pub(crate) fn combined(errors: impl Iterator<Item = SqlError>) -> Option<SqlErro
 /// Quotes the beginning of a cell's text.
 pub(crate) fn quoted(text: &str) -> String {
     let more = if text.chars().nth(QUOTED_MAX).is_some() { "…" } else { "" };
-    format!(
-        "\"{}{more}\"",
-        text.chars()
-            .take(QUOTED_MAX)
-            .map(|it| if it.is_control() { ' ' } else { it })
-            .collect::<String>()
-    )
+    let shown = text.chars().take(QUOTED_MAX).map(|it| if it.is_control() { ' ' } else { it });
+    format!("\"{}{more}\"", shown.collect::<String>())
 }
 
 /// Joins the first names of a list.

@@ -59,18 +59,16 @@ impl<'g> PeriodUse<'g> {
             let sheets = self.daily_sheets.iter().map(|it| ((*it).to_owned(), own.clone()));
             Box::new(Layout { sheets: sheets.collect(), ..Layout::default() })
         };
-        let choices = [
-            (
-                "Fill in the days of each sheet, as in Mon-Fri",
-                Answer::LayoutLike(layout(DAYS_PLACEHOLDER)),
-            ),
-            ("The flights of all these sheets operate daily", Answer::Layout(layout("daily"))),
+        let own_days = Answer::LayoutLike(layout(DAYS_PLACEHOLDER));
+        let daily = Answer::Layout(layout("daily"));
+        let choices = vec![
+            Choice::new("Fill in the days of each sheet, as in Mon-Fri", own_days),
+            Choice::new("The flights of all these sheets operate daily", daily),
         ];
-        let choices = choices.map(|(text, answer)| Choice { text: text.to_owned(), answer });
 
         let names = listed(self.daily_sheets.iter().map(|it| quoted(it)));
         let text = format!("the sheets {names} have neither dates nor days of operation");
-        (self.daily_sheets.len() > 1).then(|| Question::new(None, text, choices.into()))
+        (self.daily_sheets.len() > 1).then(|| Question::new(None, text, choices))
     }
 
     /// Refuses `given` days that have no effect, unless they include the file's `own` dates.

@@ -189,6 +189,9 @@ pub struct Choice {
 }
 
 impl Choice {
+    pub(crate) fn new(text: impl Into<String>, answer: Answer) -> Self {
+        Self { text: text.into(), answer }
+    }
     /// Marks the layout as an example, which the user must adapt.
     pub(crate) fn into_example(self) -> Self {
         match self.answer {

@@ -43,14 +43,9 @@ impl<'s> Periods<'s> {
             let has_own = |it: &Parsed<'_, Moment>| {
                 it.field.map(own_base).transpose().map(|it| it.flatten().is_some())
             };
-            Ok(
-                if clocks[end].field.is_some() && (has_own(&clocks[end])? || !has_own(&dates[end])?)
-                {
-                    &clocks[end]
-                } else {
-                    &dates[end]
-                },
-            )
+            let in_clocks =
+                clocks[end].field.is_some() && (has_own(&clocks[end])? || !has_own(&dates[end])?);
+            Ok(if in_clocks { &clocks[end] } else { &dates[end] })
         };
         let bases = sheet
             .time_bases([timed(0)?, timed(1)?], &|row| zones.name(*airports.valid(row)?), &|| None)?
@@ -160,13 +155,8 @@ fn covers_last_day(
         && (sheet.has(ColumnId::Id)
             || dates.iter().flat_map(|it| it.values.iter().flatten()).any(|it| it.clock.is_some()));
     let whole_day = |row: &usize| {
-        Some((
-            *row,
-            dates[1]
-                .valid(*row)
-                .filter(|it| it.clock.is_none() && clocks.valid(*row).is_none())?
-                .date?,
-        ))
+        let end = dates[1].valid(*row).filter(|it| it.clock.is_none())?;
+        clocks.valid(*row).is_none().then_some((*row, end.date?))
     };
     let Some((row, date)) = sheet.rows.iter().find_map(whole_day).filter(|_| !is_exact) else {
         return Ok(false);
@@ -177,11 +167,7 @@ fn covers_last_day(
             sheet.example(field, row),
             date_text(end)
         );
-        sheet.choice_for(
-            text,
-            &[field],
-            &ColumnLayout { notation: Some(name.to_owned()), ..ColumnLayout::default() },
-        )
+        sheet.choice_for(text, &[field], &ColumnLayout::of_notation(name))
     };
     let choices = vec![
         choice(LAST_DAY, "the last whole day", date + 1),

@@ -242,18 +242,12 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     sheet.each_row(|row| {
         values.clear();
         plain.push(row, &mut values)?;
-        values.extend(
-            flights.as_ref().map(|it| it.of(row)).transpose()?.into_iter().flat_map(flight_values),
-        );
-        values.extend(
-            periods
-                .as_ref()
-                .map(|it| it.of(row))
-                .transpose()?
-                .into_iter()
-                .flatten()
-                .map(|it| Value::Stated(Datum::TimestampTz(it))),
-        );
+        if let Some(flights) = &flights {
+            values.extend(flight_values(flights.of(row)?));
+        }
+        if let Some(periods) = &periods {
+            values.extend(periods.of(row)?.map(|it| Value::Stated(Datum::TimestampTz(it))));
+        }
         budget.charge(size_of_val(values.as_slice()))?;
         rows.lines.push(sheet.grid.lines[row]);
         rows.values.append(&mut values);

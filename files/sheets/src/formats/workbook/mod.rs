@@ -135,6 +135,7 @@ fn check_sheet_count(count: usize) -> Result<()> {
 type OwnedCell = (String, CellKind);
 
 /// Collects the cells of a sheet, which arrive in order. Each cell of a merged range gets the range's value.
+#[derive(Default)]
 struct SheetBuilder {
     grid: Grid,
     line: u32,
@@ -149,14 +150,7 @@ struct SheetBuilder {
 impl SheetBuilder {
     fn new(mut ranges: Vec<Dimensions>) -> Self {
         ranges.sort_unstable_by_key(|range| std::cmp::Reverse(range.start));
-        Self {
-            grid: Grid::default(),
-            line: 0,
-            cells: Vec::new(),
-            text_bytes: 0,
-            ranges,
-            merged: BTreeMap::new(),
-        }
+        Self { ranges, ..Self::default() }
     }
 
     /// Adds the cell at a 0-based row and column, unless it is empty.

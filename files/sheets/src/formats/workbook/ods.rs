@@ -103,11 +103,8 @@ fn time(duration: &str, shows_days: bool) -> Option<Data> {
     let parts: Vec<f64> = parts.map(|it| it.parse().ok()).collect::<Option<_>>()?;
     let [hours, minutes, seconds] = parts.try_into().ok()?;
     let kind = if shows_days { ExcelDateTimeType::TimeDelta } else { ExcelDateTimeType::DateTime };
-    Some(Data::DateTime(ExcelDateTime::new(
-        (hours + minutes / 60.0 + seconds / 3600.0) / 24.0,
-        kind,
-        false,
-    )))
+    let days = (hours + minutes / 60.0 + seconds / 3600.0) / 24.0;
+    Some(Data::DateTime(ExcelDateTime::new(days, kind, false)))
 }
 
 /// The result of the first pass over a workbook.
@@ -181,9 +178,9 @@ pub(super) fn read(
         let mut range = file.worksheet_range(name).map_err(unreadable)?;
         for row in 0..range.height() {
             for cell in &mut range[row] {
-                let converted =
-                    if let Data::DurationIso(text) = cell { time(text, shows_days) } else { None };
-                if let Some(converted) = converted {
+                if let Data::DurationIso(text) = cell
+                    && let Some(converted) = time(text, shows_days)
+                {
                     *cell = converted;
                 }
             }

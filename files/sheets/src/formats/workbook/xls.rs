@@ -41,18 +41,13 @@ fn charge_shared_strings(stream: &[u8], budget: &mut Budget<'_>) -> Result<()> {
     Ok(())
 }
 
-/// Returns the hidden lines of the sheet at a position.
-fn hidden_lines(stream: &[u8], sheet: usize) -> Option<Vec<RangeInclusive<u32>>> {
-    let rows = records(sheet_streams(stream).nth(sheet)?);
-    let hidden = rows.filter(|(kind, row)| {
+/// Returns the hidden lines in the stream of a sheet.
+fn hidden_lines(sheet: &[u8]) -> Vec<RangeInclusive<u32>> {
+    let hidden = records(sheet).filter(|(kind, row)| {
         *kind == ROW && row.get(ROW_FLAGS).is_some_and(|it| it & IS_HIDDEN != 0)
     });
-    Some(
-        hidden
-            .map(|(_, row)| u32::from(u16::from_le_bytes([row[0], row[1]])) + 1)
-            .map(|line| line..=line)
-            .collect(),
-    )
+    let lines = hidden.map(|(_, row)| u32::from(u16::from_le_bytes([row[0], row[1]])) + 1);
+    lines.map(|line| line..=line).collect()
 }
 
 pub(super) fn read(
@@ -79,8 +74,9 @@ pub(super) fn read(
         budget.charge(range.width() * range.height() * size_of::<Data>())?;
         let mut sheet =
             SheetBuilder::new(file.merge_cells_by_sheet_name(name).map_err(unreadable)?);
-        sheet.grid.hidden = hidden_lines(&stream, at).unwrap_or_default();
-        let styled = styles.cells(sheet_streams(&stream).nth(at).unwrap_or_default(), budget)?;
+        let own = sheet_streams(&stream).nth(at).unwrap_or_default();
+        sheet.grid.hidden = hidden_lines(own);
+        let styled = styles.cells(own, budget)?;
         sheet.finish_with(&range, styled, selection.last_line, budget)
     })?;
     Ok(Workbook { sheets, counts_from_1904 })

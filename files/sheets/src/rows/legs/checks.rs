@@ -179,26 +179,19 @@ impl<'s> Checks<'s> {
                         .find(|row| days.valid(**row).is_some_and(|it| it.count_ones() > 1))
                 });
                 if let Some(row) = several {
-                    let timetable = sheet.choice(
-                        if sheet.has(ColumnId::DayOfOrigin) {
-                            "The rows are a timetable, whose periods begin on their dates"
-                        } else {
-                            "The rows are a timetable"
-                        },
-                        Layout {
-                            table: Some(TableId::Timetable.name().to_owned()),
-                            ..Layout::default()
-                        },
-                    );
+                    let text = if sheet.has(ColumnId::DayOfOrigin) {
+                        "The rows are a timetable, whose periods begin on their dates"
+                    } else {
+                        "The rows are a timetable"
+                    };
+                    let timetable = sheet.choice(text, Layout::of_table(TableId::Timetable.name()));
                     let text = format!(
                         "each row has one date, but {} has several days, such as {}",
                         field.name(),
                         sheet.example(field, *row)
                     );
-                    sheet.ask(
-                        text,
-                        vec![sheet.choice_to_ignore(field, "load one leg per row"), timetable],
-                    );
+                    let single = sheet.choice_to_ignore(field, "load one leg per row");
+                    sheet.ask(text, vec![single, timetable]);
                 }
                 tests(readings, |stated, leg| {
                     let own = leg.date.unwrap_or(leg.timing.local_date);
@@ -238,11 +231,8 @@ impl<'s> Checks<'s> {
                     "In {}, the flight of {date} in line {line} departs on {departure}",
                     base.title()
                 );
-                sheet.choice_for(
-                    text,
-                    &[field],
-                    &ColumnLayout { time_mode: Some(base.name()), ..ColumnLayout::default() },
-                )
+                let own = ColumnLayout { time_mode: Some(base.name()), ..ColumnLayout::default() };
+                sheet.choice_for(text, &[field], &own)
             };
             let (name, [one, other]) = (field.name(), clocks.each_ref().map(TimeBase::title));
             let text = format!("{name} can count its days in {one} or in {other}");
@@ -277,8 +267,7 @@ impl<'s> Checks<'s> {
                 let is_local = sheet.options.time_mode == Some(TimeMode::Local);
                 let answer =
                     Answer::TimeMode(if is_local { TimeMode::Utc } else { TimeMode::Local });
-                let other =
-                    Choice { text: "The times are in the other time mode".to_owned(), answer };
+                let other = Choice::new("The times are in the other time mode", answer);
                 choices.extend(arrival.meaning.base.is_none().then_some(other));
                 choices
                     .push(sheet.choice_to_ignore(arrival, "add the block times to the departures"));

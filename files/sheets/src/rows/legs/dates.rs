@@ -98,26 +98,15 @@ impl<'s> Dates<'s> {
         // Unreadable times may have dates, and cause errors of their own.
         let has_times = departures.values.iter().any(Option::is_some);
         let any_year = Calendar { period: Some((0, 365)), ..sheet.calendar };
-        let dated = [self.day.field, self.first.field, self.last.field].into_iter().flatten();
-        let yearless = dated.filter(|field| {
-            field.texts().any(|it| {
-                date(it.text(), &Calendar { period: None, ..any_year }).is_none()
-                    && date(it.text(), &any_year).is_some()
-            })
-        });
-        let yearless = yearless
-            .chain(
-                self.parts[2]
-                    .field
-                    .filter(|_| self.parts[0].field.is_none() && self.day.field.is_none()),
-            )
-            .next();
+        let mut dated = [self.day.field, self.first.field, self.last.field].into_iter().flatten();
+        let no_year = Calendar { period: None, ..sheet.calendar };
+        let lacks_year = |text| date(text, &no_year).is_none() && date(text, &any_year).is_some();
+        let yearless = dated.find(|field| field.texts().any(|it| lacks_year(it.text())));
+        let has_years = self.parts[0].field.is_some() || self.day.field.is_some();
+        let yearless = yearless.or(self.parts[2].field.filter(|_| !has_years));
         let ask = |text: String, choice: &str| {
-            sheet.ask_as(
-                SqlState::INVALID_DATETIME_FORMAT,
-                text,
-                vec![Choice { text: choice.to_owned(), answer: Answer::Days }],
-            );
+            let choices = vec![Choice::new(choice, Answer::Days)];
+            sheet.ask_as(SqlState::INVALID_DATETIME_FORMAT, text, choices);
         };
         match (sheet.calendar.period, yearless, sheet.field(ColumnId::DepartureTime)) {
             (None, _, Some(field)) if self.is_given && has_times => {
@@ -160,15 +149,8 @@ impl<'s> Dates<'s> {
                 field.name(),
                 sheet.example(field, *row)
             );
-            sheet.ask(
-                text,
-                vec![
-                    sheet.choice_to_confirm(
-                        "Read the dates as written, without their times",
-                        &[field],
-                    ),
-                ],
-            );
+            let choice = "Read the dates as written, without their times";
+            sheet.ask(text, vec![sheet.choice_to_confirm(choice, &[field])]);
         }
     }
 
@@ -198,25 +180,14 @@ impl<'s> Dates<'s> {
             return;
         }
         let example = sheet.example(field, row);
-        let one_day =
-            ColumnLayout { notation: Some(ONE_DAY.to_owned()), ..ColumnLayout::default() };
         let one_day = self.is_one_day().then(|| {
-            sheet.choice_for(
-                format!("The period that begins with {example} has only that day"),
-                &[field],
-                &one_day,
-            )
+            let text = format!("The period that begins with {example} has only that day");
+            sheet.choice_for(text, &[field], &ColumnLayout::of_notation(ONE_DAY))
         });
-        let horizon = Choice {
-            text: format!("The period that begins with {example} runs to a last day"),
-            answer: Answer::Horizon,
-        };
+        let horizon = format!("The period that begins with {example} runs to a last day");
+        let choices = one_day.into_iter().chain([Choice::new(horizon, Answer::Horizon)]).collect();
         let text = format!("the periods that begin in {} have no end", field.name());
-        sheet.ask_as(
-            SqlState::INVALID_DATETIME_FORMAT,
-            text,
-            one_day.into_iter().chain([horizon]).collect(),
-        );
+        sheet.ask_as(SqlState::INVALID_DATETIME_FORMAT, text, choices);
     }
 
     /// Returns the date that the year, the month and the day of a row give, if the sheet has these columns.

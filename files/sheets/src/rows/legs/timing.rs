@@ -292,13 +292,9 @@ impl<'s> TimeColumns<'s> {
             _ if own.date.is_some() => {}
             // `24:00` is the end of its date, but `01:30+1` only repeats it.
             _ if date.is_some() => {
-                (moment.date, moment.days) = (
-                    date,
-                    own.days.filter(|_| {
-                        own.clock == Some(0)
-                            && column.field.is_some_and(|it| it.value(row).text().starts_with("24"))
-                    }),
-                );
+                let is_end_of_day = own.clock == Some(0)
+                    && column.field.is_some_and(|it| it.value(row).text().starts_with("24"));
+                (moment.date, moment.days) = (date, own.days.filter(|_| is_end_of_day));
             }
             (Some(own), Some(other)) if own != *other => {
                 return Err(column.invalid(row, "the day contradicts the day offset"));

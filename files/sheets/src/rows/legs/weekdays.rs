@@ -84,7 +84,8 @@ impl<'s> Weekdays<'s> {
             return read_list(sheet, field).map(Self::Listed);
         }
         if WEEKDAY_COLUMNS.iter().any(|id| sheet.has(*id)) {
-            return Ok(Self::Marked(Box::new(read_marks(sheet))));
+            check_signs(sheet);
+            return Ok(Self::Marked(Box::new(parse_marks(sheet))));
         }
         if let Some(text) = &sheet.layout.days {
             let days = (DAYS.plain)(text, &sheet.calendar)
@@ -224,9 +225,7 @@ fn check_numbering(sheet: &Sheet<'_>, field: &Field<'_>) {
     let choices = notations.map(|notation| {
         let days = days_text(read(notation.name, value.text()).unwrap_or_default());
         let text = format!("As {}, {} is {days}", notation.title, sheet.example(field, value.row));
-        let choices =
-            ColumnLayout { notation: Some(notation.name.to_owned()), ..ColumnLayout::default() };
-        sheet.choice_for(text, &[field], &choices)
+        sheet.choice_for(text, &[field], &ColumnLayout::of_notation(notation.name))
     });
     let mut daily = Layout::of_column(&field.key, ColumnLayout::named(IGNORED));
     daily.days = Some("daily".to_owned());
@@ -236,12 +235,6 @@ fn check_numbering(sheet: &Sheet<'_>, field: &Field<'_>) {
     if choices.len() > 1 {
         sheet.ask_as(SqlState::INVALID_TEXT_REPRESENTATION, text, choices);
     }
-}
-
-/// Reads the seven columns of marks together.
-fn read_marks<'s>(sheet: &'s Sheet<'s>) -> [Parsed<'s, bool>; 7] {
-    check_signs(sheet);
-    parse_marks(sheet)
 }
 
 fn parse_marks<'s>(sheet: &'s Sheet<'s>) -> [Parsed<'s, bool>; 7] {
