@@ -47,7 +47,6 @@ pub mod projection {
         Projections, Ready, Report, RequiredBy, Retention, Reversal, RotationLeg, RotationRow,
         ScenarioRow, Since, Snapshot, Stepped, TURN_RULES, TimeZones, TooManyWaiters, Touched,
         TurnRule, Verdict, ViolationListener, WaitGuard, charging_growth, child_part,
-        compare_with_log, delete_projections, entry_missing_from_log, packed, part_of,
-        past_directory, verify, verify_rows,
+        compare_with_log, delete_projections, packed, part_of, past_directory, verify, verify_rows,
     };
 }

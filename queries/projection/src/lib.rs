@@ -64,6 +64,8 @@ mod resources;
 mod rules;
 pub mod statistics;
 mod store;
+#[cfg(test)]
+mod tests;
 mod uncommitted;
 mod verify;
 
@@ -77,7 +79,7 @@ pub mod violations;
 
 pub use fold::caches::FoldCaches;
 pub use follower::Folded;
-pub use follower::log_check::{LogComparison, compare_with_log, entry_missing_from_log};
+pub use follower::log_check::{LogComparison, compare_with_log};
 pub use follower::new_violations::{NEW_VIOLATIONS_MAX, ViolationListener};
 pub use follower::waiting_entries;
 pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};

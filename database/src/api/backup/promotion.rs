@@ -8,7 +8,7 @@ use rotabase_engine::db::{DbOptions, StoreError, TornTail, sync_directory};
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::projection::entry_missing_from_log;
+use rotabase_queries::projection::{LogComparison, compare_with_log};
 use rotabase_raft::cluster::BOOTSTRAP_NODE;
 use rotabase_raft::torn::{self, AffectedTransaction, TornRepair};
 use rotabase_raft::{DirectoryStore, NodeType, names_other_nodes};
@@ -112,8 +112,8 @@ pub fn conversion_warnings(data: &Path, kind: SurvivorKind) -> Vec<String> {
     let Ok(log) = open_log(data) else { return warnings };
     warnings.extend(damage_warning_of(&log));
     let projections = data.join(PROJECTIONS_DIRECTORY);
-    if let Ok(Some((shard, _))) = entry_missing_from_log(&projections, &log, &DbOptions::default())
-    {
+    let comparison = compare_with_log(&projections, &log, &DbOptions::default());
+    if let Ok(LogComparison::Missing(shard, _)) = comparison {
         warnings.push(format!(
             "the log of shard {shard} lacks writes that the projections have applied, so these writes will be lost"
         ));

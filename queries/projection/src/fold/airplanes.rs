@@ -87,7 +87,7 @@ impl<R: WriteRows> Fold<R> {
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
         let key = Key::assignment(registration, rotation);
-        let assigned = self.rows.get(&key, |value| AssignedRotation::decode(&key, value))?;
+        let assigned = self.rows.row(&key, AssignedRotation::decode)?;
         let Some(assigned) = assigned else { return Ok(()) };
 
         self.mark_assignment(&assigned)?;
@@ -112,10 +112,7 @@ impl<R: WriteRows> Fold<R> {
         airplanes.retain(|(other, _)| *other != registration);
         let others = !airplanes.is_empty();
         let key = Key::rotation_airplane(rotation, registration);
-        match after {
-            Some(minimum) => self.rows.put(key, &Key::default().minimum(minimum)),
-            None => self.rows.delete(key),
-        }
+        self.rows.set(key, after.map(|minimum| Key::default().minimum(minimum)).as_deref());
         airplanes.extend(after.map(|minimum| (registration, minimum)));
         airplanes.sort_unstable_by_key(|(registration, _)| *registration);
         self.remember_airplanes(rotation, airplanes);
@@ -123,7 +120,6 @@ impl<R: WriteRows> Fold<R> {
     }
 
     pub(super) fn airplane(&self, registration: Registration) -> Result<Option<AirplaneRow>> {
-        let key = Key::airplane(registration);
-        self.rows.get(&key, |value| AirplaneRow::decode(&key, value))
+        self.rows.row(&Key::airplane(registration), AirplaneRow::decode)
     }
 }

@@ -53,10 +53,7 @@ impl<R: WriteRows> Fold<R> {
 
         let stored = key_of(prefix, key);
         let existed = self.rows.get(&stored, |_| Ok(()))?.is_some();
-        match row {
-            Some(row) => self.rows.put(stored, &encode(row)),
-            None => self.rows.delete(stored),
-        }
+        self.rows.set(stored, row.map(encode).as_deref());
 
         // Lookups skip a table whose stored count is zero, so this count cannot be deferred.
         self.count(count, i64::from(row.is_some()) - i64::from(existed));
@@ -79,9 +76,7 @@ impl<R: WriteRows> Fold<R> {
 
                 // Drop the period's violations. If it still exists, the recheck of its times finds them again.
                 let key = Key::maintenance_of(registration).uuid(id.0);
-                if let Some(was) =
-                    self.rows.get(&key, |value| ViolatedPeriod::decode(&key, value))?
-                {
+                if let Some(was) = self.rows.row(&key, ViolatedPeriod::decode)? {
                     self.rows.delete(key);
                     self.count(Count::MaintenanceViolations, -was.count());
                 }

@@ -8,7 +8,7 @@ use super::Fold;
 use crate::layout::count::Count;
 use crate::layout::key::Key;
 use crate::layout::row::{LegOwner, LegRow, RotationLeg};
-use crate::layout::rows::{Direction, Range, Result, WriteRows};
+use crate::layout::rows::{Range, Result, WriteRows};
 
 impl<R: WriteRows> Fold<R> {
     /// Records that `owner` acquired the leg at time `claimed`. The newest claim is visible. One statement can produce
@@ -85,8 +85,7 @@ impl<R: WriteRows> Fold<R> {
     }
 
     pub(super) fn leg(&self, id: LegId) -> Result<Option<LegRow>> {
-        let key = Key::leg(id);
-        self.rows.get(&key, |value| LegRow::decode(&key, value))
+        self.rows.row(&Key::leg(id), LegRow::decode)
     }
 
     fn rival(&self, id: LegId, owner: LegOwner) -> Result<Option<LegRow>> {
@@ -98,21 +97,9 @@ impl<R: WriteRows> Fold<R> {
         if shown.rivals == 0 {
             return Ok(None);
         }
-        let mut newest: Option<LegRow> = None;
-        self.rows.visit(
-            &Range::prefix(Key::rivals(shown.leg.id)),
-            Direction::Forward,
-            &mut |key, value| {
-                let rival = LegRow::decode(&key[..17], value)?;
-                if newest.is_none_or(|newest| {
-                    (rival.claimed, rival.owner) > (newest.claimed, newest.owner)
-                }) {
-                    newest = Some(rival);
-                }
-                Ok(std::ops::ControlFlow::Continue(()))
-            },
-        )?;
-        Ok(newest)
+        let range = Range::prefix(Key::rivals(shown.leg.id));
+        let rivals = self.rows.decode_all(range, |key, value| LegRow::decode(&key[..17], value))?;
+        Ok(rivals.into_iter().max_by_key(|rival| (rival.claimed, rival.owner)))
     }
 
     fn put_leg(&mut self, row: &LegRow) {

@@ -127,7 +127,7 @@ impl<R: WriteRows> Fold<R> {
 
     /// Rechecks the pairs whose first leg arrives at the airport, and whose second leg departs from another one.
     fn recheck_discontinuities(&mut self, change: &MinimumChange) -> Result<()> {
-        let mut range = Range::prefix(Key::table(table::CONTINUITY));
+        let mut range = Range::table(table::CONTINUITY);
         while !range.is_empty() {
             let violations =
                 self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), TurnViolation::decode)?;
@@ -138,7 +138,7 @@ impl<R: WriteRows> Fold<R> {
                 }
 
                 let key = Key::rotation_leg(violation.rotation, violation.departure, violation.leg);
-                let leg = self.rows.get(&key, |value| RotationLeg::decode(&key, value))?;
+                let leg = self.rows.row(&key, RotationLeg::decode)?;
                 let Some(leg) = leg else { continue };
                 if let Some(next) = self.neighbours(&leg)?.1 {
                     self.recheck_pair(change, &leg, &next)?;
@@ -150,7 +150,7 @@ impl<R: WriteRows> Fold<R> {
 
     /// Rechecks the stored violations at the airport. The minimum must not have increased.
     fn recheck_violations(&mut self, change: &MinimumChange) -> Result<()> {
-        let mut range = Range::prefix(Key::table(table::GROUND_TIME));
+        let mut range = Range::table(table::GROUND_TIME);
         while !range.is_empty() {
             let violations =
                 self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), TurnViolation::decode)?;
@@ -193,7 +193,7 @@ impl<R: WriteRows> Fold<R> {
 
     /// Rechecks all rotations in one scan of the store. With `caches`, also caches their legs.
     fn recheck_stored_rotations(&mut self, change: &MinimumChange, caches: bool) -> Result<()> {
-        let mut range = Range::prefix(Key::table(table::ROTATION_LEGS));
+        let mut range = Range::table(table::ROTATION_LEGS);
         let mut last = None::<RotationLeg>;
         let mut are_all_cached = caches;
         // The legs of the current rotation, up to the number at which the cache rejects it.

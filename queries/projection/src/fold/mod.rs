@@ -270,11 +270,7 @@ impl<R: WriteRows> Fold<R> {
     fn set_airport(&mut self, code: AirportCode, row: Option<AirportRow>) -> Result<()> {
         let existed = self.airport_row(code)?.is_some();
         let before = self.minimums(code)?.clone();
-        let key = Key::airport(code);
-        match row {
-            Some(row) => self.rows.put(key, &row.encode()),
-            None => self.rows.delete(key),
-        }
+        self.rows.set(Key::airport(code), row.as_ref().map(AirportRow::encode).as_deref());
         self.count(Count::Airports, i64::from(row.is_some()) - i64::from(existed));
         self.minimums_changed(code, before)
     }
@@ -293,8 +289,7 @@ impl<R: WriteRows> Fold<R> {
     }
 
     fn airport_row(&self, code: AirportCode) -> Result<Option<AirportRow>> {
-        let key = Key::airport(code);
-        self.rows.get(&key, |value| AirportRow::decode(&key, value))
+        self.rows.row(&Key::airport(code), AirportRow::decode)
     }
 
     fn create_rotation(&mut self, id: RotationId, name: Option<String>) {
@@ -348,7 +343,7 @@ impl<R: WriteRows> Fold<R> {
             return Ok(Some(known.clone()));
         }
         let key = Key::rotation(id);
-        let row = self.rows.get(&key, |value| RotationRow::decode(&key, value))?;
+        let row = self.rows.row(&key, RotationRow::decode)?;
         if let Some(row) = &row {
             self.remember_rotation(row.clone());
         }

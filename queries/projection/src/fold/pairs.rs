@@ -8,7 +8,7 @@ use super::{Airplanes, CACHED_ROTATIONS_MAX, CHUNK_ROWS_MAX, Fold};
 use crate::layout::count::Count;
 use crate::layout::key::{Key, table};
 use crate::layout::row::{Fields, RotationLeg};
-use crate::layout::rows::{Direction, Range, Result, WriteRows};
+use crate::layout::rows::{Range, Result, WriteRows};
 use crate::lookup::neighbours::{Neighbours, neighbours_of};
 use crate::rules::assignment::Ends;
 use crate::rules::turn_rules::{TURN_RULES, TurnRule};
@@ -189,7 +189,7 @@ impl<R: WriteRows> Fold<R> {
             }
         }
 
-        self.ends_read(rotation, first.zip(last).map(|(first, last)| Ends { first, last }));
+        self.ends_read(rotation, Ends::of(first, last));
         Ok(())
     }
 
@@ -308,7 +308,7 @@ impl<R: WriteRows> Fold<R> {
     /// up costs as much as updating the rotation.
     fn read_all_airplanes(&mut self) -> Result<()> {
         self.airplanes.were_asked = true;
-        let mut range = Range::prefix(Key::table(table::ROTATION_AIRPLANES));
+        let mut range = Range::table(table::ROTATION_AIRPLANES);
         let all = self.rows.chunk(&mut range, CACHED_ROTATIONS_MAX.get(), |key, value| {
             let rotation = RotationId(Fields(&key[1..]).uuid()?);
             Ok((rotation, (Fields(&key[17..]).code(10)?, Fields(value).minimum()?)))
@@ -325,14 +325,10 @@ impl<R: WriteRows> Fold<R> {
 
     fn read_airplanes(&mut self, rotation: RotationId) -> Result<Airplanes> {
         let mut airplanes = Airplanes::new();
-        self.rows.visit(
-            &Range::prefix(Key::airplanes_of(rotation)),
-            Direction::Forward,
-            &mut |key, value| {
-                airplanes.push((Fields(&key[17..]).code(10)?, Fields(value).minimum()?));
-                Ok(std::ops::ControlFlow::Continue(()))
-            },
-        )?;
+        self.rows.each(&Range::prefix(Key::airplanes_of(rotation)), |key, value| {
+            airplanes.push((Fields(&key[17..]).code(10)?, Fields(value).minimum()?));
+            Ok(())
+        })?;
         self.remember_airplanes(rotation, airplanes.clone());
         Ok(airplanes)
     }

@@ -4,7 +4,6 @@
 //! violations are therefore correct in whichever order the entities are restored.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, Children, LegId, Registration, RotationId,
@@ -18,7 +17,7 @@ use crate::history::state::{
 use crate::layout::count::Count;
 use crate::layout::key::Key;
 use crate::layout::row::LegRow;
-use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::layout::rows::{Range, ReadRows, Result, WriteRows};
 use crate::rules::assignment::assignments_of;
 
 impl<R: WriteRows> Fold<R> {
@@ -134,14 +133,13 @@ impl<R: WriteRows> Fold<R> {
 
 /// Returns all claims on a leg.
 pub(crate) fn claims_of(rows: &impl ReadRows, id: LegId) -> Result<LegClaims> {
-    let key = Key::leg(id);
     let claim = |row: LegRow| (row.owner, (row.claimed, row.leg));
-    let shown = rows.get(&key, |value| LegRow::decode(&key, value))?;
+    let shown = rows.row(&Key::leg(id), LegRow::decode)?;
     let mut claims: LegClaims = shown.map(claim).into_iter().collect();
     if shown.is_some_and(|row| row.rivals > 0) {
-        rows.visit(&Range::prefix(Key::rivals(id)), Direction::Forward, &mut |key, value| {
+        rows.each(&Range::prefix(Key::rivals(id)), |key, value| {
             claims.extend([claim(LegRow::decode(&key[..17], value)?)]);
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })?;
     }
     Ok(claims)

@@ -141,15 +141,11 @@ impl<R: WriteRows> Fold<R> {
     /// Returns a rotation's first and last leg, or `None` if it has no legs.
     fn ends_of(&self, rotation: RotationId) -> Result<Option<Ends>> {
         if let Some(legs) = self.orders.get(rotation) {
-            return Ok(legs
-                .first()
-                .zip(legs.last())
-                .map(|(first, last)| Ends { first: *first, last: *last }));
+            return Ok(Ends::of(legs.first().copied(), legs.last().copied()));
         }
         let legs = Range::prefix(Key::legs_of(rotation));
         let end = |direction| self.rows.first(&legs, direction, RotationLeg::decode);
-        let ends = end(Direction::Forward)?.zip(end(Direction::Backward)?);
-        Ok(ends.map(|(first, last)| Ends { first, last }))
+        Ok(Ends::of(end(Direction::Forward)?, end(Direction::Backward)?))
     }
 
     /// Recomputes the violations between an airplane's rotations, and replaces the stored ones. Without `checks_all`, a

@@ -55,6 +55,18 @@ fn interleaved<'a>(
     order
 }
 
+/// Settles the fold, and checks its violations against a recomputation.
+fn settle(fold: &mut Fold<MemoryRows>) {
+    fold.settle().unwrap();
+    assert_eq!(maintained(&fold.rows).unwrap(), recomputed(&fold.rows).unwrap());
+    assert!(maintenance_agrees(&fold.rows).unwrap());
+}
+
+#[track_caller]
+fn assert_clean(rows: &MemoryRows) {
+    assert_eq!(check(rows).unwrap().findings, Vec::<String>::new());
+}
+
 fn turns(found: &AllViolations, rule: &TurnRule) -> Vec<TurnViolation> {
     found.turns.iter().filter(|it| it.rule == rule).copied().collect()
 }
@@ -67,11 +79,8 @@ proptest! {
         let mut fold = Fold::new(MemoryRows::new());
         for happened in &Model::of(&actions).happened {
             apply(&mut fold, happened);
-            fold.settle().unwrap();
-            prop_assert_eq!(maintained(&fold.rows).unwrap(), recomputed(&fold.rows).unwrap());
-            prop_assert!(maintenance_agrees(&fold.rows).unwrap());
-            let report = check(&fold.rows).unwrap();
-            prop_assert!(report.is_clean(), "{:?}", report.findings);
+            settle(&mut fold);
+            assert_clean(&fold.rows);
         }
     }
 
@@ -108,12 +117,9 @@ proptest! {
         let mut fold = Fold::remembering(MemoryRows::new());
         for happened in &Model::of(&all).happened {
             apply(&mut fold, happened);
-            fold.settle().unwrap();
-            prop_assert_eq!(maintained(&fold.rows).unwrap(), recomputed(&fold.rows).unwrap());
-            prop_assert!(maintenance_agrees(&fold.rows).unwrap());
+            settle(&mut fold);
         }
-        let report = check(&fold.rows).unwrap();
-        prop_assert!(report.is_clean(), "{:?}", report.findings);
+        assert_clean(&fold.rows);
     }
 
     #[test]
@@ -129,8 +135,7 @@ proptest! {
         // The same holds for a prefix: it gives the same rows as its events in log order.
         seen.truncate(cut.index(seen.len() + 1));
         let rows = folded(seen.iter().map(|it| it.1));
-        let report = check(&rows).unwrap();
-        prop_assert!(report.is_clean(), "{:?}", report.findings);
+        assert_clean(&rows);
         seen.sort_by_key(|it| it.0);
         prop_assert_eq!(folded(seen.iter().map(|it| it.1)), rows);
     }
@@ -155,10 +160,7 @@ proptest! {
             let Overlay { base, pending } = fold.rows;
             rows = base;
             for (key, value) in pending.iter() {
-                match value {
-                    Some(value) => rows.put(key.clone(), value),
-                    None => rows.delete(key.clone()),
-                }
+                rows.set(key.clone(), value);
             }
         }
         prop_assert_eq!(rows, folded(&happened));
@@ -169,15 +171,9 @@ proptest! {
 #[test]
 fn violations_of_every_kind_appear_and_are_resolved() {
     use Action as A;
-    let leg = |leg, from, to, departure| A::Schedule {
-        leg,
-        flight: 0,
-        day: 0,
-        from,
-        to,
-        departure,
-        minutes: 20,
-    };
+    let (flight, day, minutes) = (0, 0, 20);
+    let leg =
+        |leg, from, to, departure| A::Schedule { leg, flight, day, from, to, departure, minutes };
     let planned = [
         A::CreateRotation(0, 1),
         leg(0, 0, 1, 0),
@@ -209,12 +205,9 @@ fn violations_of_every_kind_appear_and_are_resolved() {
     let airplanes =
         [A::RegisterAirplane(0, 0), A::RegisterAirplane(1, 3), A::Assign(0, 0), A::Assign(1, 0)];
     let found = violations(&airplanes);
-    assert_eq!(turns(&found, &TurnRule::GROUND_TIME).len(), 3);
-    assert!(
-        turns(&found, &TurnRule::GROUND_TIME)
-            .iter()
-            .all(|violation| violation.registration.is_some())
-    );
+    let short = turns(&found, &TurnRule::GROUND_TIME);
+    assert_eq!(short.len(), 3);
+    assert!(short.iter().all(|violation| violation.registration.is_some()));
 
     // A ground time equal to the minimum is not a violation.
     assert_eq!(counts(&violations(&[A::ChangeAirport(1, 1)])), (1, 0, 2));
@@ -333,8 +326,6 @@ fn a_new_aircraft_type_needs_neighbours_only_at_an_end_or_under_a_rule() {
         let has_searched = !fold.lookups.is_empty() || fold.orders.get(rotation(0)).is_some();
         let has_other_rules = TURN_RULES.iter().any(TurnRule::may_read_aircraft_type);
         assert_eq!(has_searched, needs_neighbours || has_other_rules, "leg {leg}");
-
-        fold.settle().unwrap();
-        assert_eq!(maintained(&fold.rows).unwrap(), recomputed(&fold.rows).unwrap());
+        settle(&mut fold);
     }
 }

@@ -61,18 +61,6 @@ pub enum LogComparison {
     Derived(Vec<(ShardId, LogIndex)>),
 }
 
-/// Returns an entry that the closed projections under `root` have applied, and that `log` lacks.
-pub fn entry_missing_from_log(
-    root: &Path,
-    log: &LogStore,
-    options: &DbOptions,
-) -> Result<Option<(ShardId, LogIndex)>> {
-    Ok(match compare_with_log(root, log, options)? {
-        LogComparison::Missing(shard, index) => Some((shard, index)),
-        LogComparison::Derived(_) => None,
-    })
-}
-
 /// Compares the closed projections under `root` with `log`.
 pub fn compare_with_log(root: &Path, log: &LogStore, options: &DbOptions) -> Result<LogComparison> {
     let mut found = Vec::new();

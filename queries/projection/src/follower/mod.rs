@@ -382,8 +382,8 @@ impl Follower {
     /// from it.
     pub(crate) fn waiting(&self) -> (usize, BTreeMap<ShardId, u32>) {
         let (transactions, mut awaited) = self.held.waiting();
-        for (shard, transactions) in self.open.awaited() {
-            *awaited.entry(shard).or_default() += transactions;
+        for shard in self.open.awaited() {
+            *awaited.entry(shard).or_default() += 1;
         }
         (self.open.len() + transactions, awaited)
     }
@@ -433,11 +433,7 @@ impl Follower {
 
     /// Returns whether an entry has been applied.
     #[cfg(test)]
-    pub(crate) fn has_folded(
-        &self,
-        shard: ShardId,
-        index: rotabase_engine::position::LogIndex,
-    ) -> bool {
+    pub(crate) fn has_folded(&self, shard: ShardId, index: LogIndex) -> bool {
         let read = index <= self.read_to.get(shard).index() && !self.held.contains(shard, index);
         read || self.held.was_folded(shard, index)
     }
@@ -462,8 +458,7 @@ impl Follower {
 
     /// Returns whether every committed entry has been read and written, and no transaction is partially applied.
     pub(crate) fn is_caught_up(&self) -> bool {
-        let folded = |shard| self.read_to.get(shard).index() >= self.feed.committed(shard);
-        self.is_publishable() && !self.unwritten && (0..self.feed.shards()).map(ShardId).all(folded)
+        self.is_publishable() && !self.unwritten && self.entries_behind() == 0
     }
 
     /// Returns the newest timestamp applied.

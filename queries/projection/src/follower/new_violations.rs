@@ -8,7 +8,7 @@ use std::fmt;
 use std::ops::ControlFlow;
 
 use crate::layout::key::{Key, table};
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, break_if};
 use crate::rules::maintenance_rows::AirplaneMaintenance;
 use crate::store::snapshot::Snapshot;
 use crate::store::sorted_changes::SortedChanges;
@@ -78,7 +78,7 @@ impl NewViolations {
     /// Finds the violations that a batch has written early. `after` contains the batch.
     pub(crate) fn end_batch(&mut self, after: &impl ReadRows, has_spilled: bool) -> Result<()> {
         for table in SPILLED_TABLES.into_iter().filter(|_| has_spilled) {
-            let all = Range::prefix(Key::table(table));
+            let all = Range::table(table);
             after.visit(&all, Direction::Forward, &mut |key, value| self.examine(key, value))?;
         }
         Ok(())
@@ -146,7 +146,7 @@ fn row_in(snapshot: &Snapshot, violation: &Violation) -> Result<Option<Violation
     for prefix in prefixes {
         snapshot.visit(&Range::prefix(prefix), Direction::Forward, &mut |key, value| {
             found = Some(Violation::decode(key, value)?).filter(is_same);
-            Ok(if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            Ok(break_if(found.is_some()))
         })?;
         if found.is_some() {
             break;
@@ -173,13 +173,10 @@ pub(crate) fn notify_listener(
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use rotabase_engine::db::DbOptions;
-    use rotabase_engine::feed::Feed as _;
-    use rotabase_model::{MemoryFeed, Model, actions};
+    use rotabase_model::{Model, actions};
 
     use super::*;
-    use crate::follower::Follower;
-    use crate::store::Store;
+    use crate::tests::Fixture;
     use crate::verify::check;
     use crate::violations::ViolationScan;
 
@@ -197,16 +194,13 @@ mod tests {
             together in prop_oneof![Just(1), Just(usize::MAX)],
             spill_bytes in prop_oneof![Just(0), Just(usize::MAX)],
         ) {
-            let directory = tempfile::tempdir().unwrap();
-            let feed = MemoryFeed::new(3, 100);
-            let store = Store::open(directory.path(), feed.shards(), &DbOptions::default()).unwrap();
-            let follower = Follower::open(store, feed.as_feed(), crate::history::Retention::default()).unwrap();
-            let mut follower = follower.with_bulk_threshold(together).with_spill_bytes(spill_bytes);
+            let fixture = Fixture::new(3, 100);
+            let mut follower = fixture.follower("rows").with_bulk_threshold(together).with_spill_bytes(spill_bytes);
             follower.watch(true);
             for happened in Model::of(&actions).happened.chunks(batch) {
                 let before = identities(follower.store());
                 for part in happened.chunks(3) {
-                    feed.append(part);
+                    fixture.feed.append(part);
                     follower.step().unwrap();
                 }
                 let after = identities(follower.store());
@@ -217,7 +211,8 @@ mod tests {
             }
             prop_assert_eq!(check(follower.store()).unwrap().findings, Vec::<String>::new());
             drop(follower);
-            Store::open(directory.path(), feed.shards(), &DbOptions::default()).unwrap();
+            // A store with a partial batch would not open.
+            fixture.store("rows");
         }
     }
 }

@@ -5,15 +5,13 @@
 //! transactions is written in the same batch as their rows, so a partial transaction is still recognised after a crash.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
 use rotabase_engine::entry::{Attempt, EntryCounts};
 use rotabase_engine::position::ShardId;
-use uuid::Uuid;
 
 use crate::layout::key::{Key, table};
 use crate::layout::row::{Fields, corrupted};
-use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::layout::rows::{Range, ReadRows, Result, WriteRows};
 
 /// The partially applied transactions and their missing entries. Their number is bounded by the transactions that the
 /// shards had in flight at one time.
@@ -21,8 +19,6 @@ use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
 pub(crate) struct PartialTransactions {
     // For each attempt, the number of missing entries per shard. Counts are never zero.
     missing: BTreeMap<Attempt, BTreeMap<ShardId, u32>>,
-    // For each shard, the number of transactions with missing entries in it. Counts are never zero.
-    awaiting: BTreeMap<ShardId, u32>,
     // The attempts that have a row in the store.
     stored: BTreeSet<Attempt>,
 }
@@ -31,8 +27,7 @@ impl PartialTransactions {
     /// Loads the partial transactions from the store.
     pub(crate) fn read(rows: &impl ReadRows) -> Result<Self> {
         let mut open = Self::default();
-        let range = Range::prefix(Key::table(table::OPEN));
-        rows.visit(&range, Direction::Forward, &mut |key, value| {
+        rows.each(&Range::table(table::OPEN), |key, value| {
             let attempt = Attempt(Fields(&key[1..]).uuid()?);
             let mut fields = Fields(value);
             let mut missing = BTreeMap::new();
@@ -42,11 +37,10 @@ impl PartialTransactions {
                 if entries == 0 || missing.insert(shard, entries).is_some() {
                     return Err(corrupted("invalid partial transaction record"));
                 }
-                *open.awaiting.entry(shard).or_default() += 1;
             }
             open.stored.insert(attempt);
             open.missing.insert(attempt, missing);
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })?;
         Ok(open)
     }
@@ -59,15 +53,8 @@ impl PartialTransactions {
         attempt: Attempt,
         parts: &EntryCounts,
     ) -> Result<()> {
-        let awaiting = &mut self.awaiting;
-        let missing = self.missing.entry(attempt).or_insert_with(|| {
-            let missing: BTreeMap<_, _> =
-                parts.0.iter().copied().filter(|(_, entries)| *entries > 0).collect();
-            for shard in missing.keys() {
-                *awaiting.entry(*shard).or_default() += 1;
-            }
-            missing
-        });
+        let all = || parts.0.iter().copied().filter(|(_, entries)| *entries > 0).collect();
+        let missing = self.missing.entry(attempt).or_insert_with(all);
 
         let Some(entries) = missing.get_mut(&shard) else {
             let Attempt(id) = attempt;
@@ -76,12 +63,6 @@ impl PartialTransactions {
         *entries -= 1;
         if *entries == 0 {
             missing.remove(&shard);
-            if let Some(transactions) = awaiting.get_mut(&shard) {
-                *transactions -= 1;
-                if *transactions == 0 {
-                    awaiting.remove(&shard);
-                }
-            }
         }
 
         if missing.is_empty() {
@@ -110,18 +91,15 @@ impl PartialTransactions {
         self.missing.len()
     }
 
-    /// Returns the shards with missing entries, each with the number of transactions that wait for it.
-    pub(crate) fn awaited(&self) -> impl Iterator<Item = (ShardId, u32)> + '_ {
-        self.awaiting.iter().map(|(shard, transactions)| (*shard, *transactions))
+    /// Returns the shards with missing entries, once for each transaction that waits for them.
+    pub(crate) fn awaited(&self) -> impl Iterator<Item = ShardId> + '_ {
+        self.missing.values().flat_map(BTreeMap::keys).copied()
     }
 
     /// Writes the current set to `rows`, and deletes the rows of completed transactions.
     pub(crate) fn store(&mut self, rows: &mut impl WriteRows) {
-        let closed: Vec<Attempt> =
-            self.stored.iter().filter(|it| !self.missing.contains_key(it)).copied().collect();
-        for attempt in closed {
-            rows.delete(key(attempt));
-            self.stored.remove(&attempt);
+        for closed in self.stored.extract_if(.., |it| !self.missing.contains_key(it)) {
+            rows.delete(key(closed));
         }
         for (attempt, missing) in &self.missing {
             let mut value = Key::default();
@@ -135,12 +113,13 @@ impl PartialTransactions {
 }
 
 fn key(Attempt(id): Attempt) -> Key {
-    let id: Uuid = id;
     Key::table(table::OPEN).uuid(id)
 }
 
 #[cfg(test)]
 mod tests {
+    use uuid::Uuid;
+
     use super::*;
     use crate::layout::rows::MemoryRows;
 
@@ -155,7 +134,7 @@ mod tests {
         open.store(&mut rows);
 
         let mut read = PartialTransactions::read(&rows).unwrap();
-        assert_eq!(read.awaited().collect::<Vec<_>>(), [(ShardId(0), 2), (ShardId(3), 1)]);
+        assert_eq!(read.awaited().collect::<Vec<_>>(), [0, 3, 0].map(ShardId));
         read.fold(ShardId(3), one, &parts).unwrap();
         assert!(read.fold(ShardId(3), one, &parts).is_err(), "all of shard 3 has been seen");
         read.fold(ShardId(0), one, &parts).unwrap();

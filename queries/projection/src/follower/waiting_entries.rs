@@ -13,7 +13,6 @@
 //! The store records which entries were applied ahead of held ones, so that none is applied twice after a crash.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::ControlFlow;
 
 use rotabase_engine::entry::{Attempt, CommittedEntry};
 use rotabase_engine::planted::{self, Bug};
@@ -23,7 +22,7 @@ use rotabase_engine::threshold::Threshold;
 use super::partial_transactions::PartialTransactions;
 use crate::layout::key::{Key, table};
 use crate::layout::row::Fields;
-use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::layout::rows::{Range, ReadRows, Result, WriteRows};
 
 /// The memory limit for all held entries, in bytes. Beyond it, their transactions are applied entry by entry. Readers
 /// still see each transaction atomically, because no snapshot is published until it is complete.
@@ -57,8 +56,7 @@ pub struct PartlyFolded {
 /// Reads the stored progress of each shard that has held entries.
 pub fn partly_folded(rows: &impl ReadRows) -> Result<BTreeMap<ShardId, PartlyFolded>> {
     let mut all = BTreeMap::new();
-    let range = Range::prefix(Key::table(table::HELD));
-    rows.visit(&range, Direction::Forward, &mut |key, value| {
+    rows.each(&Range::table(table::HELD), |key, value| {
         let shard = ShardId(u16::from_be_bytes(Fields(&key[1..]).array()?));
         let mut fields = Fields(value);
         let read_to = LogIndex(u64::from_be_bytes(fields.array()?));
@@ -67,7 +65,7 @@ pub fn partly_folded(rows: &impl ReadRows) -> Result<BTreeMap<ShardId, PartlyFol
             held.insert(LogIndex(u64::from_be_bytes(fields.array()?)));
         }
         all.insert(shard, PartlyFolded { read_to, held });
-        Ok(ControlFlow::Continue(()))
+        Ok(())
     })?;
     Ok(all)
 }

@@ -82,8 +82,8 @@ pub(super) fn removals(rows: &impl ReadRows, airplane: Registration) -> Result<V
 }
 
 fn read(rows: &impl ReadRows, table: u8, airplane: Registration) -> Result<Vec<AirplaneEvent>> {
-    let mut range = Range::prefix(Key::table(table).bytes(&Subject::Airplane(airplane).key()));
-    rows.chunk(&mut range, usize::MAX, |key, value| decode(&key[1..], value))
+    let range = Range::prefix(Key::table(table).bytes(&Subject::Airplane(airplane).key()));
+    rows.decode_all(range, |key, value| decode(&key[1..], value))
 }
 
 fn decode(history_key: &[u8], value: &[u8]) -> Result<AirplaneEvent> {

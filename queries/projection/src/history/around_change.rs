@@ -52,7 +52,7 @@ fn airplane_rows(snapshot: &Snapshot, airplane: Registration, at: Timestamp) -> 
     let mut range = until(subject, at);
     let mut earlier = airplanes::removals(snapshot, airplane)?;
     if earlier.iter().any(|it| it.place.timestamp == at) {
-        return snapshot.chunk(&mut range, usize::MAX, Row::decode);
+        return snapshot.decode_all(range, Row::decode);
     }
 
     earlier.extend(airplanes::edits(snapshot, airplane)?);
@@ -61,7 +61,7 @@ fn airplane_rows(snapshot: &Snapshot, airplane: Registration, at: Timestamp) -> 
     let earlier = earlier.iter().map(|it| Row { subject, first: it.place, legs: None });
 
     range.from = subject.key().uint8(at.0);
-    Ok(earlier.chain(snapshot.chunk(&mut range, usize::MAX, Row::decode)?).collect())
+    Ok(earlier.chain(snapshot.decode_all(range, Row::decode)?).collect())
 }
 
 /// Returns the number of legs that each rotation had at `at`: its current number, corrected by its later events.
@@ -117,26 +117,15 @@ fn visit_events(
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-    use std::sync::Arc;
 
     use proptest::prelude::*;
     use rotabase_engine::position::Version;
     use rotabase_engine::schedule::AggregateId;
-    use rotabase_model::{Happened, MemoryFeed, Model, actions, minimum, registration, rotation};
+    use rotabase_model::{Happened, Model, actions, minimum, registration, rotation};
 
     use super::*;
     use crate::history::read::states_at;
-    use crate::{ProjectionOptions, Projections};
-
-    fn project(path: &Path, happened: &[Happened]) -> (Arc<MemoryFeed>, Snapshot) {
-        let feed = MemoryFeed::new(3, 100);
-        feed.append(happened);
-        let options = ProjectionOptions::default();
-        let mut stepped = Projections::stepped(path, feed.as_feed(), options).unwrap();
-        while stepped.step().unwrap() {}
-        (feed, stepped.projections.snapshot())
-    }
+    use crate::tests::Fixture;
 
     /// Removes the revisions, and the rotations that both states have.
     fn difference(states: [HistoricalState; 2]) -> [HistoricalState; 2] {
@@ -165,14 +154,14 @@ mod tests {
                     event.timestamp = timestamp;
                 }
             }
-            let directory = tempfile::tempdir().unwrap();
-            let (feed, snapshot) = project(directory.path(), &happened);
+            let fixture = Fixture::of(&happened);
+            let (feed, snapshot) = (&fixture.feed, fixture.snapshot());
 
             for &Happened { aggregate, timestamp: at, .. } in &happened {
                 if let AggregateId::Airplane(airplane) = aggregate {
                     let subject = Subject::Airplane(airplane);
                     let wanted = [(subject, Timestamp(at.0 - 1)), (subject, at)];
-                    let replayed = states_at(&snapshot, &*feed, wanted.into_iter()).unwrap();
+                    let replayed = states_at(&snapshot, &**feed, wanted.into_iter()).unwrap();
                     let found = airplane_states(&snapshot, &[airplane], at).unwrap();
                     let expected = wanted.map(|it| replayed[&it].clone());
                     prop_assert_eq!(difference(found[&subject].clone()), difference(expected));
@@ -205,8 +194,8 @@ mod tests {
             event,
         };
         let happened: Vec<_> = (1..).zip(events).map(numbered).collect();
-        let directory = tempfile::tempdir().unwrap();
-        let (feed, snapshot) = project(directory.path(), &happened);
+        let fixture = Fixture::of(&happened);
+        let (feed, snapshot) = (&fixture.feed, fixture.snapshot());
 
         let reads = feed.reads();
         airplane_states(&snapshot, &[registration(0)], Timestamp(100)).unwrap();

@@ -11,7 +11,7 @@ use super::change::EntryLocation;
 use super::transactions::LARGE_EVENTS;
 use super::{HistoryChange, Row, Touched};
 use crate::layout::key::{Key, table};
-use crate::layout::rows::{Direction, Range, ReadRows as _, Result};
+use crate::layout::rows::{Direction, Range, ReadRows as _, Result, break_if};
 use crate::store::snapshot::Snapshot;
 
 /// The number of rows that are read from the index of changes at a time.
@@ -99,22 +99,18 @@ impl TimeCursor {
             && let Some(Row { subject, .. }) =
                 self.snapshot.first(&subjects, Direction::Forward, Row::decode)?
         {
-            self.snapshot.visit(
-                &self.under(subject.key()),
-                self.direction,
-                &mut |key, value| {
-                    let row = Row::decode(key, value)?;
-                    found.insert(row.first, row);
+            let history = self.under(subject.key());
+            self.snapshot.visit(&history, self.direction, &mut |key, value| {
+                let row = Row::decode(key, value)?;
+                found.insert(row.first, row);
 
-                    let dropped = match self.direction {
-                        _ if found.len() <= count => None,
-                        Direction::Forward => found.pop_last(),
-                        Direction::Backward => found.pop_first(),
-                    };
-                    let is_beyond = dropped.is_some_and(|(dropped, _)| dropped == row.first);
-                    Ok(if is_beyond { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
-                },
-            )?;
+                let dropped = match self.direction {
+                    _ if found.len() <= count => None,
+                    Direction::Forward => found.pop_last(),
+                    Direction::Backward => found.pop_first(),
+                };
+                Ok(break_if(dropped.is_some_and(|(dropped, _)| dropped == row.first)))
+            })?;
 
             let Some(next) = subject.key().successor() else { break };
             subjects.from = next;

@@ -19,7 +19,7 @@ use super::transactions::{
 };
 use crate::layout::key::{Key, table};
 use crate::layout::row::{Fields, corrupted};
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, break_if};
 use crate::store::snapshot::Snapshot;
 
 /// The number of a change's entry locations read at a time.
@@ -82,15 +82,14 @@ pub fn between(from: Timestamp, to: Option<Timestamp>) -> Range {
     Range { from: key(from), to: to.map(key).or_else(end) }
 }
 
+/// Returns the key range of the changes table for one timestamp.
+fn at(timestamp: Timestamp) -> Range {
+    between(timestamp, Some(Timestamp(timestamp.0 + 1)))
+}
+
 /// Returns the locations of the applied entries with this timestamp.
 pub(crate) fn entries_at(rows: &impl ReadRows, timestamp: Timestamp) -> Result<Vec<EntryLocation>> {
-    let mut locations = Vec::new();
-    let range = between(timestamp, Some(Timestamp(timestamp.0 + 1)));
-    rows.visit(&range, Direction::Forward, &mut |key, value| {
-        locations.push(EntryLocation::decode(key, value)?);
-        Ok(ControlFlow::Continue(()))
-    })?;
-    Ok(locations)
+    rows.decode_all(at(timestamp), EntryLocation::decode)
 }
 
 impl Snapshot {
@@ -125,7 +124,7 @@ impl Snapshot {
                 Some((timestamp, metadata))
             }
             Some(TransactionRow { timestamp, large: None }) => {
-                self.find_change(id, between(timestamp, Some(Timestamp(timestamp.0 + 1))))?
+                self.find_change(id, at(timestamp))?
             }
             None => {
                 let Some(made) = made_at(id) else { return Ok(None) };
@@ -152,7 +151,7 @@ impl Snapshot {
     ) -> Result<Option<HistoryChange>> {
         let found = match TransactionRow::read(self, id)?.and_then(|row| row.large) {
             Some((_, metadata)) => Some((timestamp, metadata)),
-            None => self.find_change(id, between(timestamp, Some(Timestamp(timestamp.0 + 1))))?,
+            None => self.find_change(id, at(timestamp))?,
         };
         Ok(found.map(|(timestamp, metadata)| HistoryChange { id, timestamp, metadata }))
     }
@@ -176,7 +175,7 @@ impl Snapshot {
                 (metadata.transaction == Some(id) && is_change()).then_some(metadata)
             });
             found = metadata.map(|metadata| (place.timestamp, metadata.clone()));
-            Ok(if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            Ok(break_if(found.is_some()))
         })?;
         Ok(found)
     }
@@ -189,7 +188,7 @@ impl Snapshot {
         visit: &mut dyn FnMut(&CommittedEntry) -> Result<(), E>,
     ) -> Result<(), E> {
         let Some(feed) = self.feed() else { return Ok(()) };
-        let mut left = between(change.timestamp, Some(Timestamp(change.timestamp.0 + 1)));
+        let mut left = at(change.timestamp);
         while !left.is_empty() {
             let places = self.chunk(&mut left, LOCATION_BATCH.get(), EntryLocation::decode)?;
             for place in places.iter().filter(|it| it.of.is_none_or(|of| of == change.id)) {

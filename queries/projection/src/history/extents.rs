@@ -5,7 +5,6 @@
 //! row for it. These rows are grouped by the bit length of the extent, which bounds how early an overlapping one starts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{Registration, RotationId};
 
@@ -125,11 +124,11 @@ pub(crate) fn rotations_on(
         let starts =
             Range { from: group.clone().int4(earliest), to: group.int4(days.last).successor() };
 
-        rows.visit(&starts, Direction::Forward, &mut |key, value| {
+        rows.each(&starts, |key, value| {
             if Fields(value).int4()? >= days.first {
                 found.insert(RotationId(Fields::at(key, width + 1 + 4).uuid()?));
             }
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })?;
         groups.from = index_of(airplane).bytes(&[bits + 1]);
     }

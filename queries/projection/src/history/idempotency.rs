@@ -3,15 +3,13 @@
 //! Each use of a key has its own row, so the rows do not depend on the order in which shards are applied. The index is
 //! never pruned. The caller decides whether a use is too old to count.
 
-use std::ops::ControlFlow;
-
 use rotabase_engine::entry::{Metadata, idempotency_key_hash};
 use rotabase_engine::env::Timestamp;
 use uuid::Uuid;
 
 use crate::layout::key::{Key, table};
 use crate::layout::row::Fields;
-use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows, break_if};
 
 /// An idempotency key together with the role in whose namespace it is unique.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,7 +65,7 @@ pub(super) fn uses(
     rows.visit(&Range::prefix(prefix), Direction::Backward, &mut |row, _| {
         let mut fields = Fields(&row[start..]);
         uses.push(KeyUse { timestamp: Timestamp(fields.uint8()?), change: fields.uuid()? });
-        Ok(if uses.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+        Ok(break_if(uses.len() >= limit))
     })?;
     Ok(uses)
 }

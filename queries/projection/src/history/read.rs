@@ -1,7 +1,6 @@
 //! Fetches the events that history rows refer to from the log.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use rotabase_engine::db::StoreError;
@@ -16,7 +15,7 @@ use rotabase_engine::threshold::Threshold;
 use super::state::{HistoricalState, until};
 use super::{EventPlace, Row, Subject};
 use crate::layout::row::{corrupted, undecoded};
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Range, ReadRows, Result};
 
 /// The maximum number of history rows per batch of reads. Larger batches read the same log entry less often.
 pub const TOGETHER_MAX: Threshold = Threshold::new(1 << 17, 1);
@@ -272,12 +271,12 @@ pub fn legs_before(
 /// Returns the history rows of a rotation's own events, excluding those of its legs. There are few of them.
 pub fn own_rows(rows: &impl ReadRows, range: &Range) -> Result<Vec<Row>> {
     let mut own = Vec::new();
-    rows.visit(range, Direction::Forward, &mut |key, value| {
+    rows.each(range, |key, value| {
         let row = Row::decode(key, value)?;
         if row.is_own() {
             own.push(row);
         }
-        Ok(ControlFlow::Continue(()))
+        Ok(())
     })?;
     Ok(own)
 }

@@ -99,7 +99,7 @@ pub(crate) fn claim(
     timestamp: Timestamp,
     event: &Event,
 ) {
-    let Some(owner) = owner(aggregate) else { return };
+    let Some(owner) = LegOwner::of(aggregate) else { return };
     match event {
         Event::LegAdded(leg) | Event::OpenLegScheduled(leg) => {
             claims.insert(owner, (timestamp, **leg));
@@ -190,17 +190,6 @@ fn change_rotation(rotation: &mut Option<NamedRotation>, event: &Event) {
         (Event::Revised { revision }, Some(row)) => row.revision = *revision,
         (Event::RotationRemoved, _) => *rotation = None,
         _ => {}
-    }
-}
-
-fn owner(aggregate: &AggregateId) -> Option<LegOwner> {
-    match aggregate {
-        AggregateId::Rotation(rotation) => Some(LegOwner::Rotation(*rotation)),
-        AggregateId::Flight(flight) => Some(LegOwner::Flight(*flight)),
-        AggregateId::Airport(_)
-        | AggregateId::Airplane(_)
-        | AggregateId::IdempotencyKey(_)
-        | AggregateId::Scenario(_) => None,
     }
 }
 

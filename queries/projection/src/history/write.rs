@@ -19,7 +19,7 @@ use crate::layout::days::Days;
 use crate::layout::encoded::ChangeKey;
 use crate::layout::key::{Key, table};
 use crate::layout::row::{Fields, corrupted, undecoded};
-use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows, break_if};
 use crate::layout::subject::Subject;
 
 /// The maximum number of entries that time travel reverts. Beyond it, replaying the log is no slower.
@@ -176,11 +176,7 @@ pub(crate) fn changes_after(
         let (shard, index) = ChangeKey(key).entry()?;
         newer.entry(shard).or_default().insert(index);
         count += 1;
-        Ok(if count > CHANGES_MAX.get() {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        })
+        Ok(break_if(count > CHANGES_MAX.get()))
     })?;
     if count > CHANGES_MAX.get() {
         return Ok(false);

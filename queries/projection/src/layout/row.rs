@@ -73,6 +73,19 @@ pub enum LegOwner {
 }
 
 impl LegOwner {
+    /// Returns the aggregate as an owner, if it can hold legs.
+    #[inline]
+    pub(crate) fn of(aggregate: &AggregateId) -> Option<Self> {
+        match aggregate {
+            AggregateId::Rotation(rotation) => Some(Self::Rotation(*rotation)),
+            AggregateId::Flight(flight) => Some(Self::Flight(*flight)),
+            AggregateId::Airport(_)
+            | AggregateId::Airplane(_)
+            | AggregateId::IdempotencyKey(_)
+            | AggregateId::Scenario(_) => None,
+        }
+    }
+
     /// Returns the owner's aggregate id.
     #[inline]
     pub fn aggregate(self) -> AggregateId {
@@ -202,18 +215,14 @@ impl LegState {
 
     /// The leg as a member of its rotation; `None` for an open leg.
     pub(crate) fn in_rotation(self, id: LegId) -> Option<RotationLeg> {
-        let Self { rotation, designator, departure, arrival, arrival_airport, aircraft_type } =
-            self;
-        let rotation = rotation?;
-        let departure_airport = designator.departure_airport;
         Some(RotationLeg {
-            rotation,
+            rotation: self.rotation?,
             id,
-            departure,
-            arrival,
-            departure_airport,
-            arrival_airport,
-            aircraft_type,
+            departure: self.departure,
+            arrival: self.arrival,
+            departure_airport: self.designator.departure_airport,
+            arrival_airport: self.arrival_airport,
+            aircraft_type: self.aircraft_type,
         })
     }
 }

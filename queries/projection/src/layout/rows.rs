@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 
+pub use rotabase_engine::db::Direction;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::threshold::Threshold;
 
@@ -38,6 +39,11 @@ impl Range {
         Self { from: prefix.clone(), to: prefix.successor() }
     }
 
+    /// Returns the range of all keys of a table.
+    pub fn table(table: u8) -> Self {
+        Self::prefix(Key::table(table))
+    }
+
     /// Returns whether the range can contain no key.
     pub fn is_empty(&self) -> bool {
         self.to.as_ref().is_some_and(|to| *to <= self.from)
@@ -57,15 +63,6 @@ impl Range {
     }
 }
 
-/// The order of a scan.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Direction {
-    /// Ascending key order.
-    Forward,
-    /// Descending key order.
-    Backward,
-}
-
 /// A callback that receives each key and value of a scan, and returns whether to continue.
 pub type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>> + 'a;
 
@@ -78,6 +75,12 @@ pub(crate) type Walker<'a> = dyn FnMut(usize, &[u8]) -> Result<()> + 'a;
 /// Like [`Visitor`], but also receives the index of each row's range.
 pub(crate) type RangeWalker<'a> = dyn FnMut(usize, &[u8], &[u8]) -> Result<ControlFlow<()>> + 'a;
 
+/// Returns the result of a [`Visitor`] that ends the scan if `is_done`.
+#[inline]
+pub(crate) fn break_if(is_done: bool) -> ControlFlow<()> {
+    if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+}
+
 /// Read access to an ordered map of rows.
 pub trait ReadRows {
     /// Reads the value at `key`, if there is one.
@@ -85,6 +88,27 @@ pub trait ReadRows {
 
     /// Visits the rows of a range in order, until the visitor breaks.
     fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()>;
+
+    /// Like [`Self::get`], for a decoder that also needs the key.
+    fn row<T>(&self, key: &[u8], decode: impl Fn(&[u8], &[u8]) -> Result<T>) -> Result<Option<T>> {
+        self.get(key, |value| decode(key, value))
+    }
+
+    /// Visits all rows of a range in ascending order.
+    fn each(&self, range: &Range, mut read: impl FnMut(&[u8], &[u8]) -> Result<()>) -> Result<()> {
+        self.visit(range, Direction::Forward, &mut |key, value| {
+            read(key, value).map(ControlFlow::Continue)
+        })
+    }
+
+    /// Decodes all rows of a range in ascending order.
+    fn decode_all<T>(
+        &self,
+        mut range: Range,
+        decode: impl FnMut(&[u8], &[u8]) -> Result<T>,
+    ) -> Result<Vec<T>> {
+        self.chunk(&mut range, usize::MAX, decode)
+    }
 
     /// Looks up `keys`, which must be in ascending order, and calls `read` for each.
     fn get_all(&self, keys: &[Key], read: &mut Finder<'_>) -> Result<()> {
@@ -292,6 +316,14 @@ pub(crate) trait WriteRows: ReadRows {
     /// Removes the row at `key`, if there is one.
     fn delete(&mut self, key: Key);
 
+    /// Writes a row, or deletes it if `value` is `None`.
+    fn set(&mut self, key: Key, value: Option<&[u8]>) {
+        match value {
+            Some(value) => self.put(key, value),
+            None => self.delete(key),
+        }
+    }
+
     /// Spills the buffered changes, or fails, if they need too much memory. The fold calls this wherever the number of
     /// changes is not proportional to the number of events.
     fn limit_memory(&mut self) -> Result<()> {
@@ -346,5 +378,5 @@ pub(crate) fn all<T>(
     table: u8,
     decode: impl Fn(&[u8], &[u8]) -> Result<T>,
 ) -> Result<Vec<T>> {
-    rows.chunk(&mut Range::prefix(Key::table(table)), usize::MAX, decode)
+    rows.decode_all(Range::table(table), decode)
 }

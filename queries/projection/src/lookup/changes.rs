@@ -2,7 +2,6 @@
 //! them to detect conflicts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
@@ -17,7 +16,7 @@ use crate::history::read::{TOGETHER_MAX, records};
 use crate::history::{Record, Row, Subject};
 use crate::layout::key::Key;
 use crate::layout::row::undecoded;
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, break_if};
 use crate::store::snapshot::Snapshot;
 
 /// The maximum number of changed aggregates and legs that are tracked individually.
@@ -229,8 +228,7 @@ impl Snapshot {
             self.visit(&range, Direction::Backward, &mut |key, value| {
                 rows.push(Row::decode(key, value)?);
                 last = Key::from(key);
-                let full = rows.len() == wanted;
-                Ok(if full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+                Ok(break_if(rows.len() == wanted))
             })?;
             let is_exhausted = rows.len() < wanted;
             range.shrink(&last, Direction::Backward);
@@ -253,22 +251,10 @@ impl Snapshot {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use rotabase_engine::db::DbOptions;
-    use rotabase_model::{Happened, MemoryFeed, Model, actions};
+    use rotabase_model::{Model, actions};
 
     use super::*;
-    use crate::follower::Follower;
-    use crate::history::Retention;
-    use crate::store::Store;
-
-    fn folded(directory: &std::path::Path, happened: &[Happened]) -> Snapshot {
-        let feed = MemoryFeed::new(3, 100);
-        feed.append(happened);
-        let store = Store::open(directory, 3, &DbOptions::default()).unwrap();
-        let mut follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
-        while follower.step().unwrap() {}
-        follower.snapshot()
-    }
+    use crate::tests::Fixture;
 
     proptest! {
         #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
@@ -276,8 +262,8 @@ mod tests {
         #[test]
         fn changes_since_a_version_match_the_newer_events(actions in actions(1..80)) {
             let happened = Model::of(&actions).happened;
-            let directory = tempfile::tempdir().unwrap();
-            let snapshot = folded(directory.path(), &happened);
+            let fixture = Fixture::of(&happened);
+            let snapshot = fixture.snapshot();
             for last in &happened {
                 let (id, since) = (last.aggregate, Version(last.version.0 - 1));
                 let mut expected = Since::default();

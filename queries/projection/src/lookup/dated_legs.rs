@@ -1,7 +1,6 @@
 //! Finds the legs of some days in the indexes of designators and departures, by skipping the other days.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::schedule::{Carrier, DayOfOrigin, FlightId, LegId, UtcTime};
@@ -10,7 +9,7 @@ use rotabase_engine::threshold::Threshold;
 use crate::layout::days::Days;
 use crate::layout::key::{DESIGNATOR_BYTES, Key, table};
 use crate::layout::row::{Fields, Sharing};
-use crate::layout::rows::{Direction, Range, ReadRows as _, Result};
+use crate::layout::rows::{Direction, Range, ReadRows as _, Result, break_if};
 use crate::store::snapshot::Snapshot;
 
 /// The number of departures that are read at a time.
@@ -89,8 +88,7 @@ impl Snapshot {
                 legs.insert(leg);
             }
 
-            let continues = next.is_none() && legs.len() <= legs_max;
-            Ok(if continues { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+            Ok(break_if(next.is_some() || legs.len() > legs_max))
         })?;
         Ok(next.filter(|_| legs.len() <= legs_max))
     }
@@ -101,7 +99,7 @@ impl Snapshot {
         let designators = Range::prefix(Key::of_carrier(table::DESIGNATORS, carrier));
         self.visit(&designators, Direction::Forward, &mut |key, _| {
             found = Some(split_day(key)?.1).filter(|day| !(days.first..=days.last).contains(day));
-            Ok(if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            Ok(break_if(found.is_some()))
         })?;
         Ok(found.map(DayOfOrigin))
     }
@@ -112,7 +110,7 @@ impl Snapshot {
         (from, to): (UtcTime, UtcTime),
         visit: &mut dyn FnMut(&[LegId]) -> Result<(), E>,
     ) -> Result<(), E> {
-        let mut airports = Range::prefix(Key::table(table::DEPARTURES));
+        let mut airports = Range::table(table::DEPARTURES);
         let prefix = |key: &[u8], _: &[u8]| Ok(Key::from(&key[..AIRPORT_PREFIX_BYTES]));
         while let Some(airport) = self.first(&airports, Direction::Forward, prefix)? {
             let mut departures =

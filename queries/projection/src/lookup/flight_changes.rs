@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{AggregateId, FlightId, Leg, LegId, Schedule, leg
 use crate::history::read::records;
 use crate::history::{EventPlace, Row, Subject, between};
 use crate::layout::encoded::ChangeKey;
-use crate::layout::key::{Key, table};
+use crate::layout::key::table;
 use crate::layout::row::{Fields, corrupted};
 use crate::layout::rows::{Range, ReadRows as _, Result};
 use crate::store::snapshot::Snapshot;
@@ -81,7 +81,7 @@ impl Snapshot {
 
         // A transaction's own changes are not in the log.
         add(&mut flights, &self.own_leg_ids()?)?;
-        for (key, _) in self.own(&Range::prefix(Key::table(table::FILINGS))) {
+        for (key, _) in self.own(&Range::table(table::FILINGS)) {
             flights.insert(Fields(&key[1..]).flight()?);
         }
 
@@ -113,7 +113,7 @@ impl Snapshot {
 
     /// Returns the legs that a transaction or a scenario has changed, in key order.
     fn own_leg_ids(&self) -> Result<Vec<LegId>> {
-        let legs = Range::prefix(Key::table(table::LEGS));
+        let legs = Range::table(table::LEGS);
         self.own(&legs).map(|(key, _)| Fields(&key[1..]).uuid().map(LegId)).collect()
     }
 
@@ -129,7 +129,7 @@ impl Snapshot {
     ) -> Result<(), E> {
         let histories = match legs {
             Some(legs) => legs.iter().map(|id| Range::prefix(Subject::Leg(*id).key())).collect(),
-            None => vec![Range::prefix(Key::table(table::LEG_HISTORY))],
+            None => vec![Range::table(table::LEG_HISTORY)],
         };
 
         let Some(feed) = self.feed() else { return Ok(()) };

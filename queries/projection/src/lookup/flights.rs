@@ -16,24 +16,21 @@ type FlightOfId = fn(LegId) -> Option<FlightId>;
 impl Snapshot {
     /// Returns the values that the latest SSIM import gave for a flight's legs, or an empty filing.
     pub fn filing(&self, flight: FlightId) -> Result<Filing> {
-        let key = Key::filing(flight);
-        let filing = self.get(&key, |value| Ok(read_filing(&key, value)?.1))?;
-        Ok(filing.unwrap_or_default())
+        Ok(self.row(&Key::filing(flight), read_filing)?.map_or_default(|(_, filing)| filing))
     }
 
     /// Returns whether any flight has a filing.
     pub fn has_filings(&self) -> Result<bool> {
-        let all = Range::prefix(Key::table(table::FILINGS));
+        let all = Range::table(table::FILINGS);
         Ok(self.first(&all, Direction::Forward, |_, _| Ok(()))?.is_some())
     }
 
     /// Calls `visit` with each flight that has a filing.
     pub fn each_filing(&self, visit: &mut dyn FnMut(FlightId, &Filing)) -> Result<()> {
-        let all = Range::prefix(Key::table(table::FILINGS));
-        self.visit(&all, Direction::Forward, &mut |key, value| {
+        self.each(&Range::table(table::FILINGS), |key, value| {
             let (flight, filing) = read_filing(key, value)?;
             visit(flight, &filing);
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })
     }
 
@@ -88,19 +85,13 @@ impl Snapshot {
     fn flights_in(&self, table: u8, carrier: Carrier) -> Result<Vec<FlightId>> {
         let mut flights = Vec::new();
         let mut range = Range::prefix(Key::of_carrier(table, carrier));
-        loop {
-            let mut next = None;
-            self.visit(&range, Direction::Forward, &mut |key, _| {
-                next = Some(Fields(&key[1..]).flight()?);
-                Ok(ControlFlow::Break(()))
-            })?;
-            let Some(flight) = next else { return Ok(flights) };
+        let decode = |key: &[u8], _: &[u8]| Fields(&key[1..]).flight();
+        while let Some(flight) = self.first(&range, Direction::Forward, decode)? {
             flights.push(flight);
-            let Some(behind) = Key::table(table).flight(flight).successor() else {
-                return Ok(flights);
-            };
+            let Some(behind) = Key::table(table).flight(flight).successor() else { break };
             range.from = behind;
         }
+        Ok(flights)
     }
 
     /// Returns all legs of a flight, whether open or in a rotation.
@@ -113,24 +104,19 @@ impl Snapshot {
     /// Returns the legs with ids in `first..=last`. One range scan is much cheaper than individual lookups.
     pub fn legs_between(&self, first: LegId, last: LegId) -> Result<Vec<LegRow>> {
         let range = Range { from: Key::leg(first), to: Key::leg(last).successor() };
-        let mut legs = Vec::new();
-        self.visit(&range, Direction::Forward, &mut |key, value| {
-            legs.push(LegRow::decode(key, value)?);
-            Ok(ControlFlow::Continue(()))
-        })?;
-        Ok(legs)
+        self.decode_all(range, LegRow::decode)
     }
 
     /// Appends the ids of a flight's legs, without reading the legs.
     pub fn ids_of_flight(&self, flight: FlightId, ids: &mut Vec<LegId>) -> Result<()> {
         let mut shared = Vec::new();
         let designators = Range::prefix(Key::table(table::DESIGNATORS).flight(flight));
-        self.visit(&designators, Direction::Forward, &mut |key, value| {
+        self.each(&designators, |key, value| {
             match Sharing::decode(value)? {
                 Sharing::One(leg) => ids.push(leg),
                 Sharing::Many(_) => shared.push(Fields(&key[1..]).designator()?),
             }
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })?;
         for designator in shared {
             ids.append(&mut self.ids_sharing(&designator)?);

@@ -149,18 +149,16 @@ pub struct HiddenLeg {
 impl Snapshot {
     /// Returns the lowest id at or after `from` that a hidden leg has.
     pub fn shared_id_from(&self, from: LegId) -> Result<Option<LegId>> {
-        let all = Range::prefix(Key::table(table::RIVALS));
-        self.first(
-            &Range { from: all.from.uuid(from.0), to: all.to },
-            Direction::Forward,
-            |key, value| Ok(LegRow::decode(&key[..LEG_KEY_BYTES], value)?.leg.id),
-        )
+        let later = Range { from: Key::rivals(from), ..Range::table(table::RIVALS) };
+        self.first(&later, Direction::Forward, |key, value| {
+            Ok(LegRow::decode(&key[..LEG_KEY_BYTES], value)?.leg.id)
+        })
     }
 
     /// Returns up to `count_max` hidden legs, ordered by id.
     pub fn hidden_legs(&self, count_max: usize) -> Result<Vec<HiddenLeg>> {
         let mut rows = Vec::new();
-        let rivals = Range::prefix(Key::table(table::RIVALS));
+        let rivals = Range::table(table::RIVALS);
         self.visit(&rivals, Direction::Forward, &mut |key, value| {
             if rows.len() == count_max {
                 return Ok(ControlFlow::Break(()));

@@ -12,8 +12,6 @@ pub(crate) mod neighbours;
 pub(crate) mod scenarios;
 pub(crate) mod time_zones;
 
-use std::ops::ControlFlow;
-
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::env::Timestamp;
@@ -25,13 +23,12 @@ use rotabase_engine::threshold::Threshold;
 
 use crate::history::{Row, Subject};
 use crate::layout::count::Count;
-use crate::layout::key::{
-    DesignatorKey, Key, LegKey, REGISTRATION_BYTES, designator_key, in_order, leg_key, table,
-};
+use crate::layout::encoded::{AirplaneKey, RotationAirplaneKey};
+use crate::layout::key::{DesignatorKey, Key, LegKey, designator_key, in_order, leg_key, table};
 use crate::layout::row::{
     AirplaneRow, AirportRow, Fields, LegRow, RotationLeg, RotationRow, Sharing, corrupted,
 };
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, all};
 use crate::resources::parallel::{pieces, sort_parallel, threads_for};
 use crate::rules::assignment::{AssignedRotation, assignments_of};
 use crate::store::snapshot::{CachedRows, Snapshot};
@@ -54,37 +51,23 @@ impl Snapshot {
 
     /// Returns the airport with this code, if it is registered.
     pub fn airport(&self, code: AirportCode) -> Result<Option<AirportRow>> {
-        let key = Key::airport(code);
-        self.get(&key, |value| AirportRow::decode(&key, value))
+        self.row(&Key::airport(code), AirportRow::decode)
     }
 
     /// Returns the airplane with this registration, if it is registered.
     pub fn airplane(&self, registration: Registration) -> Result<Option<AirplaneRow>> {
-        let key = Key::airplane(registration);
-        self.get(&key, |value| AirplaneRow::decode(&key, value))
+        self.row(&Key::airplane(registration), AirplaneRow::decode)
     }
 
     /// Returns the registrations of all airplanes.
     pub fn registrations(&self) -> Result<Vec<Registration>> {
-        let mut registrations = Vec::new();
-        self.visit(
-            &Range::prefix(Key::table(table::AIRPLANES)),
-            Direction::Forward,
-            &mut |key, _| {
-                registrations.push(Fields(&key[1..]).code(REGISTRATION_BYTES)?);
-                Ok(ControlFlow::Continue(()))
-            },
-        )?;
-        Ok(registrations)
+        all(self, table::AIRPLANES, |key, _| AirplaneKey(key).registration())
     }
 
     /// Returns the airplanes assigned to a rotation, ordered by registration.
     pub fn airplanes_of_rotation(&self, rotation: RotationId) -> Result<Vec<AirplaneRow>> {
-        let mut range = Range::prefix(Key::airplanes_of(rotation));
-        let registrations: Vec<Registration> =
-            CachedRows(self).chunk(&mut range, usize::MAX, |key, _| {
-                Fields(&key[17..]).code(REGISTRATION_BYTES)
-            })?;
+        let range = Range::prefix(Key::airplanes_of(rotation));
+        let registrations = CachedRows(self).decode_all(range, registration_of)?;
         let row = |registration| {
             self.airplane(registration)?
                 .ok_or_else(|| corrupted("an index refers to a missing airplane"))
@@ -111,14 +94,12 @@ impl Snapshot {
         registration: Registration,
         rotation: RotationId,
     ) -> Result<Option<AssignedRotation>> {
-        let key = Key::assignment(registration, rotation);
-        self.get(&key, |value| AssignedRotation::decode(&key, value))
+        self.row(&Key::assignment(registration, rotation), AssignedRotation::decode)
     }
 
     /// Returns the rotation with this id, if it exists.
     pub fn rotation(&self, id: RotationId) -> Result<Option<RotationRow>> {
-        let key = Key::rotation(id);
-        self.get(&key, |value| RotationRow::decode(&key, value))
+        self.row(&Key::rotation(id), RotationRow::decode)
     }
 
     /// Returns up to `rows_max` rotations with this name, ordered by id. Names need not be unique.
@@ -130,13 +111,12 @@ impl Snapshot {
 
     /// Calls `visitor` with the id and name of each named rotation.
     pub fn visit_rotation_names(&self, visitor: &mut dyn FnMut(RotationId, &str)) -> Result<()> {
-        let all = Range::prefix(Key::table(table::ROTATIONS));
-        self.visit(&all, Direction::Forward, &mut |key, value| {
+        self.each(&Range::table(table::ROTATIONS), |key, value| {
             let row = RotationRow::decode(key, value)?;
             if let Some(name) = &row.name {
                 visitor(row.id, name);
             }
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })
     }
 
@@ -194,13 +174,8 @@ impl Snapshot {
 
     /// Returns the ids of the legs that share a designator. The result is empty if the designator is unique.
     pub(super) fn ids_sharing(&self, designator: &FlightDesignator) -> Result<Vec<LegId>> {
-        let mut ids = Vec::new();
         let legs = Range::prefix(Key::designator_violations(designator));
-        self.visit(&legs, Direction::Forward, &mut |key, _| {
-            ids.push(LegId(Fields(&key[16..]).uuid()?));
-            Ok(ControlFlow::Continue(()))
-        })?;
-        Ok(ids)
+        self.decode_all(legs, |key, _| Ok(LegId(Fields(&key[16..]).uuid()?)))
     }
 
     /// Looks up many designators and returns the results in input order. Reads each row once, in key order.
@@ -298,8 +273,7 @@ pub enum DesignatorLegs {
 
 /// Returns the leg with this id, if it exists.
 pub(crate) fn leg(rows: &impl ReadRows, id: LegId) -> Result<Option<LegRow>> {
-    let key = leg_key(id);
-    rows.get(&key, |value| LegRow::decode(&key, value))
+    rows.row(&leg_key(id), LegRow::decode)
 }
 
 /// Returns the times and airports of a rotation's legs in departure order, from the index alone.
@@ -307,12 +281,7 @@ pub(crate) fn rotation_legs(
     rows: &impl ReadRows,
     rotation: RotationId,
 ) -> Result<Vec<RotationLeg>> {
-    let mut legs = Vec::new();
-    rows.visit(&Range::prefix(Key::legs_of(rotation)), Direction::Forward, &mut |key, value| {
-        legs.push(RotationLeg::decode(key, value)?);
-        Ok(ControlFlow::Continue(()))
-    })?;
-    Ok(legs)
+    rows.decode_all(Range::prefix(Key::legs_of(rotation)), RotationLeg::decode)
 }
 
 /// Like [`rotation_legs`], for each of many rotations.
@@ -328,7 +297,10 @@ pub(crate) fn first_airplane(
     rows: &impl ReadRows,
     rotation: RotationId,
 ) -> Result<Option<Registration>> {
-    rows.first(&Range::prefix(Key::airplanes_of(rotation)), Direction::Forward, |key, _| {
-        Fields(&key[17..]).code(REGISTRATION_BYTES)
-    })
+    rows.first(&Range::prefix(Key::airplanes_of(rotation)), Direction::Forward, registration_of)
+}
+
+/// Decodes a row of the airplanes of rotations.
+fn registration_of(key: &[u8], _: &[u8]) -> Result<Registration> {
+    RotationAirplaneKey(key).registration()
 }

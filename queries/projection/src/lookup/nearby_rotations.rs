@@ -1,12 +1,12 @@
 //! Reads the rotations that an airplane has around a window of time, without reading those of other dates.
 
-use rotabase_engine::schedule::{Registration, RotationId, UtcTime};
+use rotabase_engine::schedule::{Registration, UtcTime};
 use rotabase_engine::threshold::Threshold;
 
 use crate::history::extents;
 use crate::layout::days::Days;
-use crate::layout::key::{Key, REGISTRATION_BYTES};
-use crate::layout::row::Fields;
+use crate::layout::encoded::AssignmentKey;
+use crate::layout::key::Key;
 use crate::layout::rows::{Range, ReadRows as _, Result};
 use crate::rules::assignment::AssignedRotation;
 use crate::store::snapshot::Snapshot;
@@ -37,8 +37,8 @@ impl Snapshot {
         let days = spans(days)?.into_iter().fold(days, Days::hull);
         let mut found = self.rotations_on(airplane, days)?;
 
-        let mut empty = Range::prefix(Key::empty_assignments_of(airplane));
-        for rotation in self.chunk(&mut empty, usize::MAX, |key, _| rotation_of(key))? {
+        let empty = Range::prefix(Key::empty_assignments_of(airplane));
+        for rotation in self.decode_all(empty, |key, _| AssignmentKey(key).rotation())? {
             found.extend(self.assigned_rotation(airplane, rotation)?);
         }
         found.sort_unstable_by_key(|it| it.rotation);
@@ -50,7 +50,7 @@ impl Snapshot {
         // The extents cover only committed events.
         let mut ids = extents::rotations_on(self, airplane, days)?;
         for (key, _) in self.own(&Range::prefix(Key::assignments_of(airplane))) {
-            ids.insert(rotation_of(key)?);
+            ids.insert(AssignmentKey(key).rotation()?);
         }
 
         let mut found = Vec::new();
@@ -62,20 +62,17 @@ impl Snapshot {
     }
 }
 
-fn rotation_of(key: &[u8]) -> Result<RotationId> {
-    Ok(RotationId(Fields::at(key, 1 + REGISTRATION_BYTES).uuid()?))
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
     use rotabase_engine::env::Timestamp;
     use rotabase_engine::position::Version;
     use rotabase_engine::schedule::{AggregateId, BlockTime, Event, Leg};
-    use rotabase_model::{Happened, MINUTE, MemoryFeed, leg_of, minimum, registration, rotation};
+    use rotabase_model::{Happened, MINUTE, leg_of, minimum, registration, rotation};
 
     use super::*;
-    use crate::{AirplaneLegs, ProjectionOptions, Projections};
+    use crate::AirplaneLegs;
+    use crate::tests::Fixture;
 
     fn time(hours: i64) -> UtcTime {
         UtcTime(hours * 60 * MINUTE)
@@ -115,15 +112,14 @@ mod tests {
         ) {
             let events = events(&rotations);
             let (committed, own) = events.split_at(committed.index(events.len() + 1));
-            let (feed, directory) = (MemoryFeed::new(3, 100), tempfile::tempdir().unwrap());
-            let options = ProjectionOptions::default();
-            let mut stepped = Projections::stepped(directory.path(), feed.as_feed(), options).unwrap();
+            let fixture = Fixture::new(3, 100);
+            let mut follower = fixture.follower("rows");
 
             for (timestamp, (aggregate, version, event)) in (1..).map(Timestamp).zip(committed.to_vec()) {
-                feed.append(&[Happened { aggregate, version, timestamp, event }]);
-                while stepped.step().unwrap() {}
+                fixture.feed.append(&[Happened { aggregate, version, timestamp, event }]);
+                follower.catch_up();
             }
-            let snapshot = stepped.projections.snapshot().with(Timestamp(1000), own).unwrap();
+            let snapshot = follower.snapshot().with(Timestamp(1000), own).unwrap();
             let all = snapshot.rotations_of_airplane(registration(0)).unwrap();
 
             for (start, hours) in windows {

@@ -8,7 +8,7 @@ use rotabase_engine::threshold::Threshold;
 
 use crate::layout::key::Key;
 use crate::layout::row::{Fields, RotationLeg};
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, break_if};
 use crate::rules::assignment::AssignedRotation;
 use crate::store::snapshot::Snapshot;
 
@@ -35,8 +35,7 @@ impl Snapshot {
             let leg = RotationLeg::decode(key, value)?;
             legs.extend((leg.arrival > block.departure()).then_some(leg));
             // The legs do not overlap each other, so all earlier ones arrive before this one departs.
-            let is_last = leg.departure <= block.departure();
-            Ok(if is_last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            Ok(break_if(leg.departure <= block.departure()))
         })?;
         Ok(legs)
     }
@@ -50,12 +49,7 @@ impl Snapshot {
     ) -> Result<Vec<RotationLeg>> {
         let from = Key::legs_of(rotation).int8(block.departure().0);
         let to = Some(Key::legs_of(rotation).int8(block.arrival().0));
-        let mut legs = Vec::new();
-        self.visit(&Range { from, to }, Direction::Forward, &mut |key, value| {
-            legs.push(RotationLeg::decode(key, value)?);
-            Ok(ControlFlow::Continue(()))
-        })?;
-        Ok(legs)
+        self.decode_all(Range { from, to }, RotationLeg::decode)
     }
 
     /// Returns up to `rows_max` of the legs that follow `leg` in its rotation.
@@ -100,8 +94,7 @@ pub(crate) fn neighbours_of(rows: &impl ReadRows, leg: &RotationLeg) -> Result<N
             Ordering::Greater => next = Some(RotationLeg::decode(key, value)?),
         }
         steps += 1;
-        let is_done = next.is_some() || steps == STEPS_MAX.get();
-        Ok(if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        Ok(break_if(next.is_some() || steps == STEPS_MAX.get()))
     })?;
     if next.is_none() && steps == STEPS_MAX.get() {
         let later = Range { from: position.clone().just_after(), to: all.to };
@@ -179,18 +172,14 @@ pub(crate) fn legs_around(
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use rotabase_engine::db::DbOptions;
     use rotabase_engine::env::Timestamp;
     use rotabase_engine::schedule::{AggregateId, Command, UtcTime};
-    use rotabase_model::{Action, MemoryFeed, Model, block, leg_of, rotation};
+    use rotabase_model::{Action, Model, block, leg_of, rotation};
     use rotabase_test_size::sized;
 
     use super::*;
-    use crate::follower::Follower;
-    use crate::history::Retention;
     use crate::layout::rows::{MemoryRows, WriteRows};
-    use crate::projections::tests::contents;
-    use crate::store::Store;
+    use crate::tests::{Fixture, contents};
 
     fn entry(departure: u8) -> RotationLeg {
         RotationLeg::of(rotation(0), &leg_of(departure, 0, 0, 0, 1, departure, 4))
@@ -317,22 +306,20 @@ mod tests {
         fn bulk_fold_of_few_changes_to_a_long_rotation_matches_a_rebuild(
             edits in prop::collection::vec(edit(), 1..16),
         ) {
-            let (directory, feed) = (tempfile::tempdir().unwrap(), MemoryFeed::new(1, 1000));
+            let fixture = Fixture::new(1, 1000);
             let folded = |name: &str, bulk_events_min: usize| {
-                let store = Store::open(&directory.path().join(name), 1, &DbOptions::default()).unwrap();
-                let follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
-                let mut follower = follower.with_bulk_threshold(bulk_events_min);
-                while follower.step().unwrap() {}
+                let mut follower = fixture.follower(name).with_bulk_threshold(bulk_events_min);
+                follower.catch_up();
                 follower.store().flush().unwrap();
                 contents(follower.store())
             };
             let mut model = long_rotation();
-            feed.append(&std::mem::take(&mut model.happened));
+            fixture.feed.append(&std::mem::take(&mut model.happened));
             folded("bulk", 0);
             for edit in edits {
                 model.act(edit);
             }
-            feed.append(&model.happened);
+            fixture.feed.append(&model.happened);
             // A new follower has no cached rotations.
             prop_assert_eq!(folded("bulk", 0), folded("singly", usize::MAX));
         }

@@ -131,8 +131,7 @@ fn share_designator(one: &ScenarioEntry, other: &ScenarioEntry) -> bool {
 }
 
 fn all(rows: &impl ReadRows) -> Result<Vec<ScenarioRow>> {
-    let mut range = Range::prefix(Key::table(table::SCENARIOS));
-    rows.chunk(&mut range, usize::MAX, |_, value| ScenarioRow::decode(value))
+    rows.decode_all(Range::table(table::SCENARIOS), |_, value| ScenarioRow::decode(value))
 }
 
 /// Applies an event of a scenario.
@@ -183,7 +182,7 @@ pub(crate) fn apply(
             }
         }
         Event::ScenarioMerged | Event::ScenarioDropped => {
-            for key in rows.chunk(&mut entries_of(id), usize::MAX, |key, _| Ok(Key::from(key)))? {
+            for key in rows.decode_all(entries_of(id), |key, _| Ok(Key::from(key)))? {
                 retire(rows, &mut row, &key, matches!(event, Event::ScenarioMerged))?;
                 rows.delete(key);
             }
@@ -201,9 +200,8 @@ pub(crate) fn apply(
 /// Reports each scenario whose number of entries is wrong.
 pub(crate) fn verify(rows: &impl ReadRows, report: &mut dyn FnMut(String)) -> Result<()> {
     for row in all(rows)? {
-        let mut range = entries_of(row.id());
         let listed =
-            rows.chunk(&mut range, usize::MAX, |_, it| Ok(decode_entry(it)?.is_listed()))?;
+            rows.decode_all(entries_of(row.id()), |_, it| Ok(decode_entry(it)?.is_listed()))?;
         if listed.into_iter().map(u64::from).sum::<u64>() != row.entries {
             report(format!("scenario \"{}\" has a wrong number of entries", row.attributes.name));
         }
@@ -233,16 +231,16 @@ impl Snapshot {
         if self.scenario(id)?.is_none_or(|it| it.entries == 0) {
             return Ok(Vec::new());
         }
-        let mut entries = self.chunk(&mut entries_of(id), usize::MAX, |_, it| decode_entry(it))?;
+        let mut entries = self.decode_all(entries_of(id), |_, it| decode_entry(it))?;
         entries.sort_by_key(|entry| entry.key);
         Ok(entries)
     }
 
     /// Returns the former and the current entries of all scenarios for a row, including those of dropped scenarios.
     pub fn entry_versions(&self, row: RowKey) -> Result<Vec<EntryVersion>> {
-        let mut former = Range::prefix(former_entries_of(row));
+        let former = Range::prefix(former_entries_of(row));
         let prefix_bytes = former.from.len();
-        let mut versions = self.chunk(&mut former, usize::MAX, |key, value| {
+        let mut versions = self.decode_all(former, |key, value| {
             let mut fields = Fields(value);
             let (created_at, is_merged) = (Timestamp(fields.uint8()?), fields.array::<1>()? == [1]);
             let (since, entry) = decode_timed(fields.0)?;

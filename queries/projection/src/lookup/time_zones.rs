@@ -1,15 +1,14 @@
 //! Fast lookup of airport time zones, which every write of a leg needs.
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
 use rotabase_engine::schedule::{AirportCode, TimeZoneName, UtcTime};
 use rotabase_values::datetime::{MINUTE, SECOND, zone};
 
-use crate::layout::key::{Key, table};
+use crate::layout::key::table;
 use crate::layout::row::AirportRow;
-use crate::layout::rows::{Direction, Range, ReadRows as _, Result};
+use crate::layout::rows::{Range, ReadRows as _, Result};
 use crate::store::snapshot::Snapshot;
 use crate::store::zone_table::{Zones, zone_of};
 
@@ -52,7 +51,7 @@ impl Snapshot {
         if let Some(absent) = self.as_absent() {
             return Ok(TimeZones { stored: absent.time_zones()?, own: None });
         }
-        let airports = Range::prefix(Key::table(table::AIRPORTS));
+        let airports = Range::table(table::AIRPORTS);
         let own = self.own(&airports).next().is_some().then(|| self.clone());
         let stored = match self.stored() {
             Some(stored) if own.is_none() => stored.time_zones()?,
@@ -64,11 +63,10 @@ impl Snapshot {
     /// Returns each airport that has a time zone, with the zone's name.
     pub fn time_zone_names(&self) -> Result<Vec<(AirportCode, TimeZoneName)>> {
         let mut names = Vec::new();
-        let airports = Range::prefix(Key::table(table::AIRPORTS));
-        self.visit(&airports, Direction::Forward, &mut |key, value| {
+        self.each(&Range::table(table::AIRPORTS), |key, value| {
             let row = AirportRow::decode(key, value)?;
             names.extend(row.time_zone.map(|name| (row.code, name)));
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })?;
         Ok(names)
     }

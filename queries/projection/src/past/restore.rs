@@ -1,7 +1,6 @@
 //! Builds a past snapshot by reverting recent changes in memory, on top of the current rows.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
@@ -15,7 +14,7 @@ use crate::fold::Fold;
 use crate::history::read::states;
 use crate::history::{Subject, changes_after, read_kept_after};
 use crate::layout::row::undecoded;
-use crate::layout::rows::{ReadRows, Result};
+use crate::layout::rows::{ReadRows, Result, break_if};
 use crate::store::checked_overlay::CheckedOverlay;
 use crate::store::overlay::{Overlay, Pending};
 
@@ -98,11 +97,7 @@ fn changed_since(
     let mut changed = RecentChanges::default();
     let all = changes_after(rows, feed, at, &mut |committed| {
         changed.add(committed)?;
-        Ok(if changed.subjects.len() > RESTORED_SUBJECTS_MAX.get() {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
-        })
+        Ok(break_if(changed.subjects.len() > RESTORED_SUBJECTS_MAX.get()))
     })?;
     Ok((all && changed.subjects.len() <= RESTORED_SUBJECTS_MAX.get()).then_some(changed))
 }

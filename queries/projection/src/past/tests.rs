@@ -1,15 +1,11 @@
 //! Tests that compare past snapshots with a fold of only the events up to their timestamp.
 
 use std::cell::Cell;
-use std::ops::ControlFlow;
-use std::path::Path;
-use std::sync::Arc;
 
 use proptest::prelude::*;
-use rotabase_engine::db::DbOptions;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::AggregateId;
-use rotabase_model::{Action, Happened, MemoryFeed, Model, actions};
+use rotabase_model::{Action, Happened, Model, actions};
 use rotabase_test_size::sized;
 
 use super::{PAST_STORES_MAX, Past, PastError, PastKey};
@@ -17,46 +13,17 @@ use crate::follower::Follower;
 use crate::history::read::{states, states_at};
 use crate::history::{Retention, Subject};
 use crate::layout::count::Count;
-use crate::layout::key::{Key, table};
+use crate::layout::key::table;
 use crate::layout::rows::{Direction, Range, ReadRows, Result, Visitor};
-use crate::store::Store;
 use crate::store::snapshot::Snapshot;
-use crate::verify::verify;
-
-const UNBOUNDED: u64 = u64::MAX;
+use crate::tests::{Fixture, assert_verifies, schedule};
 
 fn never() -> bool {
     false
 }
 
-/// Returns the schedule rows, without positions and histories.
-fn contents(rows: &impl ReadRows) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let mut contents = Vec::new();
-    let all = Range { from: Key::table(table::COUNTS), to: Some(Key::table(table::LEG_HISTORY)) };
-    rows.visit(&all, Direction::Forward, &mut |key, value| {
-        contents.push((key.to_vec(), value.to_vec()));
-        Ok(ControlFlow::Continue(()))
-    })
-    .unwrap();
-    contents
-}
-
-fn follower(path: &Path, feed: &Arc<MemoryFeed>) -> Follower {
-    let store = Store::open(path, 3, &DbOptions::default()).unwrap();
-    let mut follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
-    catch_up(&mut follower);
-    follower
-}
-
-fn catch_up(follower: &mut Follower) {
-    while follower.step().unwrap() {}
-}
-
-/// Returns the rows that exactly these events produce.
-fn folded(directory: &Path, happened: &[Happened]) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(happened);
-    contents(&follower(directory, &feed).snapshot())
+fn past(fixture: &Fixture) -> Past {
+    Past::open(fixture.path("past"), u64::MAX, fixture.feed.as_feed()).unwrap()
 }
 
 fn until(happened: &[Happened], at: Timestamp) -> Vec<Happened> {
@@ -87,26 +54,23 @@ proptest! {
         by in prop::collection::vec(0usize..20, 4),
         at in prop::collection::vec(any::<prop::sample::Index>(), 1..4),
     ) {
-        let directory = tempfile::tempdir().unwrap();
         let happened = Model::of(&actions).happened;
         prop_assume!(!happened.is_empty());
-        let feed = MemoryFeed::new(3, 2);
-        feed.append(&delayed(&happened, &by));
-        let now = follower(&directory.path().join("now"), &feed).snapshot();
-        let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
-        for (number, at) in at.iter().enumerate() {
+        let fixture = Fixture::new(3, 2);
+        fixture.feed.append(&delayed(&happened, &by));
+        let now = fixture.snapshot();
+        let past = past(&fixture);
+        for at in at {
             let at = happened[at.index(happened.len())].timestamp;
-            let expected = folded(&directory.path().join(format!("folded{number}")), &until(&happened, at));
+            let expected = schedule(&Fixture::of(&until(&happened, at)).snapshot());
             let shown = past.replayed(at, &never).unwrap();
-            prop_assert_eq!(contents(&shown), expected.clone());
+            prop_assert_eq!(schedule(&shown), expected.clone());
             prop_assert_eq!(shown.as_of(), Some(at));
             let restored = now.restored(at, &never).unwrap().expect("all changes are kept");
-            prop_assert_eq!(contents(&restored), expected);
+            prop_assert_eq!(schedule(&restored), expected);
             prop_assert_eq!(restored.as_of(), Some(at));
-            for shown in [shown, restored] {
-                let report = verify(&shown).unwrap();
-                prop_assert!(report.is_clean(), "{:?}", report.findings);
-            }
+            assert_verifies(&shown);
+            assert_verifies(&restored);
         }
     }
 }
@@ -124,66 +88,54 @@ fn events(snapshot: &Snapshot) -> u64 {
 
 #[test]
 fn late_events_are_included_by_timestamp() {
-    let directory = tempfile::tempdir().unwrap();
     let happened = airports(8);
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&happened[..5]);
+    let fixture = Fixture::of(&happened[..5]);
     let late =
         Model::of(&[Action::RegisterAirplane(0, 1), Action::RegisterAirplane(1, 1)]).happened;
-    let mut now = follower(&directory.path().join("now"), &feed);
-    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
-    let at = happened[1].timestamp;
+    let (past, at) = (past(&fixture), happened[1].timestamp);
     let before = past.replayed(at, &never).unwrap();
     assert_eq!(events(&before), 2);
     // The late events have the same timestamps as the first two events.
-    feed.append(&late);
-    feed.append(&happened[5..]);
-    catch_up(&mut now);
+    fixture.feed.append(&late);
+    fixture.feed.append(&happened[5..]);
     assert_eq!(events(&past.replayed(at, &never).unwrap()), 4);
     assert_eq!(events(&before), 2, "a snapshot stays as it is");
 }
 
 #[test]
 fn future_timestamp_returns_the_current_state() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&airports(3));
-    let now = follower(&directory.path().join("now"), &feed).snapshot();
-    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let fixture = Fixture::of(&airports(3));
+    let now = fixture.snapshot();
+    let past = past(&fixture);
     let shown = past.as_of(Timestamp(u64::MAX), || now.clone(), &never).unwrap();
-    assert_eq!(contents(&shown), contents(&now));
+    assert_eq!(schedule(&shown), schedule(&now));
     assert_eq!(past.slots.lock().slots.len(), 0, "nothing was replayed");
     assert_eq!(events(&past.as_of(Timestamp(0), || now.clone(), &never).unwrap()), 0);
 }
 
 #[test]
 fn least_recently_used_stores_are_evicted() {
-    let directory = tempfile::tempdir().unwrap();
     let happened = airports(10);
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&happened);
-    let root = directory.path().join("past");
-    let past = Past::open(root.clone(), UNBOUNDED, feed.as_feed()).unwrap();
+    let fixture = Fixture::of(&happened);
+    let (root, first) = (fixture.path("past"), past(&fixture));
     for (before, at) in happened[..8].iter().enumerate() {
-        let shown = past.replayed(at.timestamp, &never).unwrap();
+        let shown = first.replayed(at.timestamp, &never).unwrap();
         assert_eq!(events(&shown), u64::try_from(before).unwrap() + 1);
     }
     let kept = || std::fs::read_dir(&root).unwrap().count();
     assert_eq!(kept(), PAST_STORES_MAX);
-    drop(past);
+    drop(first);
     // The stores stay on disk, as after a crash, until the next startup removes them.
     assert_eq!(kept(), PAST_STORES_MAX);
-    let _past = Past::open(root.clone(), UNBOUNDED, feed.as_feed()).unwrap();
+    let _past = past(&fixture);
     assert!(!root.exists());
 }
 
 #[test]
 fn cancelled_replay_resumes_on_the_next_request() {
-    let directory = tempfile::tempdir().unwrap();
     let happened = airports(10);
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&happened);
-    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let fixture = Fixture::of(&happened);
+    let past = past(&fixture);
     let at = happened[4].timestamp;
     assert!(matches!(past.replayed(at, &|| true), Err(PastError::Stopped)));
     assert_eq!(events(&past.replayed(at, &never).unwrap()), 5);
@@ -191,12 +143,10 @@ fn cancelled_replay_resumes_on_the_next_request() {
 
 #[test]
 fn oversized_replay_fails_and_removes_its_store() {
-    let directory = tempfile::tempdir().unwrap();
     let happened = airports(10);
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&happened);
-    let root = directory.path().join("past");
-    let past = Past::open(root.clone(), 0, feed.as_feed()).unwrap();
+    let fixture = Fixture::of(&happened);
+    let root = fixture.path("past");
+    let past = Past::open(root.clone(), 0, fixture.feed.as_feed()).unwrap();
     let at = happened[4].timestamp;
     let refused = past.replayed(at, &never);
     assert!(matches!(refused, Err(PastError::TooLarge { bytes_max: 0 })), "{refused:?}");
@@ -212,60 +162,46 @@ fn apart(mut happened: Vec<Happened>) -> Vec<Happened> {
 }
 
 fn rows_of(rows: &impl ReadRows, table: u8) -> usize {
-    let mut count = 0;
-    rows.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |_, _| {
-        count += 1;
-        Ok(ControlFlow::Continue(()))
-    })
-    .unwrap();
-    count
+    rows.decode_all(Range::table(table), |_, _| Ok(())).unwrap().len()
 }
 
 #[test]
 fn changes_are_reverted_only_within_the_retention_period() {
     const KEPT: u64 = 5;
-    let directory = tempfile::tempdir().unwrap();
     let happened = apart(airports(40));
-    let feed = MemoryFeed::new(3, 100);
-    let store = Store::open(&directory.path().join("now"), 3, &DbOptions::default()).unwrap();
+    let fixture = Fixture::new(3, 100);
+    let store = fixture.store("now");
     let retention = Retention { microseconds: Some(KEPT), ..Retention::default() };
-    let mut follower = Follower::open(store, feed.as_feed(), retention).unwrap();
+    let mut follower = Follower::open(store, fixture.feed.as_feed(), retention).unwrap();
     for it in &happened {
-        feed.append(std::slice::from_ref(it));
-        catch_up(&mut follower);
+        fixture.feed.append(std::slice::from_ref(it));
+        follower.catch_up();
     }
     let now = follower.snapshot();
     // Retention does not delete rows of the changes table.
     assert_eq!(rows_of(&now, table::CHANGES), happened.len());
-    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let past = past(&fixture);
     let mut restored = 0;
     for it in &happened {
         let replayed = past.replayed(it.timestamp, &never).unwrap();
         if let Some(shown) = now.restored(it.timestamp, &never).unwrap() {
-            assert_eq!(contents(&shown), contents(&replayed));
+            assert_eq!(schedule(&shown), schedule(&replayed));
             restored += 1;
         }
         let shown = past.as_of(it.timestamp, || now.clone(), &never).unwrap();
-        assert_eq!(contents(&shown), contents(&replayed));
+        assert_eq!(schedule(&shown), schedule(&replayed));
     }
     assert_eq!(restored, KEPT + 1);
 }
 
 #[test]
 fn new_store_does_not_revert_beyond_its_initial_retention_boundary() {
-    let directory = tempfile::tempdir().unwrap();
     let happened = apart(airports(10));
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&happened);
+    let fixture = Fixture::of(&happened);
     let retention = Retention { after: happened[6].timestamp, ..Retention::default() };
-    let open = || {
-        let store = Store::open(&directory.path().join("now"), 3, &DbOptions::default()).unwrap();
-        let mut follower = Follower::open(store, feed.as_feed(), retention).unwrap();
-        catch_up(&mut follower);
-        follower.snapshot()
-    };
     for _ in 0..2 {
-        let now = open();
+        let follower = Follower::open(fixture.store("now"), fixture.feed.as_feed(), retention);
+        let now = follower.unwrap().catch_up();
         assert_eq!(rows_of(&now, table::CHANGES), 10);
         assert!(now.restored(happened[5].timestamp, &never).unwrap().is_none());
         let shown = now.restored(happened[6].timestamp, &never).unwrap().expect("kept");
@@ -275,11 +211,9 @@ fn new_store_does_not_revert_beyond_its_initial_retention_boundary() {
 
 #[test]
 fn reverting_changes_can_be_cancelled() {
-    let directory = tempfile::tempdir().unwrap();
     let happened = airports(10);
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&happened);
-    let now = follower(&directory.path().join("now"), &feed).snapshot();
+    let fixture = Fixture::of(&happened);
+    let now = fixture.snapshot();
     let stopped = now.restored(happened[4].timestamp, &|| true);
     assert!(matches!(stopped, Err(PastError::Stopped)));
 }
@@ -300,15 +234,13 @@ fn changed_airports() -> (Vec<Happened>, Timestamp, Vec<PastKey>) {
 
 #[test]
 fn repeated_reads_by_key_build_few_more_rows_than_one_read_without_a_key() {
-    let directory = tempfile::tempdir().unwrap();
     let (happened, at, keys) = changed_airports();
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&happened);
-    let now = follower(&directory.path().join("now"), &feed).snapshot();
+    let fixture = Fixture::of(&happened);
+    let now = fixture.snapshot();
     let whole = now.restored(at, &never).unwrap().unwrap();
 
     let rows_built = |keys: &[PastKey], reads: usize| {
-        let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+        let past = past(&fixture);
         let mut built = Vec::new();
         for key in keys.iter().cycle().take(reads) {
             let shown = past.of_keys(at, &[*key].into(), &|| now.clone(), &never).unwrap().unwrap();
@@ -326,26 +258,23 @@ fn repeated_reads_by_key_build_few_more_rows_than_one_read_without_a_key() {
 
 #[test]
 fn late_event_reaches_a_repeated_read_by_key() {
-    let directory = tempfile::tempdir().unwrap();
     let (happened, at, keys) = changed_airports();
     let PastKey::Airport(code) = keys[0] else { unreachable!("all keys are airports") };
     let (late, early): (Vec<_>, Vec<_>) =
         happened.into_iter().partition(|it| it.aggregate == AggregateId::Airport(code));
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&early);
+    let fixture = Fixture::of(&early);
 
-    let mut now = follower(&directory.path().join("now"), &feed);
-    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let mut now = fixture.follower("now");
+    let past = past(&fixture);
     let exists = |now: &Snapshot| {
         let shown = past.of_keys(at, &[keys[0]].into(), &|| now.clone(), &never).unwrap().unwrap();
         shown.airport(code).unwrap().is_some()
     };
-    assert!(!exists(&now.snapshot()));
-
-    feed.append(&late);
-    catch_up(&mut now);
+    assert!(!exists(&now.catch_up()));
+    fixture.feed.append(&late);
+    let later = now.catch_up();
     past.folded(late[0].timestamp);
-    assert!(exists(&now.snapshot()));
+    assert!(exists(&later));
 }
 
 /// A snapshot that counts the rows of its scans.
@@ -366,19 +295,18 @@ impl ReadRows for CountedRows {
 
 #[test]
 fn states_of_one_subject_share_a_replay() {
-    let directory = tempfile::tempdir().unwrap();
     let happened = apart(airports(20));
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&happened);
-    let rows = CountedRows(follower(directory.path(), &feed).snapshot(), Cell::new(0));
+    let fixture = Fixture::of(&happened);
+    let rows = CountedRows(fixture.snapshot(), Cell::new(0));
 
     let subject = Subject::of_aggregate(&happened[0].aggregate).unwrap();
     let times = happened.iter().flat_map(|it| [Timestamp(it.timestamp.0 - 1), it.timestamp]);
-    let found = states_at(&rows, &*feed, times.clone().map(|at| (subject, at))).unwrap();
+    let found = states_at(&rows, &*fixture.feed, times.clone().map(|at| (subject, at))).unwrap();
     assert_eq!(rows.1.get(), happened.len());
 
     for at in times {
-        let single = states(&rows, &*feed, [subject].into_iter(), at, &never).unwrap().unwrap();
+        let single =
+            states(&rows, &*fixture.feed, [subject].into_iter(), at, &never).unwrap().unwrap();
         assert_eq!(found[&(subject, at)], single[&subject]);
     }
 }

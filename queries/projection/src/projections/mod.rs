@@ -9,7 +9,7 @@
 mod fold_pacing;
 mod inline_step;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 #[cfg(test)]
 mod transaction_tests;
 pub(crate) mod waiters;
@@ -553,8 +553,7 @@ impl ProjectionState {
             before = folded;
 
             let listener = self.options.violations.as_deref();
-            let listening = listener
-                .is_some_and(crate::follower::new_violations::ViolationListener::is_listening);
+            let listening = listener.is_some_and(ViolationListener::is_listening);
             if listening {
                 self.feed.note_reader();
             }

@@ -1,8 +1,7 @@
 //! Tests of the store, follower, projection thread and snapshots working together.
 
-use std::ops::ControlFlow;
 use std::path::Path;
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc;
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -12,40 +11,18 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, ShardId, Version};
 use rotabase_engine::schedule::AggregateId;
 use rotabase_model::{
-    Action, Happened, MemoryFeed, Model, actions, damaged_history, leg_id, leg_of, registration,
-    rotation,
+    Action, Happened, Model, actions, damaged_history, leg_id, leg_of, registration, rotation,
 };
 use rotabase_test_size::sized;
 
 use crate::follower::Follower;
-use crate::layout::key::{Key, table};
-use crate::layout::rows::{Direction, Range, ReadRows};
-use crate::store::{Store, directories};
+use crate::layout::key::Key;
+use crate::layout::rows::Direction;
+use crate::store::directories;
+use crate::tests::{Fixture, assert_verifies, contents, schedule};
 use crate::*;
 
-pub(super) const DEADLINE: Duration = Duration::from_secs(30);
-
-fn follower(path: &Path, feed: &Arc<MemoryFeed>) -> Follower {
-    let store = Store::open(path, feed.shards(), &DbOptions::default()).unwrap();
-    Follower::open(store, feed.as_feed(), Retention::default()).unwrap()
-}
-
-fn catch_up(follower: &mut Follower) {
-    while follower.step().unwrap() {}
-    assert!(follower.is_caught_up());
-}
-
-/// Returns all keys and values of a store, except the `META` table.
-pub(crate) fn contents(rows: &impl ReadRows) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let mut contents = Vec::new();
-    let all = Range { from: Key::table(table::POSITIONS), to: None };
-    rows.visit(&all, Direction::Forward, &mut |key, value| {
-        contents.push((key.to_vec(), value.to_vec()));
-        Ok(ControlFlow::Continue(()))
-    })
-    .unwrap();
-    contents
-}
+const DEADLINE: Duration = Duration::from_secs(30);
 
 pub(super) fn copy_files(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
@@ -57,6 +34,14 @@ pub(super) fn copy_files(from: &Path, to: &Path) {
     }
 }
 
+/// Splits the events at `cuts`.
+fn split<'a>(happened: &'a [Happened], cuts: &[prop::sample::Index]) -> Vec<&'a [Happened]> {
+    let mut cuts: Vec<_> = cuts.iter().map(|cut| cut.index(happened.len() + 1)).collect();
+    cuts.extend([0, happened.len()]);
+    cuts.sort_unstable();
+    cuts.windows(2).map(|span| &happened[span[0]..span[1]]).collect()
+}
+
 fn planned(count: u8) -> Vec<Happened> {
     Model::of(&actions_planned(count)).happened
 }
@@ -65,15 +50,8 @@ fn actions_planned(count: u8) -> Vec<Action> {
     let mut actions =
         vec![Action::CreateRotation(0, 1), Action::RegisterAirplane(0, 1), Action::Assign(0, 0)];
     for leg in 0..count {
-        actions.push(Action::Schedule {
-            leg,
-            flight: 0,
-            day: leg,
-            from: 0,
-            to: 1,
-            departure: leg * 5,
-            minutes: 20,
-        });
+        let (flight, day, from, to, departure, minutes) = (0, leg, 0, 1, leg * 5, 20);
+        actions.push(Action::Schedule { leg, flight, day, from, to, departure, minutes });
         if leg % 2 == 0 {
             actions.push(Action::Move(leg, [Some(0), Some(0)]));
         }
@@ -90,23 +68,17 @@ proptest! {
         cuts in prop::collection::vec(any::<prop::sample::Index>(), 0..6),
         read_max in 1usize..5,
     ) {
-        let directory = tempfile::tempdir().unwrap();
-        let happened = Model::of(&actions).happened;
-        let mut cuts: Vec<_> = cuts.iter().map(|cut| cut.index(happened.len() + 1)).collect();
-        cuts.extend([0, happened.len()]);
-        cuts.sort_unstable();
-        let feed = MemoryFeed::new(3, read_max);
-        let mut kept = follower(&directory.path().join("kept"), &feed);
-        for span in cuts.windows(2) {
-            feed.append(&happened[span[0]..span[1]]);
-            catch_up(&mut kept);
+        let fixture = Fixture::new(3, read_max);
+        let mut kept = fixture.follower("kept");
+        for part in split(&Model::of(&actions).happened, &cuts) {
+            fixture.feed.append(part);
+            kept.catch_up();
         }
-        let mut rebuilt = follower(&directory.path().join("anew"), &feed);
-        catch_up(&mut rebuilt);
-        prop_assert_eq!(contents(kept.store()), contents(rebuilt.store()));
+
+        let rebuilt = fixture.snapshot();
+        prop_assert_eq!(contents(kept.store()), contents(&rebuilt));
         prop_assert_eq!(kept.positions(), rebuilt.positions());
-        let report = verify(&kept.snapshot()).unwrap();
-        prop_assert!(report.is_clean(), "{:?}", report.findings);
+        assert_verifies(&kept.snapshot());
     }
 }
 
@@ -119,12 +91,11 @@ proptest! {
         batch in 1usize..40,
         bulk_threshold in prop::sample::select(&[0, 10, usize::MAX][..]),
     ) {
-        let directory = tempfile::tempdir().unwrap();
-        let feed = MemoryFeed::new(3, 1000);
-        let mut follower = follower(directory.path(), &feed).with_bulk_threshold(bulk_threshold);
+        let fixture = Fixture::new(3, 1000);
+        let mut follower = fixture.follower("rows").with_bulk_threshold(bulk_threshold);
         for statements in history.chunks(batch) {
-            feed.append(&statements.concat());
-            catch_up(&mut follower);
+            fixture.feed.append(&statements.concat());
+            follower.catch_up();
         }
     }
 
@@ -135,9 +106,8 @@ proptest! {
             40,
         ),
     ) {
-        let directory = tempfile::tempdir().unwrap();
-        let feed = MemoryFeed::new(3, 1000);
-        let mut kept = follower(&directory.path().join("kept"), &feed);
+        let fixture = Fixture::new(3, 1000);
+        let mut kept = fixture.follower("kept");
         let mut model = Model::of(&actions_planned(10));
         model.act(Action::RegisterAirport(1, 0));
 
@@ -155,16 +125,15 @@ proptest! {
                 model.act(action);
             }
 
-            feed.append(&std::mem::take(&mut model.happened));
+            fixture.feed.append(&std::mem::take(&mut model.happened));
             kept = kept.with_bulk_threshold(if is_bulk { 0 } else { usize::MAX });
-            catch_up(&mut kept);
-            let report = verify(&kept.snapshot()).unwrap();
-            prop_assert!(report.is_clean(), "{:?}", report.findings);
+            kept.catch_up();
+            assert_verifies(&kept.snapshot());
         }
 
         // A single bulk fold only inserts legs, so it takes no shortcut.
-        let mut rebuilt = follower(&directory.path().join("anew"), &feed).with_bulk_threshold(0);
-        catch_up(&mut rebuilt);
+        let mut rebuilt = fixture.follower("anew").with_bulk_threshold(0);
+        rebuilt.catch_up();
         prop_assert_eq!(contents(kept.store()), contents(rebuilt.store()));
     }
 
@@ -175,29 +144,20 @@ proptest! {
         alternate: bool,
         flushes: bool,
     ) {
-        let directory = tempfile::tempdir().unwrap();
-        let happened = Model::of(&actions).happened;
-        let mut cuts: Vec<_> = cuts.iter().map(|cut| cut.index(happened.len() + 1)).collect();
-        cuts.extend([0, happened.len()]);
-        cuts.sort_unstable();
-        let feed = MemoryFeed::new(3, 1000);
-        let open = |name: &str| follower(&directory.path().join(name), &feed);
-        let path = directory.path().join("together");
-        let store = Store::open(&path, feed.shards(), &DbOptions::default()).unwrap();
+        let fixture = Fixture::new(3, 1000);
+        let store = fixture.store("together");
         let store = if flushes { store.with_buffer_bytes(1) } else { store };
-        let together = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
-        let mut together = together.with_bulk_threshold(0);
-        let mut singly = open("singly").with_bulk_threshold(usize::MAX);
-        for (number, span) in cuts.windows(2).enumerate() {
-            feed.append(&happened[span[0]..span[1]]);
+        let mut together = Follower::open(store, fixture.feed.as_feed(), Retention::default()).unwrap();
+        let mut singly = fixture.follower("singly").with_bulk_threshold(usize::MAX);
+        for (number, part) in split(&Model::of(&actions).happened, &cuts).into_iter().enumerate() {
+            fixture.feed.append(part);
             let min = if alternate && number % 2 == 1 { usize::MAX } else { 0 };
             together = together.with_bulk_threshold(min);
-            catch_up(&mut together);
-            catch_up(&mut singly);
+            together.catch_up();
+            singly.catch_up();
             prop_assert_eq!(contents(together.store()), contents(singly.store()));
         }
-        let report = verify(&together.snapshot()).unwrap();
-        prop_assert!(report.is_clean(), "{:?}", report.findings);
+        assert_verifies(&together.snapshot());
     }
 }
 
@@ -211,78 +171,72 @@ fn rotation_recreated_within_a_batch_counts_its_readded_legs() {
     actions.extend([&legs[..], &again[..], &back[..]].concat());
     let happened = Model::of(&actions).happened;
 
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(3, 1000);
-    let mut together = follower(directory.path(), &feed).with_bulk_threshold(0);
-    feed.append(&planned);
-    catch_up(&mut together);
-    feed.append(&happened[planned.len()..]);
-    catch_up(&mut together);
+    let fixture = Fixture::new(3, 1000);
+    let mut together = fixture.follower("rows").with_bulk_threshold(0);
+    fixture.feed.append(&planned);
+    together.catch_up();
+    fixture.feed.append(&happened[planned.len()..]);
+    together.catch_up();
     let row = together.snapshot().rotation(rotation(0)).unwrap().unwrap();
     assert_eq!(row.legs, 2);
-    let report = verify(&together.snapshot()).unwrap();
-    assert!(report.is_clean(), "{:?}", report.findings);
+    assert_verifies(&together.snapshot());
 }
 
 #[test]
 fn shard_with_the_oldest_entries_is_read_first() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(2, 1);
+    let fixture = Fixture::new(2, 1);
     let rotations: Vec<Action> =
         (0..8).map(|rotation| Action::CreateRotation(rotation, 1)).collect();
     let happened = Model::of(&rotations).happened;
     // Shard 1 gets the older events, and shard 0 the newer ones.
     for (shard, half) in [(1, &happened[..4]), (0, &happened[4..])] {
         for event in half {
-            feed.append_entry(ShardId(shard), std::slice::from_ref(event), CommitStep::Events);
+            fixture.feed.append_entry(
+                ShardId(shard),
+                std::slice::from_ref(event),
+                CommitStep::Events,
+            );
         }
     }
-    let mut follower = follower(&directory.path().join("rows"), &feed).with_batch_bytes(1);
+    let mut follower = fixture.follower("rows").with_batch_bytes(1);
     // One of the five steps goes to shard 0, whose decision time is unknown until an entry is read.
     for _ in 0..5 {
         assert!(follower.step().unwrap());
     }
-    let is_read = |shard| follower.read_to().get(shard).index() >= feed.committed(shard);
+    let is_read = |shard| follower.read_to().get(shard).index() >= fixture.feed.committed(shard);
     assert!(is_read(ShardId(1)) && !is_read(ShardId(0)));
-    catch_up(&mut follower);
+    follower.catch_up();
     assert_eq!(follower.snapshot().count(Count::Rotations).unwrap(), 8);
 }
 
 #[test]
 fn a_crash_loses_rows_and_positions_together() {
-    let directory = tempfile::tempdir().unwrap();
-    let happened = planned(8);
-    let feed = MemoryFeed::new(3, 2);
-    let mut kept = follower(&directory.path().join("kept"), &feed);
-    feed.append(&happened[..happened.len() / 2]);
-    catch_up(&mut kept);
+    let (fixture, happened) = (Fixture::new(3, 2), planned(8));
+    let mut kept = fixture.follower("kept");
+    fixture.feed.append(&happened[..happened.len() / 2]);
+    kept.catch_up();
     kept.store().flush().unwrap();
-    feed.append(&happened[happened.len() / 2..]);
-    catch_up(&mut kept);
+    fixture.feed.append(&happened[happened.len() / 2..]);
+    kept.catch_up();
     // Copying the files without a flush simulates a crash.
-    copy_files(&directory.path().join("kept"), &directory.path().join("crashed"));
-    let mut crashed = follower(&directory.path().join("crashed"), &feed);
+    copy_files(&fixture.path("kept"), &fixture.path("crashed"));
+    let mut crashed = fixture.follower("crashed");
     assert!(!crashed.positions().covers(kept.positions()), "the last rows were not on disk");
-    catch_up(&mut crashed);
+    crashed.catch_up();
     assert_eq!(contents(crashed.store()), contents(kept.store()));
 }
 
 #[test]
 fn corrupt_row_is_not_served() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(1, 100);
-    feed.append(&planned(4));
-    let mut follower = follower(directory.path(), &feed);
-    catch_up(&mut follower);
+    let fixture = Fixture::new(1, 100);
+    fixture.feed.append(&planned(4));
+    let mut follower = fixture.follower("rows");
+    follower.catch_up();
     follower.store().flush().unwrap();
     drop(follower);
     {
-        let db = Db::open(
-            directory.path(),
-            &[FamilyOptions::new("rows").bloom()],
-            &DbOptions::default(),
-        )
-        .unwrap();
+        let families = [FamilyOptions::new("rows").bloom()];
+        let db = Db::open(&fixture.path("rows"), &families, &DbOptions::default()).unwrap();
         let family = db.family("rows");
         let key = Key::leg(leg_id(1));
         let mut value = db.get(family, &key).unwrap().unwrap().to_vec();
@@ -291,15 +245,10 @@ fn corrupt_row_is_not_served() {
         batch.put(family, &key, &value);
         db.write(batch, Durability::NoWal).unwrap();
         // The database itself is still readable.
-        assert!(
-            db.first(&KeyRange::all(family), rotabase_engine::db::Direction::Forward)
-                .unwrap()
-                .is_some()
-        );
+        assert!(db.first(&KeyRange::all(family), Direction::Forward).unwrap().is_some());
         db.flush(&[family]).unwrap();
     }
-    let store = Store::open(directory.path(), 1, &DbOptions::default()).unwrap();
-    let snapshot = Follower::open(store, feed, Retention::default()).unwrap().snapshot();
+    let snapshot = fixture.follower("rows").snapshot();
     assert!(matches!(snapshot.leg(leg_id(1)), Err(StoreError::Corrupted(_))));
     assert!(matches!(verify(&snapshot), Err(StoreError::Corrupted(_))));
     assert!(snapshot.leg(leg_id(2)).unwrap().is_some());
@@ -307,12 +256,8 @@ fn corrupt_row_is_not_served() {
 
 #[test]
 fn typed_lookups_return_the_stored_rows() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(3, 100);
-    feed.append(&planned(4));
-    let mut follower = follower(directory.path(), &feed);
-    catch_up(&mut follower);
-    let snapshot = follower.snapshot();
+    let fixture = Fixture::of(&planned(4));
+    let snapshot = fixture.snapshot();
     let leg = leg_of(2, 0, 2, 0, 1, 10, 20);
     let found = snapshot.leg(leg.id).unwrap().unwrap();
     assert_eq!((found.leg, found.rotation()), (leg, Some(rotation(0))));
@@ -337,60 +282,51 @@ fn typed_lookups_return_the_stored_rows() {
 
 #[test]
 fn uncommitted_events_are_visible_only_to_their_transaction() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(3, 100);
     let happened = planned(4);
     let (before, own) = happened.split_at(happened.len() - 3);
-    feed.append(before);
-    let mut follower = follower(&directory.path().join("block"), &feed);
-    catch_up(&mut follower);
-    let outside = follower.snapshot();
+    let fixture = Fixture::of(before);
+    let mut follower = fixture.follower("rows");
+    let outside = follower.catch_up();
     let mut inside = outside.clone();
     for Happened { aggregate, version, timestamp, event } in own {
         inside = inside.with(*timestamp, &[(*aggregate, *version, event.clone())]).unwrap();
     }
     assert!(crate::verify::check(&inside).unwrap().is_clean());
-    feed.append(own);
-    catch_up(&mut follower);
-    let rows = |snapshot: &Snapshot| {
-        let mut contents = contents(snapshot);
-        // Uncommitted events have no history rows.
-        contents.retain(|(key, _)| key[0] != table::POSITIONS && key[0] < table::LEG_HISTORY);
-        contents
-    };
-    assert_eq!(rows(&inside), rows(&follower.snapshot()));
-    assert_ne!(rows(&inside), rows(&outside));
+    fixture.feed.append(own);
+    // Uncommitted events have no history rows.
+    assert_eq!(schedule(&inside), schedule(&follower.catch_up()));
+    assert_ne!(schedule(&inside), schedule(&outside));
 }
 
-fn wait(projections: &Projections, positions: &Positions) {
+/// Waits for `positions`, and runs `meanwhile` after the wait has started.
+pub(super) fn wait_for(
+    projections: &Projections,
+    positions: &Positions,
+    meanwhile: impl FnOnce(),
+) -> Result<(), StoreError> {
     let (sender, receiver) = mpsc::channel();
-    let ready = Box::new(move |answer: Result<(), StoreError>| {
-        let _ = sender.send(answer.is_ok());
+    let ready = Box::new(move |answer| {
+        let _ = sender.send(answer);
     });
     let _guard = projections.wait_for(positions, ready).unwrap();
-    assert!(receiver.recv_timeout(DEADLINE).expect("positions are reached"));
+    meanwhile();
+    receiver.recv_timeout(DEADLINE).expect("the wait ends")
 }
 
-fn committed(feed: &MemoryFeed) -> Positions {
-    let mut positions = Positions::start(feed.shards());
-    for shard in (0..feed.shards()).map(rotabase_engine::position::ShardId) {
-        positions
-            .advance(shard, rotabase_engine::position::Position::end_of(feed.committed(shard)));
-    }
-    positions
+/// Waits until the projections have applied the whole feed.
+fn wait(projections: &Projections, fixture: &Fixture) -> Result<(), StoreError> {
+    wait_for(projections, &fixture.feed.committed_positions(), || ())
 }
 
 #[test]
 fn projection_thread_follows_the_feed_and_wakes_waiters() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(3, 2);
-    let projections =
-        Projections::open(directory.path(), feed.as_feed(), ProjectionOptions::default()).unwrap();
+    let fixture = Fixture::new(3, 2);
+    let projections = fixture.projections();
     let before = projections.snapshot();
     for part in planned(20).chunks(7) {
-        feed.append(part);
-        wait(&projections, &committed(&feed));
-        assert!(projections.reached(&committed(&feed)));
+        fixture.feed.append(part);
+        wait(&projections, &fixture).unwrap();
+        assert!(projections.reached(&fixture.feed.committed_positions()));
         assert_eq!(projections.status().lag_entries(), 0);
     }
     assert_eq!(before.count(Count::Events).unwrap(), 0, "a snapshot stays as it is");
@@ -401,60 +337,47 @@ fn projection_thread_follows_the_feed_and_wakes_waiters() {
     projections.shutdown();
     drop((before, projections));
 
-    let projections =
-        Projections::open(directory.path(), feed, ProjectionOptions::default()).unwrap();
+    let projections = fixture.projections();
     assert_eq!(contents(&projections.snapshot()), contents_before);
 }
 
 #[test]
 fn rebuild_replaces_and_removes_the_old_generation() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(3, 2);
-    feed.append(&planned(10));
+    let fixture = Fixture::new(3, 2);
+    fixture.feed.append(&planned(10));
     // Simulate a leftover store of another format version.
-    std::fs::create_dir_all(directory.path().join("0.3")).unwrap();
-    let projections =
-        Projections::open(directory.path(), feed.as_feed(), ProjectionOptions::default()).unwrap();
-    wait(&projections, &committed(&feed));
+    std::fs::create_dir_all(fixture.path("node/0.3")).unwrap();
+    let projections = fixture.projections();
+    wait(&projections, &fixture).unwrap();
     let old = projections.snapshot();
     let before = contents(&old);
     assert!(projections.rebuild().unwrap());
-    let mut seen = feed.generation();
+    let mut seen = fixture.feed.generation();
     while projections.status().rebuilding {
         assert!(projections.status().failure.is_none());
-        seen = feed.wait(seen, Duration::from_millis(10));
+        seen = fixture.feed.wait(seen, Duration::from_millis(10));
     }
     assert_eq!(contents(&projections.snapshot()), before);
     assert_eq!(contents(&old), before, "a snapshot of the old generation stays readable");
     let generations = || {
-        directories(directory.path())
-            .unwrap()
-            .into_iter()
-            .map(|(version, it, _)| (version, it))
-            .collect::<Vec<_>>()
+        let found = directories(&fixture.path("node")).unwrap();
+        found.into_iter().map(|(version, it, _)| (version, it)).collect::<Vec<_>>()
     };
     assert_eq!(generations(), [(PROJECTION_VERSION, 1), (PROJECTION_VERSION, 2)]);
     drop(old);
     assert_eq!(generations(), [(PROJECTION_VERSION, 2)]);
-    feed.append(&[]);
-    wait(&projections, &committed(&feed));
+    fixture.feed.append(&[]);
+    wait(&projections, &fixture).unwrap();
 }
 
 #[test]
 fn undecodable_event_stops_the_projections_with_an_error() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(1, 10);
-    let projections =
-        Projections::open(directory.path(), feed.as_feed(), ProjectionOptions::default()).unwrap();
+    let fixture = Fixture::new(1, 10);
+    let projections = fixture.projections();
     let mut happened = planned(1);
     // Attribute an airplane's event to a rotation.
     happened[1].aggregate = happened[0].aggregate;
-    feed.append(&happened);
-    let (sender, receiver) = mpsc::channel();
-    let ready = Box::new(move |answer| {
-        let _ = sender.send(answer);
-    });
-    let _guard = projections.wait_for(&committed(&feed), ready).unwrap();
-    assert!(matches!(receiver.recv_timeout(DEADLINE).unwrap(), Err(StoreError::Corrupted(_))));
+    fixture.feed.append(&happened);
+    assert!(matches!(wait(&projections, &fixture), Err(StoreError::Corrupted(_))));
     assert!(projections.status().failure.is_some());
 }

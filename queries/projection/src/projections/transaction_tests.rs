@@ -1,11 +1,8 @@
 //! Tests that readers see a multi-entry transaction completely or not at all.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
-use std::sync::Arc;
 
 use proptest::prelude::*;
-use rotabase_engine::db::DbOptions;
 use rotabase_engine::entry::{Attempt, CommitStep, EntryCounts};
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
@@ -13,13 +10,12 @@ use rotabase_engine::schedule::AggregateId;
 use rotabase_model::{Action, Happened, MemoryFeed, Model, actions};
 use uuid::Uuid;
 
-use super::tests::{contents, copy_files};
-use super::{ProjectionOptions, Projections};
+use super::tests::{copy_files, wait_for};
 use crate::follower::Follower;
 use crate::follower::waiting_entries::partly_folded;
-use crate::history::Retention;
 use crate::layout::key::table;
-use crate::store::Store;
+use crate::tests::{Fixture, Rows, contents, schedule};
+use crate::{Count, Snapshot};
 
 const SHARDS: u16 = 3;
 
@@ -112,37 +108,28 @@ fn assert_all_or_nothing(seen: &[&Part]) {
     }
 }
 
-fn open(path: &Path, feed: &Arc<MemoryFeed>, batch_bytes: usize, held_bytes: usize) -> Follower {
-    let store = Store::open(path, SHARDS, &DbOptions::default()).unwrap();
-    Follower::open(store, feed.as_feed(), Retention::default())
-        .unwrap()
-        .with_batch_bytes(batch_bytes)
-        .with_held_bytes(held_bytes)
+/// Returns the rows of the schedule in a snapshot. The history rows and the held entries contain log positions, which
+/// differ between feeds.
+fn state(snapshot: &Snapshot) -> Rows {
+    schedule(snapshot).into_iter().filter(|(key, _)| key[0] != table::HELD).collect()
 }
 
-/// Returns the rows that a fresh follower produces from these entries.
-fn folded(path: &Path, parts: &[&Part]) -> Vec<(Vec<u8>, Vec<u8>)> {
-    let feed = MemoryFeed::new(SHARDS, 100);
+/// Returns the state that a fresh follower produces from these entries.
+fn folded(parts: &[&Part]) -> Rows {
+    let fixture = Fixture::new(SHARDS, 100);
     for part in parts {
-        feed.append_entry(part.shard, &part.happened, part.step.clone());
+        append(&fixture.feed, part);
     }
-    let mut follower = open(path, &feed, usize::MAX, usize::MAX);
-    while follower.step().unwrap() {}
-    contents(&follower.snapshot())
+    state(&fixture.snapshot())
 }
 
 /// Generates actions on existing legs and rotations, so that many of them move a leg between shards.
 fn moving(count: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Action>> {
     actions(count).prop_map(|mut actions| {
         let rotations = (0..3).map(|rotation| Action::CreateRotation(rotation, 1));
-        let legs = (0..8).map(|leg| Action::Schedule {
-            leg,
-            flight: leg % 2,
-            day: leg / 2,
-            from: 0,
-            to: 1,
-            departure: leg * 5,
-            minutes: 20,
+        let legs = (0..8).map(|leg| {
+            let (flight, day, departure) = (leg % 2, leg / 2, leg * 5);
+            Action::Schedule { leg, flight, day, from: 0, to: 1, departure, minutes: 20 }
         });
         actions.splice(0..0, rotations.chain(legs));
         actions
@@ -161,22 +148,24 @@ proptest! {
         batch_bytes in prop_oneof![Just(1usize), Just(2000), Just(usize::MAX)],
         held_bytes in prop_oneof![Just(0usize), Just(800), Just(usize::MAX)],
         read_max in 1usize..5,
-        with_bulk_threshold in prop_oneof![Just(0usize), Just(usize::MAX)],
+        bulk_threshold in prop_oneof![Just(0usize), Just(usize::MAX)],
     ) {
-        let directory = tempfile::tempdir().unwrap();
-        let feed = MemoryFeed::new(SHARDS, read_max);
-        let open = |path: &Path, feed: &Arc<MemoryFeed>, batch_bytes, held_bytes| {
-            open(path, feed, batch_bytes, held_bytes).with_bulk_threshold(with_bulk_threshold)
+        let fixture = Fixture::new(SHARDS, read_max);
+        let feed = &fixture.feed;
+        let open = |name: &str| {
+            let follower = fixture.follower(name).with_batch_bytes(batch_bytes);
+            follower.with_held_bytes(held_bytes).with_bulk_threshold(bulk_threshold)
         };
 
-        let parts = shuffled(parts_of(&feed, &Model::of(&actions).happened, split), &swaps);
+        let parts = shuffled(parts_of(feed, &Model::of(&actions).happened, split), &swaps);
         let mut queues: BTreeMap<ShardId, Vec<Part>> = BTreeMap::new();
         for part in parts.into_iter().rev() {
             queues.entry(part.shard).or_default().push(part);
         }
 
         let mut appended = Vec::new();
-        let mut kept = open(&directory.path().join("0"), &feed, batch_bytes, held_bytes);
+        let mut name = "0".to_owned();
+        let mut kept = open(&name);
         let mut saved = 0;
         let mut turns = order.iter().cycle();
         let mut shown = Vec::new();
@@ -185,7 +174,7 @@ proptest! {
             let (shard, count, event) = turns.next().unwrap();
             let queue = queues.entry(ShardId(*shard)).or_default();
             for part in queue.drain(queue.len().saturating_sub(*count)..).rev() {
-                feed.append_entry(part.shard, &part.happened, part.step.clone());
+                append(feed, &part);
                 let index = feed.committed(part.shard);
                 appended.push((part, index));
             }
@@ -198,17 +187,9 @@ proptest! {
                 assert_all_or_nothing(&seen);
                 let snapshot = kept.snapshot();
                 if turn % 24 == 0 && turn <= order.len() {
-                    let counted = snapshot.count(crate::Count::Events).unwrap();
+                    let counted = snapshot.count(Count::Events).unwrap();
                     prop_assert_eq!(events(&kept), counted);
-                    let rows = folded(&directory.path().join(format!("f{turn}")), &seen);
-                    // Exclude history rows: they contain log positions, which differ between the two feeds.
-                    let state = |rows: Vec<(Vec<u8>, Vec<u8>)>| {
-                        let is_state = |table| {
-                            (table::COUNTS..table::LEG_HISTORY).contains(&table) && table != table::HELD
-                        };
-                        rows.into_iter().filter(|(key, _)| is_state(key[0])).collect::<Vec<_>>()
-                    };
-                    prop_assert_eq!(state(contents(&snapshot)), state(rows));
+                    prop_assert_eq!(state(&snapshot), folded(&seen));
                 }
                 shown = contents(&snapshot);
             }
@@ -218,16 +199,16 @@ proptest! {
                 _ if turn > order.len() => {}
                 // Restart cleanly, and save a copy of the files as the state that a later crash leaves.
                 0 => {
-                    let path = kept.store().path().to_owned();
                     drop(kept);
                     saved += 1;
-                    copy_files(&path, &directory.path().join(format!("saved{saved}")));
-                    kept = open(&path, &feed, batch_bytes, held_bytes);
+                    copy_files(&fixture.path(&name), &fixture.path(&format!("saved{saved}")));
+                    kept = open(&name);
                 }
                 // Simulate a crash by reopening the saved copy.
                 1 => {
                     drop(kept);
-                    kept = open(&directory.path().join(format!("saved{saved}")), &feed, batch_bytes, held_bytes);
+                    name = format!("saved{saved}");
+                    kept = open(&name);
                     saved += 1;
                 }
                 _ => {}
@@ -239,11 +220,8 @@ proptest! {
         prop_assert_eq!(kept.waiting().0, 0, "no transaction is pending after all entries have arrived");
         prop_assert_eq!(shown, contents(&kept.snapshot()), "the last published state is final");
 
-        let mut rebuilt = open(&directory.path().join("anew"), &feed, usize::MAX, held_bytes)
-            .with_bulk_threshold(usize::MAX);
-        while rebuilt.step().unwrap() {}
-        prop_assert!(rebuilt.is_caught_up());
-        prop_assert_eq!(contents(kept.store()), contents(rebuilt.store()), "a rebuild gives the same rows");
+        let rebuilt = open("anew").with_batch_bytes(usize::MAX).with_bulk_threshold(usize::MAX).catch_up();
+        prop_assert_eq!(contents(kept.store()), contents(&rebuilt), "a rebuild gives the same rows");
     }
 }
 
@@ -275,7 +253,7 @@ fn append(feed: &MemoryFeed, part: &Part) {
 fn rotations(follower: &mut Follower) -> u64 {
     while follower.step().unwrap() {}
     assert!(follower.is_publishable());
-    follower.snapshot().count(crate::Count::Rotations).unwrap()
+    follower.snapshot().count(Count::Rotations).unwrap()
 }
 
 /// Counts the feed's events that a snapshot's positions and held entries describe as applied.
@@ -299,17 +277,17 @@ fn events(follower: &Follower) -> u64 {
 
 #[test]
 fn transactions_in_opposite_shard_order_become_visible_when_complete() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(SHARDS, 10);
-    let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
-    let transactions = transactions(&feed, 2);
-    append(&feed, &transactions[0][0]);
-    append(&feed, &transactions[1][1]);
+    let fixture = Fixture::new(SHARDS, 10);
+    let feed = &fixture.feed;
+    let mut follower = fixture.follower("rows");
+    let transactions = transactions(feed, 2);
+    append(feed, &transactions[0][0]);
+    append(feed, &transactions[1][1]);
     assert_eq!((rotations(&mut follower), follower.waiting().0), (0, 2));
-    append(&feed, &transactions[0][1]);
+    append(feed, &transactions[0][1]);
     assert_eq!((rotations(&mut follower), follower.waiting().0), (2, 1));
     assert_eq!(follower.waiting().1, BTreeMap::from([(ShardId(0), 1)]));
-    append(&feed, &transactions[1][0]);
+    append(feed, &transactions[1][0]);
     assert_eq!((rotations(&mut follower), follower.waiting().0), (4, 0));
     assert!(follower.is_caught_up() && follower.waiting().1.is_empty());
 }
@@ -317,17 +295,17 @@ fn transactions_in_opposite_shard_order_become_visible_when_complete() {
 #[test]
 fn continuously_overlapping_transactions_do_not_stall_the_projections() {
     const COUNT: usize = 20;
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(SHARDS, 10);
-    let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
-    let transactions = transactions(&feed, COUNT);
+    let fixture = Fixture::new(SHARDS, 10);
+    let feed = &fixture.feed;
+    let mut follower = fixture.follower("rows");
+    let transactions = transactions(feed, COUNT);
     let mut positions = follower.positions().clone();
     for number in 0..COUNT {
         // The deciding shard alternates, and the other shard logs the outcome a little later. So one transaction is
         // always in flight, and every pair of log prefixes splits some transaction.
-        append(&feed, &transactions[number][number % 2]);
+        append(feed, &transactions[number][number % 2]);
         if let Some(before) = number.checked_sub(1) {
-            append(&feed, &transactions[before][number % 2]);
+            append(feed, &transactions[before][number % 2]);
         }
         assert_eq!(rotations(&mut follower), 2 * u64::try_from(number).unwrap());
         assert_eq!(follower.waiting().0, 1);
@@ -340,12 +318,12 @@ fn continuously_overlapping_transactions_do_not_stall_the_projections() {
 
 #[test]
 fn only_dependent_entries_wait_for_an_incomplete_transaction() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(SHARDS, 10);
-    let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
-    let transactions = transactions(&feed, 2);
+    let fixture = Fixture::new(SHARDS, 10);
+    let feed = &fixture.feed;
+    let mut follower = fixture.follower("rows");
+    let transactions = transactions(feed, 2);
 
-    append(&feed, &transactions[0][0]);
+    append(feed, &transactions[0][0]);
     let mut renamed = transactions[0][0].happened.clone();
     let name = Some("renamed".to_owned());
     renamed[0].event = rotabase_engine::schedule::Event::RotationRenamed { name };
@@ -354,7 +332,7 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
     feed.append_entry(ShardId(0), &transactions[1][0].happened, CommitStep::Events);
 
     assert_eq!(rotations(&mut follower), 1, "the independent entry is applied");
-    let counted = follower.snapshot().count(crate::Count::Events).unwrap();
+    let counted = follower.snapshot().count(Count::Events).unwrap();
     assert_eq!(
         (counted, events(&follower)),
         (1, 1),
@@ -365,7 +343,7 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
     // The state survives a restart.
     follower.store().flush().unwrap();
     drop(follower);
-    let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
+    let mut follower = fixture.follower("rows");
     assert_eq!((rotations(&mut follower), events(&follower)), (1, 1));
     assert_eq!(
         *follower.positions(),
@@ -373,7 +351,7 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
         "the position stops at the first pending transaction"
     );
 
-    append(&feed, &transactions[0][1]);
+    append(feed, &transactions[0][1]);
     assert_eq!((rotations(&mut follower), events(&follower)), (3, 4));
     assert!(follower.positions().get(ShardId(0)) > before.get(ShardId(0)));
     let AggregateId::Rotation(id) = renamed[0].aggregate else { panic!("a rotation") };
@@ -383,29 +361,22 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
 
 #[test]
 fn no_snapshot_is_published_after_a_crash_until_the_partial_transaction_completes() {
-    let directory = tempfile::tempdir().unwrap();
-    let feed = MemoryFeed::new(SHARDS, 10);
-    let one = transactions(&feed, 1).remove(0);
-    append(&feed, &one[0]);
-    let path = crate::store::directory(directory.path(), 1);
+    let fixture = Fixture::new(SHARDS, 10);
+    let feed = &fixture.feed;
+    let one = transactions(feed, 1).remove(0);
+    append(feed, &one[0]);
+    let path = format!("node/{}.1", crate::PROJECTION_VERSION);
     // With a limit of zero, the entry cannot be held and the transaction is applied in part.
-    let mut follower = open(&path, &feed, usize::MAX, 0);
+    let mut follower = fixture.follower(&path).with_held_bytes(0);
     while follower.step().unwrap() {}
     follower.store().flush().unwrap();
     drop(follower);
-    let projections =
-        Projections::open(directory.path(), feed.as_feed(), ProjectionOptions::default()).unwrap();
+    let projections = fixture.projections();
     let status = projections.status();
     assert_eq!((status.open_transactions, status.awaited), (1, vec![(ShardId(1), 1)]));
     assert!(!status.complete && !projections.reached(&Positions::default()));
     assert_eq!(contents(&projections.snapshot()), []);
-    let (sender, receiver) = std::sync::mpsc::channel();
-    let ready = Box::new(move |answer: crate::layout::rows::Result<()>| {
-        let _ = sender.send(answer.is_ok());
-    });
-    let _guard = projections.wait_for(&Positions::default(), ready).unwrap();
-    append(&feed, &one[1]);
-    assert!(receiver.recv_timeout(super::tests::DEADLINE).expect("the transaction is complete"));
+    wait_for(&projections, &Positions::default(), || append(feed, &one[1])).unwrap();
     assert_eq!(projections.status().open_transactions, 0);
-    assert_eq!(projections.snapshot().count(crate::Count::Rotations).unwrap(), 2);
+    assert_eq!(projections.snapshot().count(Count::Rotations).unwrap(), 2);
 }

@@ -13,7 +13,7 @@ use super::turn_violation::{TurnViolation, check_turn};
 use crate::layout::days::Days;
 use crate::layout::key::{Key, REGISTRATION_BYTES};
 use crate::layout::row::{Fields, RotationLeg};
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Range, ReadRows, Result};
 
 /// The maximum number of rotation overlaps reported per airplane. An airplane assigned to a whole schedule by mistake
 /// would otherwise have millions.
@@ -29,6 +29,11 @@ pub struct Ends {
 }
 
 impl Ends {
+    /// Combines the first and the last leg, which a rotation without legs lacks.
+    pub(crate) fn of(first: Option<RotationLeg>, last: Option<RotationLeg>) -> Option<Self> {
+        Some(Self { first: first?, last: last? })
+    }
+
     /// Returns the days from the first departure to the last arrival.
     pub(crate) fn days(&self) -> Days {
         Days::between(self.first.departure, self.last.arrival)
@@ -101,13 +106,7 @@ pub fn assignments_of(
     rows: &impl ReadRows,
     registration: Registration,
 ) -> Result<Vec<AssignedRotation>> {
-    let mut assigned = Vec::new();
-    let all = Range::prefix(Key::assignments_of(registration));
-    rows.visit(&all, Direction::Forward, &mut |key, value| {
-        assigned.push(AssignedRotation::decode(key, value)?);
-        Ok(std::ops::ControlFlow::Continue(()))
-    })?;
-    Ok(assigned)
+    rows.decode_all(Range::prefix(Key::assignments_of(registration)), AssignedRotation::decode)
 }
 
 /// Returns an airplane's current rotation at a point in time. In order of preference, that is the one in progress, the

@@ -94,7 +94,7 @@ pub(crate) fn read<T>(
 ) -> Result<Vec<T>> {
     match prefix_of(owner) {
         Some((prefix, count)) if count.read(rows)? > 0 => {
-            rows.chunk(&mut Range::prefix(prefix), usize::MAX, decode)
+            rows.decode_all(Range::prefix(prefix), decode)
         }
         _ => Ok(Vec::new()),
     }
@@ -119,8 +119,7 @@ pub struct AirportMinimums {
 impl AirportMinimums {
     /// Reads the minimums of an airport.
     pub(crate) fn read(rows: &impl ReadRows, code: AirportCode) -> Result<Self> {
-        let key = Key::airport(code);
-        let Some(row) = rows.get(&key, |value| AirportRow::decode(&key, value))? else {
+        let Some(row) = rows.row(&Key::airport(code), AirportRow::decode)? else {
             return Ok(Self::default());
         };
         let rules = read(rows, AggregateId::Airport(code), |key, value| {
@@ -161,17 +160,17 @@ impl Snapshot {
 
     /// Returns the rows of `maintenance_periods` with an id, ordered by registration.
     pub fn periods_with_id(&self, id: PeriodId) -> Result<Vec<(Registration, MaintenancePeriod)>> {
-        let mut range = Range::prefix(Key::airplanes_of_period(id));
+        let range = Range::prefix(Key::airplanes_of_period(id));
         let at = range.from.len();
         let airplane = |key: &[u8], _: &[u8]| Fields::at(key, at).code(REGISTRATION_BYTES);
         let row = |registration: Registration| {
             let key = Key::table(table::PERIODS).code(registration.as_str(), REGISTRATION_BYTES);
             let key = key_of(key, ChildKey::Period(id));
-            let period = self.get(&key, |value| decode_period(&key, value))?;
+            let period = self.row(&key, decode_period)?;
             let period = period.ok_or_else(|| corrupted("an index refers to a missing period"))?;
             Ok((registration, period))
         };
-        self.chunk(&mut range, usize::MAX, airplane)?.into_iter().map(row).collect()
+        self.decode_all(range, airplane)?.into_iter().map(row).collect()
     }
 
     /// Returns an airport's minimum ground times for all aircraft types.

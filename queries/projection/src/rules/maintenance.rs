@@ -1,8 +1,6 @@
 //! Maintenance violations: their type, and the pure function that checks a period against the legs of its
 //! airplane.
 
-use std::ops::ControlFlow;
-
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, BlockTime, LegId, MaintenancePeriod, PeriodId, Registration,
     RotationId, UtcTime,
@@ -12,7 +10,7 @@ use super::assignment::{AssignedRotation, Ends};
 use super::children::{self, decode_period};
 use crate::layout::key::{Key, REGISTRATION_BYTES};
 use crate::layout::row::{Fields, RotationLeg};
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, break_if};
 
 /// The fields of a maintenance period that violations depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -144,19 +142,12 @@ impl AirplaneLegs {
                 legs.extend(rows.first(&earlier, Direction::Backward, RotationLeg::decode)?);
             }
 
-            rows.visit(
-                &Range { from: start, to: all.to },
-                Direction::Forward,
-                &mut |key, value| {
-                    let leg = RotationLeg::decode(key, value)?;
-                    legs.push(leg);
-                    Ok(if leg.departure < to {
-                        ControlFlow::Continue(())
-                    } else {
-                        ControlFlow::Break(())
-                    })
-                },
-            )?;
+            let onward = Range { from: start, to: all.to };
+            rows.visit(&onward, Direction::Forward, &mut |key, value| {
+                let leg = RotationLeg::decode(key, value)?;
+                legs.push(leg);
+                Ok(break_if(leg.departure >= to))
+            })?;
         }
         Ok(Self::new(legs))
     }
@@ -202,11 +193,8 @@ impl AirplaneLegs {
             (period.airport, position, found.is_empty())
             && airport != wanted
         {
-            found.push(MaintenanceViolation::of(
-                period,
-                leg,
-                MaintenanceProblem::Location(airport),
-            ));
+            let problem = MaintenanceProblem::Location(airport);
+            found.push(MaintenanceViolation::of(period, leg, problem));
         }
         found
     }

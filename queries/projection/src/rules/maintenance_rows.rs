@@ -45,7 +45,7 @@ impl ViolatedPeriod {
 
     /// Reads the rows of an airplane.
     pub(crate) fn read_all(rows: &impl ReadRows, registration: Registration) -> Result<Vec<Self>> {
-        rows.chunk(&mut Range::prefix(Key::maintenance_of(registration)), usize::MAX, Self::decode)
+        rows.decode_all(Range::prefix(Key::maintenance_of(registration)), Self::decode)
     }
 
     pub(crate) fn period(&self) -> &Period {
@@ -158,7 +158,7 @@ impl ViolatedPeriods {
         }
 
         let key = Key::assignment(self.registration, rotation);
-        let assigned = rows.get(&key, |value| AssignedRotation::decode(&key, value))?;
+        let assigned = rows.row(&key, AssignedRotation::decode)?;
         if let Some(ends) = assigned.and_then(|it| it.ends) {
             periods.extend(self.overlapping(ends.first.departure, ends.last.arrival));
         }
@@ -237,7 +237,7 @@ impl AirplaneMaintenance {
     fn read_keys(rows: &impl ReadRows, keys: &[Key]) -> Result<Self> {
         let mut periods = Vec::new();
         for key in keys {
-            periods.extend(rows.get(key, |value| ViolatedPeriod::decode(key, value))?);
+            periods.extend(rows.row(key, ViolatedPeriod::decode)?);
         }
         Self::with_legs(rows, periods, |registration| assignments_of(rows, registration))
     }

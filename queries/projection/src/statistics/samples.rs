@@ -178,7 +178,7 @@ impl Samples {
         let mut rows = Vec::new();
         let mut number = 0;
         let mut wanted = 0;
-        let all = Range::prefix(Key::table(prefix));
+        let all = Range::table(prefix);
         let read = snapshot.visit(&all, Direction::Forward, &mut |key, value| {
             if number == wanted {
                 if self.is_closed.load(Ordering::Relaxed) {

@@ -284,10 +284,7 @@ impl Batch {
             if key < range.from || range.to.as_ref().is_some_and(|to| key >= *to) {
                 continue;
             }
-            match changed.value {
-                Some(value) => within.put(key, value),
-                None => within.delete(key),
-            }
+            within.set(key, changed.value);
         }
         within
     }
@@ -424,28 +421,18 @@ impl<B: ReadRows> WriteRows for Batched<B> {
 
 #[cfg(test)]
 mod tests {
-    use std::ops::ControlFlow;
 
     use proptest::prelude::*;
     use rotabase_engine::db::{DbOptions, StoreError};
 
     use super::*;
     use crate::layout::rows::MemoryRows;
+    use crate::tests::scan;
 
     /// Returns a key in one of four tables, which cover three kinds of buffering.
     fn key(number: u8) -> Key {
         let tables = [table::RIVALS, table::LEGS, table::DEPARTURES, table::ROTATION_LEGS];
         Key::table(tables[usize::from(number % 4)]).bytes(&[number / 4])
-    }
-
-    fn read(rows: &impl ReadRows, range: &Range, direction: Direction) -> Vec<(Vec<u8>, Vec<u8>)> {
-        let mut read = Vec::new();
-        rows.visit(range, direction, &mut |key, value| {
-            read.push((key.to_vec(), value.to_vec()));
-            Ok(ControlFlow::Continue(()))
-        })
-        .unwrap();
-        read
     }
 
     #[test]
@@ -476,13 +463,8 @@ mod tests {
                 if number == 3 {
                     batched.read_ahead((0..20).rev().map(key).collect()).unwrap();
                 }
-                if let Some(value) = change {
-                    written.put(key(at), &value);
-                    batched.put(key(at), &value);
-                } else {
-                    written.delete(key(at));
-                    batched.delete(key(at));
-                }
+                written.set(key(at), change.as_deref());
+                batched.set(key(at), change.as_deref());
             }
             let within = Key::table(key(from)[0]);
             let ranges = [
@@ -492,7 +474,7 @@ mod tests {
             ];
             for range in ranges {
                 for direction in [Direction::Forward, Direction::Backward] {
-                    prop_assert_eq!(read(&batched, &range, direction), read(&written, &range, direction));
+                    prop_assert_eq!(scan(&batched, &range, direction, usize::MAX), scan(&written, &range, direction, usize::MAX));
                 }
             }
             for at in 0..24 {
@@ -501,10 +483,7 @@ mod tests {
             }
             let mut all = base;
             for (key, value) in batched.batch.take_tables().iter().flat_map(SortedChanges::iter) {
-                match value {
-                    Some(value) => all.put(key.into(), value),
-                    None => all.delete(key.into()),
-                }
+                all.set(key.into(), value);
             }
             prop_assert_eq!(all, written);
         }

@@ -25,7 +25,6 @@ mod write_buffer;
 mod write_numbers;
 pub(crate) mod zone_table;
 
-use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -151,10 +150,8 @@ impl Store {
     fn check_or_write_meta(&self, shards: u16) -> Result<()> {
         match self.meta(meta::VERSION)? {
             None => {
-                let version = u64::from(PROJECTION_VERSION).to_be_bytes();
-                let rows =
-                    [(meta::VERSION, version), (meta::SHARDS, u64::from(shards).to_be_bytes())];
-                self.write_meta(&rows)?;
+                let version = u64::from(PROJECTION_VERSION);
+                self.write_meta(&[(meta::VERSION, version), (meta::SHARDS, u64::from(shards))])?;
             }
             Some(version) if version == u64::from(PROJECTION_VERSION) => {}
             Some(version) => {
@@ -184,19 +181,7 @@ impl Store {
         meta_key(meta::PARTIAL_BATCH)
     }
 
-    /// Writes changes atomically. They are durable only after a flush.
-    pub(crate) fn write<'a>(&self, changes: impl Iterator<Item = Change<'a>>) -> Result<()> {
-        let mut batch = Batch::default();
-        for (key, value) in changes {
-            match value {
-                Some(value) => batch.put(Key::from(key), value),
-                None => batch.delete(Key::from(key)),
-            }
-        }
-        self.write_tables(batch.take_tables())
-    }
-
-    /// Like [`Self::write`], for the result of [`Batch::take_tables`].
+    /// Writes the result of [`Batch::take_tables`] atomically. It is durable only after a flush.
     pub(crate) fn write_tables(&self, tables: Vec<SortedChanges>) -> Result<()> {
         let rows = tables.iter().map(SortedChanges::len).sum();
         let cached = tables.iter().filter(|it| row_cache::TABLES.contains(&it.table()));
@@ -270,7 +255,7 @@ impl Store {
 
     /// Durably marks the store as having caught up.
     pub(crate) fn complete(&self) -> Result<()> {
-        self.write_meta(&[(meta::COMPLETE, 1_u64.to_be_bytes())])?;
+        self.write_meta(&[(meta::COMPLETE, 1)])?;
         self.flush()
     }
 
@@ -349,9 +334,12 @@ impl Store {
         self
     }
 
-    fn write_meta(&self, rows: &[(u8, [u8; 8])]) -> Result<()> {
-        let rows: Vec<_> = rows.iter().map(|(what, value)| (meta_key(*what), value)).collect();
-        self.write(rows.iter().map(|(key, value)| (&**key, Some(value.as_slice()))))
+    fn write_meta(&self, rows: &[(u8, u64)]) -> Result<()> {
+        let mut batch = Batch::default();
+        for (what, value) in rows {
+            batch.put(meta_key(*what), &value.to_be_bytes());
+        }
+        self.write_tables(batch.take_tables())
     }
 
     fn meta(&self, what: u8) -> Result<Option<u64>> {
@@ -496,16 +484,12 @@ impl ReadRows for StoreSnapshot {
 /// Reads the applied log position of each shard.
 pub(crate) fn read_positions(rows: &impl ReadRows) -> Result<Positions> {
     let mut positions = Positions::default();
-    rows.visit(
-        &Range::prefix(Key::table(table::POSITIONS)),
-        Direction::Forward,
-        &mut |key, value| {
-            let shard = key[1..].try_into().map_err(|_| corrupted("invalid shard number"))?;
-            let index = LogIndex(Fields(value).uint8()?);
-            positions.advance(ShardId(u16::from_be_bytes(shard)), Position::end_of(index));
-            Ok(ControlFlow::Continue(()))
-        },
-    )?;
+    rows.each(&Range::table(table::POSITIONS), |key, value| {
+        let shard = key[1..].try_into().map_err(|_| corrupted("invalid shard number"))?;
+        let index = LogIndex(Fields(value).uint8()?);
+        positions.advance(ShardId(u16::from_be_bytes(shard)), Position::end_of(index));
+        Ok(())
+    })?;
     Ok(positions)
 }
 

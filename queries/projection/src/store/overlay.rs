@@ -344,28 +344,10 @@ mod tests {
 
     use super::*;
     use crate::layout::rows::MemoryRows;
+    use crate::tests::scan;
 
     fn key(byte: u8) -> Key {
         Key::from(&[byte][..])
-    }
-
-    fn read(
-        rows: &impl ReadRows,
-        range: &Range,
-        direction: Direction,
-        rows_max: usize,
-    ) -> Vec<(Vec<u8>, Vec<u8>)> {
-        let mut read = Vec::new();
-        rows.visit(range, direction, &mut |key, value| {
-            read.push((key.to_vec(), value.to_vec()));
-            Ok(if read.len() == rows_max {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            })
-        })
-        .unwrap();
-        read
     }
 
     proptest! {
@@ -396,7 +378,7 @@ mod tests {
                 prop_assert!(shared.pending.changes.len() <= UNSHARED_CHANGES_MAX.get());
                 prop_assert!(shared.pending.iter().eq(plain.pending.iter()));
                 for direction in [Direction::Forward, Direction::Backward] {
-                    prop_assert_eq!(read(&shared, &range, direction, 0), read(&plain, &range, direction, 0));
+                    prop_assert_eq!(scan(&shared, &range, direction, usize::MAX), scan(&plain, &range, direction, usize::MAX));
                 }
                 for key in (0..4000).step_by(13).map(key) {
                     prop_assert_eq!(shared.pending.change(&key), plain.pending.change(&key));
@@ -418,17 +400,12 @@ mod tests {
             let mut written = base.clone();
             let mut overlay = Overlay::new(base);
             for (at, change) in changes {
-                if let Some(value) = change {
-                    written.put(key(at), &value);
-                    overlay.put(key(at), &value);
-                } else {
-                    written.delete(key(at));
-                    overlay.delete(key(at));
-                }
+                written.set(key(at), change.as_deref());
+                overlay.set(key(at), change.as_deref());
             }
             let range = Range { from: key(from), to: to.map(key) };
             for direction in [Direction::Forward, Direction::Backward] {
-                prop_assert_eq!(read(&overlay, &range, direction, rows_max), read(&written, &range, direction, rows_max));
+                prop_assert_eq!(scan(&overlay, &range, direction, rows_max), scan(&written, &range, direction, rows_max));
             }
             for at in 0..24 {
                 prop_assert_eq!(overlay.get(&key(at), |value| Ok(value.to_vec())).unwrap(), ReadRows::get(&written, &key(at), |value| Ok(value.to_vec())).unwrap());

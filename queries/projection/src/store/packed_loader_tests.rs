@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use rotabase_engine::db::DbOptions;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Positions;
 use rotabase_model::MemoryFeed;
@@ -12,6 +11,7 @@ use rotabase_values::Datum;
 use rotabase_values::context::Cancel;
 
 use super::Store;
+use super::batch::Batched;
 use super::overlay::Pending;
 use super::packed_cache::{LOG_KEYS_MAX, PACKED_BYTES_DEFAULT};
 use super::packed_loader::{LegDecoder, view};
@@ -19,8 +19,9 @@ use super::snapshot::Snapshot;
 use crate::layout::column::ColumnKind;
 use crate::layout::key::{Key, table};
 use crate::layout::row::Fields;
-use crate::layout::rows;
+use crate::layout::rows::{self, WriteRows as _};
 use crate::packed::Sweep;
+use crate::tests::Fixture;
 
 /// A test table of ids and numbers, stored under the key prefix of `legs`.
 #[derive(Default)]
@@ -78,13 +79,16 @@ fn key(number: u8) -> Key {
     Key::table(table::LEGS).bytes(&id(number).to_be_bytes())
 }
 
+fn encoded(value: Option<i32>) -> Option<Key> {
+    value.map(|value| Key::default().int4(value))
+}
+
 fn write(store: &Store, changes: &[(u8, Option<i32>)], model: &mut Model) {
-    let rows: Vec<(Key, Option<Key>)> = changes
-        .iter()
-        .map(|(number, value)| (key(*number), value.map(|value| Key::default().int4(value))))
-        .collect();
-    let rows = rows.iter().map(|(key, value)| (&**key, value.as_deref()));
-    store.write(rows).unwrap();
+    let mut batch = Batched::new(store.clone());
+    for (number, value) in changes {
+        batch.set(key(*number), encoded(*value).as_deref());
+    }
+    store.write_tables(batch.batch.take_tables()).unwrap();
     apply(changes, model);
 }
 
@@ -95,6 +99,14 @@ fn apply(changes: &[(u8, Option<i32>)], model: &mut Model) {
             None => model.remove(&id(*number)),
         };
     }
+}
+
+/// Writes a row for every number.
+fn fill(store: &Store) -> Model {
+    let mut model = Model::new();
+    let rows: Vec<_> = (0..=255).map(|it| (it, Some(i32::from(it)))).collect();
+    write(store, &rows, &mut model);
+    model
 }
 
 fn snapshot(store: &Store) -> Snapshot {
@@ -127,10 +139,8 @@ proptest! {
         steps in prop::collection::vec(step(), 1..60),
         log in prop_oneof![Just(LOG_KEYS_MAX), 1usize..60],
     ) {
-        let directory = tempfile::tempdir().unwrap();
-        let store = Store::open(directory.path(), 1, &DbOptions::default())
-            .unwrap()
-            .with_packed_limits(PACKED_BYTES_DEFAULT, log);
+        let fixture = Fixture::new(1, 1);
+        let store = fixture.store("rows").with_packed_limits(PACKED_BYTES_DEFAULT, log);
         let mut model = Model::new();
         let mut snapshots = vec![(snapshot(&store), model.clone())];
         for step in steps {
@@ -143,12 +153,12 @@ proptest! {
                 TableOperation::Snapshot => (snapshot(&store), model.clone()),
                 TableOperation::Read(snapshot) => snapshot.get(&snapshots).clone(),
                 TableOperation::ReadWith { snapshot, own } => {
-                    let (snapshot, mut model) = snapshot.get(&snapshots).clone();
-                    let rows = own.iter().map(|(number, value)| {
-                        (key(*number), value.map(|value| Key::default().int4(value)))
-                    });
+                    let (mut snapshot, mut model) = snapshot.get(&snapshots).clone();
+                    for (number, value) in &own {
+                        snapshot.pending_mut().set(key(*number), encoded(*value).as_deref());
+                    }
                     apply(&own, &mut model);
-                    (snapshot.with_rows(rows), model)
+                    (snapshot, model)
                 }
             };
             match packed(&snapshot, expected.len(), usize::MAX) {
@@ -162,11 +172,9 @@ proptest! {
 
 #[test]
 fn a_packed_view_takes_at_most_the_allowed_effort() {
-    let directory = tempfile::tempdir().unwrap();
-    let store = Store::open(directory.path(), 1, &DbOptions::default()).unwrap();
-    let mut model = Model::new();
-    let rows: Vec<(u8, Option<i32>)> = (0..=255).map(|it| (it, Some(i32::from(it)))).collect();
-    write(&store, &rows, &mut model);
+    let fixture = Fixture::new(1, 1);
+    let store = fixture.store("rows");
+    let mut model = fill(&store);
     assert_eq!(packed(&snapshot(&store), 256, 255), None);
     assert_eq!(packed(&snapshot(&store), 256, 256).as_ref(), Some(&model));
     write(&store, &[(7, Some(-7)), (9, None)], &mut model);
@@ -182,17 +190,15 @@ proptest! {
     fn an_edit_or_rollback_repacks_only_its_own_rows(
         edits in prop::collection::vec((changes(), any::<bool>()), 1..40),
     ) {
-        let directory = tempfile::tempdir().unwrap();
-        let store = Store::open(directory.path(), 1, &DbOptions::default()).unwrap();
-        let mut model = Model::new();
-        let rows: Vec<(u8, Option<i32>)> = (0..=255).map(|it| (it, Some(i32::from(it)))).collect();
-        write(&store, &rows, &mut model);
+        let fixture = Fixture::new(1, 1);
+        let store = fixture.store("rows");
+        let mut model = fill(&store);
         let large: Vec<_> = (0..100).map(|it| (it, Some(-1))).collect();
         let (mut snapshot, mut effort) = (snapshot(&store), usize::MAX);
         for (edit, is_rolled_back) in [(large, false)].into_iter().chain(edits) {
             let (mut later, before) = (Pending::default(), model.clone());
             for (number, value) in &edit {
-                later.set(key(*number), value.map(|it| Key::default().int4(it)).as_deref());
+                later.set(key(*number), encoded(*value).as_deref());
             }
             let replaced = snapshot.pending_mut().merge(&later);
             apply(&edit, &mut model);
@@ -211,13 +217,9 @@ proptest! {
 
 #[test]
 fn an_oversized_table_is_packed_only_once() {
-    let directory = tempfile::tempdir().unwrap();
-    let store = Store::open(directory.path(), 1, &DbOptions::default())
-        .unwrap()
-        .with_packed_limits(256 * 32, LOG_KEYS_MAX);
-    let mut model = Model::new();
-    let rows: Vec<(u8, Option<i32>)> = (0..=255).map(|it| (it, Some(i32::from(it)))).collect();
-    write(&store, &rows, &mut model);
+    let fixture = Fixture::new(1, 1);
+    let store = fixture.store("rows").with_packed_limits(256 * 32, LOG_KEYS_MAX);
+    let model = fill(&store);
     assert_eq!(packed(&snapshot(&store), 256, usize::MAX).as_ref(), Some(&model));
     assert_eq!(store.columns_bytes(), 0);
     assert_eq!(packed(&snapshot(&store), 256, usize::MAX), None);

@@ -21,7 +21,7 @@ use crate::layout::rows::{
 #[derive(Clone)]
 pub struct Snapshot(Arc<SnapshotInner>);
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 struct SnapshotInner {
     base: Base,
     // Changes on top of `base`: an open transaction's writes, or the reversals for a past state.
@@ -41,8 +41,9 @@ struct SnapshotInner {
 }
 
 /// The stored rows beneath a snapshot's pending changes. `Nothing` means that all rows are in memory.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) enum Base {
+    #[default]
     Nothing,
     Store(StoreSnapshot),
     /// The node has no projections, so every read fails.
@@ -58,25 +59,13 @@ impl fmt::Debug for Snapshot {
 impl Snapshot {
     /// Returns a snapshot of an empty database, without a feed.
     pub fn empty() -> Self {
-        let positions = Positions::default();
-        Self(Arc::new(SnapshotInner {
-            base: Base::Nothing,
-            pending: Pending::default(),
-            positions,
-            newest: Timestamp::default(),
-            as_of: None,
-            is_transaction_base: false,
-            committed: None,
-            feed: None,
-            plan: None,
-        }))
+        Self(Arc::default())
     }
 
     /// Returns the snapshot of a node without projections. Reads of its rows fail, and those of `feed` must fail too.
     pub(crate) fn absent(feed: Arc<dyn Feed>) -> Self {
         let base = Base::Absent(Arc::default());
-        let feed = Some(feed);
-        Self(Arc::new(SnapshotInner { base, feed, ..SnapshotInner::clone(&Self::empty().0) }))
+        Self(Arc::new(SnapshotInner { base, feed: Some(feed), ..SnapshotInner::default() }))
     }
 
     /// Returns the state of a node without projections, if this is its snapshot.
@@ -94,17 +83,8 @@ impl Snapshot {
         newest: Timestamp,
         feed: Arc<dyn Feed>,
     ) -> Self {
-        Self(Arc::new(SnapshotInner {
-            base: Base::Store(rows),
-            pending: Pending::default(),
-            positions,
-            newest,
-            as_of: None,
-            is_transaction_base: false,
-            committed: None,
-            feed: Some(feed),
-            plan: None,
-        }))
+        let (base, feed) = (Base::Store(rows), Some(feed));
+        Self(Arc::new(SnapshotInner { base, positions, newest, feed, ..SnapshotInner::default() }))
     }
 
     /// Returns this snapshot without the uncommitted events of an open transaction.
@@ -120,14 +100,10 @@ impl Snapshot {
         let SnapshotInner { base, positions, newest, feed, .. } = &*self.0;
         Self(Arc::new(SnapshotInner {
             base: base.clone(),
-            pending: Pending::default(),
             positions: positions.clone(),
             newest: *newest,
-            as_of: None,
-            is_transaction_base: false,
-            committed: None,
             feed: feed.clone(),
-            plan: None,
+            ..SnapshotInner::default()
         }))
     }
 
@@ -179,19 +155,6 @@ impl Snapshot {
     /// Returns the in-memory changes within a range, in key order. A `None` value is a deletion.
     pub fn own(&self, range: &Range) -> impl Iterator<Item = (&Key, Option<&[u8]>)> {
         self.0.pending.range(range)
-    }
-
-    /// Returns this snapshot with rows overwritten, or deleted where the value is `None`.
-    #[cfg(test)]
-    pub(crate) fn with_rows(&self, rows: impl Iterator<Item = (Key, Option<Key>)>) -> Self {
-        let mut state = SnapshotInner::clone(&self.0);
-        for (key, value) in rows {
-            match value {
-                Some(value) => state.pending.put(key, &value),
-                None => state.pending.delete(key),
-            }
-        }
-        Self(Arc::new(state))
     }
 
     /// Returns the approximate size of the in-memory changes, in bytes.

@@ -1,7 +1,6 @@
 //! The caches that belong to one store snapshot. All statements share a snapshot until the next write, and its rows
 //! never change, so these caches need no invalidation.
 
-use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -9,8 +8,8 @@ use rotabase_engine::threshold::Threshold;
 use rotabase_values::Datum;
 
 use crate::layout::count::Count;
-use crate::layout::key::{Key, table};
-use crate::layout::rows::{Direction, Range, ReadRows, Result, Visitor};
+use crate::layout::key::table;
+use crate::layout::rows::{Direction, Range, ReadRows, Result, Visitor, break_if};
 use crate::packed::{View, gallop};
 
 /// The tables that are usually small enough to copy, each with a count that is at least its number of rows.
@@ -146,18 +145,14 @@ impl SmallTable {
 
         let mut rows = TableRows::default();
         let mut is_complete = true;
-        store.visit(
-            &Range::prefix(Key::table(prefix)),
-            Direction::Forward,
-            &mut |key, value| {
-                let start = rows.bytes.len();
-                rows.bytes.extend_from_slice(key);
-                rows.bytes.extend_from_slice(value);
-                rows.offsets.push([start, start + key.len(), rows.bytes.len()]);
-                is_complete = rows.bytes.len() <= SMALL_TABLE_BYTES_MAX.get();
-                Ok(if is_complete { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
-            },
-        )?;
+        store.visit(&Range::table(prefix), Direction::Forward, &mut |key, value| {
+            let start = rows.bytes.len();
+            rows.bytes.extend_from_slice(key);
+            rows.bytes.extend_from_slice(value);
+            rows.offsets.push([start, start + key.len(), rows.bytes.len()]);
+            is_complete = rows.bytes.len() <= SMALL_TABLE_BYTES_MAX.get();
+            Ok(break_if(!is_complete))
+        })?;
         Ok(self.rows.get_or_init(|| is_complete.then_some(rows)).as_ref())
     }
 }
@@ -185,9 +180,12 @@ impl TableRows {
 
 #[cfg(test)]
 mod tests {
+    use std::ops::ControlFlow;
+
     use proptest::prelude::*;
 
     use super::*;
+    use crate::layout::key::Key;
     use crate::layout::rows::MemoryRows;
 
     fn key(number: u8) -> Key {

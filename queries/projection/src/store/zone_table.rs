@@ -5,7 +5,6 @@
 //! Writes are [numbered](super::write_numbers). A write that changes airports announces that before
 //! it starts. Zones read from one snapshot are valid for another if both snapshots contain the last such write.
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
@@ -15,9 +14,9 @@ use rotabase_values::datetime::zone;
 use rustc_hash::FxHashMap;
 
 use super::write_numbers::Invalidation;
-use crate::layout::key::{Key, table};
+use crate::layout::key::table;
 use crate::layout::row::AirportRow;
-use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::layout::rows::{Range, ReadRows, Result};
 
 /// The time zone of each airport that has one. The 26^3 possible airport codes bound its size.
 pub(crate) type Zones = FxHashMap<AirportCode, TimeZone>;
@@ -56,13 +55,12 @@ impl ZoneTable {
 /// Reads the time zones of all airports.
 pub(super) fn read_zones(rows: &impl ReadRows) -> Result<Zones> {
     let mut zones = Zones::default();
-    let airports = Range::prefix(Key::table(table::AIRPORTS));
-    rows.visit(&airports, Direction::Forward, &mut |key, value| {
+    rows.each(&Range::table(table::AIRPORTS), |key, value| {
         let row = AirportRow::decode(key, value)?;
         if let Some(zone) = row.time_zone.as_ref().and_then(zone_of) {
             zones.insert(row.code, zone);
         }
-        Ok(ControlFlow::Continue(()))
+        Ok(())
     })?;
     Ok(zones)
 }

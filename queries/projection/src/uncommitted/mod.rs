@@ -65,36 +65,13 @@ pub(super) fn fold_uncommitted<B: ReadRows>(
 impl Snapshot {
     /// Returns this snapshot with uncommitted events applied on top, so that a transaction sees its own writes. The
     /// `events` relation does not include them.
-    pub fn with(
-        &self,
-        timestamp: Timestamp,
-        events: &[(AggregateId, Version, Event)],
-    ) -> Result<Self> {
-        self.clone().with_more(timestamp, events)
+    pub fn with(&self, timestamp: Timestamp, events: &[Uncommitted]) -> Result<Self> {
+        self.clone().with_more_checked(timestamp, events, &mut FoldCaches::default(), &mut |_| true)
     }
 
-    /// Like [`Self::with`], but avoids copying the earlier uncommitted changes if this is the only handle to the
-    /// snapshot.
-    pub fn with_more(
-        self,
-        timestamp: Timestamp,
-        events: &[(AggregateId, Version, Event)],
-    ) -> Result<Self> {
-        self.with_more_cached(timestamp, events, &mut FoldCaches::default())
-    }
-
-    /// Like [`Self::with_more`], but does not reread the rows in `caches`. They must be empty, or come from the call
-    /// that returned this snapshot.
-    pub fn with_more_cached(
-        self,
-        timestamp: Timestamp,
-        events: &[(AggregateId, Version, Event)],
-        caches: &mut FoldCaches,
-    ) -> Result<Self> {
-        self.with_more_checked(timestamp, events, caches, &mut |_| true)
-    }
-
-    /// Like [`Self::with_more_cached`], but fails once `check` returns false.
+    /// Like [`Self::with`], but fails once `check` returns false. It does not copy the earlier uncommitted changes if
+    /// this is the only handle to the snapshot, and does not reread the rows in `caches`. They must be empty, or come
+    /// from the call that returned this snapshot.
     pub fn with_more_checked(
         mut self,
         timestamp: Timestamp,
@@ -192,15 +169,11 @@ mod tests {
     use std::collections::BTreeSet;
 
     use proptest::prelude::*;
-    use rotabase_engine::db::DbOptions;
-    use rotabase_model::{Action, Happened, MemoryFeed, Model, actions};
+    use rotabase_model::{Action, Happened, Model, actions};
     use rotabase_test_size::sized;
 
     use super::*;
-    use crate::follower::Follower;
-    use crate::history::Retention;
-    use crate::projections::tests::contents;
-    use crate::store::Store;
+    use crate::tests::{Fixture, contents};
 
     const NOW: Timestamp = Timestamp(1 << 40);
 
@@ -268,13 +241,11 @@ mod tests {
                 // The transaction's events are not valid after the concurrent ones.
                 return Ok(());
             }
-            let (directory, feed) = (tempfile::tempdir().unwrap(), MemoryFeed::new(3, 2));
-            let store = Store::open(directory.path(), 3, &DbOptions::default()).unwrap();
-            let mut follower = Follower::open(store, feed.as_feed(), Retention::default()).unwrap();
+            let fixture = Fixture::new(3, 2);
+            let mut follower = fixture.follower("rows");
             let mut commit = |happened: &[Happened]| {
-                feed.append(happened);
-                while follower.step().unwrap() {}
-                follower.snapshot()
+                fixture.feed.append(happened);
+                follower.catch_up()
             };
             let concurrent = events_after(&[&history], &others);
             let (base, newest) = (commit(&events_after(&[], &history)), commit(&concurrent));

@@ -67,7 +67,7 @@ impl Snapshot {
         let caches = &mut FoldCaches::default();
         let rows = fold_uncommitted(rows, self.newest(), events, caches, &mut |_| true)?;
         let changes = &rows.pending;
-        let periods = Range::prefix(Key::table(table::MAINTENANCE));
+        let periods = Range::table(table::MAINTENANCE);
         let periods: Vec<Key> = changes.range(&periods).map(|(key, _)| key.clone()).collect();
         for airplane in AirplaneMaintenance::read_changed(self, &rows, &periods) {
             let (before, after) = airplane?;
@@ -75,10 +75,9 @@ impl Snapshot {
         }
         let mut added = Vec::new();
         let mut ended = BTreeSet::new();
-        let tables: Vec<_> =
-            Kind::with_rows().map(|it| Range::prefix(Key::table(it.table))).collect();
+        let tables: Vec<_> = Kind::with_rows().map(|it| Range::table(it.table)).collect();
         for (key, value) in tables.iter().flat_map(|table| changes.range(table)) {
-            let was = self.get(key, |value| Violation::decode(key, value))?;
+            let was = self.row(key, Violation::decode)?;
             ended.extend(was.as_ref().map(Identity::of));
             added.extend(value.map(|value| Violation::decode(key, value)).transpose()?);
         }

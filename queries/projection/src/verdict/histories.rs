@@ -135,7 +135,7 @@ impl Histories {
         table: u8,
         mut visit: impl FnMut(&[Subject]) -> Result<()>,
     ) -> Result<()> {
-        let mut left = Range::prefix(Key::table(table));
+        let mut left = Range::table(table);
         let decode = |key: &[u8], _: &[u8]| Subject::read(&mut Fields(key));
         while !left.is_empty() {
             self.limits.check()?;

@@ -461,7 +461,7 @@ fn add_rotations_at(
         }
     }
 
-    let continuity = Range::prefix(Key::table(table::CONTINUITY));
+    let continuity = Range::table(table::CONTINUITY);
     histories.scan([continuity], TurnViolation::decode, |violation| {
         if airports.contains(&violation.airport) {
             rotations.insert(violation.rotation)?;

@@ -13,7 +13,7 @@ use crate::history::state::{
 };
 use crate::history::{Subject, extents};
 use crate::layout::days::Days;
-use crate::layout::key::{Key, table};
+use crate::layout::key::table;
 use crate::layout::row::{AirplaneRow, AirportRow, LegRow, RotationRow};
 use crate::layout::rows::{Range, ReadRows, Result, all};
 use crate::lookup::flights::read_filing;
@@ -33,7 +33,7 @@ pub(super) fn verify(
     at: Timestamp,
     differs: &mut dyn FnMut(String),
 ) -> Result<()> {
-    let mut unread = Range::prefix(Key::table(table::LEGS));
+    let mut unread = Range::table(table::LEGS);
     while !unread.is_empty() {
         let legs = rows.chunk(&mut unread, TOGETHER_MAX.get(), LegRow::decode)?;
         let then = then(rows, feed, legs.iter().map(|row| Subject::Leg(row.leg.id)), at)?;
@@ -88,7 +88,7 @@ pub(super) fn verify(
     let tables: [(u8, &StateDecoder); 2] =
         [(table::ROTATIONS, &rotation), (table::FILINGS, &filing)];
     for (table, decode) in tables {
-        let mut unread = Range::prefix(Key::table(table));
+        let mut unread = Range::table(table);
         while !unread.is_empty() {
             let states = rows.chunk(&mut unread, TOGETHER_MAX.get(), decode)?;
             compare(rows, feed, &states.into_iter().collect(), at, differs)?;

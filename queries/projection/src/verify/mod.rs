@@ -5,7 +5,6 @@ pub(crate) mod recompute;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
-use std::ops::ControlFlow;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::Registration;
@@ -14,7 +13,7 @@ use rotabase_engine::threshold::Threshold;
 use crate::layout::count::Count;
 use crate::layout::key::{Key, table};
 use crate::layout::row::{AirplaneRow, LegRow, RotationLeg, RotationRow, Sharing};
-use crate::layout::rows::{Direction, MemoryRows, Range, ReadRows, Result, all};
+use crate::layout::rows::{MemoryRows, Range, ReadRows, Result, all};
 use crate::lookup::flights::filed_id_keys;
 use crate::lookup::leg_ids::HiddenLeg;
 use crate::lookup::{legs_of_rotations, scenarios};
@@ -114,14 +113,14 @@ pub(crate) fn check(source: &impl ReadRows) -> Result<Report> {
     let (mut report, mut digests) = (Report::default(), Digests::new());
     let mut table_rows = [0; 256];
     let everything = Range { from: Key::default(), to: None };
-    source.visit(&everything, Direction::Forward, &mut |key, value| {
+    source.each(&everything, |key, value| {
         report.rows += 1;
         let table = key.first().copied().unwrap_or_default();
         table_rows[usize::from(table)] += 1;
         if INDEXES.contains(&table) {
             digests.add(key, value, u64::wrapping_sub);
         }
-        Ok(ControlFlow::Continue(()))
+        Ok(())
     })?;
 
     if maintained(source)? != recomputed(source)? || !maintenance_agrees(source)? {
@@ -140,10 +139,7 @@ fn each_row<T>(
     decode: impl Fn(&[u8], &[u8]) -> Result<T>,
     mut take: impl FnMut(T),
 ) -> Result<()> {
-    source.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |key, value| {
-        take(decode(key, value)?);
-        Ok(ControlFlow::Continue(()))
-    })
+    source.each(&Range::table(table), |key, value| decode(key, value).map(&mut take))
 }
 
 /// The sums of the hashes of index entries, in groups by key.
@@ -197,9 +193,9 @@ fn check_indexes(source: &impl ReadRows, mut digests: Digests, report: &mut Repo
 
 fn stored_entries(source: &impl ReadRows, stored: &mut EntrySink<'_>) -> Result<()> {
     INDEXES.into_iter().try_for_each(|table| {
-        source.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |key, value| {
+        source.each(&Range::table(table), |key, value| {
             stored(key, value);
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })
     })
 }
@@ -259,8 +255,7 @@ fn expect_assignments(source: &impl ReadRows, expect: &mut EntrySink<'_>) -> Res
     for (&assigned, legs) in assignments.iter().zip(legs) {
         let AssignedRotation { registration, rotation, .. } = assigned;
         let legs = legs?;
-        let ends = legs.first().zip(legs.last());
-        let ends = ends.map(|(first, last)| Ends { first: *first, last: *last });
+        let ends = Ends::of(legs.first().copied(), legs.last().copied());
         let is_taken = !taken.insert(rotation);
         let row = AssignedRotation { ends, is_taken, ..assigned };
         expect(&row.key(), &row.encode());
@@ -279,8 +274,7 @@ fn expect_assignments(source: &impl ReadRows, expect: &mut EntrySink<'_>) -> Res
 fn expect_steps(source: &impl ReadRows, expect: &mut EntrySink<'_>) -> Result<()> {
     let mut steps: BTreeMap<Registration, BTreeSet<Key>> = BTreeMap::new();
     for kind in Kind::by_rotation() {
-        let all = Range::prefix(Key::table(kind.table));
-        source.visit(&all, Direction::Forward, &mut |key, value| {
+        source.each(&Range::table(kind.table), |key, value| {
             let airplane = match Violation::decode(key, value)? {
                 Violation::Turn(it) => it.step_of(),
                 Violation::Airplane(it) => Some(it.registration),
@@ -289,7 +283,7 @@ fn expect_steps(source: &impl ReadRows, expect: &mut EntrySink<'_>) -> Result<()
             if let Some(registration) = airplane {
                 steps.entry(registration).or_default().insert(Key::from(key));
             }
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })?;
     }
     for (registration, keys) in steps {

@@ -144,13 +144,12 @@ fn designator_violations(rows: &impl ReadRows, rotation: RotationId) -> Result<V
     let legs = rotation_legs(rows, rotation)?;
     if shared <= u64::try_from(legs.len()).unwrap_or(u64::MAX).saturating_mul(SHARED_A_LEG.get()) {
         let legs: BTreeSet<LegId> = legs.iter().map(|leg| leg.id).collect();
-        let all = Range::prefix(Key::table(table::DESIGNATOR));
-        rows.visit(&all, Direction::Forward, &mut |key, value| {
+        rows.each(&Range::table(table::DESIGNATOR), |key, value| {
             let violation = Violation::decode(key, value)?;
             if legs.contains(&violation.leg()) {
                 violations.push(violation);
             }
-            Ok(ControlFlow::Continue(()))
+            Ok(())
         })?;
         return Ok(violations);
     }

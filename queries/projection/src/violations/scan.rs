@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::kind::Kind;
 use super::violation::Violation;
-use crate::layout::key::{Key, table};
+use crate::layout::key::table;
 use crate::layout::rows::{Direction, Range, ReadRows, Result};
 use crate::rules::maintenance_rows::AirplaneMaintenance;
 
@@ -38,7 +38,7 @@ impl ViolationScan {
 
     /// Starts a scan of these tables, in this order.
     pub fn of_tables(tables: impl DoubleEndedIterator<Item = u8>) -> Self {
-        let left = tables.rev().map(|table| (table, Range::prefix(Key::table(table)))).collect();
+        let left = tables.rev().map(|table| (table, Range::table(table))).collect();
         Self { left, of_airplane: Box::new(std::iter::empty()) }
     }
 

@@ -9,10 +9,10 @@ use rotabase_engine::schedule::{Event, Leg, LegId};
 use rotabase_engine::threshold::Threshold;
 use smallvec::SmallVec;
 
-use super::LegEvent;
 use super::designators::{DesignatorChange, DesignatorLegKey, former_holder_key};
-use super::event_refs::{EventRef, EventRefs, PREFETCH_LEGS, by_subject, prefetch};
+use super::event_refs::{EventRef, PREFETCH_LEGS, by_subject, prefetch, work_items};
 use super::rotations::LegMove;
+use super::{owner_of, read_event};
 use crate::fold::Fold;
 use crate::layout::count::Count;
 use crate::layout::key::{Key, LegKey, int8_bytes, leg_key, table};
@@ -145,12 +145,13 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     pub(super) fn fold_claims(
         &mut self,
         entries: &[CommittedEntry],
-        events: &EventRefs,
+        events: &[EventRef],
     ) -> Result<IndexChanges> {
         let base = &self.rows.base;
         let crew = threads_for(events.len());
-        let pieces = events.pieces(EVENTS_AT_ONCE.get().min(events.len().div_ceil(crew.threads())));
-        let claimed = crew.each(pieces, |piece| LegClaimChanges::of(base, entries, piece));
+        let size = EVENTS_AT_ONCE.get().min(events.len().div_ceil(crew.threads()));
+        let claimed =
+            crew.each(work_items(events, size), |piece| LegClaimChanges::of(base, entries, piece));
         let claimed = claimed.into_iter().collect::<Result<Vec<LegClaimChanges>>>()?;
         let mut follows =
             IndexChanges::with_capacity(claimed.iter().map(|claimed| &claimed.follows));
@@ -193,11 +194,11 @@ impl LegClaimChanges {
             let mut after = before.clone();
             for event in leg.events {
                 let (entry, ordinal) = event.place();
-                let LegEvent { owner, timestamp, event } =
-                    LegEvent::read(&entries[entry], ordinal)?;
+                let (aggregate, event) = read_event(&entries[entry], ordinal)?;
+                let owner = owner_of(&aggregate)?;
                 let former = after.losing_designator(owner, &event).map(former_holder_key);
                 claimed.follows.former_holders.extend(former);
-                after.apply(owner, timestamp, &event);
+                after.apply(owner, entries[entry].entry.timestamp, &event);
             }
             claimed.change(leg, &before, &after);
         }
@@ -287,7 +288,11 @@ impl IndexChanges {
     /// Records the index changes for a leg whose visible row changes from `was` to `is`.
     fn change(&mut self, was: Option<&LegRow>, is: Option<&LegRow>) {
         let departure = |row: &LegRow| departure_key(&row.leg);
-        differ(was.map(departure), is.map(departure), &mut self.departures);
+        let (old, new) = (was.map(departure), is.map(departure));
+        if old != new {
+            self.departures.extend(old.map(|key| (key, false)));
+            self.departures.extend(new.map(|key| (key, true)));
+        }
         let sharer = |row: &LegRow| (row.leg.designator, row.leg.id);
         if was.map(sharer) != is.map(sharer) {
             self.sharers.extend(was.map(|row| DesignatorChange::of(&row.leg, false)));
@@ -300,14 +305,6 @@ impl IndexChanges {
             self.places.extend(was.map(|leg| LegMove { leg, is_insertion: false }));
             self.places.extend(is.map(|leg| LegMove { leg, is_insertion: true }));
         }
-    }
-}
-
-/// Records the removal of `was` and the insertion of `is`, unless they are equal.
-fn differ<K: Copy + PartialEq>(was: Option<K>, is: Option<K>, changes: &mut Vec<(K, bool)>) {
-    if was != is {
-        changes.extend(was.map(|key| (key, false)));
-        changes.extend(is.map(|key| (key, true)));
     }
 }
 

@@ -253,11 +253,7 @@ fn run_of_keys<const N: usize>(mut keys: Vec<([u8; N], bool)>) -> SortedChanges 
     keys.sort_unstable_by_key(|(key, comes)| (in_order(key), *comes));
     let mut run = SortedChanges::with_capacity(keys.len(), keys.len() * N);
     for (key, comes) in &keys {
-        if *comes {
-            run.put(key, &[]);
-        } else {
-            run.delete(key);
-        }
+        run.add((key, comes.then_some(&[])));
     }
     run
 }

@@ -4,7 +4,7 @@ use rotabase_engine::entry::{CommittedEntry, StoredEvent};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use crate::resources::parallel::{pieces, sort_parallel};
+use crate::resources::parallel::pieces;
 
 /// The number of legs whose events are prefetched at a time: few enough to stay in the CPU cache until they are read.
 pub(super) const PREFETCH_LEGS: Threshold = Threshold::new(256, 1);
@@ -21,6 +21,13 @@ pub(super) struct EventRef {
 }
 
 impl EventRef {
+    /// Creates a reference to event `ordinal` of entry `entry`.
+    pub(super) fn new(subject: Uuid, entry: usize, ordinal: usize) -> Self {
+        let entry = u32::try_from(entry).expect("the entry number fits in u32");
+        let ordinal = u32::try_from(ordinal).expect("below ENTRY_EVENTS_MAX");
+        Self { subject: subject.as_u64_pair(), entry, ordinal }
+    }
+
     /// Returns the id of the leg.
     pub(super) fn subject(&self) -> Uuid {
         Uuid::from_u64_pair(self.subject.0, self.subject.1)
@@ -39,40 +46,9 @@ impl EventRef {
     }
 }
 
-/// A list of event references.
-#[derive(Debug, Default)]
-pub(super) struct EventRefs(Vec<EventRef>);
-
-impl EventRefs {
-    /// Creates an empty list with capacity for `events` references.
-    pub(super) fn with_capacity(events: usize) -> Self {
-        Self(Vec::with_capacity(events))
-    }
-
-    /// Appends the references to later entries.
-    pub(super) fn append(&mut self, Self(mut later): Self) {
-        self.0.append(&mut later);
-    }
-
-    /// Adds a reference to event `ordinal` of entry `entry`.
-    pub(super) fn push(&mut self, subject: Uuid, entry: usize, ordinal: usize) {
-        let entry = u32::try_from(entry).expect("the entry number fits in u32");
-        let ordinal = u32::try_from(ordinal).expect("below ENTRY_EVENTS_MAX");
-        self.0.push(EventRef { subject: subject.as_u64_pair(), entry, ordinal });
-    }
-
-    pub(super) fn sort(&mut self) {
-        sort_parallel(&mut self.0, |event| *event);
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.0.len()
-    }
-
-    /// Splits the sorted list into pieces of about `events` references, without splitting a subject's events.
-    pub(super) fn pieces(&self, events: usize) -> Vec<&[EventRef]> {
-        pieces(&self.0, events, |a, b| a.subject == b.subject)
-    }
+/// Splits sorted references into pieces of about `size`, without splitting a subject's events.
+pub(super) fn work_items(events: &[EventRef], size: usize) -> Vec<&[EventRef]> {
+    pieces(events, size, |a, b| a.subject == b.subject)
 }
 
 /// Groups sorted references by subject.

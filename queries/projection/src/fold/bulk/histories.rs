@@ -4,7 +4,7 @@ use rotabase_engine::schedule::RotationId;
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use super::event_refs::{EventRef, EventRefs, by_subject};
+use super::event_refs::{EventRef, by_subject, work_items};
 use crate::history::{EventPlace, of_legs};
 use crate::layout::key::table;
 use crate::resources::parallel::{sort_parallel, threads_for};
@@ -18,8 +18,8 @@ const EVENTS_AT_ONCE: Threshold = Threshold::new(if cfg!(test) { 8 } else { 1 <<
 
 /// Returns one history row for each of the `events`, which are sorted by leg. `starts` holds the log location of each
 /// entry's first event.
-pub(super) fn leg_histories(starts: &[EventPlace], events: EventRefs) -> Vec<SortedChanges> {
-    threads_for(events.len()).each(events.pieces(EVENTS_AT_ONCE.get()), |piece| {
+pub(super) fn leg_histories(starts: &[EventPlace], events: Vec<EventRef>) -> Vec<SortedChanges> {
+    threads_for(events.len()).each(work_items(&events, EVENTS_AT_ONCE.get()), |piece| {
         let mut run = SortedChanges::with_capacity(piece.len(), piece.len() * KEY_BYTES);
         let mut places = Vec::new();
         for events in by_subject(piece) {

@@ -34,11 +34,10 @@ mod histories;
 mod rotations;
 mod violations;
 
-use event_refs::EventRefs;
+use event_refs::EventRef;
 use histories::{RotationEvents, leg_histories, rotation_histories};
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
-use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AggregateId, Event, RotationId, Schedule, leg_of_event};
 use rustc_hash::FxHashMap;
 
@@ -49,7 +48,7 @@ use crate::layout::days::Days;
 use crate::layout::key::Key;
 use crate::layout::row::{LegOwner, RotationRow, corrupted, undecoded};
 use crate::layout::rows::{ReadRows, Result};
-use crate::resources::parallel::threads_for;
+use crate::resources::parallel::{sort_parallel, threads_for};
 use crate::store::batch::Batched;
 
 /// The number of work items per thread when scanning entries. Several are needed because entries differ in size.
@@ -72,7 +71,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         for (aggregate, version) in versions.into_iter().collect::<Vec<_>>() {
             self.set_version(aggregate, version);
         }
-        legs.sort();
+        sort_parallel(&mut legs, |event| *event);
         let follows = self.fold_claims(&entries, &legs)?;
         let starts: Vec<EventPlace> = entries.iter().map(|it| EventPlace::of(it, 0)).collect();
         // Free the entries early: they take most of the memory.
@@ -113,7 +112,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     /// of legs are applied later, so legs that return to the same positions would otherwise not be counted.
     fn keep_order(&mut self, rotation: RotationId) -> Result<()> {
         let key = Key::rotation(rotation);
-        let before = self.rows.base.get(&key, |value| RotationRow::decode(&key, value))?;
+        let before = self.rows.base.row(&key, RotationRow::decode)?;
         let (Some(before), Some(row)) = (before, self.rotation(rotation)?) else { return Ok(()) };
         let RotationRow { legs, first_departure, last_arrival, .. } = before;
         self.put_rotation(RotationRow { legs, first_departure, last_arrival, ..row });
@@ -125,7 +124,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
 #[derive(Debug, Default)]
 struct ClassifiedEvents<'e> {
     /// The leg events, keyed by leg.
-    legs: EventRefs,
+    legs: Vec<EventRef>,
     /// The leg events that rotations emitted.
     of_rotations: Vec<RotationEvents>,
     /// The days of the legs in those events.
@@ -145,10 +144,10 @@ impl<'e> ClassifiedEvents<'e> {
         let pieces = entries.chunks(piece).enumerate();
         let gathered =
             crew.each(pieces.collect(), |(number, few)| ClassifiedEvents::of(number * piece, few));
-        let mut all = Self { legs: EventRefs::with_capacity(events), ..Self::default() };
+        let mut all = Self { legs: Vec::with_capacity(events), ..Self::default() };
         for of_piece in gathered {
-            let Self { legs, mut of_rotations, mut days, mut others, versions } = of_piece?;
-            all.legs.append(legs);
+            let Self { mut legs, mut of_rotations, mut days, mut others, versions } = of_piece?;
+            all.legs.append(&mut legs);
             all.of_rotations.append(&mut of_rotations);
             all.days.append(&mut days);
             all.others.append(&mut others);
@@ -175,7 +174,7 @@ impl<'e> ClassifiedEvents<'e> {
                         continue;
                     };
 
-                    gathered.legs.push(leg.0, number, ordinal);
+                    gathered.legs.push(EventRef::new(leg.0, number, ordinal));
                     if let Some(rotation) = owner_of(&id)?.rotation() {
                         gathered.add_to_rotation(rotation, EventPlace::of(committed, ordinal));
                         let event = Schedule::decode_event(stored.kind, stored.payload)
@@ -208,22 +207,6 @@ impl<'e> ClassifiedEvents<'e> {
     }
 }
 
-/// A decoded leg event with the aggregate that emitted it.
-#[derive(Debug)]
-struct LegEvent {
-    owner: LegOwner,
-    timestamp: Timestamp,
-    event: Event,
-}
-
-impl LegEvent {
-    /// Decodes the leg event at index `ordinal` of an entry.
-    fn read(committed: &CommittedEntry, ordinal: usize) -> Result<Self> {
-        let (id, event) = read_event(committed, ordinal)?;
-        Ok(Self { owner: owner_of(&id)?, timestamp: committed.entry.timestamp, event })
-    }
-}
-
 /// Decodes the event at index `ordinal` of an entry, and its aggregate id.
 fn read_event(committed: &CommittedEntry, ordinal: usize) -> Result<(AggregateId, Event)> {
     let stored = committed.entry.events.at(ordinal);
@@ -233,14 +216,6 @@ fn read_event(committed: &CommittedEntry, ordinal: usize) -> Result<(AggregateId
 }
 
 fn owner_of(aggregate: &AggregateId) -> Result<LegOwner> {
-    match aggregate {
-        AggregateId::Flight(flight) => Ok(LegOwner::Flight(*flight)),
-        AggregateId::Rotation(rotation) => Ok(LegOwner::Rotation(*rotation)),
-        AggregateId::Airport(_)
-        | AggregateId::Airplane(_)
-        | AggregateId::IdempotencyKey(_)
-        | AggregateId::Scenario(_) => {
-            Err(corrupted("a leg event belongs to neither a rotation nor a flight"))
-        }
-    }
+    LegOwner::of(aggregate)
+        .ok_or_else(|| corrupted("a leg event belongs to neither a rotation nor a flight"))
 }

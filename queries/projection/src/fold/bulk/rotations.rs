@@ -110,10 +110,6 @@ impl Reordered {
     }
 }
 
-fn ends_of(first: Option<RotationLeg>, last: Option<RotationLeg>) -> Option<Ends> {
-    first.zip(last).map(|(first, last)| Ends { first, last })
-}
-
 /// Returns a leg's sort key: rotation, departure and id.
 pub(super) fn order(leg: &RotationLeg) -> (u128, i64, u128) {
     (leg.rotation.0.as_u128(), leg.departure.0, leg.id.0.as_u128())
@@ -185,8 +181,8 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
                 self.replace_pairs(ends, begins, &mut violations)?;
 
                 // After the merge, `was_before` is the last leg of the old order.
-                let was = ends_of(reordered.was_first, reordered.was_before);
-                let is = ends_of(reordered.first, reordered.last);
+                let was = Ends::of(reordered.was_first, reordered.was_before);
+                let is = Ends::of(reordered.first, reordered.last);
                 let has_ends = reordered.skipped == 0 || was != is;
                 if has_ends {
                     self.ends_replaced(rotation, was, is)?;
@@ -198,7 +194,9 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
                 }
             }
         }
-        self.push_violations(violations);
+        for run in violations {
+            self.rows.batch.push_run(run);
+        }
         Ok(())
     }
 

@@ -71,11 +71,4 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     fn with_minimum<'p>(&mut self, pair: Option<&'p Pair>) -> Result<Option<PairWithMinimum<'p>>> {
         pair.map(|pair| Ok((pair, self.minimum_after(&pair.0)?))).transpose()
     }
-
-    /// Adds the accumulated violation changes to the batch.
-    pub(super) fn push_violations(&mut self, violations: ViolationChanges) {
-        for run in violations {
-            self.rows.batch.push_run(run);
-        }
-    }
 }

@@ -4,7 +4,6 @@
 //! a RocksDB iterator seeks in every file. The copies belong to one RocksDB snapshot, beneath the write buffer's runs. No
 //! write changes them, and each flush starts an empty cache. The values keep their checksums.
 
-use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -14,7 +13,7 @@ use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
 use crate::layout::key::{Key, table};
-use crate::layout::rows::{Direction, Range, Result};
+use crate::layout::rows::{Direction, Range, Result, break_if};
 use crate::store::sorted_changes::SortedChanges;
 
 /// The size at which the cache takes no further rotation, in bytes: about 230,000 legs.
@@ -120,18 +119,11 @@ impl RotationCache {
 
         let rows_max = searches * LEGS_PER_SEARCH.get();
         let mut scanned = SortedChanges::default();
-        scan(
-            &Range::prefix(Key::from(prefix.as_slice())),
-            Direction::Forward,
-            &mut |key, value| {
-                scanned.put(key, value);
-                if scanned.len() > rows_max {
-                    ControlFlow::Break(())
-                } else {
-                    ControlFlow::Continue(())
-                }
-            },
-        )?;
+        let all = Range::prefix(Key::from(prefix.as_slice()));
+        scan(&all, Direction::Forward, &mut |key, value| {
+            scanned.put(key, value);
+            break_if(scanned.len() > rows_max)
+        })?;
         if scanned.len() > rows_max {
             return Ok(None);
         }
@@ -159,6 +151,7 @@ fn searched_rotation(range: &Range) -> Option<(Prefix, &Key)> {
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
+    use std::ops::ControlFlow;
 
     use super::*;
 

@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use rotabase_engine::db::{
-    self, Db, DbSnapshot, Family, KeyRange, RangeVisitor, ScanVisitor, WalkVisitor,
+    Db, DbSnapshot, Family, KeyRange, RangeVisitor, ScanVisitor, WalkVisitor,
 };
 use rotabase_engine::memory_scale::MemoryScale;
 
@@ -104,10 +104,6 @@ impl Stored {
         let (Self::Snapshot(_, family, _) | Self::Current(_, family)) = self;
         let upper = range.to.as_ref().map(|to| to.to_vec());
         let range = KeyRange { family: *family, lower: range.from.to_vec(), upper };
-        let direction = match direction {
-            Direction::Forward => db::Direction::Forward,
-            Direction::Backward => db::Direction::Backward,
-        };
         match self {
             Self::Snapshot(rows, ..) => rows.scan(&range, direction, visit),
             Self::Current(rows, _) => rows.scan(&range, direction, visit),

@@ -10,7 +10,8 @@ use rotabase_test_size::sized;
 use super::*;
 use crate::layout::key::{Key, table};
 use crate::layout::rows::{Direction, MemoryRows, Range, ReadRows, WriteRows};
-use crate::store::batch::Batch;
+use crate::store::batch::{Batch, Batched};
+use crate::tests::scan;
 
 /// The number of distinct keys.
 const KEYS: u8 = 120;
@@ -34,21 +35,23 @@ fn open(path: &Path) -> WriteBuffer {
     WriteBuffer::new(db, family, &options)
 }
 
-fn write(buffer: &WriteBuffer, model: &mut MemoryRows, changes: &Changes) -> Result<()> {
-    let mut batch = Batch::default();
-    for (number, value) in changes {
-        match value {
-            Some(value) => {
-                batch.put(key(*number), &[*value]);
-                model.put(key(*number), &[*value]);
-            }
-            None => {
-                batch.delete(key(*number));
-                model.delete(key(*number));
-            }
-        }
+/// Writes one batch to the buffer and to the model.
+fn write_rows(
+    buffer: &WriteBuffer,
+    model: &mut MemoryRows,
+    changes: impl Iterator<Item = (Key, Option<u8>)>,
+) -> Result<()> {
+    let mut batched = Batched::new(MemoryRows::new());
+    for (key, value) in changes {
+        let value = value.as_ref().map(std::slice::from_ref);
+        batched.set(key.clone(), value);
+        model.set(key, value);
     }
-    buffer.write(batch.take_tables())
+    buffer.write(batched.batch.take_tables())
+}
+
+fn write(buffer: &WriteBuffer, model: &mut MemoryRows, changes: &Changes) -> Result<()> {
+    write_rows(buffer, model, changes.iter().map(|(number, value)| (key(*number), *value)))
 }
 
 /// Reads `rows` in every way. The reads use the keys with the sorted `numbers`, and scans stop after `limit` rows.
@@ -80,22 +83,13 @@ fn read(rows: &impl ReadRows, numbers: &[u8], limit: usize) -> Vec<Rows> {
     let mut results = vec![got, all, walked, prefixed];
     let between =
         keys.windows(2).map(|two| Range { from: two[0].clone(), to: Some(two[1].clone()) });
-    let whole = [Range { from: Key::default(), to: None }, Range::prefix(Key::table(table::LEGS))];
+    let whole = [Range { from: Key::default(), to: None }, Range::table(table::LEGS)];
     let ranges: Vec<Range> = between.chain(whole).chain(ranges).collect();
     assert_batches_equal_single_reads(rows, &ranges, limit);
     for range in &ranges {
         for direction in [Direction::Forward, Direction::Backward] {
-            let mut scanned = Vec::new();
-            rows.visit(range, direction, &mut |key, value| {
-                scanned.push(row(0, key, value));
-                Ok(if scanned.len() < limit {
-                    ControlFlow::Continue(())
-                } else {
-                    ControlFlow::Break(())
-                })
-            })
-            .unwrap();
-            results.push(scanned);
+            let scanned = scan(rows, range, direction, limit);
+            results.push(scanned.iter().map(|(key, value)| row(0, key, value)).collect());
         }
     }
     results
@@ -221,7 +215,7 @@ fn bulk_deletion_leaves_no_tombstones_for_scans_to_skip() {
     assert_eq!(tombstones_after(0..100, true), 100, "few deletions cause no compaction");
     assert_eq!(tombstones_after(100..69_990, true), 0);
 
-    let mut all = Range::prefix(Key::table(1));
+    let mut all = Range::table(1);
     assert_eq!(buffer.latest().chunk(&mut all, usize::MAX, |_, _| Ok(())).unwrap().len(), 10);
 }
 
@@ -242,21 +236,12 @@ fn searches_of_copied_rotations_see_the_rows_of_their_view() {
     fn leg(rotation: u8, departure: u8) -> Key {
         Key::table(table::ROTATION_LEGS).bytes(&[rotation; 16]).bytes(&[departure])
     }
-    fn search(rows: &impl ReadRows) -> Rows {
+    fn search(rows: &impl ReadRows) -> Vec<crate::tests::Rows> {
         let mut found = Vec::new();
         for (rotation, from) in (0..4).flat_map(|it| (0..40).map(move |from| (it, from))) {
             let range = Range { from: leg(rotation, from), to: Some(leg(rotation, 3 * from)) };
             for direction in [Direction::Forward, Direction::Backward] {
-                let end = found.len() + 5;
-                rows.visit(&range, direction, &mut |key, value| {
-                    found.push((usize::from(from), key.to_vec(), value.to_vec()));
-                    Ok(if found.len() < end {
-                        ControlFlow::Continue(())
-                    } else {
-                        ControlFlow::Break(())
-                    })
-                })
-                .unwrap();
+                found.push(scan(rows, &range, direction, 5));
             }
         }
         found
@@ -267,20 +252,11 @@ fn searches_of_copied_rotations_see_the_rows_of_their_view() {
     let mut views = Vec::new();
     for round in 0..4_u8 {
         // These rotations are copied at the first attempt, at the last one, and never.
-        let mut batch = Batch::default();
-        for (rotation, legs) in [(0, 8), (1, 60), (2, 120)] {
-            for departure in (0..legs).step_by(usize::from(round) + 1) {
-                let key = leg(rotation, departure);
-                if departure % 5 == round {
-                    batch.delete(key.clone());
-                    model.delete(key);
-                } else {
-                    batch.put(key.clone(), &[round]);
-                    model.put(key, &[round]);
-                }
-            }
-        }
-        buffer.write(batch.take_tables()).unwrap();
+        let changes = [(0, 8), (1, 60), (2, 120)].into_iter().flat_map(|(rotation, legs)| {
+            let departures = (0..legs).step_by(usize::from(round) + 1);
+            departures.map(move |it| (leg(rotation, it), (it % 5 != round).then_some(round)))
+        });
+        write_rows(&buffer, &mut model, changes).unwrap();
         if round % 2 == 0 {
             buffer.flush().unwrap();
         }
