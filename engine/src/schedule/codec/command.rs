@@ -266,14 +266,14 @@ fn read_aggregate(reader: &mut Reader<'_>) -> Result<AggregateId, DecodeError> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use crate::schedule::{
         BlockTime, ChildKey, ChildRow, DayOfOrigin, FiledLegs, FlightDesignator, FlightId,
         FlightNumber, GroundTimeRule, MaintenancePeriod, MinimumGroundTime, PeriodId, UtcTime,
     };
 
-    fn a_leg() -> Leg {
+    pub(crate) fn a_leg() -> Leg {
         let flight = FlightId {
             carrier: "LH".parse().unwrap(),
             number: FlightNumber::new(400).unwrap(),

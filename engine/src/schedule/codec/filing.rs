@@ -69,32 +69,12 @@ pub(in crate::schedule) fn decode(stored: &[u8]) -> Result<Vec<FiledLegs>, Decod
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule::{
-        BlockTime, FlightDesignator, FlightId, FlightNumber, Leg, LegId, Suffix, UtcTime,
-    };
+    use crate::schedule::codec::command::tests::a_leg;
 
     fn filed(days: &[i32], attributes: &[u8]) -> FiledLegs {
-        let number = FlightNumber::new(400).unwrap();
-        let flight = FlightId { carrier: "LH".parse().unwrap(), number, suffix: Suffix::NONE };
-        let leg = Leg {
-            id: LegId(uuid::Uuid::from_u128(7)),
-            designator: FlightDesignator {
-                flight,
-                departure_airport: "FRA".parse().unwrap(),
-                day_of_origin: DayOfOrigin(days[0]),
-            },
-            arrival_airport: "JFK".parse().unwrap(),
-            block: BlockTime::new(UtcTime(60_000_000), UtcTime(120_000_000)).unwrap(),
-            departure_utc_offset_minutes: 60,
-            arrival_utc_offset_minutes: -300,
-            leg_sequence: 1,
-            itinerary_variation: 2,
-            service_type: "J".parse().unwrap(),
-            aircraft_type: "744".parse().ok(),
-            operating_carrier: None,
-            revision: 1,
-            is_pinned: false,
-        };
+        let mut leg = a_leg();
+        leg.operating_carrier = None;
+        leg.designator.day_of_origin = DayOfOrigin(days[0]);
         let days = days.iter().copied().map(DayOfOrigin).collect();
         FiledLegs { leg, attributes: attributes.into(), days }
     }
