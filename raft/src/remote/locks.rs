@@ -62,10 +62,9 @@ impl<D: Domain> LeaderHandle<D> {
         match self {
             Self::Local(shard) => shard.unlock_rows(transaction, only_waits),
             Self::Remote(leader) => {
-                let ask =
-                    LeaderRequest::<D>::Unlock { shard: leader.shard, transaction, only_waits };
+                let shard = leader.shard;
                 // The message is lost only if the connection closes, which also releases the locks.
-                drop(leader.transport.call(leader.node_id, ask.to_call(None)));
+                leader.notify(&LeaderRequest::<D>::Unlock { shard, transaction, only_waits });
             }
         }
     }

@@ -174,7 +174,8 @@ impl RemoteLeader {
         let response = if let Some(response) = limits.unless_cancelled(&mut asked).await {
             response
         } else {
-            self.withdraw::<D>(*transaction);
+            // If the request is lost or late, the statement continues.
+            self.notify(&LeaderRequest::<D>::Withdraw { transaction: *transaction });
             asked.await
         };
 
@@ -186,10 +187,9 @@ impl RemoteLeader {
         }
     }
 
-    /// Asks the leader to withdraw a queued statement. If the request is lost or late, the statement continues.
-    fn withdraw<D: Domain>(&self, transaction: Uuid) {
-        let ask = LeaderRequest::<D>::Withdraw { transaction };
-        drop(self.transport.call(self.node_id, ask.to_call(None)));
+    /// Sends a request without waiting for its response.
+    fn notify<D: Domain>(&self, request: &LeaderRequest<D>) {
+        drop(self.transport.call(self.node_id, request.to_call(None)));
     }
 
     /// Returns the remote node's row lock wait-for edges, or an empty list if the request fails.
@@ -210,33 +210,21 @@ impl RemoteLeader {
     fn order<D: Domain>(&self, order: Order) {
         match order {
             Order::Store { write, leadership, after, reply } => {
-                self.send_order::<D, _>(
-                    OrderMessage::Store { write, leadership, after },
-                    reply,
-                    refused,
-                );
+                let message = OrderMessage::Store { write, leadership, after };
+                self.send_order::<D, _>(message, reply, refused);
             }
             Order::Prepare { write, attempt, deciding, reply } => {
-                self.send_order::<D, _>(
-                    OrderMessage::Prepare { write, attempt, deciding },
-                    reply,
-                    refused,
-                );
+                let message = OrderMessage::Prepare { write, attempt, deciding };
+                self.send_order::<D, _>(message, reply, refused);
             }
             Order::Decide { attempt, if_undecided, reply } => {
                 let refused = || DecisionResponse::Refused(None);
-                self.send_order::<D, _>(
-                    OrderMessage::Decide { attempt, if_undecided },
-                    reply,
-                    refused,
-                );
+                let message = OrderMessage::Decide { attempt, if_undecided };
+                self.send_order::<D, _>(message, reply, refused);
             }
             Order::Conclude { attempt, write, decision, reply } => {
-                self.send_order::<D, _>(
-                    OrderMessage::Conclude { attempt, write, decision },
-                    reply,
-                    refused,
-                );
+                let message = OrderMessage::Conclude { attempt, write, decision };
+                self.send_order::<D, _>(message, reply, refused);
             }
         }
     }
@@ -346,9 +334,8 @@ impl<D: Domain> LeaderHandle<D> {
         match self {
             Self::Local(shard) => shard.abort(write),
             Self::Remote(leader) => {
-                let ask = LeaderRequest::<D>::Abort { shard: leader.shard, write };
                 // The message is lost only if the connection closes, which also aborts the write.
-                drop(leader.transport.call(leader.node_id, ask.to_call(None)));
+                leader.notify(&LeaderRequest::<D>::Abort { shard: leader.shard, write });
             }
         }
     }
