@@ -52,36 +52,34 @@ fn node_ids_are_not_reused_and_admission_is_idempotent() {
     assert_eq!((state.voters, state.catalog_revision, state.level), (5, 1, 8));
 }
 
-fn four_members() -> Vec<Command> {
-    let mut commands: Vec<Command> = (1..=4).map(|it| Command::Admit(member(it))).collect();
-    commands.push(Command::CountShards(8));
-    commands
+/// Runs `commands` on a cluster of four members and eight shards.
+fn four_members(commands: &[Command]) -> ClusterState {
+    let admissions = (1..=4).map(|it| Command::Admit(member(it)));
+    run(admissions.chain([Command::CountShards(8)]).chain(commands.iter().cloned()))
 }
 
 #[test]
 fn drained_member_has_no_votes_until_restored() {
     let [one, two] = [1, 2].map(NodeId);
-    let drained = run(four_members().into_iter().chain([Command::Drain(two)]));
+    let drained = four_members(&[Command::Drain(two)]);
     assert_eq!(drained.placement.votes_of(two), 0);
     assert!(!drained.placement.system.contains(&two));
     assert_eq!(drained.placement.votes_of(one), 8);
-    let restored =
-        run(four_members().into_iter().chain([Command::Drain(two), Command::Restore(two)]));
+    let restored = four_members(&[Command::Drain(two), Command::Restore(two)]);
     assert_eq!(restored.placement.votes_of(two), 6);
-    let removed =
-        run(four_members().into_iter().chain([Command::Drain(two), Command::Remove(two)]));
+    let removed = four_members(&[Command::Drain(two), Command::Remove(two)]);
     assert!(removed.draining.is_empty());
     assert_eq!(removed.placement.shards, drained.placement.shards);
 }
 
 #[test]
 fn moving_a_vote_changes_only_that_shard() {
-    let before = run(four_members());
+    let before = four_members(&[]);
     let shard = ShardId(3);
     let voters = before.placement.of(shard).expect("placed");
     let from = *voters.first().expect("three vote");
     let to = *before.members.keys().find(|it| !voters.contains(it)).expect("the fourth");
-    let after = run(four_members().into_iter().chain([Command::MoveShard { shard, from, to }]));
+    let after = four_members(&[Command::MoveShard { shard, from, to }]);
     let placed = after.placement.of(shard).expect("placed");
     assert!(placed.contains(&to) && !placed.contains(&from) && placed.len() == 3);
     for shard in (0..8).map(ShardId).filter(|it| *it != shard) {
@@ -98,45 +96,33 @@ fn snapshot_with_a_whole_catalog_and_no_placement_decodes() {
     assert_eq!((read.last, read.voters, read.catalog_revision), (NodeId(1), 5, 7));
 }
 
+fn assert_refused(state: &ClusterState, command: Command, refusal: Refusal) {
+    assert_eq!(Control::decide(&ClusterId, state, &command).err().as_ref(), Some(&refusal));
+    let mut bytes = Vec::new();
+    Control::encode_refusal(&refusal, &mut bytes);
+    assert_eq!(Control::decode_refusal(&bytes), Ok(refusal));
+}
+
 #[test]
 fn invalid_commands_are_refused() {
-    let state = run([Command::Admit(member(1)), Command::CountShards(2)]);
-    let [one, seven] = [1, 7].map(NodeId);
-    let shard = ShardId(0);
-    for (command, refusal) in [
-        (Command::Drain(one), Refusal::TooFew(one)),
-        (Command::Drain(seven), Refusal::NoMember(seven)),
-        (Command::Restore(seven), Refusal::NoMember(seven)),
-        (
-            Command::MoveShard { shard: ShardId(2), from: one, to: one },
-            Refusal::NoShard(ShardId(2)),
-        ),
-        (Command::MoveShard { shard, from: one, to: one }, Refusal::Votes(shard, one)),
-        (Command::MoveShard { shard, from: one, to: seven }, Refusal::NoMember(seven)),
-        (Command::Remove(NodeId(1)), Refusal::LastMember),
-        (Command::Remove(NodeId(7)), Refusal::NoMember(NodeId(7))),
-        (Command::WantVoters(2), Refusal::Voters(2)),
-        (amend_catalog(3), Refusal::CatalogChanged),
-    ] {
-        let refused = Control::decide(&ClusterId, &state, &command);
-        assert_eq!(refused.as_ref().map(|_| ()), Err(&refusal));
-        let mut bytes = Vec::new();
-        Control::encode_refusal(&refusal, &mut bytes);
-        assert_eq!(Control::decode_refusal(&bytes), Ok(refusal));
-    }
-    let state = run(four_members().into_iter().chain([Command::Drain(NodeId(4))]));
-    for (command, refusal) in [
-        (Command::Drain(one), Refusal::TooFew(one)),
-        (Command::MoveShard { shard, from: one, to: NodeId(4) }, Refusal::Draining(NodeId(4))),
-        (
-            Command::MoveShard { shard, from: NodeId(9), to: NodeId(2) },
-            Refusal::Votes(shard, NodeId(2)),
-        ),
-    ] {
-        let refused = Control::decide(&ClusterId, &state, &command);
-        assert_eq!(refused.as_ref().map(|_| ()), Err(&refusal));
-        let mut bytes = Vec::new();
-        Control::encode_refusal(&refusal, &mut bytes);
-        assert_eq!(Control::decode_refusal(&bytes), Ok(refusal));
-    }
+    let [one, two, four, seven, nine] = [1, 2, 4, 7, 9].map(NodeId);
+    let (shard, unknown) = (ShardId(0), ShardId(2));
+    let move_shard = |shard, from, to| Command::MoveShard { shard, from, to };
+
+    let single = run([Command::Admit(member(1)), Command::CountShards(2)]);
+    assert_refused(&single, Command::Drain(one), Refusal::TooFew(one));
+    assert_refused(&single, Command::Drain(seven), Refusal::NoMember(seven));
+    assert_refused(&single, Command::Restore(seven), Refusal::NoMember(seven));
+    assert_refused(&single, move_shard(unknown, one, one), Refusal::NoShard(unknown));
+    assert_refused(&single, move_shard(shard, one, one), Refusal::Votes(shard, one));
+    assert_refused(&single, move_shard(shard, one, seven), Refusal::NoMember(seven));
+    assert_refused(&single, Command::Remove(one), Refusal::LastMember);
+    assert_refused(&single, Command::Remove(seven), Refusal::NoMember(seven));
+    assert_refused(&single, Command::WantVoters(2), Refusal::Voters(2));
+    assert_refused(&single, amend_catalog(3), Refusal::CatalogChanged);
+
+    let draining = four_members(&[Command::Drain(four)]);
+    assert_refused(&draining, Command::Drain(one), Refusal::TooFew(one));
+    assert_refused(&draining, move_shard(shard, one, four), Refusal::Draining(four));
+    assert_refused(&draining, move_shard(shard, nine, two), Refusal::Votes(shard, two));
 }
