@@ -110,13 +110,13 @@ async fn main() {
     let store =
         DirectoryStore::open(&directory, &options, Box::new(|error| println!("{error}"))).unwrap();
     let system = Arc::new(System(AtomicU64::new(1)));
-    let environment = Environment::<Counters> {
+    let environment = Environment {
         store,
         transport: Router::new().attach(NodeId(1)),
         clock: Arc::<System>::clone(&system),
         random: system,
     };
-    let node = Node::open(NodeConfig::default(), environment).await.unwrap();
+    let node = Node::<Counters>::open(NodeConfig::default(), environment).await.unwrap();
     println!("{shards} shards, sync {:?}", sync_latency(&directory));
     let mixes = match (arguments.next(), arguments.next()) {
         (Some(clients), Some(depth)) => vec![(clients.parse().unwrap(), depth.parse().unwrap())],

@@ -16,7 +16,7 @@ use crate::storage::shard_log::{ShardLog, read_row};
 const GAP_MIN: i64 = 7 * 86_400_000_000;
 
 /// Makes `clock` ignore the log's future timestamps if a gap separates them from the present.
-pub(crate) fn distrust_beyond_gap(log: &dyn ShardLog, clock: &SteadyClock) {
+pub(crate) fn distrust_beyond_gap(log: &ShardLog, clock: &SteadyClock) {
     let now = clock.wall();
     let beyond = now.saturating_add(GAP_MIN);
     // An unreadable entry is no evidence. The read that needs it reports the error.
@@ -28,11 +28,7 @@ pub(crate) fn distrust_beyond_gap(log: &dyn ShardLog, clock: &SteadyClock) {
 }
 
 /// Returns the timestamp of the last local entry of a shard that precedes `limit`.
-fn last_time_before(
-    log: &dyn ShardLog,
-    shard: ShardId,
-    limit: i64,
-) -> Result<Option<i64>, StoreError> {
+fn last_time_before(log: &ShardLog, shard: ShardId, limit: i64) -> Result<Option<i64>, StoreError> {
     let end = log.last(shard).map_or(0, |(last, _)| last.0 + 1);
     for index in (log.first_local(shard).0..end).rev() {
         let row = read_row(log, shard, LogIndex(index))?;

@@ -43,12 +43,12 @@ impl NodeType {
     }
 
     /// Reads the type of the node that owns `log`.
-    pub(crate) fn of(log: &dyn ShardLog) -> Result<Self, StoreError> {
+    pub(crate) fn of(log: &ShardLog) -> Result<Self, StoreError> {
         Self::from_record(log.meta(ShardId(0), NODE_TYPE)?)
     }
 
     /// Durably records the type in new logs. Call it before the node is first opened.
-    pub async fn record_in(self, log: &dyn ShardLog) -> Result<(), StoreError> {
+    pub async fn record_in(self, log: &ShardLog) -> Result<(), StoreError> {
         if self == Self::Full {
             return Ok(());
         }

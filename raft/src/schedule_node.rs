@@ -13,7 +13,7 @@ use crate::{Environment, Node, NodeConfig, NodeError};
 #[inline(never)]
 pub fn open(
     config: NodeConfig,
-    environment: Environment<Schedule>,
+    environment: Environment,
     is_read_replica: bool,
 ) -> BoxFuture<'static, Result<Node<Schedule>, NodeError>> {
     if is_read_replica {

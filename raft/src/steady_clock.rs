@@ -190,6 +190,7 @@ impl SteadyClock {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::hybrid_clock::HybridClock;
 
     pub(crate) const HOUR: i64 = 3_600_000_000;
     pub(crate) const YEAR: i64 = 365 * 24 * HOUR;
@@ -206,6 +207,11 @@ pub(crate) mod tests {
         pub(crate) fn set(&self, time: i64) {
             self.0.store(time, Ordering::Relaxed);
         }
+    }
+
+    /// Returns a hybrid clock whose wall clock stays at zero.
+    pub(crate) fn stopped_clock() -> Arc<HybridClock> {
+        Arc::new(HybridClock::new(Wall::at(0)))
     }
 
     impl Clock for Wall {

@@ -80,7 +80,7 @@ pub fn replay_catalog<E: From<StoreError>>(
     let mut sequence = 0;
     let mut parts = Vec::new();
     for index in (0..=last.0).map(LogIndex) {
-        let resolved = resolve(&*log, shard, &read_row(&*log, shard, index)?)?;
+        let resolved = resolve(&log, shard, &read_row(&log, shard, index)?)?;
         // An entry out of sequence is void.
         let Some(resolved) = resolved.filter(|it| it.entry.sequence == sequence) else { continue };
         sequence += 1;

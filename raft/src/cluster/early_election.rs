@@ -92,7 +92,7 @@ mod tests {
     use crate::node::{Environment, Node, NodeConfig};
     use crate::replica::type_config::NodeAddress;
     use crate::shard::ShardStatus;
-    use crate::storage::memory::{MemoryLog, MemoryStore};
+    use crate::storage::memory::MemoryLog;
     use crate::transport::router::Router;
 
     /// The timeout for expected events.
@@ -133,7 +133,7 @@ mod tests {
                     ..NodeConfig::default()
                 };
                 let environment = Environment {
-                    store: MemoryStore::new(MemoryLog::new(1)),
+                    store: MemoryLog::new(1).store(),
                     transport: router.attach(NodeId(id)),
                     clock: Arc::new(Counting::default()),
                     random: Arc::new(Numbers(AtomicU64::new(u64::from(id)))),

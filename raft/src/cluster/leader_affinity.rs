@@ -203,7 +203,10 @@ pub(super) async fn attract<D: Domain>(node: &Node<D>, voters: &[Voters]) -> boo
     let here = inner.config.node_address.id;
     let is_wanted = |shard: &Shard<D>| {
         let is_target = voters.get(usize::from(shard.id.0)).is_some_and(|it| it.contains(&here));
-        is_target && shard.leader_elsewhere().is_some() && !shard.yields() && !shard.log.is_full()
+        is_target
+            && shard.leader_elsewhere().is_some()
+            && !shard.yields()
+            && !shard.log.store.is_full()
     };
     let wanted: Vec<_> = inner.shards.iter().filter(|it| is_wanted(it)).map(|it| it.id).collect();
 
@@ -251,11 +254,8 @@ mod tests {
                     (0..clients).for_each(|_| self.affinity.note_write(started, 1));
                 }
                 self.applied += 10 * clients + others;
-                actions.push(self.affinity.action(
-                    self.applied,
-                    self.has_large_write,
-                    CONCURRENCY_MIN,
-                ));
+                let (applied, is_large) = (self.applied, self.has_large_write);
+                actions.push(self.affinity.action(applied, is_large, CONCURRENCY_MIN));
             }
             actions
         }

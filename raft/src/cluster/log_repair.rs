@@ -26,7 +26,6 @@ use crate::node_type::{NODE_TYPE, NodeType};
 use crate::replica::placed::PLACED;
 use crate::replica::records;
 use crate::replica::type_config::{LogId, NodeId, RaftEntry};
-use crate::storage::aggregate_source::Store;
 use crate::storage::directory::DirectoryStore;
 
 /// The delay before retrying the members that did not respond or rejected a request.
@@ -44,8 +43,8 @@ const UNEXPECTED: &str = "unexpected response from the other node";
 
 /// Reads the member list, including this node, from a closed node's system shard.
 pub fn known_members(control: &DirectoryStore) -> Result<Members, StoreError> {
-    let mut aggregates = Store::<Control>::aggregates(control, ShardId(0));
-    let (state, _) = aggregates.load(&ClusterId)?;
+    let mut aggregates = control.aggregates::<Control>(ShardId(0));
+    let state = aggregates.load(&ClusterId)?.state;
     Ok(state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect())
 }
 

@@ -147,7 +147,7 @@ impl<D: Domain> ManagedNode for Node<D> {
     }
 
     fn is_full(&self) -> bool {
-        self.inner.log.is_full()
+        self.inner.log.store.is_full()
     }
 
     fn announce_to(&self, members: Vec<NodeId>) {

@@ -36,7 +36,6 @@ mod logged_rows;
 mod managed_node;
 mod manager;
 mod membership_step;
-mod network;
 mod removal;
 mod replacement;
 mod report;
@@ -74,17 +73,17 @@ use self::health_poll::Conditions;
 pub use self::log_repair::{RepairSource, known_members};
 pub use self::logged_rows::LoggedRows;
 use self::managed_node::ManagedNode;
-pub use self::network::ClusterNetwork;
 use self::view::View;
 use self::voter_placement::{Placement, Voters};
 use crate::error::{NodeError, WriteError};
+pub use crate::net::cluster_network::ClusterNetwork;
 use crate::net::{AdminHandler, Members, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
 use crate::replica::type_config::{NodeAddress, NodeId};
 use crate::request::Request;
 use crate::runtime;
-use crate::storage::aggregate_source::Store;
+use crate::storage::directory::DirectoryStore;
 use crate::transport::Transport;
 
 /// The id of the node that bootstraps a cluster. All other nodes join it.
@@ -158,7 +157,7 @@ impl Cluster {
     pub async fn open(
         options: ClusterOptions,
         network: Arc<dyn ClusterNetwork>,
-        store: Arc<dyn Store<Control>>,
+        store: Arc<DirectoryStore>,
         clock: Arc<dyn Clock>,
         random: Arc<dyn Random>,
     ) -> Result<Self, NodeError> {

@@ -34,7 +34,7 @@ use crate::storage::shard_log::{RESOLVED_TOGETHER, ShardLog, read_row, resolve, 
 /// The committed entries of all shards of a node.
 #[derive(Debug)]
 pub struct NodeFeed {
-    log: Arc<dyn ShardLog>,
+    log: Arc<ShardLog>,
     shards: Vec<Mutex<ShardFeed>>,
     /// The size limit of each shard's cache of recent entries.
     shard_bytes_max: usize,
@@ -82,15 +82,15 @@ fn events_bytes(entry: &Entry) -> usize {
 
 impl NodeFeed {
     /// Opens the feed of `log`, caching up to `bytes_max` bytes of recent entries.
-    pub(crate) fn open(log: Arc<dyn ShardLog>, bytes_max: usize) -> Result<Arc<Self>, StoreError> {
+    pub(crate) fn open(log: Arc<ShardLog>, bytes_max: usize) -> Result<Arc<Self>, StoreError> {
         let shards =
-            (0..log.shards()).map(|shard| ShardFeed::open(&*log, ShardId(shard)).map(Mutex::new));
+            (0..log.shards()).map(|shard| ShardFeed::open(&log, ShardId(shard)).map(Mutex::new));
         let shards = shards.collect::<Result<Vec<_>, _>>()?;
         let shard_bytes_max = bytes_max / shards.len().max(1);
         let generation = Mutex::new(0);
         let grown = Condvar::new();
         let watch = watch::Sender::new(0);
-        let is_partial = NodeType::of(&*log)? == NodeType::Write;
+        let is_partial = NodeType::of(&log)? == NodeType::Write;
         let demand = Arc::default();
         Ok(Arc::new(Self {
             log,
@@ -175,7 +175,7 @@ impl NodeFeed {
 
     /// Returns whether the raw entries starting at `from` can be read without disk I/O.
     pub(crate) fn rows_in_memory(&self, shard: ShardId, from: LogIndex) -> bool {
-        from > self.shard(shard).lock().committed || from >= self.log.in_memory_from(shard)
+        from > self.shard(shard).lock().committed || from >= self.log.store.in_memory_from(shard)
     }
 
     /// Returns the size of the largest shard cache, and the limit. A cache with one entry may exceed the limit and is
@@ -265,7 +265,7 @@ impl Feed for NodeFeed {
             }
 
             let rows = together.iter().filter(|row| !voids.contains(&row.index));
-            let resolved = resolve_all(&*self.log, shard, rows.clone())?;
+            let resolved = resolve_all(&self.log, shard, rows.clone())?;
             for (row, resolved) in rows.zip(resolved) {
                 if let Some(happened) = happened(shard, row, resolved) {
                     bytes += row.bytes().max(events_bytes(&happened.entry));
@@ -289,8 +289,8 @@ impl Feed for NodeFeed {
                 return Ok(place.ok().map(|place| feed.entries[place].entry.clone()));
             }
         }
-        let row = read_row(&*self.log, shard, index)?;
-        Ok(happened(shard, &row, resolve(&*self.log, shard, &row)?))
+        let row = read_row(&self.log, shard, index)?;
+        Ok(happened(shard, &row, resolve(&self.log, shard, &row)?))
     }
 
     fn locate(
@@ -317,11 +317,11 @@ impl Feed for NodeFeed {
             feed.committed
         };
 
-        let held = read_row(&*self.log, shard, held_at)?;
-        let LogRow { index, payload, .. } = effective_row(&*self.log, shard, &held)?;
+        let held = read_row(&self.log, shard, held_at)?;
+        let LogRow { index, payload, .. } = effective_row(&self.log, shard, &held)?;
         let prepare = |prepared| {
             let row =
-                if prepared == held_at { held } else { read_row(&*self.log, shard, prepared)? };
+                if prepared == held_at { held } else { read_row(&self.log, shard, prepared)? };
             Ok::<_, StoreError>(Entry::decode_verified(row.payload)?)
         };
         let entry = ResolvedEntry::new(index, Entry::decode_verified(payload)?, prepare)?.entry;
@@ -360,9 +360,9 @@ fn happened(
 }
 
 impl ShardFeed {
-    fn open(log: &dyn ShardLog, shard: ShardId) -> Result<Self, StoreError> {
+    fn open(log: &ShardLog, shard: ShardId) -> Result<Self, StoreError> {
         let committed = log.applied(shard).map_or_default(|applied| applied.index);
-        let voids = log.void_entries(shard)?.into_iter().collect();
+        let voids = log.index().void_entries(shard)?.into_iter().collect();
         Ok(Self { committed, recent_after: committed, entries: VecDeque::new(), bytes: 0, voids })
     }
 

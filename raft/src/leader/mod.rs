@@ -431,7 +431,7 @@ impl<D: Domain> LeaderTask<D> {
     fn refusal_for_full_disk(&self, requests: &[Request<D>]) -> Option<WriteError<D>> {
         let shard = &self.shard;
         let is_refused =
-            shard.log.is_full() && requests.iter().any(|request| request.command.is_some());
+            shard.log.store.is_full() && requests.iter().any(|request| request.command.is_some());
         is_refused.then(|| {
             if shard.others_have_space() {
                 WriteError::Unavailable { shard: shard.id }

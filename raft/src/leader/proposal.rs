@@ -419,24 +419,14 @@ mod tests {
     use super::*;
     use futures::FutureExt;
     use openraft::errors::ForwardToLeader;
-    use rotabase_engine::env::Clock;
     use rotabase_engine::schedule::Schedule;
 
     use crate::leader::reply::{Reply, reply_channel};
     use crate::replica::type_config::ReplicaId;
-
-    #[derive(Debug)]
-    struct Stopped;
-
-    impl Clock for Stopped {
-        fn now_microseconds(&self) -> i64 {
-            0
-        }
-    }
+    use crate::steady_clock::tests::stopped_clock;
 
     fn pipeline() -> Arc<Pipeline> {
-        let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
-        Pipeline::new(ShardId(0), Arc::new(Batching::new(1)), clock, Arc::default())
+        Pipeline::new(ShardId(0), Arc::new(Batching::new(1)), stopped_clock(), Arc::default())
     }
 
     fn begin(
@@ -503,7 +493,7 @@ mod tests {
 
     #[test]
     fn parts_of_a_large_statement_do_not_delay_other_shards() {
-        let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
+        let clock = stopped_clock();
         let batching = Arc::new(Batching::new(2));
         let pipeline = Pipeline::new(ShardId(0), Arc::clone(&batching), clock, Arc::default());
         let (reply, _outcome) = oneshot::channel();

@@ -19,7 +19,7 @@ use crate::remote::LeaderHandle;
 use crate::remote::message::PartRequest;
 use crate::router::Router;
 use crate::shard::Shard;
-use crate::storage::memory::{MemoryLog, MemoryStore};
+use crate::storage::memory::MemoryLog;
 use crate::transactions::orders::{
     CommitDecision, IfUndecided, Order, PartDecided, PartFailure, PartOutcome,
 };
@@ -59,7 +59,7 @@ impl Leader {
     async fn open() -> Self {
         let config = NodeConfig::default();
         let environment = Environment {
-            store: MemoryStore::new(MemoryLog::new(1)),
+            store: MemoryLog::new(1).store(),
             transport: Router::new().attach(config.node_address.id),
             clock: Arc::new(Counter::default()),
             random: Arc::new(Counter::default()),
@@ -69,6 +69,14 @@ impl Leader {
         let create = [A, B].map(|id| Request::new(id, Command::CreateRotation(None)));
         node.execute(create.into(), Metadata::default(), DEADLINE).await.unwrap();
         Self { shard: node.inner.shard(SHARD).unwrap(), node }
+    }
+
+    /// Opens a node on which `WRITE` has reserved `A`, and has decided to rename it.
+    async fn with_part() -> Self {
+        let leader = Self::open().await;
+        leader.shard.reserve(WRITE, vec![A], true);
+        leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+        leader
     }
 
     fn queue_statement(&self, request: Request<Schedule>) -> Reply<StatementReply<Schedule>> {
@@ -153,23 +161,24 @@ async fn part_needs_the_reservations_of_all_its_aggregates() {
     assert!(matches!(part, Err(PartFailure::Other(WriteError::Conflict))), "{part:?}");
 }
 
+/// Releases the reservation of `WRITE`, and asserts that no other write can change `A`.
+async fn assert_excludes_others_without_reservation(leader: &Leader) {
+    leader.shard.reservations.release(WRITE);
+    let statement = version(leader.queue_statement(rename(A, "statement"))).await;
+    assert!(matches!(statement, Err(WriteError::Conflict)), "{statement:?}");
+    leader.shard.reserve(OTHER_WRITE, vec![A], true);
+    let part = leader.queue_part(OTHER_WRITE, vec![rename(A, "other")]).await;
+    assert!(matches!(part, Err(PartFailure::Other(WriteError::Conflict))), "{part:?}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn undecided_write_excludes_others_after_losing_its_reservation() {
     for is_prepared in [false, true] {
-        let leader = Leader::open().await;
-        leader.shard.reserve(WRITE, vec![A], true);
-        leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+        let leader = Leader::with_part().await;
         if is_prepared {
             assert!(matches!(leader.order(prepare).await, PartOutcome::Logged(_)));
         }
-        leader.shard.reservations.release(WRITE);
-
-        let statement = version(leader.queue_statement(rename(A, "statement"))).await;
-        assert!(matches!(statement, Err(WriteError::Conflict)), "{statement:?}");
-
-        leader.shard.reserve(OTHER_WRITE, vec![A], true);
-        let part = leader.queue_part(OTHER_WRITE, vec![rename(A, "other")]).await;
-        assert!(matches!(part, Err(PartFailure::Other(WriteError::Conflict))), "{part:?}");
+        assert_excludes_others_without_reservation(&leader).await;
     }
 }
 
@@ -202,14 +211,7 @@ async fn undecided_check_excludes_commands_after_losing_its_reservation() {
     let leader = Leader::open().await;
     leader.shard.reserve(WRITE, vec![A], true);
     leader.queue_part(WRITE, vec![Request::check(A, Version(1))]).await.unwrap();
-    leader.shard.reservations.release(WRITE);
-
-    let statement = version(leader.queue_statement(rename(A, "statement"))).await;
-    assert!(matches!(statement, Err(WriteError::Conflict)), "{statement:?}");
-
-    leader.shard.reserve(OTHER_WRITE, vec![A], true);
-    let part = leader.queue_part(OTHER_WRITE, vec![rename(A, "other")]).await;
-    assert!(matches!(part, Err(PartFailure::Other(WriteError::Conflict))), "{part:?}");
+    assert_excludes_others_without_reservation(&leader).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -227,9 +229,7 @@ async fn failed_part_is_neither_stored_nor_prepared() {
 
 #[tokio::test(start_paused = true)]
 async fn part_is_released_if_recovery_has_aborted_its_attempt() {
-    let leader = Leader::open().await;
-    leader.shard.reserve(WRITE, vec![A], true);
-    leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+    let leader = Leader::with_part().await;
 
     let parts = EntryCounts(vec![(SHARD, 1)]);
     let commit = IfUndecided::Commit { write: WRITE, after: Timestamp(1), parts, own_part: true };
@@ -256,9 +256,7 @@ async fn part_does_not_change_a_row_that_another_transaction_has_locked() {
 
 #[tokio::test(start_paused = true)]
 async fn repeated_first_piece_is_not_decided_twice() {
-    let leader = Leader::open().await;
-    leader.shard.reserve(WRITE, vec![A], true);
-    leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+    let leader = Leader::with_part().await;
 
     let again = leader.queue_part(WRITE, vec![rename(A, "again")]).await;
     assert!(matches!(again, Err(PartFailure::Other(WriteError::Unavailable { .. }))), "{again:?}");
@@ -310,9 +308,7 @@ async fn commit_without_requests_releases_the_held_aggregates() {
 
 #[tokio::test(start_paused = true)]
 async fn timestamp_barrier_waits_only_for_parts_that_were_prepared_before_its_timestamp() {
-    let leader = Leader::open().await;
-    leader.shard.reserve(WRITE, vec![A], true);
-    leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+    let leader = Leader::with_part().await;
     let before = leader.shard.clock.tick();
     leader.order(prepare).await.receipt().unwrap();
     leader.node.timestamp_barrier(before, DEADLINE).await.unwrap();
@@ -332,9 +328,7 @@ async fn timestamp_barrier_waits_only_for_parts_that_were_prepared_before_its_ti
 
 #[tokio::test(start_paused = true)]
 async fn stored_entry_and_its_successors_are_later_than_the_confirmed_reads() {
-    let leader = Leader::open().await;
-    leader.shard.reserve(WRITE, vec![A], true);
-    leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+    let leader = Leader::with_part().await;
 
     let confirmed_at = Timestamp::from_microseconds(1_000_000);
     let after = Some(confirmed_at);

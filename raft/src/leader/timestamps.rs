@@ -98,7 +98,7 @@ impl<D: Domain> LeaderTask<D> {
             for id in ids {
                 encoded.clear();
                 D::encode_id(&id, &mut encoded);
-                let newest = time_of_newest(&*log, shard, &encoded)?;
+                let newest = time_of_newest(&log, shard, &encoded)?;
                 floors.extend(newest.filter(|it| *it >= timestamp).map(|newest| (id, newest)));
             }
             Ok::<_, StoreError>(floors)
@@ -152,7 +152,7 @@ pub(super) fn time_of<D: Domain>(
 
 /// Returns the timestamp of an aggregate's newest applied event.
 fn time_of_newest(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     aggregate: &[u8],
 ) -> Result<Option<Timestamp>, StoreError> {

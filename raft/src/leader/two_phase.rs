@@ -190,7 +190,7 @@ impl<D: Domain> LeaderTask<D> {
         let mut entries = Vec::with_capacity(open.prepares.len());
         let mut ids = Vec::new();
         for index in &open.prepares {
-            let entry = Entry::decode(read_row(&*self.shard.log, self.shard.id, *index)?.payload)?;
+            let entry = Entry::decode(read_row(&self.shard.log, self.shard.id, *index)?.payload)?;
             for event in entry.events.iter() {
                 ids.push(D::decode_id(event.aggregate)?);
             }

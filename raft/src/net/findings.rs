@@ -1,4 +1,4 @@
-//! Connects the checks of [`crate::trust`] to the links, and reports their findings.
+//! Connects the checks of [`crate::trust`] to the links.
 
 use std::io;
 use std::sync::Arc;
@@ -8,44 +8,12 @@ use openraft::base::BoxFuture;
 use tokio::io::AsyncWriteExt as _;
 
 use super::handshake::{Purpose, in_time};
-use super::{Connection, Network, NetworkState, frame};
+use super::{Connection, NetworkState, frame};
 use crate::replica::type_config::NodeId;
-use crate::trust::{Channel, Divergence, Exclusion, Peers};
+use crate::trust::{Channel, Peers};
 
 /// The size limit of a message of a comparison. One for the most shards usually has less than 40 KiB.
 const MESSAGE_BYTES_MAX: usize = 256 << 10;
-
-impl Network {
-    /// Stops all traffic with the members. Returns `false` if the node is already excluded for this kind of reason.
-    pub fn exclude(&self, exclusion: Exclusion) -> bool {
-        self.shared.trust.exclude(&self.shared, exclusion)
-    }
-
-    /// Ends the exclusions of this kind. The node connects to the members again unless another one remains.
-    pub fn readmit(&self, exclusion: &Exclusion) {
-        self.shared.trust.readmit(exclusion);
-        self.shared.link_members();
-    }
-
-    /// Returns the reason why this node has closed its peer links. Of several, it returns a final one.
-    pub fn exclusion(&self) -> Option<Exclusion> {
-        self.shared.trust.exclusion()
-    }
-
-    /// Returns the members that this node rejects because their logs differ from its own.
-    pub fn divergences(&self) -> Vec<Divergence> {
-        let mut found = self.shared.trust.divergences();
-        found.retain(|it| self.shared.is_member(it.peer));
-        found
-    }
-
-    /// Returns the unreachable members under whose numbers this node has met a copied directory with another log.
-    pub fn diverged_copies(&self) -> Vec<Divergence> {
-        let mut found = self.shared.trust.diverged_copies();
-        found.retain(|it| self.shared.is_member(it.peer) && !self.reaches(it.peer));
-        found
-    }
-}
 
 impl Peers for Arc<NetworkState> {
     fn members(&self) -> Vec<NodeId> {

@@ -17,6 +17,7 @@
 //! - Every queue is bounded, and every call returns on a timeout or a lost connection.
 //! - The requests on one connection are delivered in order and at most once.
 
+pub(crate) mod cluster_network;
 mod connect_failures;
 mod findings;
 pub mod frame;
@@ -57,11 +58,10 @@ use self::link::{Link, OpenConnection};
 use self::message::Address;
 use self::peer_versions::{PeerVersions, VersionConflicts};
 pub use self::resolver::{Resolved, Resolver};
-use self::space::Space;
 use crate::metrics::add;
 use crate::replica::type_config::{NodeId, ReplicaId};
 use crate::storage::shard_log::ShardLog;
-use crate::transport::{PendingReads, Replica, Service, Transport};
+use crate::transport::{PendingReads, Replica, Service};
 use crate::trust::Trust;
 
 /// The advertised address of each cluster member.
@@ -209,15 +209,15 @@ impl Network {
         identity: &Identity,
         listener: TcpListener,
         security: Arc<dyn Security>,
-        control: &Arc<dyn ShardLog>,
-        data: &Arc<dyn ShardLog>,
+        control: &Arc<ShardLog>,
+        data: &Arc<ShardLog>,
     ) -> Result<Self, StoreError> {
         let trust = Trust::of_member(identity.node_id, control, data)?;
         let state = NetworkState::new(Versions::SUPPORTED, identity, security);
         let shared = Arc::new(NetworkState { trust, ..state });
         shared.peer_versions.keep_in(control)?;
-        shared.trust.load_rollback(&shared, &**control)?;
-        shared.trust.load_outdated(&shared, &**control)?;
+        shared.trust.load_rollback(&shared, control)?;
+        shared.trust.load_outdated(&shared, control)?;
         Ok(Self::listen(shared, listener))
     }
 
@@ -226,62 +226,10 @@ impl Network {
         Self { shared, accepting: Arc::new(Mutex::new(Some(accepting))) }
     }
 
-    /// Returns the transport of a network space. The control node and the data node each have their own.
-    pub fn space(&self, number: u8) -> Arc<dyn Transport> {
-        Arc::new(Space { number, shared: Arc::clone(&self.shared) })
-    }
-
-    /// Sets the handler for admin requests. Only the first call has an effect.
-    pub fn set_admin_handler(&self, guests: Arc<dyn AdminHandler>) {
-        let _ = self.shared.guests.set(guests);
-    }
-
     /// Makes the node reject replicated data entries once half of the disk reserve is used. Leaders resend them later.
     /// Only the first call has an effect.
     pub fn set_disk_reserve(&self, reserve: Arc<DiskReserve>) {
         let _ = self.shared.reserve.set(reserve);
-    }
-
-    /// Sets the members. Connects to new ones and disconnects from removed ones.
-    pub fn set_members(&self, members: Members) {
-        let here = self.shared.node_id;
-        let others: Vec<NodeId> = members.keys().filter(|it| **it != here).copied().collect();
-        *self.shared.members.write() = members;
-        self.shared.links.lock().retain(|(node_id, _), link| {
-            let stays = others.contains(node_id);
-            if !stays {
-                link.end();
-            }
-            stays
-        });
-        self.shared.link_members();
-    }
-
-    /// Records the highest node id assigned so far. A non-member whose id is not above it counts as removed. While the
-    /// recorded id is below this node's own, the local member list is incomplete, so all nodes of the cluster may
-    /// connect.
-    pub fn admitted_up_to(&self, node_id: NodeId) {
-        self.shared.last.fetch_max(node_id.0, Ordering::AcqRel);
-    }
-
-    /// Returns a watch that becomes `true` when a peer reports that this node was removed.
-    pub fn removal_notice(&self) -> watch::Receiver<bool> {
-        self.shared.removal_notice.subscribe()
-    }
-
-    /// Returns whether anyone who reaches this node's address may connect. See [`Security::is_keyless`].
-    pub fn is_keyless(&self) -> bool {
-        self.shared.security.is_keyless()
-    }
-
-    /// Returns the cluster ID and the number of data shards.
-    pub fn identity(&self) -> (Uuid, u16) {
-        (self.shared.cluster, self.shared.shards)
-    }
-
-    /// Returns whether the data connection to a node is up.
-    pub fn reaches(&self, node_id: NodeId) -> bool {
-        self.shared.live(node_id, Purpose::Data).is_some()
     }
 
     /// Sends an admin request over a guest connection. Returns `None` if there is no response.
@@ -291,27 +239,10 @@ impl Network {
     }
 
     /// Returns the highest protocol version that all members support. Messages and events of later versions must not
-    /// be used yet. It is at least the level of [`Network::raise_level`]. Beyond that, a disconnected member counts with
-    /// its last version, and one that never connected with the oldest.
+    /// be used yet. It is at least the [raised level](crate::cluster::ClusterNetwork::raise_level). Beyond that,
+    /// a disconnected member counts with its last version, and one that never connected with the oldest.
     pub fn level(&self) -> u16 {
         self.shared.level()
-    }
-
-    /// Returns the running members that share no protocol version with this node.
-    pub fn version_conflicts(&self) -> Vec<VersionConflict> {
-        let mut conflicts = self.shared.version_conflicts.all();
-        conflicts.retain(|it| it.peer.is_some_and(|peer| self.shared.is_member(peer)));
-        conflicts
-    }
-
-    /// Records that the cluster has reached a protocol level, which never falls again.
-    pub fn raise_level(&self, level: u16) {
-        self.shared.peer_versions.raise_level(level);
-    }
-
-    /// Returns the outgoing traffic counters.
-    pub fn traffic(&self) -> Arc<Traffic> {
-        Arc::clone(&self.shared.traffic)
     }
 
     /// Stops listening, closes all connections and releases the hosted replicas.

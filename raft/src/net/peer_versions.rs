@@ -55,7 +55,7 @@ impl PeerVersions {
     }
 
     /// Loads the versions from `log`'s metadata, and persists changes there while the log is open.
-    pub(super) fn keep_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
+    pub(super) fn keep_in(&self, log: &Arc<ShardLog>) -> Result<(), StoreError> {
         let shard = ShardId(0);
         // Without a record, members count as the oldest until they are connected.
         let known: Option<Vec<(NodeId, u16)>> =
@@ -67,7 +67,7 @@ impl PeerVersions {
                 let Some(log) = log.upgrade() else { return };
                 let value = pack(&Vec::from_iter(changes.borrow_and_update().clone()));
                 let record = |done| WriteTask::Meta { shard, name: RECORD, value, done };
-                if let Err(error) = submit_and_wait(&*log, record).await {
+                if let Err(error) = submit_and_wait(&log, record).await {
                     tracing::debug!(%error, "could not record the protocol versions of the members");
                 }
             }

@@ -83,7 +83,7 @@ impl<D: Domain> Node<D> {
         for shard in self.inner.shards.iter() {
             let state = shard.applied.lock();
             let applied = LogIndex(state.log_id.map_or(0, |last| last.index));
-            for prepared in shard.log.prepared(shard.id)? {
+            for prepared in shard.log.index().prepared(shard.id)? {
                 let open = state.prepared.get(&prepared.attempt);
                 let remembered = open.is_some_and(|open| open.prepares.contains(&prepared.index));
                 if prepared.index <= applied

@@ -51,7 +51,7 @@ use crate::replica::type_config::{NodeAddress, NodeId};
 use crate::request::Outcome;
 use crate::row_locks::deadlocks::DeadlockDetector;
 use crate::shard::Shard;
-use crate::storage::aggregate_source::Store;
+use crate::storage::directory::DirectoryStore;
 use crate::storage::shard_log::ShardLog;
 use crate::transactions::reservation::{RECOVERED_IDS, WriteId};
 use crate::transport::Transport;
@@ -110,9 +110,9 @@ impl Default for NodeConfig {
 
 /// The external dependencies of a node: storage, network, time and randomness.
 #[derive(Debug)]
-pub struct Environment<D: Domain> {
+pub struct Environment {
     /// The storage, whose number of shards was fixed at creation.
-    pub store: Arc<dyn Store<D>>,
+    pub store: Arc<DirectoryStore>,
     /// The transport to other nodes. A single node uses [`crate::transport::router::Router`].
     pub transport: Arc<dyn Transport>,
     /// The wall clock.
@@ -141,7 +141,7 @@ pub(crate) struct NodeInner<D: Domain> {
     /// The copied logs, if this node is a read replica.
     pub(crate) follower: Option<ReadReplica>,
     pub(crate) feed: Arc<NodeFeed>,
-    pub(crate) log: Arc<dyn ShardLog>,
+    pub(crate) log: Arc<ShardLog>,
     pub(crate) clock: Arc<HybridClock>,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) metrics: Arc<NodeMetrics>,

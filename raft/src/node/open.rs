@@ -1,6 +1,7 @@
 //! Opens a node: creates or recovers each shard's replica, starts it and spawns its leader task.
 
 use std::collections::BTreeMap;
+use std::marker::PhantomData;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::time::Duration;
@@ -55,7 +56,7 @@ use crate::row_locks::RowLocks;
 use crate::row_locks::deadlocks::DeadlockDetector;
 use crate::runtime::with_seed;
 use crate::shard::{Group, Shard, StallWatch};
-use crate::storage::aggregate_source::Store;
+use crate::storage::directory::DirectoryStore;
 use crate::storage::shard_log::ShardLog;
 use crate::transactions::orders::PartOrders;
 use crate::transactions::resolve::resolve_orphans;
@@ -72,8 +73,8 @@ pub(super) struct Common<D: Domain> {
     node_type: NodeType,
     config: NodeConfig,
     raft_config: Arc<Config>,
-    store: Arc<dyn Store<D>>,
-    log: Arc<dyn ShardLog>,
+    store: Arc<DirectoryStore>,
+    log: Arc<ShardLog>,
     transport: Arc<dyn Transport>,
     feed: Arc<NodeFeed>,
     clock: Arc<HybridClock>,
@@ -85,12 +86,13 @@ pub(super) struct Common<D: Domain> {
     vote_requests: Arc<VoteRequests>,
     slow_syncs: Arc<SlowSyncs>,
     elections: Arc<ElectionRounds>,
+    domain: PhantomData<D>,
 }
 
 impl<D: Domain> Node<D> {
     /// Opens a node, creating its replicas on the first start and recovering them otherwise. A node that is the only
     /// voter accepts commands when this returns.
-    pub async fn open(config: NodeConfig, environment: Environment<D>) -> Result<Self, NodeError> {
+    pub async fn open(config: NodeConfig, environment: Environment) -> Result<Self, NodeError> {
         let common = Common::new(config, environment)?;
         let shards = (0..common.log.shards()).map(|shard| common.open_shard(ShardId(shard)));
         let shards = try_join_all(shards).await?;
@@ -130,7 +132,7 @@ impl<D: Domain> Node<D> {
 }
 
 impl<D: Domain> Common<D> {
-    fn new(mut config: NodeConfig, environment: Environment<D>) -> Result<Self, NodeError> {
+    fn new(mut config: NodeConfig, environment: Environment) -> Result<Self, NodeError> {
         if config.voters.is_empty() {
             config.voters = vec![config.node_address.clone()];
         }
@@ -142,9 +144,9 @@ impl<D: Domain> Common<D> {
         }
 
         let Environment { store, transport, clock, random } = environment;
-        let log = store.log();
-        refuse_follower(&*log)?;
-        let node_type = NodeType::of(&*log)?;
+        let log = store.shard_log();
+        refuse_follower(&log)?;
+        let node_type = NodeType::of(&log)?;
         if node_type == NodeType::Write && !config.joins {
             return Err(NodeError::Config(
                 "the data directory belongs to a write node, \
@@ -155,7 +157,7 @@ impl<D: Domain> Common<D> {
 
         let clock = Arc::new(HybridClock::of(&config, clock));
         if config.fitness.is_none() {
-            distrust_beyond_gap(&*log, clock.steady());
+            distrust_beyond_gap(&log, clock.steady());
         }
 
         let metrics = Arc::<NodeMetrics>::default();
@@ -176,6 +178,7 @@ impl<D: Domain> Common<D> {
             store,
             log,
             transport,
+            domain: PhantomData,
         })
     }
 
@@ -228,7 +231,7 @@ impl<D: Domain> Common<D> {
                 if shard == ShardId(0) {
                     self.identify(shard).await?;
                 }
-                PlacedRecords::read(&*self.log, shard)?.stored.map(|replica| replica.id)
+                PlacedRecords::read(&self.log, shard)?.stored.map(|replica| replica.id)
             }
         };
         let Some(replica) = replica else { return Ok(None) };
@@ -271,7 +274,6 @@ impl<D: Domain> Common<D> {
             group,
             replica_log,
             log: Arc::clone(&self.log),
-            store: Arc::clone(&self.store),
             applied,
             apply_gate,
             clock: Arc::clone(&self.clock),
@@ -360,12 +362,12 @@ impl<D: Domain> Common<D> {
     /// Returns the id of this node's replica of a shard. A new id is persisted before its first use.
     async fn identify(&self, shard: ShardId) -> Result<ReplicaId, NodeError> {
         let here = self.config.node_address.id;
-        match identity::recorded(&*self.log, shard)? {
+        match identity::recorded(&self.log, shard)? {
             Some((replica, node_id)) if node_id == here => Ok(replica),
             Some((_, node_id)) => Err(NodeError::Config(format!(
                 "the data directory belongs to node {node_id}, but this is node {here}"
             ))),
-            None => Ok(identity::claim(&*self.log, shard, here).await?),
+            None => Ok(identity::claim(&self.log, shard, here).await?),
         }
     }
 

@@ -44,7 +44,7 @@ pub(super) const FOLLOWER: &str = "follower";
 /// The logs of a read replica.
 #[derive(Debug)]
 pub(crate) struct ReadReplica {
-    log: Arc<dyn ShardLog>,
+    log: Arc<ShardLog>,
     feed: Arc<NodeFeed>,
     clock: Arc<HybridClock>,
     shards: Vec<Mutex<Indexer>>,
@@ -53,12 +53,12 @@ pub(crate) struct ReadReplica {
 impl ReadReplica {
     /// Opens the logs and applies any unapplied entries. Marks new logs as a read replica's.
     pub(crate) async fn open(
-        log: Arc<dyn ShardLog>,
+        log: Arc<ShardLog>,
         feed: Arc<NodeFeed>,
         clock: Arc<HybridClock>,
     ) -> Result<Self, NodeError> {
-        mark(&*log).await?;
-        let shards = (0..log.shards()).map(|shard| Mutex::new(log.indexer(ShardId(shard))));
+        mark(&log).await?;
+        let shards = (0..log.shards()).map(|shard| Mutex::new(log.index().indexer(ShardId(shard))));
         let follower = Self { shards: shards.collect(), log, feed, clock };
         for shard in (0..follower.log.shards()).map(ShardId) {
             let mut indexer = follower.shard(shard).lock().await;
@@ -91,7 +91,7 @@ impl ReadReplica {
 
         // The comparison reads an unreadable entry again, and reports the error.
         let lacks_events =
-            |index| read_row(&*self.log, shard, index).is_ok_and(|row| row.kind != RowKind::Events);
+            |index| read_row(&self.log, shard, index).is_ok_and(|row| row.kind != RowKind::Events);
         while index > self.log.first_local(shard) && lacks_events(index) {
             index = LogIndex(index.0 - 1);
         }
@@ -112,7 +112,7 @@ impl ReadReplica {
 
         let next = self.next(shard);
         for row in rows.drain(..rows.partition_point(|row| row.index < next)) {
-            if read_row(&*self.log, shard, row.index)? != row {
+            if read_row(&self.log, shard, row.index)? != row {
                 return Err(StoreError::Incompatible(format!(
                     "log entry {} of shard {shard} differs between the upstream and this replica",
                     row.index.0
@@ -132,8 +132,8 @@ impl ReadReplica {
 
         // A write failure surfaces in the next task and in the log's health status.
         let done = Box::new(|_| ());
-        submit(&*self.log, WriteTask::Append { shard, rows: rows.clone(), done }).await?;
-        submit(&*self.log, WriteTask::Committed(shard, committed)).await?;
+        submit(&self.log, WriteTask::Append { shard, rows: rows.clone(), done }).await?;
+        submit(&self.log, WriteTask::Committed(shard, committed)).await?;
         self.apply(shard, &mut indexer, rows).await
     }
 
@@ -188,7 +188,7 @@ impl ReadReplica {
         let mut last = None;
 
         // Do the fallible reads first, because indexing cannot be undone.
-        let resolved = resolve_all(&*self.log, shard, rows.iter())?;
+        let resolved = resolve_all(&self.log, shard, rows.iter())?;
 
         for (row, resolved) in rows.into_iter().zip(resolved) {
             last = Some(row.index);
@@ -212,7 +212,7 @@ impl ReadReplica {
         }
 
         if let Some(update) = indexer.take() {
-            submit(&*self.log, WriteTask::Index(update)).await?;
+            submit(&self.log, WriteTask::Index(update)).await?;
         }
         if let Some(last) = last {
             self.feed.publish(shard, entries, voids, last);
@@ -230,10 +230,10 @@ impl<D: Domain> Node<D> {
     /// [`Node::append`].
     pub async fn open_read_replica(
         config: NodeConfig,
-        environment: Environment<D>,
+        environment: Environment,
     ) -> Result<Self, NodeError> {
         let Environment { store, transport, clock, random } = environment;
-        let log = store.log();
+        let log = store.shard_log();
         let feed = NodeFeed::open(Arc::clone(&log), config.feed_bytes)?;
         let clock = Arc::new(HybridClock::of(&config, clock).without_following());
         let follower =
@@ -297,7 +297,7 @@ pub fn is_read_replica(log: &LogStore) -> Result<bool, StoreError> {
 }
 
 /// Fails if the log belongs to a read replica.
-pub(crate) fn refuse_follower(log: &dyn ShardLog) -> Result<(), NodeError> {
+pub(crate) fn refuse_follower(log: &ShardLog) -> Result<(), NodeError> {
     if log.meta(ShardId(0), FOLLOWER)?.is_some() {
         return Err(NodeError::Config(
             "the data directory belongs to a read replica: start it with --replica-of".to_owned(),
@@ -307,7 +307,7 @@ pub(crate) fn refuse_follower(log: &dyn ShardLog) -> Result<(), NodeError> {
 }
 
 /// Marks a new log as a read replica's. Fails if it belongs to a writable database.
-async fn mark(log: &dyn ShardLog) -> Result<(), NodeError> {
+async fn mark(log: &ShardLog) -> Result<(), NodeError> {
     let first = ShardId(0);
     if log.meta(first, FOLLOWER)?.is_some() {
         return Ok(());
@@ -323,7 +323,7 @@ async fn mark(log: &dyn ShardLog) -> Result<(), NodeError> {
 }
 
 /// Durably records that a new log belongs to a read replica.
-pub(crate) async fn record_follower(log: &dyn ShardLog) -> Result<(), StoreError> {
+pub(crate) async fn record_follower(log: &ShardLog) -> Result<(), StoreError> {
     let value = bytes::Bytes::from_static(&[1]);
     let marking = |done| WriteTask::Meta { shard: ShardId(0), name: FOLLOWER, value, done };
     submit_and_wait(log, marking).await
@@ -333,20 +333,11 @@ pub(crate) async fn record_follower(log: &dyn ShardLog) -> Result<(), StoreError
 mod tests {
     use std::sync::Arc;
 
-    use rotabase_engine::env::Clock;
     use rotabase_engine::log::Leader;
 
     use super::*;
+    use crate::steady_clock::tests::stopped_clock;
     use crate::storage::memory::MemoryLog;
-
-    #[derive(Debug)]
-    struct Stopped;
-
-    impl Clock for Stopped {
-        fn now_microseconds(&self) -> i64 {
-            0
-        }
-    }
 
     fn blank(index: u64) -> LogRow {
         let payload = bytes::Bytes::new();
@@ -356,8 +347,7 @@ mod tests {
     async fn open(log: &Arc<MemoryLog>) -> Result<(ReadReplica, Arc<NodeFeed>), NodeError> {
         let log = log.shard_log();
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20)?;
-        let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
-        Ok((ReadReplica::open(log, Arc::clone(&feed), clock).await?, feed))
+        Ok((ReadReplica::open(log, Arc::clone(&feed), stopped_clock()).await?, feed))
     }
 
     #[tokio::test]

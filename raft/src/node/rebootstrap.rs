@@ -87,7 +87,7 @@ pub(crate) fn takeover_membership(shard: ShardId) -> Bytes {
 
 /// Applies all of a shard's entries, and appends a membership entry that makes this node the only voter.
 async fn take_over(
-    log: &Arc<dyn ShardLog>,
+    log: &Arc<ShardLog>,
     shard: ShardId,
     mut state_machine: StateMachine,
     cluster: Uuid,
@@ -103,15 +103,15 @@ async fn take_over(
     let led = log.last(shard).map_or(0, |(_, leader)| leader.term);
     let (_, random) = cluster.as_u64_pair();
     let leader_id = LeaderId { term: Timeline::fork(voted.max(led), random), node_id: replica };
-    identity::claim(&**log, shard, BOOTSTRAP_NODE).await?;
+    identity::claim(log, shard, BOOTSTRAP_NODE).await?;
     let vote = Vote { leader_id, committed: true };
-    submit_and_wait(&**log, |done| replica_log.vote_task(&vote, done)).await?;
+    submit_and_wait(log, |done| replica_log.vote_task(&vote, done)).await?;
     let index = state_machine.next();
     let leader = records::leader_of(leader_id);
     let payload = takeover_membership(shard);
     let row = LogRow { index, leader, kind: RowKind::Membership, payload };
     let stored = vec![row.clone()];
-    submit_and_wait(&**log, |done| WriteTask::Append { shard, rows: stored, done }).await?;
-    submit(&**log, WriteTask::Committed(shard, Committed { index, leader })).await?;
+    submit_and_wait(log, |done| WriteTask::Append { shard, rows: stored, done }).await?;
+    submit(log, WriteTask::Committed(shard, Committed { index, leader })).await?;
     Ok(state_machine.apply_rows([row]).await?)
 }

@@ -99,11 +99,11 @@ async fn follow_membership<D: Domain>(
     let Some(membership) = node.announcements.membership(shard) else { return Ok(()) };
     let _changing = node.shards.changing.lock().await;
     while !node.closed.load(Ordering::Acquire) {
-        let records = PlacedRecords::read(&*node.log, shard)?;
+        let records = PlacedRecords::read(&node.log, shard)?;
         match (next_step(records, &membership, node.config.node_address.id), records.stored) {
             (Some(MoveStep::Create(replica)), _) => {
                 tracing::info!(shard = shard.0, replica = replica.id.0, "creating a replica");
-                replica.create(&*node.log, shard).await?;
+                replica.create(&node.log, shard).await?;
             }
             (Some(MoveStep::Delete(replica)), _) => delete(node, shard, replica).await?,
             (Some(MoveStep::ReportLoss), _) => {
@@ -139,7 +139,7 @@ async fn delete<D: Domain>(
         open.reservations.refuse_waiting();
         open.row_locks.refuse_waiting();
     }
-    replica.delete(&*node.log, shard).await?;
+    replica.delete(&node.log, shard).await?;
     node.feed.reset(shard);
     let log = Arc::clone(&node.log);
     if let Err(error) = crate::runtime::spawn_blocking(move || log.reclaim(shard)).await {

@@ -140,7 +140,7 @@ impl<D: Domain> Node<D> {
 
     /// Describes the log corruption that reads have encountered, if any.
     pub fn corruption(&self) -> Option<String> {
-        self.inner.log.corruption()
+        self.inner.log.store.corruption().map(str::to_owned)
     }
 
     /// Returns the number of aggregates for which the logs are known to repeat or skip a version.
@@ -150,7 +150,7 @@ impl<D: Domain> Node<D> {
 
     /// Returns the approximate total size of the logs, in bytes.
     pub fn log_bytes(&self) -> u64 {
-        self.inner.log.bytes()
+        self.inner.log.store.bytes()
     }
 
     /// Returns the number of times that the log was synced to disk since it was opened.
@@ -160,12 +160,12 @@ impl<D: Domain> Node<D> {
 
     /// Returns the sizes of the log and of the data derived from it.
     pub fn log_sizes(&self) -> LogSizes {
-        self.inner.log.sizes()
+        self.inner.log.store.sizes()
     }
 
     /// Returns the approximate size of a shard's log on disk, excluding data that is only in memory.
     pub fn shard_log_bytes(&self, shard: ShardId) -> u64 {
-        self.inner.log.shard_bytes(shard)
+        self.inner.log.store.shard_bytes(shard)
     }
 
     /// Returns the statistics of the aggregate caches.
@@ -175,6 +175,6 @@ impl<D: Domain> Node<D> {
 
     /// Returns the usage and the capacity of the log's block cache, in bytes.
     pub fn block_cache_bytes(&self) -> (u64, u64) {
-        self.inner.log.block_cache_bytes()
+        self.inner.log.store.block_cache_bytes()
     }
 }

@@ -34,7 +34,7 @@ type Request = AppendEntriesRequest<TypeConfig>;
 #[derive(Clone)]
 pub(crate) struct ReplicaPacing {
     pacing: Arc<Pacing>,
-    log: Arc<dyn ShardLog>,
+    log: Arc<ShardLog>,
     /// The replica's view of the membership. It is set once the replica exists.
     server: Arc<OnceLock<WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>>>,
 }
@@ -46,7 +46,7 @@ impl std::fmt::Debug for ReplicaPacing {
 }
 
 impl ReplicaPacing {
-    pub(crate) fn new(pacing: Arc<Pacing>, log: Arc<dyn ShardLog>) -> Self {
+    pub(crate) fn new(pacing: Arc<Pacing>, log: Arc<ShardLog>) -> Self {
         Self { pacing, log, server: Arc::default() }
     }
 

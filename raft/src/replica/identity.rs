@@ -14,7 +14,7 @@ const REPLICA: &str = "replica";
 
 /// Returns the replica and node that own a shard's log, or `None` for a new log or a read replica.
 pub(crate) fn recorded(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
 ) -> Result<Option<(ReplicaId, NodeId)>, StoreError> {
     log.meta(shard, REPLICA)?.map(|record| records::decode_replica(&record)).transpose()
@@ -22,7 +22,7 @@ pub(crate) fn recorded(
 
 /// Records that a shard's log belongs to the first replica of `node_id`, and returns that replica's id.
 pub(crate) async fn claim(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     node_id: NodeId,
 ) -> Result<ReplicaId, StoreError> {

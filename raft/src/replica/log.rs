@@ -41,7 +41,7 @@ pub(crate) const ARCHIVE_RETRY: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct ReplicaLog {
     shard: ShardId,
-    log: Arc<dyn ShardLog>,
+    log: Arc<ShardLog>,
     state: Arc<Mutex<ReplicaLogState>>,
     slow_syncs: Arc<SlowSyncs>,
 }
@@ -62,7 +62,7 @@ struct ReplicaLogState {
 
 impl ReplicaLog {
     /// Opens the log of `shard`.
-    pub fn open(shard: ShardId, log: Arc<dyn ShardLog>) -> Result<Self, StoreError> {
+    pub fn open(shard: ShardId, log: Arc<ShardLog>) -> Result<Self, StoreError> {
         let vote =
             log.meta(shard, VOTE)?.map(|record| records::decode_vote(&record)).transpose()?;
         let committed = log
@@ -134,13 +134,13 @@ impl ReplicaLog {
     /// Submits any unsaved commit index. The writer stores it with its next sync, or when it shuts down.
     pub(crate) async fn save_committed_mark(&self) -> Result<(), StoreError> {
         let Some(task) = self.committed_task() else { return Ok(()) };
-        submit(&*self.log, task).await
+        submit(&self.log, task).await
     }
 
     /// Stores any unsaved commit index, and waits until it is durable.
     pub(crate) async fn sync_committed_mark(&self) -> Result<(), StoreError> {
         self.save_committed_mark().await?;
-        submit_and_wait(&*self.log, WriteTask::Sync).await
+        submit_and_wait(&self.log, WriteTask::Sync).await
     }
 
     fn committed_task(&self) -> Option<WriteTask> {
@@ -210,7 +210,7 @@ impl ReplicaLog {
 
 /// Reads the log entries in `range`, on a blocking thread if that needs disk I/O.
 pub(crate) async fn read_rows(
-    log: &Arc<dyn ShardLog>,
+    log: &Arc<ShardLog>,
     shard: ShardId,
     range: Range<u64>,
     bytes_max: usize,
@@ -219,7 +219,7 @@ pub(crate) async fn read_rows(
         return Ok(Vec::new());
     }
     let range = LogIndex(range.start)..LogIndex(range.end);
-    let rows = if log.in_memory_from(shard) <= range.start {
+    let rows = if log.store.in_memory_from(shard) <= range.start {
         log.read(shard, range, bytes_max)
     } else {
         let log = Arc::clone(log);
@@ -303,7 +303,7 @@ impl RaftLogReader<TypeConfig> for ReplicaLog {
         // last.
         let from = LogIndex(range.start().index);
         let to = LogIndex(range.end().index);
-        let last_of_each = self.log.last_of_each_leader(self.shard, from, to);
+        let last_of_each = self.log.store.last_of_each_leader(self.shard, from, to);
         Ok(last_of_each
             .into_iter()
             .map(|(index, leader)| records::log_id_of(index, leader))
@@ -332,7 +332,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
             let _ = saved.send(result);
         });
         let task = self.vote_task(vote, done);
-        submit(&*self.log, task).await.map_err(io::Error::other)?;
+        submit(&self.log, task).await.map_err(io::Error::other)?;
         if !planted::has(Bug::VoteNotSynced) {
             wait.await.map_err(io::Error::other)?.map_err(io::Error::other)?;
         }
@@ -382,7 +382,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         let entries = entries.into_iter().inspect(|entry| self.remember_membership(entry));
         let rows: Vec<_> = entries.map(records::row_of).collect();
         if let Some(task) = self.committed_task() {
-            submit(&*self.log, task).await.map_err(io::Error::other)?;
+            submit(&self.log, task).await.map_err(io::Error::other)?;
         }
 
         let started = tokio::time::Instant::now();
@@ -396,7 +396,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         } else {
             WriteTask::Append { shard: self.shard, rows, done }
         };
-        submit(&*self.log, task).await.map_err(io::Error::other)
+        submit(&self.log, task).await.map_err(io::Error::other)
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
@@ -404,7 +404,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         self.state.lock().memberships.retain(|index, _| Some(LogIndex(*index)) <= keep);
         // There is no need to wait, because the writer executes later appends after this task.
         let task = WriteTask::Truncate { shard: self.shard, keep, done: Box::new(|_| {}) };
-        submit(&*self.log, task).await.map_err(io::Error::other)
+        submit(&self.log, task).await.map_err(io::Error::other)
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {

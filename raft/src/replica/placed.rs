@@ -36,7 +36,7 @@ pub(crate) struct PlacedRecords {
 }
 
 impl PlacedRecords {
-    pub(crate) fn read(log: &dyn ShardLog, shard: ShardId) -> Result<Self, StoreError> {
+    pub(crate) fn read(log: &ShardLog, shard: ShardId) -> Result<Self, StoreError> {
         let stored = log.meta(shard, PLACED)?.map(|record| unpack(&record)).transpose()?;
         let deleted = log.meta(shard, DELETED)?.map(|record| unpack(&record)).transpose()?;
         Ok(Self {
@@ -48,14 +48,14 @@ impl PlacedRecords {
 
 impl PlacedReplica {
     /// Durably records that the shard's empty log belongs to this replica.
-    pub(crate) async fn create(self, log: &dyn ShardLog, shard: ShardId) -> Result<(), StoreError> {
+    pub(crate) async fn create(self, log: &ShardLog, shard: ShardId) -> Result<(), StoreError> {
         assert_eq!(log.last(shard), None, "a new replica starts with an empty log");
         let value = pack(&(self.id.0, self.since));
         submit_and_wait(log, |done| WriteTask::Meta { shard, name: PLACED, value, done }).await
     }
 
     /// Durably deletes the replica, which must be closed. After a crash in between, the replica is still complete.
-    pub(crate) async fn delete(self, log: &dyn ShardLog, shard: ShardId) -> Result<(), StoreError> {
+    pub(crate) async fn delete(self, log: &ShardLog, shard: ShardId) -> Result<(), StoreError> {
         let value = pack(&self.id.0);
         submit_and_wait(log, |done| WriteTask::Meta { shard, name: DELETED, value, done }).await?;
         let records = &[PLACED, VOTE];

@@ -80,7 +80,7 @@ pub(crate) struct SoleVoterSetup {
     pub(crate) shard: ShardId,
     pub(crate) replica: ReplicaId,
     pub(crate) node_address: NodeAddress,
-    pub(crate) log: Arc<dyn ShardLog>,
+    pub(crate) log: Arc<ShardLog>,
     pub(crate) replica_log: ReplicaLog,
     pub(crate) wake: Arc<Notify>,
 }
@@ -97,7 +97,7 @@ pub(crate) enum Opened<D: Domain> {
 #[derive(Debug)]
 pub(crate) struct SoleVoter<D: Domain> {
     shard: ShardId,
-    log: Arc<dyn ShardLog>,
+    log: Arc<ShardLog>,
     state_machine: StateMachine,
     status: Arc<SoleVoterStatus>,
     next: LogIndex,
@@ -113,7 +113,7 @@ impl<D: Domain> SoleVoter<D> {
     ) -> Result<Opened<D>, StoreError> {
         let SoleVoterSetup { shard, replica, node_address: here, log, mut replica_log, wake } =
             setup;
-        if !catch_up(&*log, shard, replica, &mut state_machine).await? {
+        if !catch_up(&log, shard, replica, &mut state_machine).await? {
             return Ok(Opened::WithPeers(state_machine));
         }
 
@@ -136,7 +136,7 @@ impl<D: Domain> SoleVoter<D> {
         rows.push(LogRow { index: next, leader: leader_in_log, kind: RowKind::Blank, payload });
 
         let stored = rows.clone();
-        submit_and_wait(&*log, |done| WriteTask::Append { shard, rows: stored, done }).await?;
+        submit_and_wait(&log, |done| WriteTask::Append { shard, rows: stored, done }).await?;
         state_machine.apply_rows(rows).await?;
 
         let status = Arc::new(SoleVoterStatus {
@@ -163,7 +163,7 @@ impl<D: Domain> SoleVoter<D> {
         let index = row.index;
         let done = Box::new(move |result: Result<(), _>| status.settle(index, result.is_ok()));
         let task = WriteTask::Append { shard: self.shard, rows: vec![row.clone()], done };
-        match submit(&*self.log, task).await {
+        match submit(&self.log, task).await {
             Ok(()) => {
                 if planted::has(Bug::CommittedWhenGiven) {
                     self.status.settle(index, true);
@@ -211,7 +211,7 @@ impl<D: Domain> SoleVoter<D> {
 
 /// Applies the entries that are not yet applied. Stops and returns `false` at a membership with other replicas.
 async fn catch_up(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     replica: ReplicaId,
     state_machine: &mut StateMachine,
@@ -265,25 +265,16 @@ pub(crate) fn sole_membership(replica: ReplicaId, node_address: &NodeAddress) ->
 #[cfg(test)]
 mod tests {
     use rotabase_engine::entry::{Attempt, CommitStep, EntryBuilder, EntryCounts};
-    use rotabase_engine::env::{Clock, Timestamp};
+    use rotabase_engine::env::Timestamp;
     use rotabase_engine::schedule::Schedule;
 
     use super::*;
     use crate::feed::NodeFeed;
-    use crate::hybrid_clock::HybridClock;
     use crate::leader::batching::Batching;
     use crate::leader::proposal::{Pipeline, ProposalContent};
     use crate::replica::type_config::NodeId;
+    use crate::steady_clock::tests::stopped_clock;
     use crate::storage::memory::MemoryLog;
-
-    #[derive(Debug)]
-    struct Stopped;
-
-    impl Clock for Stopped {
-        fn now_microseconds(&self) -> i64 {
-            0
-        }
-    }
 
     /// Simulates an outcome whose prepare cannot be read.
     #[tokio::test]
@@ -291,7 +282,7 @@ mod tests {
         let shard = ShardId(0);
         let log = MemoryLog::new(1).shard_log();
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();
-        let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
+        let clock = stopped_clock();
         let state_machine =
             StateMachine::open(shard, Arc::clone(&log), feed, Arc::clone(&clock)).unwrap();
         let setup = SoleVoterSetup {

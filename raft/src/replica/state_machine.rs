@@ -37,7 +37,7 @@ pub const APPLY_BYTES_MAX: Threshold = Threshold::new(4 << 20, 128);
 #[derive(Debug)]
 pub struct StateMachine {
     shard: ShardId,
-    log: Arc<dyn ShardLog>,
+    log: Arc<ShardLog>,
     feed: Arc<NodeFeed>,
     clock: Arc<HybridClock>,
     indexer: Indexer,
@@ -120,13 +120,13 @@ impl StateMachine {
     /// Opens the state machine at the last entry that the event index covers.
     pub(crate) fn open(
         shard: ShardId,
-        log: Arc<dyn ShardLog>,
+        log: Arc<ShardLog>,
         feed: Arc<NodeFeed>,
         clock: Arc<HybridClock>,
     ) -> Result<Self, StoreError> {
         let opened = Self::open_without_membership(shard, log, feed, clock)?;
         if let Some(applied) = opened.log.applied(shard) {
-            let membership = read_membership(&*opened.log, shard, &applied)?;
+            let membership = read_membership(&opened.log, shard, &applied)?;
             opened.state.lock().membership = membership;
         }
         Ok(opened)
@@ -135,7 +135,7 @@ impl StateMachine {
     /// Like [`Self::open`], for a caller that replaces the membership. The entry of the old one may be corrupt.
     pub(crate) fn open_without_membership(
         shard: ShardId,
-        log: Arc<dyn ShardLog>,
+        log: Arc<ShardLog>,
         feed: Arc<NodeFeed>,
         clock: Arc<HybridClock>,
     ) -> Result<Self, StoreError> {
@@ -154,7 +154,7 @@ impl StateMachine {
             state.entries = applied.entries;
         }
 
-        let mut prepared = log.prepared(shard)?;
+        let mut prepared = log.index().prepared(shard)?;
         if planted::has(Bug::LostPrepare) {
             prepared.clear();
         }
@@ -162,7 +162,7 @@ impl StateMachine {
             state.note_step(index, CommitStep::Prepare { attempt, deciding });
         }
 
-        let indexer = log.indexer(shard);
+        let indexer = log.index().indexer(shard);
         let state = Arc::new(Mutex::new(state));
         let gate = ApplyGate::default();
         Ok(Self { shard, log, feed, clock, indexer, state, gate })
@@ -193,7 +193,7 @@ impl StateMachine {
             if together.is_empty() {
                 return self.finish(batch).await;
             }
-            let resolved = resolve_all(&*self.log, self.shard, together.iter())?;
+            let resolved = resolve_all(&self.log, self.shard, together.iter())?;
             for (row, resolved) in together.iter().zip(resolved) {
                 self.apply_row(row, resolved, &mut batch)?;
                 if batch.bytes >= APPLY_BYTES_MAX.get() {
@@ -235,7 +235,7 @@ impl StateMachine {
         responder: Option<ApplyResponder<TypeConfig>>,
         batch: &mut Batch,
     ) -> Result<(), StoreError> {
-        let resolved = resolve(&*self.log, self.shard, row)?;
+        let resolved = resolve(&self.log, self.shard, row)?;
         let applied = self.apply_row(row, resolved, batch)?;
         batch.responders.extend(responder.map(|responder| (responder, applied)));
         if batch.bytes >= APPLY_BYTES_MAX.get() {
@@ -338,7 +338,7 @@ impl StateMachine {
     async fn finish(&mut self, batch: Batch) -> Result<(), StoreError> {
         let Some(last) = batch.last else { return Ok(()) };
         if let Some(update) = self.indexer.take() {
-            submit(&*self.log, WriteTask::Index(update)).await?;
+            submit(&self.log, WriteTask::Index(update)).await?;
         }
         let entries = self.indexer.applied().map_or(0, |applied| applied.entries);
         {
@@ -362,7 +362,7 @@ impl StateMachine {
 }
 
 fn read_membership(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     applied: &Index,
 ) -> Result<StoredMembership, StoreError> {
@@ -463,23 +463,15 @@ mod tests {
     use openraft::storage::{IOFlushed, RaftLogReader, RaftLogStorage};
     use rotabase_engine::domain::EventKind;
     use rotabase_engine::entry::{EntryBuilder, Metadata};
-    use rotabase_engine::env::{Clock, Timestamp};
+    use rotabase_engine::env::Timestamp;
     use rotabase_engine::feed::Feed;
     use rotabase_engine::position::Version;
 
     use crate::replica::log::ReplicaLog;
     use crate::replica::sole_voter::sole_membership;
     use crate::replica::type_config::{EncodedEntry, LeaderId, NodeAddress, RaftEntry, ReplicaId};
+    use crate::steady_clock::tests::stopped_clock;
     use crate::storage::memory::MemoryLog;
-
-    #[derive(Debug)]
-    struct Stopped;
-
-    impl Clock for Stopped {
-        fn now_microseconds(&self) -> i64 {
-            0
-        }
-    }
 
     fn entry(index: u64, sequence: Option<u64>) -> RaftEntry {
         let leader_id = LeaderId { term: 1, node_id: ReplicaId(1) };
@@ -500,8 +492,8 @@ mod tests {
     fn open(log: &Arc<MemoryLog>) -> (Arc<NodeFeed>, StateMachine) {
         let log = log.shard_log();
         let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();
-        let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
-        let state_machine = StateMachine::open(ShardId(0), log, Arc::clone(&feed), clock).unwrap();
+        let state_machine =
+            StateMachine::open(ShardId(0), log, Arc::clone(&feed), stopped_clock()).unwrap();
         (feed, state_machine)
     }
 

@@ -7,32 +7,22 @@ use openraft::StorageError;
 use openraft::storage::RaftLogStorageExt as _;
 use openraft::testing::blank_ent;
 use openraft::testing::log::{StoreBuilder, Suite};
-use rotabase_engine::env::Clock;
 use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_engine::position::ShardId;
 
 use crate::feed::NodeFeed;
-use crate::hybrid_clock::HybridClock;
 use crate::replica::log::ReplicaLog;
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{ReplicaId, TypeConfig};
+use crate::steady_clock::tests::stopped_clock;
 use crate::storage::directory::DirectoryStore;
 use crate::storage::memory::MemoryLog;
 use crate::storage::shard_log::ShardLog;
 
-#[derive(Debug)]
-struct Stopped;
-
-impl Clock for Stopped {
-    fn now_microseconds(&self) -> i64 {
-        0
-    }
-}
-
-fn replica(log: Arc<dyn ShardLog>) -> (ReplicaLog, StateMachine) {
+fn replica(log: Arc<ShardLog>) -> (ReplicaLog, StateMachine) {
     let feed = NodeFeed::open(Arc::clone(&log), 1 << 20).unwrap();
-    let clock = Arc::new(HybridClock::new(Arc::new(Stopped)));
-    let state_machine = StateMachine::open(ShardId(0), Arc::clone(&log), feed, clock).unwrap();
+    let state_machine =
+        StateMachine::open(ShardId(0), Arc::clone(&log), feed, stopped_clock()).unwrap();
     (ReplicaLog::open(ShardId(0), log).unwrap(), state_machine)
 }
 
@@ -47,7 +37,7 @@ impl StoreBuilder<TypeConfig, ReplicaLog, StateMachine, ()> for Memory {
 
 struct Directory;
 
-type Guard = (tempfile::TempDir, Arc<dyn ShardLog>);
+type Guard = (tempfile::TempDir, Arc<ShardLog>);
 
 impl StoreBuilder<TypeConfig, ReplicaLog, StateMachine, Guard> for Directory {
     async fn build(&self) -> Result<(Guard, ReplicaLog, StateMachine), StorageError<TypeConfig>> {

@@ -32,7 +32,6 @@ use crate::replica::sole_voter::SoleVoterStatus;
 use crate::replica::state_machine::{AppliedState, ApplyGate};
 use crate::replica::type_config::{NodeAddress, ReplicaId};
 use crate::row_locks::{LockRequest, Locked, RowLocks};
-use crate::storage::aggregate_source::Store;
 use crate::storage::shard_log::{ShardLog, read_row};
 use crate::transactions::orders::{CommitDecision, Order, PartOrders};
 use crate::transactions::reservation::{Reservations, Reserved, Wanted, WriteId};
@@ -90,8 +89,7 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) pending_reads: PendingReads,
     pub(crate) vote_requests: Arc<VoteRequests>,
     pub(crate) replica_log: ReplicaLog,
-    pub(crate) log: Arc<dyn ShardLog>,
-    pub(crate) store: Arc<dyn Store<D>>,
+    pub(crate) log: Arc<ShardLog>,
     /// The replica's apply progress.
     pub(crate) applied: Arc<Mutex<AppliedState>>,
     pub(crate) apply_gate: ApplyGate,
@@ -266,8 +264,8 @@ impl<D: Domain> Shard<D> {
         &self,
         attempt: Attempt,
     ) -> Result<Option<CommitDecision>, StoreError> {
-        let Some(index) = self.log.decision(self.id, attempt)? else { return Ok(None) };
-        let entry = Entry::decode(read_row(&*self.log, self.id, index)?.payload)?;
+        let Some(index) = self.log.index().decision(self.id, attempt)? else { return Ok(None) };
+        let entry = Entry::decode(read_row(&self.log, self.id, index)?.payload)?;
         match entry.step {
             CommitStep::Decision { commit, parts, .. } => {
                 Ok(Some(CommitDecision { commit, timestamp: entry.timestamp, parts }))

@@ -5,6 +5,7 @@ use std::collections::btree_map::Entry as MapEntry;
 use std::ops::Range;
 use std::sync::Arc;
 
+use rotabase_engine::aggregates::state_before;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{CommitStep, Entry, StoredEvent};
@@ -90,7 +91,7 @@ impl<D: Domain> Shard<D> {
         let WriteSearch { binding, transaction, ref requests } = *search;
         let last = LogIndex(applied.index);
 
-        let Some(stored) = find(&*self.log, self.id, (binding, transaction), last)? else {
+        let Some(stored) = find(&self.log, self.id, (binding, transaction), last)? else {
             return Ok(if applied.leader_id > binding.leadership {
                 SearchResult::NeverStored
             } else {
@@ -124,7 +125,9 @@ impl<D: Domain> Shard<D> {
         for Request { id, command, .. } in requests {
             let (state, version) = match aggregates.entry(id) {
                 MapEntry::Occupied(known) => known.into_mut(),
-                MapEntry::Vacant(new) => new.insert(self.store.state_before(self.id, id, start)?),
+                MapEntry::Vacant(new) => {
+                    new.insert(state_before::<D>(&self.log.store, self.id, id, start)?)
+                }
             };
             let decision = command.as_ref().map(|command| D::decide(id, state, command));
             let Ok(events) = decision.transpose() else { return Ok(None) };
@@ -163,12 +166,12 @@ fn is_same_event<D: Domain>(
 
 /// Finds a transaction in the effective entries of its binding, up to the applied index `last`.
 fn find(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     (binding, transaction): (Binding, Uuid),
     last: LogIndex,
 ) -> Result<Option<StoredWrite>, StoreError> {
-    let voids = log.void_entries(shard)?;
+    let voids = log.index().void_entries(shard)?;
     let may_have_write = |row: &LogRow| {
         row.kind == RowKind::Events
             && row.leader == leader_of(binding.leadership)
@@ -250,16 +253,16 @@ mod tests {
         let memory = MemoryLog::new(1);
         let log = memory.shard_log();
         let append = |done| WriteTask::Append { shard: SHARD, rows: rows.clone(), done };
-        submit_and_wait(&*log, append).await.unwrap();
-        let mut indexer = log.indexer(SHARD);
+        submit_and_wait(&log, append).await.unwrap();
+        let mut indexer = log.index().indexer(SHARD);
         for row in &rows {
-            indexer.apply(row, resolve(&*log, SHARD, row).unwrap().as_ref());
+            indexer.apply(row, resolve(&log, SHARD, row).unwrap().as_ref());
         }
-        submit(&*log, WriteTask::Index(indexer.take().unwrap())).await.unwrap();
+        submit(&log, WriteTask::Index(indexer.take().unwrap())).await.unwrap();
 
         let binding = Binding { leadership: LEADERSHIP, after: LogIndex(0) };
         let is_found =
-            |id| find(&*log, SHARD, (binding, Uuid::from_u128(id)), LogIndex(3)).unwrap().is_some();
+            |id| find(&log, SHARD, (binding, Uuid::from_u128(id)), LogIndex(3)).unwrap().is_some();
         assert_eq!([0, 1, 2, 3].map(is_found), [false, false, false, true]);
     }
 }

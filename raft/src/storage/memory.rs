@@ -6,12 +6,9 @@ use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::Mutex;
 use rotabase_engine::db::{DbOptions, MemoryDisk, StoreError};
-use rotabase_engine::domain::Domain;
 use rotabase_engine::log::{Identity, LogOptions};
-use rotabase_engine::position::{Position, ShardId, Version};
 use rotabase_engine::writer::LogWriter;
 
-use super::aggregate_source::{AggregateSource, Store};
 use super::directory::DirectoryStore;
 use super::shard_log::ShardLog;
 
@@ -53,8 +50,13 @@ impl MemoryLog {
         Arc::new(Self { disk, store, stepper })
     }
 
-    /// Returns the logs as a [`ShardLog`].
-    pub fn shard_log(&self) -> Arc<dyn ShardLog> {
+    /// Returns the storage on which a node opens.
+    pub fn store(&self) -> Arc<DirectoryStore> {
+        Arc::clone(&self.store)
+    }
+
+    /// Returns the logs of the node's shards.
+    pub fn shard_log(&self) -> Arc<ShardLog> {
         self.store.shard_log()
     }
 
@@ -103,35 +105,5 @@ impl Stepper {
             writer.step_sync();
             *left = left.map(|left| left - 1);
         }
-    }
-}
-
-/// The [`Store`] of a [`MemoryLog`].
-#[derive(Clone, Debug)]
-pub struct MemoryStore(Arc<MemoryLog>);
-
-impl MemoryStore {
-    /// Creates a store on `log`.
-    pub fn new(log: Arc<MemoryLog>) -> Arc<Self> {
-        Arc::new(Self(log))
-    }
-}
-
-impl<D: Domain> Store<D> for MemoryStore {
-    fn log(&self) -> Arc<dyn ShardLog> {
-        self.0.shard_log()
-    }
-
-    fn aggregates(&self, shard: ShardId) -> Box<dyn AggregateSource<D>> {
-        self.0.store.aggregates(shard)
-    }
-
-    fn state_before(
-        &self,
-        shard: ShardId,
-        id: &D::Id,
-        position: Position,
-    ) -> Result<(D::State, Version), StoreError> {
-        Store::<D>::state_before(&*self.0.store, shard, id, position)
     }
 }

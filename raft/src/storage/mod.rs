@@ -1,6 +1,5 @@
-//! The storage interfaces for shard logs and aggregate states, and their implementation by the engine.
+//! A node's storage: the engine's logs and aggregate caches, in a directory or in memory.
 
-pub mod aggregate_source;
 pub(crate) mod committed_end;
 pub mod directory;
 pub mod memory;

@@ -15,7 +15,7 @@ const READ_BYTES: Threshold = Threshold::new(1 << 20, 128);
 /// Returns the entry with which the events in `held` took effect: its outcome if it is a prepare, and otherwise the
 /// entry itself. The events must be in the event index.
 pub(crate) fn effective_row(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     held: &LogRow,
 ) -> Result<LogRow, StoreError> {
@@ -40,13 +40,13 @@ pub(crate) fn effective_row(
 /// A shard logs all prepares of a transaction, and then their outcomes in the same order. Each outcome therefore follows
 /// its prepare by at least their number, and the search can skip the other prepares of a large COPY.
 fn earliest_outcome(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     prepared: LogIndex,
     attempt: Attempt,
     deciding: ShardId,
 ) -> Result<Option<LogIndex>, StoreError> {
-    let Some(decided) = log.decision(deciding, attempt)? else { return Ok(None) };
+    let Some(decided) = log.index().decision(deciding, attempt)? else { return Ok(None) };
     let decision = EntryReader::new(read_row(log, deciding, decided)?.payload)?;
     let entries = decision.step().committed().map_or(0, |(_, parts)| parts.of(shard));
 
@@ -56,7 +56,7 @@ fn earliest_outcome(
 
 /// Searches the log from `next` to its end. The outcome is usually near, so the reads start at one entry and double.
 fn search(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     prepared: LogIndex,
     mut next: LogIndex,
@@ -71,7 +71,7 @@ fn search(
         for row in rows.into_iter().filter(|row| row.kind == RowKind::Events) {
             let entry = EntryReader::new(row.payload.clone())?;
             if is_outcome_of(entry.step(), prepared)
-                && !log.void_entries(shard)?.contains(&row.index)
+                && !log.index().void_entries(shard)?.contains(&row.index)
             {
                 return Ok(Some(row));
             }
@@ -101,17 +101,17 @@ mod tests {
     fn effective_index(steps: &[(u64, CommitStep)], held_at: u64) -> Result<u64, StoreError> {
         let memory = MemoryLog::new(2);
         let log = memory.shard_log();
-        let mut indexer = log.indexer(SHARD);
+        let mut indexer = log.index().indexer(SHARD);
         for (index, (sequence, step)) in (0..).map(LogIndex).zip(steps) {
             let payload = EntryBuilder::new().finish_step(Timestamp(1), *sequence, step);
             let row = LogRow { index, leader: Leader::default(), kind: RowKind::Events, payload };
             let (rows, done) = (vec![row.clone()], Box::new(|_| ()));
             log.try_submit(WriteTask::Append { shard: SHARD, rows, done }).unwrap();
-            indexer.apply(&row, resolve(&*log, SHARD, &row)?.as_ref());
+            indexer.apply(&row, resolve(&log, SHARD, &row)?.as_ref());
         }
         log.try_submit(WriteTask::Index(indexer.take().unwrap())).unwrap();
 
-        Ok(effective_row(&*log, SHARD, &read_row(&*log, SHARD, LogIndex(held_at))?)?.index.0)
+        Ok(effective_row(&log, SHARD, &read_row(&log, SHARD, LogIndex(held_at))?)?.index.0)
     }
 
     fn attempt() -> Attempt {

@@ -1,152 +1,168 @@
-//! The interface between Raft and the storage of a node's logs.
+//! A node's logs, and the functions that read and write them for Raft.
 
-use std::fmt::Debug;
+use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use rotabase_engine::aggregates::AggregateStats;
+use parking_lot::Mutex;
+use rotabase_engine::aggregates::{AggregateCounters, AggregateStats};
 use rotabase_engine::db::{Direction, StoreError};
-use rotabase_engine::entry::{Attempt, Entry, ResolvedEntry};
+use rotabase_engine::entry::{Entry, ResolvedEntry};
 use rotabase_engine::feed::Located;
-use rotabase_engine::index::{IndexProgress, Indexer, Prepared};
-use rotabase_engine::log::{Committed, Leader, LogRow, LogSizes, RowKind};
+use rotabase_engine::index::{Index, IndexProgress};
+use rotabase_engine::log::{Committed, Leader, LogRow, LogStore, RowKind};
 use rotabase_engine::parallel::Parallelism;
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::threshold::Threshold;
-use rotabase_engine::writer::{OnDurable, SubmitError, WriteTask};
+use rotabase_engine::writer::{LogWriter, OnDurable, SubmitError, WriteTask};
 use tokio::sync::oneshot;
 
 /// The logs of all shards of one node, with the guarantees of [`rotabase_engine::log`] and [`rotabase_engine::writer`].
 /// Entries are readable once submitted, and tasks take effect in order. A callback runs when everything submitted up to
 /// its task is durable.
-pub trait ShardLog: Debug + Send + Sync + 'static {
-    /// The number of shards.
-    fn shards(&self) -> u16;
+#[derive(Debug)]
+pub struct ShardLog {
+    pub(crate) store: Arc<LogStore>,
+    pub(super) writer: Arc<LogWriter>,
+    /// The counters of each shard's aggregate cache.
+    pub(super) counters: Mutex<BTreeMap<ShardId, Arc<AggregateCounters>>>,
+}
+
+impl ShardLog {
+    /// Returns the number of shards.
+    pub fn shards(&self) -> u16 {
+        self.store.identity().shards
+    }
 
     /// Returns the index and leader of a shard's last entry.
-    fn last(&self, shard: ShardId) -> Option<(LogIndex, Leader)>;
+    pub fn last(&self, shard: ShardId) -> Option<(LogIndex, Leader)> {
+        self.store.last(shard)
+    }
 
     /// Returns the leader that proposed the entry at `index`.
-    fn leader_at(&self, shard: ShardId, index: LogIndex) -> Option<Leader>;
-
-    /// Returns the last entry of each leader within `from..=to`.
-    fn last_of_each_leader(
-        &self,
-        shard: ShardId,
-        from: LogIndex,
-        to: LogIndex,
-    ) -> Vec<(LogIndex, Leader)>;
-
-    /// Returns the first index from which entries can be read without disk I/O.
-    fn in_memory_from(&self, shard: ShardId) -> LogIndex;
+    pub fn leader_at(&self, shard: ShardId, index: LogIndex) -> Option<Leader> {
+        self.store.leader_at(shard, index)
+    }
 
     /// Returns the first index that is stored locally. Earlier entries are read from the archive.
-    fn first_local(&self, shard: ShardId) -> LogIndex;
+    pub fn first_local(&self, shard: ShardId) -> LogIndex {
+        self.store.first(shard)
+    }
 
     /// Reads and verifies the entries in `range`. Stops at the end of the log, or after the entry that reaches
     /// `bytes_max`.
-    fn read(
+    pub fn read(
         &self,
         shard: ShardId,
         range: Range<LogIndex>,
         bytes_max: usize,
-    ) -> Result<Vec<LogRow>, StoreError>;
+    ) -> Result<Vec<LogRow>, StoreError> {
+        self.store.read(shard, range, bytes_max)
+    }
 
     /// Reads a record that was written by [`WriteTask::Meta`].
-    fn meta(&self, shard: ShardId, name: &str) -> Result<Option<Bytes>, StoreError>;
+    pub fn meta(&self, shard: ShardId, name: &str) -> Result<Option<Bytes>, StoreError> {
+        self.store.meta(shard, name)
+    }
 
     /// Returns the saved commit index.
-    fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError>;
+    pub fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError> {
+        self.store.committed(shard)
+    }
+
+    /// Returns the event index.
+    pub fn index(&self) -> &Index {
+        self.store.index()
+    }
 
     /// Returns the last applied entry, which is the last one that the event index covers.
-    fn applied(&self, shard: ShardId) -> Option<IndexProgress>;
-
-    /// Returns an indexer that continues after the last indexed entry.
-    fn indexer(&self, shard: ShardId) -> Indexer;
-
-    /// Returns the indexes of the void entries, whose events have no effect.
-    fn void_entries(&self, shard: ShardId) -> Result<Vec<LogIndex>, StoreError>;
-
-    /// Returns the prepares without an outcome. The result omits index updates that are submitted but not yet written,
-    /// so it is exact only when the log has just been opened.
-    fn prepared(&self, shard: ShardId) -> Result<Vec<Prepared>, StoreError>;
-
-    /// Returns the index of the applied entry that holds an attempt's decision.
-    fn decision(&self, shard: ShardId, attempt: Attempt) -> Result<Option<LogIndex>, StoreError>;
+    pub fn applied(&self, shard: ShardId) -> Option<IndexProgress> {
+        self.index().applied(shard)
+    }
 
     /// Returns the index of the entry that holds an aggregate's newest applied event. After a two-phase commit, that is
     /// the prepare.
-    fn newest_event(
+    pub fn newest_event(
         &self,
         shard: ShardId,
         aggregate: &[u8],
-    ) -> Result<Option<LogIndex>, StoreError>;
+    ) -> Result<Option<LogIndex>, StoreError> {
+        Ok(self.index().newest_run(shard, aggregate)?.map(|run| run.index))
+    }
 
-    /// Finds an aggregate's applied events, as [`rotabase_engine::index::Index::runs_at_end`] does.
-    fn locate(
+    /// Finds an aggregate's applied events, as [`Index::runs_at_end`] does.
+    pub fn locate(
         &self,
-        _shard: ShardId,
-        _aggregate: &[u8],
-        _versions: Range<Version>,
-        _limit: (Direction, u64),
+        shard: ShardId,
+        aggregate: &[u8],
+        versions: Range<Version>,
+        limit: (Direction, u64),
     ) -> Result<Located, StoreError> {
-        Ok(Located::Unindexed)
+        let runs = self.index().runs_at_end(shard, aggregate, versions, limit)?;
+        // The indexer marks an aggregate before it replaces a run, so this check must be last.
+        if self.index().is_damaged(shard, aggregate) {
+            return Ok(Located::Unindexed);
+        }
+        Ok(Located::Runs(shard, runs))
     }
 
     /// Submits a write task without blocking.
-    fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError>;
-
-    /// Calls `notify` once the write queue may have capacity.
-    fn on_capacity(&self, notify: Box<dyn FnOnce() + Send>);
-
-    /// Submits one task for a caller that [`ShardLog::on_capacity`] has notified. A log should accept the task even if
-    /// other callers have filled the queue again, so that no shard starves.
-    fn submit_after_wait(&self, task: WriteTask) -> Result<(), SubmitError> {
-        self.try_submit(task)
+    pub fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError> {
+        self.writer.try_submit(task)
     }
 
     /// Returns the error that has stopped all writes, if any.
-    fn failure(&self) -> Option<StoreError>;
-
-    /// Returns whether the disk is too full for new commands. Already decided entries are still written.
-    fn is_full(&self) -> bool;
-
-    /// Describes the log corruption that reads have encountered, if any.
-    fn corruption(&self) -> Option<String>;
-
-    /// Returns the number of aggregates for which the logs are known to repeat or skip a version.
-    fn damaged_aggregates(&self) -> usize {
-        0
+    pub fn failure(&self) -> Option<StoreError> {
+        self.writer.failure()
     }
 
-    /// Returns the approximate total size of the logs, in bytes.
-    fn bytes(&self) -> u64;
+    /// Returns the number of aggregates for which the logs are known to repeat or skip a version.
+    pub fn damaged_aggregates(&self) -> usize {
+        self.store.shards().map(|shard| self.index().damaged(shard).len()).sum()
+    }
 
     /// Returns the number of syncs to disk since the logs were opened.
-    fn syncs(&self) -> u64;
-
-    /// Returns the approximate size of one shard's log on disk, in bytes.
-    fn shard_bytes(&self, shard: ShardId) -> u64;
-
-    /// Returns the sizes of the log and its derived data.
-    fn sizes(&self) -> LogSizes;
+    pub fn syncs(&self) -> u64 {
+        self.writer.syncs()
+    }
 
     /// Returns the statistics of the aggregate caches.
-    fn aggregate_stats(&self) -> AggregateStats;
-
-    /// Returns the usage and the capacity of the block cache, in bytes.
-    fn block_cache_bytes(&self) -> (u64, u64);
+    pub fn aggregate_stats(&self) -> AggregateStats {
+        let mut sum = AggregateStats::default();
+        for counters in self.counters.lock().values() {
+            let of_shard = counters.read();
+            sum.hits += of_shard.hits;
+            sum.misses += of_shard.misses;
+            sum.passivations += of_shard.passivations;
+            sum.snapshots += of_shard.snapshots;
+            sum.aggregates += of_shard.aggregates;
+            sum.bytes += of_shard.bytes;
+        }
+        sum
+    }
 
     /// Frees the disk space of a shard after [`WriteTask::DeleteShard`]. May block.
-    fn reclaim(&self, shard: ShardId);
+    pub fn reclaim(&self, shard: ShardId) {
+        self.counters.lock().remove(&shard);
+        self.store.reclaim_shard(shard);
+    }
 
     /// Makes all submitted tasks durable and rejects new ones. May block.
-    fn shutdown(&self);
+    pub fn shutdown(&self) {
+        self.writer.shutdown();
+        if self.writer.failure().is_none()
+            && let Err(error) = self.store.flush()
+        {
+            // No data is lost, because derived data is recomputed at the next start.
+            tracing::warn!(%error, "could not flush the storage engine");
+        }
+    }
 }
 
 /// Reads one entry. A missing entry is a corruption error.
 pub(crate) fn read_row(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     index: LogIndex,
 ) -> Result<LogRow, StoreError> {
@@ -163,7 +179,7 @@ pub(crate) const RESOLVED_TOGETHER: Threshold = Threshold::new(4, 1);
 /// Resolves entries to the events that take effect with them. Prepares, blank entries and memberships have none. An
 /// outcome's events are read from its prepare, in parallel if there are several.
 pub(crate) fn resolve_all<'r>(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     rows: impl Iterator<Item = &'r LogRow>,
 ) -> Result<Vec<Option<ResolvedEntry>>, StoreError> {
@@ -193,7 +209,7 @@ pub(crate) fn resolve_all<'r>(
 
 /// Resolves one entry to the events that take effect with it.
 pub(crate) fn resolve(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     shard: ShardId,
     row: &LogRow,
 ) -> Result<Option<ResolvedEntry>, StoreError> {
@@ -202,7 +218,7 @@ pub(crate) fn resolve(
 
 /// Submits a task and waits until it is durable. `task` builds it from the completion callback.
 pub(crate) async fn submit_and_wait(
-    log: &dyn ShardLog,
+    log: &ShardLog,
     task: impl FnOnce(OnDurable) -> WriteTask,
 ) -> Result<(), StoreError> {
     let (written, wait) = oneshot::channel();
@@ -215,23 +231,21 @@ pub(crate) async fn submit_and_wait(
 }
 
 /// Submits a task, waiting asynchronously for queue capacity.
-pub(crate) async fn submit(log: &dyn ShardLog, task: WriteTask) -> Result<(), StoreError> {
-    let mut submitted = log.try_submit(task);
-    loop {
-        let task = match submitted {
-            Ok(()) => return Ok(()),
-            Err(SubmitError::Failed(error)) => return Err(error),
-            Err(SubmitError::Full(task)) => task,
-        };
-
-        wait_for_capacity(log).await?;
-        submitted = log.submit_after_wait(*task);
+pub(crate) async fn submit(log: &ShardLog, task: WriteTask) -> Result<(), StoreError> {
+    match log.try_submit(task) {
+        Ok(()) => Ok(()),
+        Err(SubmitError::Failed(error)) => Err(error),
+        Err(SubmitError::Full(task)) => {
+            wait_for_capacity(log).await?;
+            // The writer accepts this task even if other callers have filled the queue again, so that no shard starves.
+            log.writer.submit_after_wait(*task)
+        }
     }
 }
 
-async fn wait_for_capacity(log: &dyn ShardLog) -> Result<(), StoreError> {
+async fn wait_for_capacity(log: &ShardLog) -> Result<(), StoreError> {
     let (room, wait) = oneshot::channel();
-    log.on_capacity(Box::new(move || {
+    log.writer.on_capacity(Box::new(move || {
         // The waiter may be gone.
         let _ = room.send(());
     }));
@@ -275,7 +289,7 @@ mod tests {
         };
 
         fill_queue(0);
-        let mut waiting = pin!(submit(&*log, append(QUIET, 0, 1)));
+        let mut waiting = pin!(submit(&log, append(QUIET, 0, 1)));
         assert!(waiting.as_mut().now_or_never().is_none());
 
         memory.release();
@@ -283,7 +297,7 @@ mod tests {
         assert!(matches!(waiting.now_or_never(), Some(Ok(()))), "the shard lost its turn");
 
         // The wait admitted only one task.
-        assert!(submit(&*log, append(QUIET, 1, 1)).now_or_never().is_none());
+        assert!(submit(&log, append(QUIET, 1, 1)).now_or_never().is_none());
         assert_eq!(log.last(QUIET).map(|(index, _)| index), Some(LogIndex(0)));
     }
 }

@@ -131,7 +131,7 @@ pub fn may_be_torn(log: &LogStore) -> Result<bool, StoreError> {
 pub async fn record_whole(store: &DirectoryStore) -> Result<(), StoreError> {
     let record =
         |done| WriteTask::Meta { shard: ShardId(0), name: WHOLE, value: Bytes::new(), done };
-    submit_and_wait(&*store.shard_log(), record).await
+    submit_and_wait(&store.shard_log(), record).await
 }
 
 /// Returns an entry without any effect to replace `entry`. It is an abort, because readers expect an ordinary entry to

@@ -89,7 +89,7 @@ pub(crate) struct Compared {
 /// The logs that a member compares, by network space.
 #[derive(Debug)]
 pub(crate) struct ComparedLogs {
-    logs: BTreeMap<u8, Weak<dyn ShardLog>>,
+    logs: BTreeMap<u8, Weak<ShardLog>>,
     /// The commit indexes that the logs had saved when the node started. Its peers connect before it has applied them.
     saved: BTreeMap<LogName, Committed>,
     reads: Arc<Semaphore>,
@@ -103,7 +103,7 @@ impl Default for ComparedLogs {
 }
 
 impl ComparedLogs {
-    pub(super) fn open(logs: &[(u8, &Arc<dyn ShardLog>)]) -> Result<Self, StoreError> {
+    pub(super) fn open(logs: &[(u8, &Arc<ShardLog>)]) -> Result<Self, StoreError> {
         let mut compared = Self::default();
         for &(space, log) in logs {
             compared.logs.insert(space, Arc::downgrade(log));
@@ -126,7 +126,7 @@ impl ComparedLogs {
         for (space, log) in &self.logs {
             let Some(log) = log.upgrade() else { continue };
             for shard in (0..log.shards()).map(ShardId) {
-                let committed = self.committed(&*log, (*space, shard));
+                let committed = self.committed(&log, (*space, shard));
                 if let Some((last, _)) = log.last(shard) {
                     ends.insert((*space, shard), LogEnds { committed, last });
                 }
@@ -136,7 +136,7 @@ impl ComparedLogs {
     }
 
     /// Returns the newest entry of a log that this node knows as committed.
-    fn committed(&self, log: &dyn ShardLog, name @ (_, shard): LogName) -> Option<LogIndex> {
+    fn committed(&self, log: &ShardLog, name @ (_, shard): LogName) -> Option<LogIndex> {
         // A crash or a repair can have cut the log off before a saved commit index.
         let is_stored = |it: &&Committed| log.leader_at(shard, it.index) == Some(it.leader);
         let saved = self.saved.get(&name).filter(is_stored).map(|it| it.index);
@@ -151,7 +151,7 @@ impl ComparedLogs {
         self.ends().into_keys().filter_map(last).collect()
     }
 
-    pub(super) fn log(&self, space: u8) -> Option<Arc<dyn ShardLog>> {
+    pub(super) fn log(&self, space: u8) -> Option<Arc<ShardLog>> {
         self.logs.get(&space)?.upgrade()
     }
 
@@ -160,13 +160,13 @@ impl ComparedLogs {
         &self,
         space: u8,
         deadline: Instant,
-        read: impl FnOnce(&dyn ShardLog) -> Option<T> + Send + 'static,
+        read: impl FnOnce(&ShardLog) -> Option<T> + Send + 'static,
     ) -> Option<T> {
         let reading = async {
             let permit = Arc::clone(&self.reads).acquire_owned().await.ok()?;
             let log = self.log(space)?;
             let read = move || {
-                let value = read(&*log);
+                let value = read(&log);
                 drop((log, permit));
                 value
             };
@@ -187,7 +187,7 @@ impl ComparedLogs {
     async fn mark(&self, (space, shard): LogName, index: LogIndex, deadline: Instant) -> Mark {
         let Some(log) = self.log(space) else { return Mark::default() };
         let committed_leader = || {
-            let is_committed = self.committed(&*log, (space, shard)) >= Some(index);
+            let is_committed = self.committed(&log, (space, shard)) >= Some(index);
             log.leader_at(shard, index).filter(|_| is_committed)
         };
         let leader = committed_leader();
@@ -203,7 +203,7 @@ impl ComparedLogs {
 }
 
 /// Reads [`Mark::timestamp`]. Returns `None` if an entry is archived or unreadable.
-fn newest_timestamp(log: &dyn ShardLog, shard: ShardId, index: LogIndex) -> Option<u64> {
+fn newest_timestamp(log: &ShardLog, shard: ShardId, index: LogIndex) -> Option<u64> {
     let first = (index.0 + 1).saturating_sub(SEARCHED_ENTRIES);
     for index in (first..=index.0).rev().map(LogIndex) {
         if index < log.first_local(shard) {
@@ -423,7 +423,7 @@ mod tests {
         let rows = (0..=17).map(row).collect();
         log.try_submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) }).unwrap();
 
-        let timestamps = [0, 1, 16, 17, 18].map(|it| newest_timestamp(&*log, shard, LogIndex(it)));
+        let timestamps = [0, 1, 16, 17, 18].map(|it| newest_timestamp(&log, shard, LogIndex(it)));
         assert_eq!(timestamps, [Some(0), Some(50), Some(50), Some(0), None]);
     }
 
@@ -441,7 +441,7 @@ mod tests {
 
         let known = |index, term| {
             let saved = [(LOG, Committed { index: LogIndex(index), leader: leader(term) })].into();
-            ComparedLogs { saved, ..ComparedLogs::default() }.committed(&*log, LOG)
+            ComparedLogs { saved, ..ComparedLogs::default() }.committed(&log, LOG)
         };
         assert_eq!(known(2, 2), Some(LogIndex(2)));
         assert_eq!(known(2, 3), None, "the log has another entry there");

@@ -112,7 +112,7 @@ impl Trust {
         let Some(log) = self.findings.as_ref().and_then(Weak::upgrade) else { return };
         tokio::spawn(self.supervisor.task(async move {
             let record = |done| WriteTask::Meta { shard: ShardId(0), name, value, done };
-            if let Err(error) = submit_and_wait(&*log, record).await {
+            if let Err(error) = submit_and_wait(&log, record).await {
                 tracing::error!(%error, "could not record that the data directory is outdated");
             }
         }));

@@ -65,7 +65,7 @@ pub(crate) struct Trust {
     node_id: NodeId,
     supervisor: Supervisor,
     /// The log that stores the findings about this node's directory.
-    findings: Option<Weak<dyn ShardLog>>,
+    findings: Option<Weak<ShardLog>>,
     pub(crate) logs: ComparedLogs,
     /// The logs with which the appends to the local replicas are compared.
     pub(crate) replica_logs: RwLock<BTreeMap<(u8, ShardId, ReplicaId), ReplicaLog>>,
@@ -95,8 +95,8 @@ impl Trust {
     /// Returns the state of a member with the logs of its system shard and its data shards.
     pub(crate) fn of_member(
         node_id: NodeId,
-        control: &Arc<dyn ShardLog>,
-        data: &Arc<dyn ShardLog>,
+        control: &Arc<ShardLog>,
+        data: &Arc<ShardLog>,
     ) -> Result<Self, StoreError> {
         Ok(Self {
             findings: Some(Arc::downgrade(control)),

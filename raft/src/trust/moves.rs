@@ -28,13 +28,13 @@ const PEERS_RECORD: &str = "peer_moves";
 const OUTDATED_RECORD: &str = "outdated";
 
 /// Durably counts a change of this node's peer address in the system shard's `log`. Call it before the network starts.
-pub async fn count_move(log: &dyn ShardLog) -> Result<(), StoreError> {
+pub async fn count_move(log: &ShardLog) -> Result<(), StoreError> {
     let value = pack(&(stored::<u64>(log, OWN_RECORD)?.unwrap_or(0) + 1));
     let record = |done| WriteTask::Meta { shard: ShardId(0), name: OWN_RECORD, value, done };
     submit_and_wait(log, record).await
 }
 
-fn stored<T: Codec>(log: &dyn ShardLog, name: &str) -> Result<Option<T>, StoreError> {
+fn stored<T: Codec>(log: &ShardLog, name: &str) -> Result<Option<T>, StoreError> {
     Ok(log.meta(ShardId(0), name)?.map(|record| unpack(&record)).transpose()?)
 }
 
@@ -93,9 +93,9 @@ pub(super) struct Moves {
 
 impl Moves {
     /// Loads the counts from the system shard's `log`, and stores those of the peers there while it is open.
-    pub(super) fn kept_in(log: &Arc<dyn ShardLog>) -> Result<Self, StoreError> {
-        let own = stored(&**log, OWN_RECORD)?.unwrap_or(0);
-        let peers: Vec<(NodeId, u64)> = stored(&**log, PEERS_RECORD)?.unwrap_or_default();
+    pub(super) fn kept_in(log: &Arc<ShardLog>) -> Result<Self, StoreError> {
+        let own = stored(log, OWN_RECORD)?.unwrap_or(0);
+        let peers: Vec<(NodeId, u64)> = stored(log, PEERS_RECORD)?.unwrap_or_default();
         let (peers, mut changes) = watch::channel(BTreeMap::from_iter(peers));
 
         let log = Arc::downgrade(log);
@@ -105,7 +105,7 @@ impl Moves {
                 let value = pack(&Vec::from_iter(changes.borrow_and_update().clone()));
                 let record =
                     |done| WriteTask::Meta { shard: ShardId(0), name: PEERS_RECORD, value, done };
-                if let Err(error) = submit_and_wait(&*log, record).await {
+                if let Err(error) = submit_and_wait(&log, record).await {
                     tracing::warn!(%error, "could not record the move of another node");
                 }
             }
@@ -125,7 +125,7 @@ impl Trust {
     pub(crate) fn load_outdated(
         &self,
         peers: &dyn Peers,
-        log: &dyn ShardLog,
+        log: &ShardLog,
     ) -> Result<(), StoreError> {
         if let Some(peer) = stored(log, OUTDATED_RECORD)? {
             self.report_outdated(peers, peer);

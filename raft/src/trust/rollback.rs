@@ -82,7 +82,7 @@ impl Trust {
     pub(crate) fn load_rollback(
         &self,
         peers: &dyn Peers,
-        log: &dyn ShardLog,
+        log: &ShardLog,
     ) -> Result<(), StoreError> {
         if let Some(record) = log.meta(ShardId(0), RECORD)? {
             self.report_rollback(

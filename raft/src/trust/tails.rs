@@ -82,7 +82,7 @@ impl ComparedLogs {
 
     fn runs(&self, (space, shard): LogName, tail: &RangeInclusive<LogIndex>) -> Runs {
         let Some(log) = self.log(space) else { return Runs::new() };
-        let runs = log.last_of_each_leader(shard, *tail.start(), *tail.end());
+        let runs = log.store.last_of_each_leader(shard, *tail.start(), *tail.end());
         runs.into_iter().take(RUNS_MAX).collect()
     }
 }
@@ -96,7 +96,7 @@ fn newest_common_id(own: &Runs, other: &Runs) -> Option<LogIndex> {
 }
 
 /// Reads the entries from `index` back to the newest one with events. It stops at an archived or unreadable entry.
-fn stamps(log: &dyn ShardLog, shard: ShardId, index: LogIndex) -> Stamps {
+fn stamps(log: &ShardLog, shard: ShardId, index: LogIndex) -> Stamps {
     let mut stamps = Stamps::new();
     for index in (log.first_local(shard).0..=index.0).rev().take(STAMPS_MAX) {
         let Ok(row) = read_row(log, shard, LogIndex(index)) else { break };

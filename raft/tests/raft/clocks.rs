@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use rotabase_engine::env::{Clock, Timestamp};
 use rotabase_raft::router::Router;
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Environment, Node, NodeConfig};
 
@@ -34,7 +34,7 @@ impl Clock for Settable {
 async fn open(log: &Arc<MemoryLog>, clock: &Arc<Settable>, run: u64) -> Node<Accounts> {
     let config = NodeConfig { node_address: node_address(1), ..NodeConfig::default() };
     let environment = Environment {
-        store: MemoryStore::new(Arc::clone(log)),
+        store: log.store(),
         transport: Router::new().attach(NodeId(1)),
         clock: Arc::<Settable>::clone(clock),
         random: Arc::new(Seeded::new(run)),

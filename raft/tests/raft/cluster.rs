@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_raft::router::Router;
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Node, Request, WriteError};
 use tokio::time::Instant;
@@ -36,7 +36,7 @@ impl Cluster {
         let (mut logs, mut nodes) = (Vec::new(), Vec::new());
         for id in 1..=NODES {
             let log = MemoryLog::new(shards);
-            let store = MemoryStore::new(Arc::clone(&log));
+            let store = log.store();
             nodes.push(open_as(id, NODES, networked, store, &router).await);
             logs.push(log);
         }
@@ -67,8 +67,7 @@ impl Cluster {
         let log = self.logs[number].crash();
         let dead = self.nodes[number].clone();
         tokio::spawn(async move { dead.shutdown().await });
-        self.nodes[number] =
-            open(id.0, NODES, MemoryStore::new(Arc::clone(&log)), &self.router).await;
+        self.nodes[number] = open(id.0, NODES, log.store(), &self.router).await;
         self.logs[number] = log;
     }
 

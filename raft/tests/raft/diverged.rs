@@ -9,8 +9,9 @@ use futures::future::join_all;
 use rotabase_engine::log::{Leader, LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::writer::WriteTask;
+use rotabase_raft::cluster::ClusterNetwork as _;
 use rotabase_raft::net::{Identity, Members, Network, Plain};
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::storage::shard_log::ShardLog;
 use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Environment, Node, NodeConfig};
@@ -28,7 +29,7 @@ type Logs = [Arc<MemoryLog>; 3];
 struct Cluster {
     logs: Logs,
     /// The networks keep only weak references to their logs.
-    _compared: [Arc<dyn ShardLog>; 3],
+    _compared: [Arc<ShardLog>; 3],
     networks: Vec<Network>,
     nodes: Vec<Node<Accounts>>,
 }
@@ -55,7 +56,7 @@ impl Cluster {
                 ..NodeConfig::default()
             };
             let environment = Environment {
-                store: MemoryStore::new(Arc::clone(log)),
+                store: log.store(),
                 transport: network.space(0),
                 clock: Arc::new(Counting::default()),
                 random: Arc::new(Seeded::new(u64::from(id))),
@@ -89,7 +90,7 @@ impl Cluster {
 }
 
 /// Returns a log that is longer than any history, but has no committed entry that could refute a finding.
-fn uncommitted_log() -> Arc<dyn ShardLog> {
+fn uncommitted_log() -> Arc<ShardLog> {
     let row = |index| LogRow {
         index: LogIndex(index),
         leader: Leader::default(),

@@ -9,7 +9,7 @@ use rotabase_raft::cluster::{BOOTSTRAP_NODE, Cluster, ClusterOptions, join};
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{Identity, Members, Network, Plain};
 use rotabase_raft::node::CLOCK_OFFSET_DEFAULT;
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::type_config::NodeAddress;
 use tokio::net::TcpListener;
 use uuid::Uuid;
@@ -29,7 +29,7 @@ async fn founder_admits_no_node_before_it_has_logged_its_catalog() {
         timing: Timing::Fast,
         clock_offset_max: CLOCK_OFFSET_DEFAULT,
     };
-    let store = MemoryStore::new(MemoryLog::new(1));
+    let store = MemoryLog::new(1).store();
     let (clock, random) = (Arc::new(Counting::default()), Arc::new(Seeded::new(1)));
     let founder = Cluster::open(options, network, store, clock, random).await.unwrap();
     let ask = || join(&address, &Plain, "127.0.0.1:0".to_owned(), 7, NodeType::Full);

@@ -10,10 +10,12 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::position::Positions;
 use rotabase_raft::cluster::control::Command;
-use rotabase_raft::cluster::{Admission, Cluster, ClusterOptions, ClusterStatus, join};
+use rotabase_raft::cluster::{
+    Admission, Cluster, ClusterNetwork as _, ClusterOptions, ClusterStatus, join,
+};
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{Identity, Members, Network, Plain};
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::type_config::{NodeAddress, NodeId};
 use rotabase_raft::{Environment, Node, Outcome, Request, WriteError};
 use tokio::net::TcpListener;
@@ -70,7 +72,7 @@ impl Member {
         };
         let clock: Arc<dyn Clock> = Arc::new(Counting::default());
         let random: Arc<dyn Random> = Arc::new(Seeded::new(u64::from(id.0)));
-        let control = MemoryStore::new(MemoryLog::new(1));
+        let control = MemoryLog::new(1).store();
         let cluster = Cluster::open(
             options,
             Arc::new(network.clone()),
@@ -81,7 +83,7 @@ impl Member {
         .await
         .unwrap();
         let environment = Environment {
-            store: MemoryStore::new(MemoryLog::new(shards)),
+            store: MemoryLog::new(shards).store(),
             transport: cluster.transport(),
             clock,
             random,

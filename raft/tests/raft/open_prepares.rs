@@ -10,7 +10,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::writer::WriteTask;
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::{Node, Request, WaitLimits, WriteError};
 
 use crate::accounts::{Accounts, Event};
@@ -31,7 +31,7 @@ impl StoppedLog {
     /// Returns a log in which the account has one event, with the tag 1.
     async fn new() -> Self {
         let log = MemoryLog::new(1);
-        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(log.store()).await;
         execute(&node, vec![deposit(ACCOUNT, 1, 1)]).await.unwrap();
         let stopped = Self(log.crash());
         node.shutdown().await;
@@ -59,7 +59,7 @@ impl StoppedLog {
     }
 
     async fn open(self) -> Node<Accounts> {
-        open_single_node(MemoryStore::new(self.0.crash())).await
+        open_single_node(self.0.crash().store()).await
     }
 }
 

@@ -16,7 +16,7 @@ use rotabase_raft::config::Timing;
 use rotabase_raft::net::Members;
 use rotabase_raft::node::CLOCK_OFFSET_DEFAULT;
 use rotabase_raft::simulated::{NetworkConditions, SimulatedNetwork};
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::type_config::NodeId;
 use rotabase_raft::{Environment, Node, NodeMetrics};
 use tokio::task::JoinSet;
@@ -120,11 +120,11 @@ impl TestCluster {
         let clock: Arc<dyn Clock> = Arc::new(Counting::default());
         let random: Arc<dyn Random> = Arc::new(Seeded::new(u64::from(id)));
         let network = network.attach(NodeId(id), (Uuid::from_u128(7), SHARDS));
-        let control = MemoryStore::new(MemoryLog::new(1));
+        let control = MemoryLog::new(1).store();
         let cluster =
             Cluster::open(options, network, control, Arc::clone(&clock), Arc::clone(&random));
         let cluster = cluster.await.unwrap();
-        let (store, transport) = (MemoryStore::new(MemoryLog::new(SHARDS)), cluster.transport());
+        let (store, transport) = (MemoryLog::new(SHARDS).store(), cluster.transport());
         let node =
             Node::open(cluster.node_config(), Environment { store, transport, clock, random });
         let node = node.await.unwrap();

@@ -1,11 +1,10 @@
 //! Tests of pipelined statements, which a client sends without waiting for earlier responses.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Version;
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::{Node, Request, WriteError};
 
 use crate::accounts::Accounts;
@@ -43,7 +42,7 @@ async fn pipelined_statements_match_sequential_execution() {
 
 async fn ends_as_if_each_had_waited(shards: u16) {
     let log = MemoryLog::new(shards);
-    let node = open_single_node(MemoryStore::new(log)).await;
+    let node = open_single_node(log.store()).await;
     let accounts = four_accounts(&node);
     let mut statements = series(&accounts);
     // A refused statement does not affect the later ones.
@@ -82,14 +81,14 @@ async fn survives_a_power_failure(shards: u16) {
     let mut lengths = Vec::new();
     for changes in 0.. {
         let log = MemoryLog::new(shards);
-        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(log.store()).await;
         let accounts = four_accounts(&node);
         log.hold_after(changes);
         let answers = tokio::time::timeout(Duration::from_millis(60), run(&node, &accounts)).await;
         let log = log.crash();
         tokio::spawn(async move { node.shutdown().await });
 
-        let node = open_single_node(MemoryStore::new(log)).await;
+        let node = open_single_node(log.store()).await;
         let entries = current_entries(&node).await;
         check(&entries);
         let mut tags: Vec<u64> = happened(&entries).iter().map(|it| it.tag).collect();
@@ -115,7 +114,7 @@ async fn blocked_statement_delays_later_pipelined_statements() {
 }
 
 async fn holds_up_those_behind_it(shards: u16) {
-    let node = open_single_node(MemoryStore::new(MemoryLog::new(shards))).await;
+    let node = open_single_node(MemoryLog::new(shards).store()).await;
     let accounts = four_accounts(&node);
     let mut holding = node.begin(Metadata::default());
     holding.decide(vec![deposit(accounts[1], 7, 99)], DEADLINE).await.unwrap();

@@ -1,13 +1,11 @@
 //! Tests of restarting a single node after a clean shutdown or a crash.
 
-use std::sync::Arc;
-
 use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_engine::position::Version;
 use rotabase_raft::router::Router;
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::{DirectoryStore, WriteError};
 
 use crate::history::{check, current_entries, happened};
@@ -17,14 +15,14 @@ use crate::world::{DEADLINE, deposit, execute, open_as, open_single_node};
 async fn acknowledged_writes_survive_a_power_cut() {
     let mut log = MemoryLog::new(3);
     for round in 0..4_u64 {
-        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(log.store()).await;
         let outcome =
             execute(&node, (0..9).map(|id| deposit(id, 1, round)).collect()).await.unwrap();
         assert_eq!(outcome.versions, vec![Version(round + 1); 9]);
         log = log.crash();
         node.shutdown().await;
     }
-    let node = open_single_node(MemoryStore::new(log)).await;
+    let node = open_single_node(log.store()).await;
     let entries = current_entries(&node).await;
     check(&entries);
     assert_eq!(happened(&entries).len(), 36);
@@ -37,7 +35,7 @@ async fn log_can_switch_between_sole_voter_and_openraft() {
     let mut log = MemoryLog::new(3);
     let mut terms = Vec::new();
     for (round, networked) in (0_u64..).zip([false, true, true, false, false, true]) {
-        let store = MemoryStore::new(Arc::clone(&log));
+        let store = log.store();
         let node = open_as(1, 1, networked, store, &Router::new()).await;
         for _ in 0..3 {
             execute(&node, (0..9).map(|id| deposit(id, 1, round)).collect()).await.unwrap();
@@ -112,7 +110,7 @@ async fn a_statement_in_pieces_reads_each_aggregate_once() {
 #[tokio::test]
 async fn disk_failure_stops_all_writes() {
     let log = MemoryLog::new(1);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     execute(&node, vec![deposit(1, 1, 1)]).await.unwrap();
     assert!(node.status()[0].error.is_none());
     log.hold();

@@ -1,13 +1,12 @@
 //! Single-node tests of decisions, responses, batching and multi-shard statements.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, Positions, ShardId, Version};
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::{Node, Request, WriteError};
 
 use crate::accounts::{Accounts, Command};
@@ -15,7 +14,7 @@ use crate::history::{check, current_entries, happened};
 use crate::world::{DEADLINE, Seeded, deposit, execute, one_in_each_shard, open_single_node};
 
 async fn node(shards: u16) -> Node<Accounts> {
-    open_single_node(MemoryStore::new(MemoryLog::new(shards))).await
+    open_single_node(MemoryLog::new(shards).store()).await
 }
 
 #[tokio::test]
@@ -295,7 +294,7 @@ async fn large_statement_spans_several_entries() {
 #[tokio::test]
 async fn feed_matches_the_log_from_any_position() {
     let log = MemoryLog::new(2);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     for tag in 0..200 {
         execute(&node, vec![deposit(u32::try_from(tag % 7).unwrap(), 1, tag)]).await.unwrap();
     }
@@ -315,7 +314,7 @@ async fn feed_matches_the_log_from_any_position() {
     }
     // After a restart, the feed reads the same entries from the log.
     node.shutdown().await;
-    let node = open_single_node(MemoryStore::new(log.crash())).await;
+    let node = open_single_node(log.crash().store()).await;
     assert_eq!(current_entries(&node).await, all);
     let mut subscription = node.subscribe(&Positions::start(2));
     let mut heard = Vec::new();
@@ -355,7 +354,7 @@ async fn concurrent_commands_share_one_log_entry() {
     const CLIENTS: u32 = 16;
     const COMMANDS: u64 = 50;
     let log = MemoryLog::new(1);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     let planning = node.clone();
     // Run on the single worker thread, which the clients share with the leader task.
     let planned = tokio::spawn(async move {
@@ -387,7 +386,7 @@ async fn concurrent_commands_share_one_log_entry() {
 #[tokio::test]
 async fn instant_barrier_covers_unacknowledged_writes() {
     let log = MemoryLog::new(1);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     execute(&node, vec![deposit(1, 1, 1)]).await.unwrap();
     log.hold();
     let in_flight = tokio::spawn({
@@ -416,7 +415,7 @@ async fn instant_barrier_covers_unacknowledged_writes() {
 #[tokio::test]
 async fn command_that_times_out_in_the_queue_is_not_stored() {
     let log = MemoryLog::new(1);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     log.hold();
     let hasty = |tag| {
         node.execute(vec![deposit(1, 1, tag)], Metadata::default(), Duration::from_millis(50))
@@ -453,7 +452,7 @@ async fn dropping_the_future_does_not_cancel_a_statement() {
 #[tokio::test(start_paused = true)]
 async fn barrier_after_locking_waits_only_for_the_entries_of_its_aggregates() {
     let log = MemoryLog::new(1);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     let earlier = execute(&node, vec![deposit(2, 1, 0)]).await.unwrap();
     log.hold();
 

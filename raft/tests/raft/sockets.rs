@@ -11,8 +11,9 @@ use futures::future::join_all;
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::{Positions, ShardId};
+use rotabase_raft::cluster::ClusterNetwork as _;
 use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::transport::CallFailure;
 use rotabase_raft::transport::{Service, Session};
 use rotabase_raft::type_config::NodeId;
@@ -59,7 +60,7 @@ impl Cluster {
                 ..NodeConfig::default()
             };
             let environment = Environment {
-                store: MemoryStore::new(MemoryLog::new(SHARDS)),
+                store: MemoryLog::new(SHARDS).store(),
                 transport: network.space(0),
                 clock: Arc::new(Counting::default()),
                 random: Arc::new(Seeded::new(u64::from(id))),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rotabase_engine::entry::{CommittedEntry, Metadata};
 use rotabase_engine::position::ShardId;
 use rotabase_raft::router::Router;
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::{Node, Outcome, Request, WriteError};
 
 use crate::accounts::{Accounts, Command};
@@ -112,7 +112,7 @@ async fn statement_is_atomic_under_power_failure_at_every_step() {
             // Alternate between openraft and the sole voter.
             let networked = case % 2 == 1;
             let open = async |log: &Arc<MemoryLog>| {
-                let store = MemoryStore::new(Arc::clone(log));
+                let store = log.store();
                 open_as(1, 1, networked, store, &Router::new()).await
             };
             let node = open(&log).await;
@@ -166,13 +166,13 @@ fn is_read(request: &Request<Accounts>) -> bool {
 async fn transfers_preserve_the_total_through_power_cuts() {
     const ACCOUNTS: u32 = 12;
     let mut log = MemoryLog::new(4);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     execute(&node, (0..ACCOUNTS).map(|id| deposit(id, 100, 0)).collect()).await.unwrap();
     log = log.crash();
     node.shutdown().await;
     let mut tag = 1;
     for round in 0..12_usize {
-        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(log.store()).await;
         wait_until_resolved(&node).await;
         log.hold_after(60 + round * 7);
         let mut clients = Vec::new();
@@ -207,7 +207,7 @@ async fn transfers_preserve_the_total_through_power_cuts() {
         tag += 10_000;
         log = log.crash();
         tokio::spawn(async move { node.shutdown().await });
-        let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+        let node = open_single_node(log.store()).await;
         wait_until_resolved(&node).await;
         let entries = current_entries(&node).await;
         check(&entries);
@@ -226,7 +226,7 @@ async fn transfers_preserve_the_total_through_power_cuts() {
 #[tokio::test]
 async fn refusal_in_one_shard_logs_nothing_in_others() {
     let log = MemoryLog::new(2);
-    let node = open_single_node(MemoryStore::new(log)).await;
+    let node = open_single_node(log.store()).await;
     let accounts = one_in_each_shard(&node, 2);
     let requests = vec![deposit(accounts[0], 5, TAG), deposit(accounts[1], -5, TAG)];
     let error = execute(&node, requests).await.unwrap_err();
@@ -240,7 +240,7 @@ async fn refusal_in_one_shard_logs_nothing_in_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn aborted_large_statement_leaves_no_events_or_reservations() {
     let log = MemoryLog::new(2);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     let accounts = one_in_each_shard(&node, 2);
     for refused in [true, false] {
         let mut write = node.begin(Metadata::default());
@@ -280,7 +280,7 @@ async fn aborted_large_statement_leaves_no_events_or_reservations() {
 #[tokio::test(flavor = "multi_thread")]
 async fn commit_continues_after_the_caller_times_out() {
     let log = MemoryLog::new(2);
-    let node = open_single_node(MemoryStore::new(Arc::clone(&log))).await;
+    let node = open_single_node(log.store()).await;
     let accounts = one_in_each_shard(&node, 2);
     log.hold();
     let mut write = node.begin(Metadata::default());

@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use rotabase_engine::record::seal;
+use rotabase_raft::cluster::ClusterNetwork as _;
 use rotabase_raft::net::handshake::{PROTOCOL_VERSION, Versions};
 use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
 use rotabase_raft::type_config::NodeId;

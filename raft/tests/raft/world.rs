@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::{Clock, Random};
+use rotabase_raft::DirectoryStore;
 use rotabase_raft::router::Router;
-use rotabase_raft::storage::aggregate_source::Store;
 use rotabase_raft::type_config::{NodeAddress, NodeId};
 use rotabase_raft::{Environment, Node, NodeConfig, Outcome, Request, WriteError};
 
@@ -52,14 +52,14 @@ pub(crate) fn node_address(id: u32) -> NodeAddress {
     NodeAddress { id: NodeId(id), address: format!("machine{id}") }
 }
 
-pub(crate) async fn open_single_node(store: Arc<dyn Store<Accounts>>) -> Node<Accounts> {
+pub(crate) async fn open_single_node(store: Arc<DirectoryStore>) -> Node<Accounts> {
     open(1, 1, store, &Router::new()).await
 }
 
 pub(crate) async fn open(
     id: u32,
     node_count: u32,
-    store: Arc<dyn Store<Accounts>>,
+    store: Arc<DirectoryStore>,
     router: &Arc<Router>,
 ) -> Node<Accounts> {
     open_as(id, node_count, false, store, router).await
@@ -70,7 +70,7 @@ pub(crate) async fn open_as(
     id: u32,
     node_count: u32,
     networked: bool,
-    store: Arc<dyn Store<Accounts>>,
+    store: Arc<DirectoryStore>,
     router: &Arc<Router>,
 ) -> Node<Accounts> {
     let config = NodeConfig {

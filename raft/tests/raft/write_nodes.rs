@@ -19,7 +19,7 @@ use rotabase_raft::cluster::{
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::handshake::{PROTOCOL_VERSION, Versions};
 use rotabase_raft::net::{Identity, Network, Plain};
-use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::storage::memory::MemoryLog;
 use rotabase_raft::transport::CallFailure;
 use rotabase_raft::type_config::{NodeAddress, NodeId};
 use rotabase_raft::{DirectoryStore, Environment, Node, NodeType, stores_shard};
@@ -95,7 +95,7 @@ impl Member {
         };
         let clock: Arc<dyn Clock> = Arc::new(Counting::default());
         let random: Arc<dyn Random> = Arc::new(Seeded::new(u64::from(id.0)));
-        let control = MemoryStore::new(MemoryLog::new(1));
+        let control = MemoryLog::new(1).store();
         let opened = Cluster::open(
             options,
             Arc::new(network),
@@ -104,7 +104,7 @@ impl Member {
             Arc::clone(&random),
         );
         let cluster = opened.await.unwrap();
-        let data = Arc::<DirectoryStore>::clone(&store);
+        let data = Arc::clone(&store);
         let environment =
             Environment { store: data, transport: cluster.transport(), clock, random };
         let node = Node::open(cluster.node_config(), environment).await.unwrap();

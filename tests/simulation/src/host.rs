@@ -548,9 +548,8 @@ impl Host {
         &self,
         store: &Arc<DirectoryStore>,
         cluster_network: &dyn ClusterNetwork,
-    ) -> Environment<Schedule> {
-        let (store, transport) =
-            (Arc::<DirectoryStore>::clone(store), cluster_network.space(DATA_SPACE));
+    ) -> Environment {
+        let (store, transport) = (Arc::clone(store), cluster_network.space(DATA_SPACE));
         let (clock, random) = (Arc::clone(&self.clock), Arc::new(self.random.split()));
         Environment { store, transport, clock, random }
     }

@@ -10,8 +10,8 @@ use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_raft::cluster::{
-    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ClusterStatus,
-    ask, ask_time, has_catalog, join, known_members,
+    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterNetwork as _,
+    ClusterOptions, ClusterStatus, ask, ask_time, has_catalog, join, known_members,
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{self, Members, Network};

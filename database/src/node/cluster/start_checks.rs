@@ -66,7 +66,7 @@ pub(super) async fn check_not_cloned(
     } else {
         // The count is synced first, so a crash can count a move twice, but never omits one.
         if stored != address {
-            count_move(&*control.shard_log()).await?;
+            count_move(&control.shard_log()).await?;
         }
         if recorded.as_deref() != Some(address) {
             write_meta(control.log_store(), LAST_ADDRESS, address.as_bytes())?;

@@ -3,6 +3,7 @@
 
 use std::borrow::Cow;
 
+use rotabase_engine::aggregates::Aggregates;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{EntryError, Metadata, StoredEvent};
@@ -13,7 +14,6 @@ use super::entries::EntrySink;
 use super::{DecideError, Speculation, SpeculativeState, advanced, emitted, push_events};
 use crate::read_values::ReadValues;
 use crate::request::{Decided, Request};
-use crate::storage::aggregate_source::AggregateSource;
 
 /// The aggregate states that one statement has changed but not yet proposed.
 #[derive(Debug)]
@@ -144,7 +144,7 @@ impl<D: Domain> Speculation<D> {
                 continue;
             }
 
-            let (state, version) = current(&self.ahead, &mut **source, id)?;
+            let (state, version) = current(&self.ahead, source, id)?;
             if version > *expected && values.match_state(id, state) {
                 renewed.to_mut()[number].expected_version = Some(version);
             }
@@ -162,7 +162,7 @@ impl<D: Domain> Speculation<D> {
             return Ok(drafted.base == expected);
         }
         let source = self.source.as_mut().expect("the aggregate cache is present between loads");
-        Ok(current(&self.ahead, &mut **source, &request.id)?.1 == expected)
+        Ok(current(&self.ahead, source, &request.id)?.1 == expected)
     }
 
     fn decide_in_draft(
@@ -179,7 +179,7 @@ impl<D: Domain> Speculation<D> {
             return Ok(response);
         }
         let source = self.source.as_mut().expect("the aggregate cache is present between loads");
-        let (state, version) = current(&self.ahead, &mut **source, id)?;
+        let (state, version) = current(&self.ahead, source, id)?;
         let Some(command) = &request.command else { return Ok((version, 0)) };
         let events =
             D::decide(id, state, command).map_err(|refusal| DecideError::Refused(0, refusal))?;
@@ -198,7 +198,7 @@ impl<D: Domain> Speculation<D> {
     /// Returns the initial draft state of an aggregate that the statement has not yet changed.
     pub(super) fn drafted(&mut self, id: &D::Id) -> Result<Drafted<D::State>, StoreError> {
         let source = self.source.as_mut().expect("the aggregate cache is present between loads");
-        let version = current(&self.ahead, &mut **source, id)?.1;
+        let version = current(&self.ahead, source, id)?.1;
         Ok(Drafted::new(self.state_to_change(id)?, version))
     }
 
@@ -297,11 +297,11 @@ fn push_all<D: Domain>(
 /// Returns an aggregate's speculative state if it has one, and otherwise its committed state.
 fn current<'s, D: Domain>(
     ahead: &'s FxHashMap<D::Id, SpeculativeState<D::State>>,
-    source: &'s mut dyn AggregateSource<D>,
+    source: &'s mut Aggregates<D>,
     id: &D::Id,
 ) -> Result<(&'s D::State, Version), StoreError> {
     match ahead.get(id) {
         Some(ahead) => Ok((&ahead.state, ahead.version)),
-        None => source.load(id),
+        None => source.load(id).map(|loaded| (loaded.state, loaded.version)),
     }
 }

@@ -18,6 +18,7 @@ mod partitions;
 use std::collections::VecDeque;
 use std::collections::hash_map::Entry;
 
+use rotabase_engine::aggregates::Aggregates;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{EntryBuilder, EntryError, Metadata};
@@ -28,13 +29,12 @@ use rustc_hash::FxHashMap;
 pub(crate) use self::drafts::Draft;
 pub(crate) use self::partitions::PartitionedEntries;
 use crate::request::Request;
-use crate::storage::aggregate_source::AggregateSource;
 
 /// The states of one shard's aggregates, including the effects of proposed but unapplied entries.
 #[derive(Debug)]
 pub(crate) struct Speculation<D: Domain> {
     /// `None` while a blocking task uses the source to load aggregates.
-    source: Option<Box<dyn AggregateSource<D>>>,
+    source: Option<Box<Aggregates<D>>>,
     ahead: FxHashMap<D::Id, SpeculativeState<D::State>>,
     /// The changed aggregates with their entries' sequence numbers, oldest first.
     changed: VecDeque<(u64, D::Id)>,
@@ -80,9 +80,9 @@ impl<D: Domain> From<EntryError> for DecideError<D> {
 }
 
 impl<D: Domain> Speculation<D> {
-    pub(crate) fn new(source: Box<dyn AggregateSource<D>>) -> Self {
+    pub(crate) fn new(source: Aggregates<D>) -> Self {
         Self {
-            source: Some(source),
+            source: Some(Box::new(source)),
             ahead: FxHashMap::default(),
             changed: VecDeque::new(),
             sequence: 0,
@@ -170,8 +170,8 @@ impl<D: Domain> Speculation<D> {
         loaded
     }
 
-    fn source_mut(&mut self) -> &mut dyn AggregateSource<D> {
-        &mut **self.source.as_mut().expect("the aggregate cache is present between loads")
+    fn source_mut(&mut self) -> &mut Aggregates<D> {
+        self.source.as_mut().expect("the aggregate cache is present between loads")
     }
 
     /// Decides one request and adds its events to `entry`. This is the common path, and it copies no state.
@@ -185,7 +185,7 @@ impl<D: Domain> Speculation<D> {
         let known = self.ahead.entry(request.id.clone());
         let (state, version) = match &known {
             Entry::Occupied(ahead) => (&ahead.get().state, ahead.get().version),
-            Entry::Vacant(_) => source.load(&request.id)?,
+            Entry::Vacant(_) => source.load(&request.id).map(|it| (it.state, it.version))?,
         };
         if request.expected_version.is_some_and(|expected| expected != version)
             && !planted::has(Bug::StaleTaken)

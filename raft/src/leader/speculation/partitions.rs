@@ -250,8 +250,7 @@ mod tests {
     use uuid::Uuid;
 
     use super::*;
-    use crate::storage::aggregate_source::Store as _;
-    use crate::storage::memory::{MemoryLog, MemoryStore};
+    use crate::storage::memory::MemoryLog;
 
     /// The decisions, the events in log order, and the final aggregate states.
     type Outcome = (
@@ -282,7 +281,7 @@ mod tests {
         ) -> Result<Decided, DecideError<Schedule>>,
         entries: impl FnOnce() -> Vec<EntryBuilder>,
     ) -> Outcome {
-        let store = MemoryStore::new(MemoryLog::new(1));
+        let store = MemoryLog::new(1).store();
         let mut speculation = Speculation::new(store.aggregates(ShardId(0)));
         let mut draft = Draft::default();
         let mut responses = Vec::new();

@@ -4,13 +4,16 @@
 
 use std::fmt::Debug;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use openraft::base::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::net::{AdminHandler, Members, Network, Traffic, VersionConflict};
+use super::handshake::Purpose;
+use super::space::Space;
+use super::{AdminHandler, Members, Network, Traffic, VersionConflict};
 use crate::replica::type_config::NodeId;
 use crate::transport::Transport;
 use crate::trust::{Divergence, Exclusion};
@@ -21,6 +24,7 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     fn space(&self, number: u8) -> Arc<dyn Transport>;
 
     /// Sets the members. Only they may connect as peers, except as described in [`ClusterNetwork::admitted_up_to`].
+    /// Connects to new ones and disconnects from removed ones.
     fn set_members(&self, members: Members);
 
     /// Records the highest node id assigned so far. A non-member whose id is not above it counts as removed. While the
@@ -28,7 +32,8 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// connect.
     fn admitted_up_to(&self, node_id: NodeId);
 
-    /// Records that the cluster has reached a protocol level. A network whose nodes all run one build ignores it.
+    /// Records that the cluster has reached a protocol level, which never falls again. A network whose nodes all run one
+    /// build ignores it.
     fn raise_level(&self, _level: u16) {}
 
     /// Returns the running members that share no protocol version with this node.
@@ -44,7 +49,7 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
         false
     }
 
-    /// Returns the reason why this node has closed its peer links.
+    /// Returns the reason why this node has closed its peer links. Of several, it returns a final one.
     fn exclusion(&self) -> Option<Exclusion> {
         None
     }
@@ -55,7 +60,7 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
         false
     }
 
-    /// Ends the exclusions of this kind.
+    /// Ends the exclusions of this kind. The node connects to the members again unless another one remains.
     fn readmit(&self, _exclusion: &Exclusion) {}
 
     /// Returns the members that this node rejects because their logs differ from its own.
@@ -71,7 +76,7 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// Returns the cluster ID and the number of data shards.
     fn identity(&self) -> (Uuid, u16);
 
-    /// Returns whether a node is currently connected.
+    /// Returns whether the data connection to a node is up.
     fn reaches(&self, node_id: NodeId) -> bool;
 
     /// Sends an admin request to the node at `address`. Returns `None` if there is no response.
@@ -89,59 +94,76 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
 
 impl ClusterNetwork for Network {
     fn space(&self, number: u8) -> Arc<dyn Transport> {
-        Self::space(self, number)
+        Arc::new(Space { number, shared: Arc::clone(&self.shared) })
     }
 
     fn set_members(&self, members: Members) {
-        Self::set_members(self, members);
+        let here = self.shared.node_id;
+        let others: Vec<NodeId> = members.keys().filter(|it| **it != here).copied().collect();
+        *self.shared.members.write() = members;
+        self.shared.links.lock().retain(|(node_id, _), link| {
+            let stays = others.contains(node_id);
+            if !stays {
+                link.end();
+            }
+            stays
+        });
+        self.shared.link_members();
     }
 
     fn admitted_up_to(&self, node_id: NodeId) {
-        Self::admitted_up_to(self, node_id);
+        self.shared.last.fetch_max(node_id.0, Ordering::AcqRel);
     }
 
     fn raise_level(&self, level: u16) {
-        Self::raise_level(self, level);
+        self.shared.peer_versions.raise_level(level);
     }
 
     fn version_conflicts(&self) -> Vec<VersionConflict> {
-        Self::version_conflicts(self)
+        let mut conflicts = self.shared.version_conflicts.all();
+        conflicts.retain(|it| it.peer.is_some_and(|peer| self.shared.is_member(peer)));
+        conflicts
     }
 
     fn removal_notice(&self) -> watch::Receiver<bool> {
-        Self::removal_notice(self)
+        self.shared.removal_notice.subscribe()
     }
 
     fn is_keyless(&self) -> bool {
-        Self::is_keyless(self)
+        self.shared.security.is_keyless()
     }
 
     fn exclusion(&self) -> Option<Exclusion> {
-        Self::exclusion(self)
+        self.shared.trust.exclusion()
     }
 
     fn exclude(&self, exclusion: Exclusion) -> bool {
-        Self::exclude(self, exclusion)
+        self.shared.trust.exclude(&self.shared, exclusion)
     }
 
     fn readmit(&self, exclusion: &Exclusion) {
-        Self::readmit(self, exclusion);
+        self.shared.trust.readmit(exclusion);
+        self.shared.link_members();
     }
 
     fn divergences(&self) -> Vec<Divergence> {
-        Self::divergences(self)
+        let mut found = self.shared.trust.divergences();
+        found.retain(|it| self.shared.is_member(it.peer));
+        found
     }
 
     fn diverged_copies(&self) -> Vec<Divergence> {
-        Self::diverged_copies(self)
+        let mut found = self.shared.trust.diverged_copies();
+        found.retain(|it| self.shared.is_member(it.peer) && !self.reaches(it.peer));
+        found
     }
 
     fn identity(&self) -> (Uuid, u16) {
-        Self::identity(self)
+        (self.shared.cluster, self.shared.shards)
     }
 
     fn reaches(&self, node_id: NodeId) -> bool {
-        Self::reaches(self, node_id)
+        self.shared.live(node_id, Purpose::Data).is_some()
     }
 
     fn ask(&self, address: String, request: Bytes) -> BoxFuture<'static, Option<Bytes>> {
@@ -150,11 +172,11 @@ impl ClusterNetwork for Network {
     }
 
     fn traffic(&self) -> Arc<Traffic> {
-        Self::traffic(self)
+        Arc::clone(&self.shared.traffic)
     }
 
     fn set_admin_handler(&self, guests: Arc<dyn AdminHandler>) {
-        Self::set_admin_handler(self, guests);
+        let _ = self.shared.guests.set(guests);
     }
 
     fn stop(&self) -> BoxFuture<'static, ()> {
