@@ -6,9 +6,23 @@
 #[cfg(debug_assertions)]
 use std::cell::Cell;
 
-/// A deliberate bug that a simulation test can enable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Bug {
+/// Defines [`Bug`] and the list of its variants.
+macro_rules! bugs {
+    ($($(#[$doc:meta])* $bug:ident,)*) => {
+        /// A deliberate bug that a simulation test can enable.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum Bug {
+            $($(#[$doc])* $bug,)*
+        }
+
+        impl Bug {
+            /// All planted bugs.
+            pub const ALL: &[Self] = &[$(Self::$bug),*];
+        }
+    };
+}
+
+bugs! {
     /// Log entries are reported as durable after the write but before the sync.
     AckBeforeSync,
     /// A Raft vote is granted before it is durable.
@@ -174,94 +188,6 @@ pub enum Bug {
     GeneratedIdUnchecked,
     /// A change of roles, grants or views is acknowledged before the other members have it.
     CatalogChangeUnannounced,
-}
-
-impl Bug {
-    /// All planted bugs.
-    pub const ALL: [Self; 82] = [
-        Self::AckBeforeSync,
-        Self::VoteNotSynced,
-        Self::SyncErrorIgnored,
-        Self::TruncationForgotten,
-        Self::ChecksumUnchecked,
-        Self::TornWriteAccepted,
-        Self::StaleLeaderRead,
-        Self::LostPrepare,
-        Self::DroppedOutcome,
-        Self::DecisionBeforePrepares,
-        Self::UnknownReportedAsRefused,
-        Self::StatementRepeated,
-        Self::PositionAheadOfRows,
-        Self::ResumeOffByOne,
-        Self::RowsResumeGap,
-        Self::HalfShown,
-        Self::SpeculationKept,
-        Self::ClockGoesBack,
-        Self::ReservationForgotten,
-        Self::SessionKept,
-        Self::ReadOlder,
-        Self::OrphansForgotten,
-        Self::ResolvedWithoutAsking,
-        Self::CatchUpSkips,
-        Self::FeedKept,
-        Self::NumberGivenTwice,
-        Self::StaleTaken,
-        Self::CommittedWhenGiven,
-        Self::PipelinedStatementOvertakes,
-        Self::RowLocksIgnored,
-        Self::RowLocksNotRetaken,
-        Self::DeadlockUndetected,
-        Self::CascadeSkipped,
-        Self::KeyLocksSkipped,
-        Self::KeyFencesSkipped,
-        Self::ReplicaIdReused,
-        Self::OutcomeAssumed,
-        Self::TornKept,
-        Self::EarlierEntryConfirms,
-        Self::PartRefusedWithoutProof,
-        Self::MinorityConfirms,
-        Self::LaterVoteCounted,
-        Self::ReservationsIgnored,
-        Self::BindingIgnored,
-        Self::StoredWriteOverlooked,
-        Self::DeadVoterPreferred,
-        Self::MembersNotExchanged,
-        Self::ElectionsNotDelayed,
-        Self::ReferenceFencesSkipped,
-        Self::AbsenceAssumedLocked,
-        Self::ExpectedLegOmitted,
-        Self::ShardsAwaitedAtOnce,
-        Self::ReadersIgnored,
-        Self::WritesTrustLocalRows,
-        Self::InstantIgnoresPreparedParts,
-        Self::AbsentIdsUnlocked,
-        Self::SerializableWritersUnordered,
-        Self::PipelineIgnoresIsolation,
-        Self::ReadGuardSkipped,
-        Self::WrittenRowsUnlocked,
-        Self::LockedWriteNotRepeated,
-        Self::NewKeysUnlocked,
-        Self::StrongQueriesLag,
-        Self::ConstraintReportedAsConflict,
-        Self::ReadValuesIgnored,
-        Self::LostLockTrusted,
-        Self::WritesInFlightSkipped,
-        Self::FallbackKeysForgotten,
-        Self::OpenEntryKeysIgnored,
-        Self::EarlierLeadersKeysIgnored,
-        Self::PreparedKeysIgnored,
-        Self::EvictedKeysIgnored,
-        Self::KeyFenceIgnored,
-        Self::GrantPositionIgnored,
-        Self::MissedKeyTrusted,
-        Self::ConditionWithoutBarrier,
-        Self::EmptyCommitUnproven,
-        Self::LostUpdateUnchecked,
-        Self::ExemptionTooWide,
-        Self::VersionUnbound,
-        Self::GeneratedIdUnchecked,
-        Self::CatalogChangeUnannounced,
-    ];
 }
 
 #[cfg(debug_assertions)]

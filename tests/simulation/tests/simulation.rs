@@ -445,7 +445,7 @@ fn is_detected(bug: Bug) -> bool {
 #[test]
 #[ignore = "slow"]
 fn planted_bugs_are_detected() {
-    let bugs: &[Bug] = sized(&QUICK_BUGS[..], &Bug::ALL);
+    let bugs: &[Bug] = sized(&QUICK_BUGS[..], Bug::ALL);
     let found = for_all(bugs, |bug| is_detected(*bug));
     let missed: Vec<_> = bugs.iter().zip(found).filter(|it| !it.1).map(|it| it.0).collect();
     assert!(missed.is_empty(), "no seed finds {missed:?}");
