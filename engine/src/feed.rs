@@ -35,11 +35,8 @@ pub trait Feed: Debug + Send + Sync {
 
     /// Returns [`Feed::committed`] of every shard as positions.
     fn committed_positions(&self) -> Positions {
-        let mut committed = Positions::default();
-        for shard in (0..self.shards()).map(ShardId) {
-            committed.advance(shard, Position::end_of(self.committed(shard)));
-        }
-        committed
+        let committed = |shard| (shard, Position::end_of(self.committed(shard)));
+        (0..self.shards()).map(ShardId).map(committed).collect()
     }
 
     /// Appends to `out` the entries of `shard` after `after` and up to [`Feed::committed`], in order. Skips entries

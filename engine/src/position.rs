@@ -148,6 +148,14 @@ impl Positions {
         Self(std::iter::repeat_n(Position::START, usize::from(shards)).collect())
     }
 
+    /// Converts the index of each shard's next entry into the position after its last one.
+    pub fn before(next: impl IntoIterator<Item = LogIndex>) -> Self {
+        let end = |(shard, next): (u16, LogIndex)| {
+            Some((ShardId(shard), Position::end_of(LogIndex(next.0.checked_sub(1)?))))
+        };
+        (0..).zip(next).filter_map(end).collect()
+    }
+
     /// Returns the watermark of `shard`, or [`Position::START`] if none was set.
     pub fn get(&self, shard: ShardId) -> Position {
         self.0.get(usize::from(shard.0)).copied().unwrap_or_default()
@@ -180,6 +188,16 @@ impl Positions {
             .zip(&self.0)
             .filter(|(_, position)| **position > Position::START)
             .map(|(shard, position)| (ShardId(shard), *position))
+    }
+}
+
+impl FromIterator<(ShardId, Position)> for Positions {
+    fn from_iter<I: IntoIterator<Item = (ShardId, Position)>>(watermarks: I) -> Self {
+        let mut positions = Self::default();
+        for (shard, position) in watermarks {
+            positions.advance(shard, position);
+        }
+        positions
     }
 }
 

@@ -115,11 +115,7 @@ impl Codec for Positions {
     }
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
-        let mut positions = Self::default();
-        for (shard, position) in Vec::<(ShardId, Position)>::get(from)? {
-            positions.advance(shard, position);
-        }
-        Ok(positions)
+        Vec::<(ShardId, Position)>::get(from).map(Self::from_iter)
     }
 }
 

@@ -12,7 +12,7 @@
 use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
-use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::position::{LogIndex, Positions};
 use rotabase_engine::threshold::Threshold;
 use serde::{Deserialize, Serialize};
 
@@ -84,7 +84,7 @@ impl Manifest {
 
     /// Returns the position after the last entry of each shard.
     pub(crate) fn positions(&self) -> Positions {
-        positions_before(self.progress.iter().map(|shard| shard.next))
+        Positions::before(self.progress.iter().map(|shard| LogIndex(shard.next)))
     }
 
     fn encode(&self) -> Result<Vec<u8>, BackupError> {
@@ -112,17 +112,6 @@ impl Manifest {
         }
         Ok(Self { format: FORMAT, ..newest })
     }
-}
-
-/// Converts the index of each shard's next entry into the position after its last one.
-pub(crate) fn positions_before(ends: impl IntoIterator<Item = u64>) -> Positions {
-    let mut positions = Positions::default();
-    for (shard, end) in (0..).map(ShardId).zip(ends) {
-        if let Some(last) = end.checked_sub(1) {
-            positions.advance(shard, Position::end_of(LogIndex(last)));
-        }
-    }
-    positions
 }
 
 /// The object store's version of a manifest, used to replace the manifest conditionally.

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use rotabase_engine::log::LogRow;
-use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::threshold::Threshold;
 
 use crate::catalog::Catalog;
-use crate::chain::{Manifest, READ_ATTEMPTS_MAX, positions_before};
+use crate::chain::{Manifest, READ_ATTEMPTS_MAX};
 use crate::error::{BackupError, unless_damaged};
 use crate::file::{FILE_BYTES, FileName, TableOfContents, slice};
 use crate::folder::{Chain, Folder, ends};
@@ -170,7 +170,8 @@ impl Backup {
 
     /// Returns the position after the last entry of each shard.
     pub fn positions(&self) -> Positions {
-        positions_before(ends(&self.files[..self.restored_files], self.shards()))
+        let ends = ends(&self.files[..self.restored_files], self.shards());
+        Positions::before(ends.into_iter().map(LogIndex))
     }
 
     /// Returns the stored versions of the roles and views, oldest first.

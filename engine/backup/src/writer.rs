@@ -7,7 +7,7 @@
 use std::fs::File;
 
 use rotabase_engine::log::LogRow;
-use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::position::{LogIndex, Positions, ShardId};
 
 use crate::catalog::Catalog;
 use crate::chain::{Manifest, ManifestVersion, path};
@@ -176,13 +176,7 @@ impl BackupWriter {
 
     /// Returns the positions from which to resume streaming, which precede [`Self::overlap_start`] of each shard.
     pub fn resume(&self) -> Positions {
-        let mut positions = Positions::default();
-        for (shard, tail) in (0..).map(ShardId).zip(&self.tails) {
-            if let Some(before) = tail.start().0.checked_sub(1) {
-                positions.advance(shard, Position::end_of(LogIndex(before)));
-            }
-        }
-        positions
+        Positions::before(self.tails.iter().map(Tail::start))
     }
 
     /// Returns the index from which to push a shard's entries. The entries that the backup already has are compared with

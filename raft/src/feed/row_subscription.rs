@@ -69,13 +69,7 @@ impl RowSubscription {
 
     /// Returns the position of the last returned entry in each shard.
     pub fn positions(&self) -> Positions {
-        let mut positions = Positions::default();
-        for (shard, next) in (0..).map(ShardId).zip(&self.next) {
-            if let Some(last) = next.0.checked_sub(1) {
-                positions.advance(shard, Position::end_of(LogIndex(last)));
-            }
-        }
-        positions
+        Positions::before(self.next.iter().copied())
     }
 }
 

@@ -153,11 +153,9 @@ impl<D: Domain> Node<D> {
     pub(crate) async fn catch_up_within(&self, timeout: Duration) -> Result<(), String> {
         let caught_up = async {
             let committed = self.read_barrier(timeout).await.map_err(|error| error.to_string())?;
-            let mut stored = Positions::default();
-            for shard in self.stored_shards() {
-                stored.advance(shard, committed.get(shard));
-            }
-            self.inner.feed.reach(&stored).await;
+            let stored =
+                self.stored_shards().into_iter().map(|shard| (shard, committed.get(shard)));
+            self.inner.feed.reach(&stored.collect()).await;
             Ok(())
         };
         let lags = |_| Err("this node is still catching up".to_owned());

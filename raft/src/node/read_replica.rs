@@ -17,7 +17,7 @@ use rotabase_engine::feed::{FEED_READ_BYTES_MAX, Feed as _};
 use rotabase_engine::index::{Effect, Indexer};
 use rotabase_engine::log::{Committed, LogRow, LogStore, RowKind};
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::supervision::Supervisor;
 use rotabase_engine::writer::WriteTask;
 use tokio::sync::Mutex;
@@ -75,13 +75,7 @@ impl ReadReplica {
     /// Returns the positions from which to resume replication. The end of each shard's log is fetched again, to verify
     /// that the source has the same history.
     pub(crate) fn resume(&self) -> Positions {
-        let mut positions = Positions::default();
-        for shard in (0..self.log.shards()).map(ShardId) {
-            if let Some(before) = self.overlap_start(shard).0.checked_sub(1) {
-                positions.advance(shard, Position::end_of(LogIndex(before)));
-            }
-        }
-        positions
+        Positions::before((0..self.log.shards()).map(|shard| self.overlap_start(ShardId(shard))))
     }
 
     /// Returns the last entry with events, or else the first that is not archived. Entries without events have no
@@ -143,17 +137,11 @@ impl ReadReplica {
         let status = |shard| {
             let (last_index, leader) = self.log.last(shard).unwrap_or_default();
             ShardStatus {
-                shard,
-                leader: None,
-                leading: false,
                 term: leader.term,
                 last_index,
-                applied: self.feed.committed(shard),
-                waiting: 0,
                 error: error.clone(),
-                voters: Vec::new(),
-                learners: Vec::new(),
                 stored: true,
+                ..ShardStatus::absent(shard, self.feed.committed(shard))
             }
         };
         (0..self.log.shards()).map(ShardId).map(status).collect()
@@ -334,6 +322,7 @@ mod tests {
     use std::sync::Arc;
 
     use rotabase_engine::log::Leader;
+    use rotabase_engine::position::Position;
 
     use super::*;
     use crate::steady_clock::tests::stopped_clock;

@@ -110,22 +110,13 @@ impl<D: Domain> Node<D> {
 
     /// Returns the position of each shard's last local entry, committed or not.
     pub fn newest(&self) -> Positions {
-        let mut positions = Positions::default();
-        for shard in (0..self.shards()).map(ShardId) {
-            if let Some((last, _)) = self.inner.log.last(shard) {
-                positions.advance(shard, Position::end_of(last));
-            }
-        }
-        positions
+        let newest = |shard| Some((shard, Position::end_of(self.inner.log.last(shard)?.0)));
+        (0..self.shards()).map(ShardId).filter_map(newest).collect()
     }
 
     /// Returns the position of the last applied entry in each shard.
     pub fn applied(&self) -> Positions {
-        let mut positions = Positions::start(self.shards());
-        for shard in (0..self.shards()).map(ShardId) {
-            positions.advance(shard, Position::end_of(self.inner.feed.committed(shard)));
-        }
-        positions
+        self.inner.feed.committed_positions()
     }
 
     /// Returns the node's counters.
