@@ -20,9 +20,14 @@ pub fn write_signed(value: i64, out: &mut Vec<u8>) {
     write_unsigned((value << 1 ^ value >> 63).cast_unsigned(), out);
 }
 
+/// Appends a count or a length as an unsigned varint.
+pub fn write_count(count: usize, out: &mut Vec<u8>) {
+    write_unsigned(u64::try_from(count).expect("a count fits 64 bits"), out);
+}
+
 /// Appends a byte string with a varint length prefix.
 pub fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    write_unsigned(u64::try_from(bytes.len()).expect("a length fits 64 bits"), out);
+    write_count(bytes.len(), out);
     out.extend_from_slice(bytes);
 }
 

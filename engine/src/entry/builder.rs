@@ -15,7 +15,7 @@ use crate::env::Timestamp;
 use crate::position::Version;
 use crate::threshold::Threshold;
 use crate::timeline::NEW_ENTRY_EVENTS_MAX;
-use crate::varint::{write_bytes, write_unsigned};
+use crate::varint::{write_bytes, write_count, write_unsigned};
 
 /// The number of events at which an entry is full.
 const EVENTS_MAX: Threshold = Threshold::new(NEW_ENTRY_EVENTS_MAX, 4);
@@ -262,10 +262,7 @@ impl EntryBuilder {
     /// Returns the entry encoded as a two-phase commit step, which adds up to [`super::STEP_BYTES_MAX`] bytes.
     pub fn finish_step(self, timestamp: Timestamp, sequence: u64, step: &CommitStep) -> Bytes {
         let mut count = Vec::with_capacity(3);
-        write_unsigned(
-            u64::try_from(self.metadata_starts.len()).expect("the value fits 64 bits"),
-            &mut count,
-        );
+        write_count(self.metadata_starts.len(), &mut count);
         let mut encoded_step = Vec::new();
         step.encode(&mut encoded_step);
         // Reserve space for the step too. Otherwise a few extra bytes could reallocate an entry of several megabytes.
@@ -347,7 +344,7 @@ fn encode_metadata(metadata: &Metadata, out: &mut Vec<u8>) {
         write_bytes(note.as_bytes(), out);
     }
     if !undoes.is_empty() {
-        write_unsigned(u64::try_from(undoes.len()).expect("the value fits 64 bits"), out);
+        write_count(undoes.len(), out);
         for it in &**undoes {
             out.extend_from_slice(it.as_bytes());
         }

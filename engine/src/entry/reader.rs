@@ -245,28 +245,24 @@ fn read_metadata(table: &[u8]) -> Result<Vec<Metadata>, DecodeError> {
         metadata.push(Metadata {
             user: reader.text()?.to_owned(),
             application: reader.text()?.to_owned(),
-            correlation: if flags & CORRELATION != 0 {
-                Some(reader.text()?.to_owned())
-            } else {
-                None
-            },
+            correlation: read_text_if(flags & CORRELATION != 0, &mut reader)?,
             transaction: if flags & TRANSACTION != 0 {
                 Some(Uuid::from_bytes(reader.array()?))
             } else {
                 None
             },
-            note: if flags & NOTE != 0 { Some(reader.text()?.to_owned()) } else { None },
+            note: read_text_if(flags & NOTE != 0, &mut reader)?,
             undoes: if flags & UNDOES != 0 { read_undoes(&mut reader)? } else { Box::default() },
-            idempotency_key: if flags & IDEMPOTENCY_KEY != 0 {
-                Some(reader.text()?.to_owned())
-            } else {
-                None
-            },
+            idempotency_key: read_text_if(flags & IDEMPOTENCY_KEY != 0, &mut reader)?,
         });
     }
 
     reader.finish()?;
     Ok(metadata)
+}
+
+fn read_text_if(present: bool, reader: &mut Reader<'_>) -> Result<Option<String>, DecodeError> {
+    Ok(if present { Some(reader.text()?.to_owned()) } else { None })
 }
 
 fn read_undoes(reader: &mut Reader<'_>) -> Result<Box<[Uuid]>, DecodeError> {

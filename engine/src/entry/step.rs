@@ -27,7 +27,7 @@ use uuid::Uuid;
 use crate::domain::DecodeError;
 use crate::env::Timestamp;
 use crate::position::{LogIndex, SHARDS_MAX, ShardId};
-use crate::varint::{Reader, write_unsigned};
+use crate::varint::{Reader, write_count, write_unsigned};
 
 /// The maximum size of an encoded step.
 pub const STEP_BYTES_MAX: usize = 16 << 10;
@@ -225,10 +225,7 @@ impl CommitStep {
 }
 
 fn encode_parts(parts: &EntryCounts, out: &mut Vec<u8>) {
-    write_unsigned(
-        u64::try_from(parts.0.len()).expect("the shard count is at most SHARDS_MAX"),
-        out,
-    );
+    write_count(parts.0.len(), out);
     for (shard, entries) in &parts.0 {
         write_unsigned(u64::from(shard.0), out);
         write_unsigned(u64::from(*entries), out);

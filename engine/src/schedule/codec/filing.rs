@@ -18,13 +18,13 @@ use super::leg;
 use crate::domain::DecodeError;
 use crate::schedule::filing::FiledLegs;
 use crate::schedule::value::DayOfOrigin;
-use crate::varint::{Reader, write_bytes, write_unsigned};
+use crate::varint::{Reader, write_bytes, write_count};
 
 /// The maximum span of a run in days. It exceeds the range of SSIM's two-digit years.
 const SPAN_DAYS_MAX: usize = 1 << 16;
 
 pub(in crate::schedule) fn encode(legs: &[FiledLegs], out: &mut Vec<u8>) {
-    write_unsigned(u64::try_from(legs.len()).expect("the count fits in u64"), out);
+    write_count(legs.len(), out);
     for FiledLegs { leg, attributes, days } in legs {
         leg::encode(&leg.as_filed(), out);
         let first = leg.designator.day_of_origin.0;

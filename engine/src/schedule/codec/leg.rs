@@ -30,37 +30,6 @@ const MINUTE_MICROSECONDS: i64 = 60_000_000;
 const DAY_MINUTES: i64 = 1440;
 const DAY_MICROSECONDS: i64 = DAY_MINUTES * MINUTE_MICROSECONDS;
 
-/// A leg in schema version 1, which predates SSIM import and has no leg sequence or itinerary variation.
-struct LegV1 {
-    id: LegId,
-    designator: FlightDesignator,
-    arrival_airport: AirportCode,
-    block: BlockTime,
-    departure_utc_offset_minutes: i32,
-    arrival_utc_offset_minutes: i32,
-    service_type: ServiceType,
-    aircraft_type: Option<AircraftType>,
-}
-
-/// Upcasts a version 1 leg, setting its leg sequence and itinerary variation to 1.
-fn upcast(leg: &LegV1) -> Leg {
-    Leg {
-        id: leg.id,
-        designator: leg.designator,
-        arrival_airport: leg.arrival_airport,
-        block: leg.block,
-        departure_utc_offset_minutes: leg.departure_utc_offset_minutes,
-        arrival_utc_offset_minutes: leg.arrival_utc_offset_minutes,
-        leg_sequence: 1,
-        itinerary_variation: 1,
-        service_type: leg.service_type,
-        aircraft_type: leg.aircraft_type,
-        operating_carrier: None,
-        revision: 1,
-        is_pinned: false,
-    }
-}
-
 /// Returns the schema version in which to write `leg`: the oldest version from 2 on that can represent it.
 pub(super) fn version(leg: &Leg) -> u16 {
     match leg {
@@ -183,7 +152,8 @@ pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     })
 }
 
-/// Reads a version 1 leg, in which all fields have fixed widths.
+/// Reads a version 1 leg, in which all fields have fixed widths. That version predates SSIM import and has no leg
+/// sequence or itinerary variation, so both are set to 1.
 pub(super) fn decode_v1(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     let id = LegId(Uuid::from_bytes(reader.array()?));
     let flight = FlightId {
@@ -196,7 +166,7 @@ pub(super) fn decode_v1(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
     let day_of_origin = DayOfOrigin(i32::from_be_bytes(reader.array()?));
     let departure = UtcTime(i64::from_be_bytes(reader.array()?));
     let arrival = UtcTime(i64::from_be_bytes(reader.array()?));
-    Ok(upcast(&LegV1 {
+    Ok(Leg {
         id,
         designator: FlightDesignator { flight, departure_airport, day_of_origin },
         arrival_airport,
@@ -206,7 +176,12 @@ pub(super) fn decode_v1(reader: &mut Reader<'_>) -> Result<Leg, DecodeError> {
         arrival_utc_offset_minutes: i32::from_be_bytes(reader.array()?),
         service_type: code(reader, |it: &[u8; 1]| ServiceType::from_stored(it))?,
         aircraft_type: super::read_aircraft_type(reader)?,
-    }))
+        leg_sequence: 1,
+        itinerary_variation: 1,
+        operating_carrier: None,
+        revision: 1,
+        is_pinned: false,
+    })
 }
 
 fn block_time(reader: &mut Reader<'_>, minutes: bool, day: i64) -> Result<BlockTime, DecodeError> {

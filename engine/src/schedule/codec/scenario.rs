@@ -11,7 +11,7 @@ use crate::schedule::{
     AggregateId, ChildKey, ChildRow, Filing, LegId, NewScenario, PeriodId, Registration,
     RotationId, RowKey, RowState, ScenarioEntry,
 };
-use crate::varint::{Reader, write_bytes, write_signed, write_unsigned};
+use crate::varint::{Reader, write_bytes, write_count, write_signed};
 
 /// The key is the id of an aggregate.
 const AGGREGATE: u8 = 1;
@@ -211,10 +211,6 @@ fn read_row(key: RowKey, reader: &mut Reader<'_>) -> Result<RowState, DecodeErro
         RowKey::Rule(..) => RowState::Child(ChildRow::Rule(child::read_rule(reader)?)),
         RowKey::Filing(_) => RowState::Filing(Filing::from_stored(reader.bytes()?)?),
     })
-}
-
-fn write_count(count: usize, out: &mut Vec<u8>) {
-    write_unsigned(u64::try_from(count).expect("usize fits in u64"), out);
 }
 
 /// Reads a count and as many items.

@@ -11,7 +11,7 @@ use crate::schedule::domain::AggregateState;
 use crate::schedule::flight::Flight;
 use crate::schedule::rotation::Rotation;
 use crate::schedule::{AggregateId, Command, Filing, Leg, RotationId, Schedule};
-use crate::varint::{Reader, write_bytes, write_signed, write_unsigned};
+use crate::varint::{Reader, write_bytes, write_count, write_signed};
 
 /// The format version of a flight without a filing.
 const VERSION_FLIGHT: u8 = 1;
@@ -101,10 +101,6 @@ pub(in crate::schedule) fn encode(state: &AggregateState, out: &mut Vec<u8>) {
         write_count(children.rows().len(), out);
         children.rows().for_each(|row| child::write_row(row, out));
     }
-}
-
-fn write_count(count: usize, out: &mut Vec<u8>) {
-    write_unsigned(u64::try_from(count).expect("the count fits in u64"), out);
 }
 
 /// Returns whether [`decode`] reads a format version for the aggregate's type.
