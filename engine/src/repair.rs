@@ -414,7 +414,7 @@ impl LogRepair<'_> {
 
     /// Returns the commit index that the corrupt log has saved.
     fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError> {
-        let key = meta::key(shard, meta::committed_name().as_bytes());
+        let key = meta::key(shard, meta::COMMITTED.as_bytes());
         let record = meta::read(&self.old, self.records, &key)?;
         Ok(record.map(|record| Committed::decode(&record)).transpose()?)
     }

@@ -211,24 +211,18 @@ impl Verifier<'_> {
         if let Some(previous) = &walk.previous {
             if previous.index.0 + 1 != index && walk.indexer.is_some() {
                 walk.indexer = None;
-                self.problem(
-                    shard,
-                    &format!("log entry {index} follows entry {}", previous.index.0),
-                );
+                let text = format!("log entry {index} follows entry {}", previous.index.0);
+                self.problem(shard, &text);
             }
             if previous.leader.term > row.leader.term {
-                self.problem(
-                    shard,
-                    &format!("log entry {index} has a lower term than the previous entry"),
-                );
+                let text = format!("log entry {index} has a lower term than the previous entry");
+                self.problem(shard, &text);
             }
         }
 
         if self.store.leader_at(shard, row.index) != Some(row.leader) {
-            self.problem(
-                shard,
-                &format!("the leader table has the wrong leader for log entry {index}"),
-            );
+            let text = format!("the leader table has the wrong leader for log entry {index}");
+            self.problem(shard, &text);
         }
 
         let entry = match row.kind {
@@ -371,13 +365,11 @@ impl Verifier<'_> {
             let (known, expected) = known.unwrap_or_else(|| (aggregate.to_vec(), Version(1)));
 
             if run.first != expected {
-                self.problem(
-                    shard,
-                    &format!(
-                        "found version {} of an aggregate, expected version {expected}",
-                        run.first
-                    ),
+                let text = format!(
+                    "found version {} of an aggregate, expected version {expected}",
+                    run.first
                 );
+                self.problem(shard, &text);
             }
             current = Some((known, run.end()));
             ControlFlow::Continue(())
@@ -399,10 +391,8 @@ impl Verifier<'_> {
                 self.report.snapshots += 1;
                 let (shard, aggregate) = snapshot::aggregate_of(key).unwrap_or_default();
                 if let Err(error) = verify_snapshot::<D>(&store, key, value) {
-                    self.problem(
-                        shard,
-                        &format!("the snapshot of aggregate {aggregate:02x?}: {error}"),
-                    );
+                    let text = format!("the snapshot of aggregate {aggregate:02x?}: {error}");
+                    self.problem(shard, &text);
                 }
                 ControlFlow::Continue(())
             },

@@ -58,7 +58,7 @@ impl Location {
         environment: impl IntoIterator<Item = (String, String)>,
     ) -> Result<Self, LocationError> {
         let refused = |reason: String| LocationError::Refused { name: name.to_owned(), reason };
-        if let Some(path) = directory(name) {
+        if let Some(path) = Self::directory_of(name) {
             if path.as_os_str().is_empty() {
                 return Err(LocationError::Unknown(name.to_owned()));
             }
@@ -84,12 +84,13 @@ impl Location {
 
     /// Whether opening the location `name` uses an environment variable.
     pub fn uses_variable(name: &str, variable: &str) -> bool {
-        directory(name).is_none() && is_storage_variable(variable)
+        Self::directory_of(name).is_none() && is_storage_variable(variable)
     }
 
     /// The directory that `name` denotes, or `None` for the URL of an object storage.
     pub fn directory_of(name: &str) -> Option<&Path> {
-        directory(name)
+        let path = name.strip_prefix("file://").unwrap_or(name);
+        (!path.contains("://")).then(|| Path::new(path))
     }
 
     /// Whether a backup or an archive has ever been written to a directory.
@@ -231,21 +232,15 @@ fn probable_mistake(name: &str) -> Option<&'static str> {
     }
 }
 
-/// Returns the directory that `name` denotes, or `None` for a URL with a scheme other than `file`.
-fn directory(name: &str) -> Option<&Path> {
-    let path = name.strip_prefix("file://").unwrap_or(name);
-    (!path.contains("://")).then(|| Path::new(path))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn location_names_parse_as_paths_or_urls() {
-        assert_eq!(directory("/backup/rotabase"), Some(Path::new("/backup/rotabase")));
-        assert_eq!(directory("file:///backup"), Some(Path::new("/backup")));
-        assert_eq!(directory("s3://bucket/folder"), None);
+        assert_eq!(Location::directory_of("/backup/rotabase"), Some(Path::new("/backup/rotabase")));
+        assert_eq!(Location::directory_of("file:///backup"), Some(Path::new("/backup")));
+        assert_eq!(Location::directory_of("s3://bucket/folder"), None);
         let unknown = Location::open("ftp://host/folder", Vec::new());
         assert!(unknown.is_err(), "{unknown:?}");
         let environment = [

@@ -279,8 +279,7 @@ impl Drop for MemoryDb {
         if disk.crashes == self.crashes {
             // A clean shutdown flushes all column families.
             if let Some(database) = disk.databases.get_mut(&self.path) {
-                let everything = database.log.len();
-                database.synced = everything;
+                database.synced = database.log.len();
                 for table in database.families.values_mut() {
                     table.flushed = table.current.clone();
                 }
@@ -369,13 +368,8 @@ impl MemoryDb {
     }
 
     pub(crate) fn sync(&self) -> Result<(), StoreError> {
-        let synced = self.with(
-            |faults| &mut faults.syncs,
-            |database| {
-                let everything = database.log.len();
-                database.synced = everything;
-            },
-        );
+        let synced =
+            self.with(|faults| &mut faults.syncs, |database| database.synced = database.log.len());
         let mut disk = self.disk.state.lock();
         let same = disk.crashes == self.crashes;
         if same

@@ -224,17 +224,9 @@ impl Index {
         let mut prepared = Vec::new();
         let range = KeyRange::prefix(self.families.index, prefix.clone());
         let mut outcome = Ok(());
-        self.db.scan(&range, Direction::Forward, &mut |key, value| match decode_prepared(
-            &prefix, key, value,
-        ) {
-            Ok(row) => {
-                prepared.push(row);
-                ControlFlow::Continue(())
-            }
-            Err(error) => {
-                outcome = Err(error);
-                ControlFlow::Break(())
-            }
+        self.db.scan(&range, Direction::Forward, &mut |key, value| {
+            outcome = decode_prepared(&prefix, key, value).map(|row| prepared.push(row));
+            if outcome.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
         outcome.map(|()| prepared)
     }

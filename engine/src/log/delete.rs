@@ -40,7 +40,7 @@ impl LogStore {
         for (first, _) in leaders {
             batch.delete(meta, &meta::leader_key(shard, first));
         }
-        for name in records.iter().copied().chain([meta::committed_name()]) {
+        for name in records.iter().copied().chain([meta::COMMITTED]) {
             batch.delete(meta, &meta::key(shard, name.as_bytes()));
         }
 

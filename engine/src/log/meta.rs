@@ -59,7 +59,8 @@ const STORE_WIDE: u16 = u16::MAX;
 const _: () = assert!(SHARDS_MAX < STORE_WIDE, "no shard uses the store's reserved prefix");
 
 const IDENTITY: &[u8] = b"identity";
-const COMMITTED: &str = "committed";
+/// The name of the metadata record that stores [`Committed`].
+pub(crate) const COMMITTED: &str = "committed";
 const LEADER: &[u8] = b"leader/";
 pub(crate) const FIRST: &[u8] = b"first";
 const ENTRY_ZERO: &[u8] = b"entry0";
@@ -82,11 +83,6 @@ pub struct Committed {
     pub index: LogIndex,
     /// The leader that created the entry.
     pub leader: Leader,
-}
-
-/// Returns the name of the metadata record that stores [`Committed`].
-pub(crate) fn committed_name() -> &'static str {
-    COMMITTED
 }
 
 impl Committed {

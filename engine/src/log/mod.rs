@@ -240,7 +240,7 @@ impl LogStore {
 
     /// Returns the last entry recorded as committed. The real commit index may be higher.
     pub fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError> {
-        let Some(value) = self.meta(shard, meta::committed_name())? else { return Ok(None) };
+        let Some(value) = self.meta(shard, meta::COMMITTED)? else { return Ok(None) };
         Ok(Some(Committed::decode(&value)?))
     }
 

@@ -72,7 +72,7 @@ impl LogStore {
             let start = end.saturating_sub(MOVED_TOGETHER.get()).max(from.0);
             let mut rows = self.read(shard, LogIndex(start)..LogIndex(end), usize::MAX)?;
             let mut batch = self.db.batch();
-            batch.delete(self.families.meta, &meta::key(shard, meta::committed_name().as_bytes()));
+            batch.delete(self.families.meta, &meta::key(shard, meta::COMMITTED.as_bytes()));
             if rows.last().map(|row| row.leader) == self.leader_at(shard, LogIndex(end)) {
                 // The previous write recorded a leader whose entries begin earlier.
                 batch.delete(self.families.meta, &meta::leader_key(shard, LogIndex(end)));

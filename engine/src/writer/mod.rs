@@ -272,16 +272,12 @@ impl LogWriter {
         stepped: bool,
         on_due: Option<OnDue>,
     ) -> Arc<Self> {
-        let queue = Mutex::default();
-        let work = Condvar::new();
-        let room = Condvar::new();
-        let noting = Condvar::new();
         let shared = Arc::new(WriterState {
             store,
-            queue,
-            work,
-            room,
-            noting,
+            queue: Mutex::default(),
+            work: Condvar::new(),
+            room: Condvar::new(),
+            noting: Condvar::new(),
             on_fatal,
             on_due,
             syncs: AtomicU64::new(0),
@@ -298,7 +294,7 @@ impl LogWriter {
     /// gone. The tasks of one shard must come from one caller at a time.
     pub fn try_submit(&self, task: WriteTask) -> Result<(), SubmitError> {
         let queue = self.shared.queue.lock();
-        if queue.bytes >= QUEUE_BYTES_MAX.get() && queue.failed.is_none() && !queue.closing {
+        if queue.must_wait() {
             drop(queue);
             return Err(SubmitError::Full(Box::new(task)));
         }
@@ -309,11 +305,7 @@ impl LogWriter {
     /// its queue.
     pub fn submit(&self, task: WriteTask) -> Result<(), StoreError> {
         let mut queue = self.shared.queue.lock();
-        while !self.stepped
-            && queue.bytes >= QUEUE_BYTES_MAX.get()
-            && queue.failed.is_none()
-            && !queue.closing
-        {
+        while !self.stepped && queue.must_wait() {
             self.shared.room.wait(&mut queue);
         }
         self.shared.accept(queue, task)
@@ -323,7 +315,7 @@ impl LogWriter {
     /// shuts down. For callers that must not block.
     pub fn on_capacity(&self, notify: Box<dyn FnOnce() + Send>) {
         let mut queue = self.shared.queue.lock();
-        if queue.bytes >= QUEUE_BYTES_MAX.get() && queue.failed.is_none() && !queue.closing {
+        if queue.must_wait() {
             queue.waiting.push(notify);
         } else {
             drop(queue);
@@ -460,7 +452,7 @@ impl WriterState {
                 meta_task(shard, name, &value, Some(done))
             }
             WriteTask::Committed(shard, committed) => {
-                meta_task(shard, meta::committed_name(), &committed.encode(), None)
+                meta_task(shard, meta::COMMITTED, &committed.encode(), None)
             }
             WriteTask::Index(update) => {
                 let update = Arc::new(update);
@@ -627,6 +619,11 @@ impl WriterState {
 }
 
 impl Queue {
+    /// Returns whether a new task must wait for capacity. A failed or closing writer rejects it at once instead.
+    fn must_wait(&self) -> bool {
+        self.bytes >= QUEUE_BYTES_MAX.get() && self.failed.is_none() && !self.closing
+    }
+
     fn take_waiting(&mut self) -> Vec<Box<dyn FnOnce() + Send>> {
         if self.bytes < QUEUE_BYTES_MAX.get() || self.failed.is_some() {
             std::mem::take(&mut self.waiting)
