@@ -194,9 +194,7 @@ fn malformed(error: &DecodeError) -> io::Error {
 }
 
 pub(super) async fn in_time<T>(greeting: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    tokio::time::timeout(HANDSHAKE_TIMEOUT, greeting)
-        .await
-        .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+    tokio::time::timeout(HANDSHAKE_TIMEOUT, greeting).await?
 }
 
 /// Connects with `dial` and performs the client's side of the handshake. Returns the connection and the newest version

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use openraft::base::BoxFuture;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError};
+use openraft::raft::StreamAppendError;
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::supervision::supervised;
 use rotabase_engine::varint::Reader;
@@ -31,8 +31,8 @@ use super::outbox::{Message, Outbox};
 use super::{Connection, NetworkState};
 use crate::cluster::DATA_SPACE;
 use crate::encoding::{decode, encode};
-use crate::replica::type_config::{NodeId, TypeConfig};
-use crate::transport::{Replica, Session};
+use crate::replica::type_config::NodeId;
+use crate::transport::{AppendRequest, Replica, Session};
 use crate::trust::comparison::Compared;
 
 /// The maximum number of in-flight requests per connection.
@@ -43,8 +43,6 @@ pub const STREAMS_MAX: usize = 4096;
 
 /// The maximum number of incoming connections, including those in the handshake.
 pub const CONNECTIONS_MAX: usize = 256;
-
-type Request = AppendEntriesRequest<TypeConfig>;
 
 /// Accepts connections until the network is stopped.
 pub(super) async fn accept(shared: Arc<NetworkState>, listener: TcpListener) {
@@ -125,9 +123,7 @@ async fn serve_guest(
 ) -> io::Result<()> {
     use tokio::io::AsyncWriteExt as _;
     let read = frame::read(&mut connection, GUEST_BYTES_MAX);
-    let body = tokio::time::timeout(SILENCE_MAX, read)
-        .await
-        .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?;
+    let body = tokio::time::timeout(SILENCE_MAX, read).await??;
     let request = match frame::messages(&body)?.as_slice() {
         [message] if message.kind == kind::CALL => body.slice_ref(message.payload),
         _ => return Err(malformed("a non-member may send only one request")),
@@ -156,7 +152,7 @@ struct IncomingConnection {
     shared: Arc<NetworkState>,
     outbox: Arc<Outbox>,
     calls: Arc<Semaphore>,
-    streams: BTreeMap<u64, mpsc::Sender<Request>>,
+    streams: BTreeMap<u64, mpsc::Sender<AppendRequest>>,
     sessions: BTreeMap<u8, Box<dyn Session>>,
     tasks: JoinSet<()>,
     from: NodeId,
@@ -167,7 +163,7 @@ impl IncomingConnection {
     async fn read(mut self, reading: &mut (impl tokio::io::AsyncRead + Unpin)) -> io::Result<()> {
         loop {
             let read = tokio::time::timeout(SILENCE_MAX, frame::read(reading, FRAME_BYTES_MAX));
-            let body = read.await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?;
+            let body = read.await??;
             if !self.shared.hears(self.from) {
                 return Err(io::Error::other("the peer is no longer a cluster member"));
             }
@@ -230,7 +226,7 @@ impl IncomingConnection {
     }
 
     /// Fails if an append belongs to another history than the replica's log, or may do so.
-    fn check_append(&self, to: Address, request: &Request) -> Result<(), Box<dyn Error>> {
+    fn check_append(&self, to: Address, request: &AppendRequest) -> Result<(), Box<dyn Error>> {
         self.shared.trust.check_append(&self.shared, self.from, to.log(), to.to, request)?;
         let stored = |index| self.shared.trust.logs.leader_at(to.log(), index);
         Ok(self.compared.uncompared.check(to.log(), request, stored)?)
@@ -283,7 +279,7 @@ impl IncomingConnection {
         Ok(())
     }
 
-    fn stream(&mut self, to: Address, id: u64, request: Request) {
+    fn stream(&mut self, to: Address, id: u64, request: AppendRequest) {
         let is_data = to.space == DATA_SPACE;
         if is_data && !request.entries.is_empty() && self.shared.is_spent() {
             // The disk is full. The leader will resend the entries.
@@ -318,7 +314,7 @@ async fn append(
     shared: Arc<NetworkState>,
     leader: NodeId,
     to: Address,
-    request: Request,
+    request: AppendRequest,
 ) -> Option<Bytes> {
     let is_heartbeat = request.entries.is_empty();
     let response = AppendResponse::from(shared.replica(to)?.append_entries(request).await.ok()?);
@@ -337,7 +333,7 @@ async fn append(
 async fn append_all(
     shared: Arc<NetworkState>,
     (to, replica): (Address, Replica),
-    requests: mpsc::Receiver<Request>,
+    requests: mpsc::Receiver<AppendRequest>,
     outbox: Arc<Outbox>,
     id: u64,
 ) {

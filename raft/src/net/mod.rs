@@ -279,8 +279,7 @@ async fn ask_through(
 ) -> io::Result<Bytes> {
     let target = resolver.resolve(address).await?;
     let dial = || async { security.client(target.connect().await?, address).await };
-    let asked = tokio::time::timeout(deadline, ask_over(dial, request)).await;
-    asked.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+    tokio::time::timeout(deadline, ask_over(dial, request)).await?
 }
 
 /// Sends one request as a guest, over a connection from `dial`.
@@ -339,8 +338,7 @@ impl NetworkState {
     }
 
     async fn secure(&self, socket: TcpStream) -> io::Result<Connection> {
-        let secured = tokio::time::timeout(HANDSHAKE_TIMEOUT, self.security.server(socket)).await;
-        secured.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+        tokio::time::timeout(HANDSHAKE_TIMEOUT, self.security.server(socket)).await?
     }
 
     /// Returns the reason to reject a connection, if there is one.

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::StreamExt as _;
-use openraft::base::{BoxFuture, BoxStream};
+use openraft::base::BoxFuture;
 use openraft::errors::{RPCError, Timeout};
 use openraft::network::{RPCOption, RPCTypes};
 use openraft::raft::{
-    AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use rotabase_engine::position::ShardId;
 use rotabase_engine::supervision::supervised;
@@ -30,7 +29,8 @@ use crate::pacing::stream::last_log_id;
 use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
 use crate::transport::{
-    AppendResponses, CallError, CallFailure, PendingReads, Replica, Route, Service, Transport,
+    AppendFuture, AppendRequest, AppendRequests, AppendResponses, CallError, CallFailure,
+    CallFuture, PendingReads, Replica, Route, Service, StreamFuture, Transport, VoteKind,
     unreachable,
 };
 
@@ -106,11 +106,7 @@ impl Transport for Space {
         self.shared.pending_reads.clone()
     }
 
-    fn call(
-        &self,
-        node_id: NodeId,
-        request: Bytes,
-    ) -> BoxFuture<'static, Result<Bytes, CallFailure>> {
+    fn call(&self, node_id: NodeId, request: Bytes) -> CallFuture {
         let payload: Bytes = [&[self.number], request.as_ref()].concat().into();
         let too_long = payload.len() > frame::PAYLOAD_BYTES_MAX;
         let asked = self
@@ -125,12 +121,7 @@ impl Transport for Space {
         })
     }
 
-    fn append(
-        &self,
-        route: Route,
-        request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<StreamAppendResult<TypeConfig>, CallError>> {
+    fn append(&self, route: Route, request: AppendRequest, option: RPCOption) -> AppendFuture {
         // Only heartbeats may be delayed for batching, and the outbox does not delay them while a read is pending.
         let urgent = !request.entries.is_empty();
         let what = (kind::APPEND, RPCTypes::AppendEntries);
@@ -142,12 +133,7 @@ impl Transport for Space {
         })
     }
 
-    fn stream_append(
-        &self,
-        route: Route,
-        requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-        _option: RPCOption,
-    ) -> BoxFuture<'static, Result<AppendResponses<'static>, CallError>> {
+    fn stream_append(&self, route: Route, requests: AppendRequests) -> StreamFuture {
         let live = self.shared.live(route.node_address.id, Purpose::Data);
         let address = self.address(&route);
         Box::pin(async move {
@@ -169,21 +155,12 @@ impl Transport for Space {
     fn vote(
         &self,
         route: Route,
+        vote: VoteKind,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
-        let what = (kind::VOTE, RPCTypes::Vote);
-        let asked = self.ask::<_, Ballot>(what, &route, &Candidacy(request), &option, true);
-        Box::pin(async move { asked.await.map(|it| it.0) })
-    }
-
-    fn pre_vote(
-        &self,
-        route: Route,
-        request: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
-        let what = (kind::PRE_VOTE, RPCTypes::Vote);
+        let message = if vote == VoteKind::Vote { kind::VOTE } else { kind::PRE_VOTE };
+        let what = (message, RPCTypes::Vote);
         let asked = self.ask::<_, Ballot>(what, &route, &Candidacy(request), &option, true);
         Box::pin(async move { asked.await.map(|it| it.0) })
     }
@@ -206,7 +183,7 @@ async fn pump(
     live: Arc<OpenConnection>,
     id: u64,
     address: Address,
-    mut requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
+    mut requests: AppendRequests,
     window: Arc<Semaphore>,
 ) {
     while let Some(request) = requests.next().await {

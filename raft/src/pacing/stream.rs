@@ -13,9 +13,7 @@ use futures::stream::Peekable;
 use futures::{FutureExt as _, StreamExt as _};
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::watch::WatchReceiver as _;
-use openraft::base::BoxStream;
 use openraft::metrics::RaftServerMetrics;
-use openraft::raft::AppendEntriesRequest;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -23,12 +21,10 @@ use super::{Pacing, ROUND};
 use crate::metrics::add;
 use crate::replica::type_config::{LogId, NodeId, ReplicaId, TypeConfig};
 use crate::storage::shard_log::ShardLog;
-use crate::transport::{Replica, Route};
+use crate::transport::{AppendRequest, AppendRequests, Replica, Route};
 
 /// The maximum time for which a commit waits for the next entry to a voter without readers.
 const COMMIT_HOLD: Duration = Duration::from_millis(50);
-
-type Request = AppendEntriesRequest<TypeConfig>;
 
 /// The state that the replication streams of one local replica share.
 #[derive(Clone)]
@@ -60,9 +56,9 @@ impl ReplicaPacing {
     pub(crate) fn pace(
         &self,
         route: Route,
-        (first, rest): (Request, BoxStream<'static, Request>),
+        (first, rest): (AppendRequest, AppendRequests),
         acknowledged: watch::Receiver<Option<LogId>>,
-    ) -> BoxStream<'static, Request> {
+    ) -> AppendRequests {
         let stream = PacedStream {
             input: rest.peekable(),
             leases: self.pacing.leases.subscribe(),
@@ -100,14 +96,14 @@ fn may_vote(server: &RaftServerMetrics<TypeConfig>, replica: ReplicaId) -> bool 
 }
 
 /// Returns the log id that the response to a request acknowledges.
-pub(crate) fn last_log_id(request: &Request) -> Option<LogId> {
+pub(crate) fn last_log_id(request: &AppendRequest) -> Option<LogId> {
     request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
 }
 
 struct PacedStream {
     replica: ReplicaPacing,
     route: Route,
-    input: Peekable<BoxStream<'static, Request>>,
+    input: Peekable<AppendRequests>,
     leases: watch::Receiver<BTreeMap<NodeId, Instant>>,
     acknowledged: watch::Receiver<Option<LogId>>,
     /// The log id that the response to the last request will acknowledge.
@@ -126,7 +122,7 @@ enum Hold {
 }
 
 impl PacedStream {
-    async fn next(&mut self) -> Option<Request> {
+    async fn next(&mut self) -> Option<AppendRequest> {
         let mut request = self.input.next().await?;
         let (since, mut was_held) = (tokio::time::Instant::now(), false);
         while let Some(hold) = self.hold(&request, since) {
@@ -153,7 +149,7 @@ impl PacedStream {
     }
 
     /// Returns the condition for sending a request that has been ready since `since`, or `None` to send it now.
-    fn hold(&mut self, request: &Request, since: Instant) -> Option<Hold> {
+    fn hold(&mut self, request: &AppendRequest, since: Instant) -> Option<Hold> {
         let first = request.entries.first().map(|entry| entry.log_id.index);
         if first.is_some_and(|first| first < self.due_below) {
             return None;
@@ -173,7 +169,7 @@ impl PacedStream {
 
     /// Extends a held request with the entries and the commit index that accumulated meanwhile. The result stays within
     /// the size limit of a message, which is more than twice that of a request.
-    fn merge_ready(&mut self, request: &mut Request) {
+    fn merge_ready(&mut self, request: &mut AppendRequest) {
         let last = last_log_id(request);
         let next = Pin::new(&mut self.input).next_if(|next| next.prev_log_id == last);
         if let Some(Some(next)) = next.now_or_never() {

@@ -8,18 +8,15 @@
 use std::sync::Arc;
 
 use futures::StreamExt as _;
-use futures::stream::{BoxStream, once, unfold};
-use openraft::network::RPCOption;
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use futures::stream::{once, unfold};
+use openraft::raft::{StreamAppendError, StreamAppendResult};
 
-use super::{CallError, Route, Transport, unreachable};
+use super::{AppendRequest, AppendRequests, CallError, Route, Transport, unreachable};
 use crate::replica::log::{ReplicaLog, is_placeholder};
 use crate::replica::type_config::{LogId, TypeConfig};
 
-type Request = AppendEntriesRequest<TypeConfig>;
-
 /// Returns whether the request's entries are placeholders. A request never mixes them with real entries.
-pub(super) fn has_placeholders(request: &Request) -> bool {
+pub(super) fn has_placeholders(request: &AppendRequest) -> bool {
     request.entries.first().is_some_and(is_placeholder)
 }
 
@@ -29,16 +26,14 @@ pub(super) fn has_placeholders(request: &Request) -> bool {
 pub(super) async fn probe(
     transport: &Arc<dyn Transport>,
     route: &Route,
-    request: &Request,
-    option: &RPCOption,
+    request: &AppendRequest,
 ) -> Result<Option<StreamAppendResult<TypeConfig>>, CallError> {
     // These are streams and not single appends, because a follower takes a conflicting single append for a heartbeat
     // and concludes that its disk was rolled back.
     let has_entry = async |prev_log_id: Option<LogId>| {
-        let empty = Request { prev_log_id, entries: Vec::new(), ..*request };
+        let empty = AppendRequest { prev_log_id, entries: Vec::new(), ..*request };
         let requests = Box::pin(once(std::future::ready(empty)));
-        let mut responses =
-            transport.stream_append(route.clone(), requests, option.clone()).await?;
+        let mut responses = transport.stream_append(route.clone(), requests).await?;
         responses.next().await.unwrap_or_else(|| Err(unreachable("the stream was lost")))
     };
     match has_entry(request.entries.last().map(|entry| entry.log_id)).await? {
@@ -52,10 +47,7 @@ pub(super) async fn probe(
 ///
 /// The stream ends after a request that the read limit has shortened, and before one that cannot be read. openraft then
 /// resumes after the last acknowledged entry.
-pub(super) fn load_entries(
-    log: ReplicaLog,
-    requests: BoxStream<'static, Request>,
-) -> BoxStream<'static, Request> {
+pub(super) fn load_entries(log: ReplicaLog, requests: AppendRequests) -> AppendRequests {
     Box::pin(unfold(Some((log, requests)), async |state| {
         let (log, mut requests) = state?;
         let mut request = requests.next().await?;

@@ -65,6 +65,21 @@ pub type CallError = RPCError<TypeConfig>;
 /// The responses to a stream of append requests, in order. There may be fewer responses than requests.
 pub type AppendResponses<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, CallError>>;
 
+/// An append or a heartbeat.
+pub type AppendRequest = AppendEntriesRequest<TypeConfig>;
+
+/// The requests of a replication stream.
+pub type AppendRequests = BoxStream<'static, AppendRequest>;
+
+/// The pending response of [`Transport::call`].
+pub type CallFuture = BoxFuture<'static, Result<Bytes, CallFailure>>;
+
+/// The pending response of [`Transport::append`].
+pub type AppendFuture = BoxFuture<'static, Result<StreamAppendResult<TypeConfig>, CallError>>;
+
+/// A replication stream that [`Transport::stream_append`] is opening.
+pub type StreamFuture = BoxFuture<'static, Result<AppendResponses<'static>, CallError>>;
+
 /// The reason why a request to another node got no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallFailure {
@@ -139,40 +154,19 @@ pub trait Transport: Debug + Send + Sync + 'static {
     }
 
     /// Sends a request to another node's service. Requests are delivered in call order.
-    fn call(
-        &self,
-        node_id: NodeId,
-        request: Bytes,
-    ) -> BoxFuture<'static, Result<Bytes, CallFailure>>;
+    fn call(&self, node_id: NodeId, request: Bytes) -> CallFuture;
 
     /// Sends one append, or a heartbeat.
-    fn append(
-        &self,
-        route: Route,
-        request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<StreamAppendResult<TypeConfig>, CallError>>;
+    fn append(&self, route: Route, request: AppendRequest, option: RPCOption) -> AppendFuture;
 
     /// Sends a stream of append requests without waiting for each response.
-    fn stream_append(
-        &self,
-        route: Route,
-        requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<AppendResponses<'static>, CallError>>;
+    fn stream_append(&self, route: Route, requests: AppendRequests) -> StreamFuture;
 
-    /// Asks for a vote.
+    /// Asks for a vote or a pre-vote.
     fn vote(
         &self,
         route: Route,
-        request: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>>;
-
-    /// Asks whether a vote would be granted, without changing the receiver's state.
-    fn pre_vote(
-        &self,
-        route: Route,
+        kind: VoteKind,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>>;
@@ -184,6 +178,15 @@ pub trait Transport: Debug + Send + Sync + 'static {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<TransferLeaderResponse<TypeConfig>, CallError>>;
+}
+
+/// The kind of a vote request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VoteKind {
+    /// Asks whether a vote would be granted, without changing the receiver's state.
+    PreVote,
+    /// Asks for a vote.
+    Vote,
 }
 
 /// Returns an "unreachable" error, which makes openraft back off.
@@ -242,15 +245,14 @@ impl Peer {
     /// relies on this, because it polls the stream of a former leadership to its end.
     async fn replicate(
         &self,
-        mut input: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-        option: RPCOption,
+        mut input: AppendRequests,
     ) -> Result<AppendResponses<'static>, CallError> {
         let Self { route, transport, log, pacing, .. } = self;
         let Some(first) = input.next().await else {
             return Ok(futures::stream::empty().boxed());
         };
         if archived::has_placeholders(&first)
-            && let Some(response) = archived::probe(transport, route, &first, &option).await?
+            && let Some(response) = archived::probe(transport, route, &first).await?
         {
             return Ok(futures::stream::iter([Ok(response)]).boxed());
         }
@@ -260,7 +262,7 @@ impl Peer {
             requests.next().await.ok_or_else(|| unreachable("the log archive is unavailable"))?;
         let (acknowledge, acknowledged) = tokio::sync::watch::channel(None);
         let requests = pacing.pace(route.clone(), (first, requests), acknowledged);
-        let responses = transport.stream_append(route.clone(), requests, option).await?;
+        let responses = transport.stream_append(route.clone(), requests).await?;
         Ok(Box::pin(responses.inspect(move |response| {
             if let Ok(Ok(matching)) = response {
                 acknowledge.send_replace(*matching);
@@ -280,7 +282,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     /// timeout. TCP loses a message only with its connection.
     async fn append_entries(
         &mut self,
-        rpc: AppendEntriesRequest<TypeConfig>,
+        rpc: AppendRequest,
         _option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, CallError> {
         let option = RPCOption::new(self.lease);
@@ -293,13 +295,13 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         option: RPCOption,
     ) -> BoxFuture<'_, Result<BoxStream<'_, Result<AppendResult<TypeConfig>, CallError>>, CallError>>
     where
-        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+        S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
     {
         if self.heartbeats {
             return stream_append_sequential(self, input, option);
         }
         Box::pin(async move {
-            let responses = self.replicate(Box::pin(input), option).await?;
+            let responses = self.replicate(Box::pin(input)).await?;
             Ok(responses.map_ok(without_hint).boxed())
         })
     }
@@ -315,7 +317,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
 
         let is_fixed = planted::has(Bug::ElectionsNotDelayed);
         let option = if is_fixed { option } else { RPCOption::new(VOTE_TIMEOUT) };
-        self.transport.vote(self.route.clone(), rpc, option).await
+        self.transport.vote(self.route.clone(), VoteKind::Vote, rpc, option).await
     }
 
     async fn pre_vote(
@@ -327,7 +329,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         if !self.log.may_campaign() && !planted::has(Bug::ElectionsNotDelayed) {
             return Err(unreachable("the previous election may still succeed"));
         }
-        self.transport.pre_vote(self.route.clone(), rpc, option).await
+        self.transport.vote(self.route.clone(), VoteKind::PreVote, rpc, option).await
     }
 
     async fn full_snapshot(

@@ -7,19 +7,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::StreamExt;
-use openraft::base::{BoxFuture, BoxStream};
+use openraft::base::BoxFuture;
 use openraft::errors::{RPCError, Timeout};
 use openraft::network::{RPCOption, RPCTypes};
-use openraft::raft::{
-    AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
-};
+use openraft::raft::{TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
 use parking_lot::RwLock;
 use rotabase_engine::position::ShardId;
 
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
-use crate::transport::{AppendResponses, CallError, Replica, Route, Transport, unreachable};
-use crate::transport::{CallFailure, Service, Session};
+use crate::transport::{
+    AppendFuture, AppendRequest, AppendRequests, AppendResponses, CallError, CallFailure,
+    CallFuture, Replica, Route, Service, Session, StreamFuture, Transport, VoteKind, unreachable,
+};
 
 /// An in-process network. Each node has an [`Attachment`] to it.
 #[derive(Debug, Default)]
@@ -95,15 +94,15 @@ impl Router {
         let mut state = self.state.write();
         state.replicas.retain(|_, (host, _)| *host != node_id);
         state.services.remove(&node_id);
-        let sessions = std::mem::take(&mut state.sessions);
-        let (ended, others) =
-            sessions.into_iter().partition(|((from, to), _)| *from == node_id || *to == node_id);
-        state.sessions = others;
+        let ended: Vec<_> = state
+            .sessions
+            .extract_if(.., |(from, to), _| *from == node_id || *to == node_id)
+            .collect();
         if let Some(alive) = state.alive.remove(&node_id) {
             alive.store(false, Ordering::Release);
         }
         drop(state);
-        drop::<BTreeMap<_, _>>(ended);
+        drop(ended);
     }
 
     fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
@@ -198,11 +197,7 @@ impl Transport for Attachment {
         there && !self.is_cut_to(node_id) && !self.is_cut_from(node_id)
     }
 
-    fn call(
-        &self,
-        node_id: NodeId,
-        request: Bytes,
-    ) -> BoxFuture<'static, Result<Bytes, CallFailure>> {
+    fn call(&self, node_id: NodeId, request: Bytes) -> CallFuture {
         if !self.reaches(node_id) {
             return Box::pin(futures::future::ready(Err(CallFailure::Unsent)));
         }
@@ -226,24 +221,14 @@ impl Transport for Attachment {
         })
     }
 
-    fn append(
-        &self,
-        route: Route,
-        request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<StreamAppendResult<TypeConfig>, CallError>> {
+    fn append(&self, route: Route, request: AppendRequest, option: RPCOption) -> AppendFuture {
         self.call(route, RPCTypes::AppendEntries, option, |replica| async move {
             let response = replica.append_entries(request).await;
             Ok(response.map_err(|error| unreachable(&error.to_string()))?.map_err(Into::into))
         })
     }
 
-    fn stream_append(
-        &self,
-        route: Route,
-        requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-        _option: RPCOption,
-    ) -> BoxFuture<'static, Result<AppendResponses<'static>, CallError>> {
+    fn stream_append(&self, route: Route, requests: AppendRequests) -> StreamFuture {
         let here = self.clone();
         Box::pin(async move {
             let (host, replica) = here.receiver(&route)?;
@@ -263,22 +248,16 @@ impl Transport for Attachment {
     fn vote(
         &self,
         route: Route,
+        kind: VoteKind,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
-        self.call(route, RPCTypes::Vote, option, |replica| async move {
-            replica.vote(request).await.map_err(|error| unreachable(&error.to_string()))
-        })
-    }
-
-    fn pre_vote(
-        &self,
-        route: Route,
-        request: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
-        self.call(route, RPCTypes::Vote, option, |replica| async move {
-            replica.pre_vote(request).await.map_err(|error| unreachable(&error.to_string()))
+        self.call(route, RPCTypes::Vote, option, move |replica| async move {
+            let response = match kind {
+                VoteKind::PreVote => replica.pre_vote(request).await,
+                VoteKind::Vote => replica.vote(request).await,
+            };
+            response.map_err(|error| unreachable(&error.to_string()))
         })
     }
 

@@ -19,13 +19,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::base::{BoxFuture, BoxStream};
+use openraft::base::BoxFuture;
 use openraft::errors::{RPCError, RaftError, Timeout};
 use openraft::network::{RPCOption, RPCTypes};
-use openraft::raft::{
-    AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
-};
+use openraft::raft::{TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse};
 use parking_lot::Mutex;
 use rotabase_engine::position::ShardId;
 use rotabase_engine::schedule::Schedule;
@@ -40,8 +37,8 @@ use crate::remote::deciding_shard;
 use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
 use crate::transport::{
-    AppendResponses, CallError, CallFailure, Replica, Route, Service, Session, Transport,
-    unreachable,
+    AppendFuture, AppendRequest, AppendRequests, CallError, CallFailure, CallFuture, Replica,
+    Route, Service, Session, StreamFuture, Transport, VoteKind, unreachable,
 };
 
 /// The time without a response after which a connection breaks.
@@ -164,15 +161,13 @@ impl SimulatedNetwork {
 
     /// Breaks the connections whose client and server satisfy `ends`.
     fn break_connections(&self, ends: impl Fn(NodeId, NodeId) -> bool) {
-        let ended = {
-            let mut state = self.state.lock();
-            let all = std::mem::take(&mut state.connections);
-            let (ended, others): (BTreeMap<_, _>, _) =
-                all.into_iter().partition(|((from, to), _)| ends(*from, *to));
-            state.connections = others;
-            ended
-        };
-        for connection in ended.values() {
+        let ended: Vec<_> = self
+            .state
+            .lock()
+            .connections
+            .extract_if(.., |(from, to), _| ends(*from, *to))
+            .collect();
+        for (_, connection) in &ended {
             connection.broken.send_replace(true);
         }
     }
@@ -241,7 +236,7 @@ impl Attachment {
     }
 
     /// Panics if an append that has just arrived contradicts a committed entry of its receiver.
-    fn check_append(&self, route: &Route, request: &AppendEntriesRequest<TypeConfig>) {
+    fn check_append(&self, route: &Route, request: &AppendRequest) {
         let (to, key) = (route.node_address.id, (self.space, route.shard, route.to));
         let log = self.network.with(to, |attached| attached.logs.get(&key).cloned()).flatten();
         if let Some(index) = log.and_then(|log| log.contradicted_by(request)) {
@@ -416,11 +411,7 @@ impl Transport for Attachment {
             && self.network.with(node_id, serves).unwrap_or(false)
     }
 
-    fn call(
-        &self,
-        node_id: NodeId,
-        request: Bytes,
-    ) -> BoxFuture<'static, Result<Bytes, CallFailure>> {
+    fn call(&self, node_id: NodeId, request: Bytes) -> CallFuture {
         let connection = if Transport::reaches(self, node_id) {
             self.connection(node_id)
         } else {
@@ -494,12 +485,7 @@ impl Transport for Attachment {
         })
     }
 
-    fn append(
-        &self,
-        route: Route,
-        request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<StreamAppendResult<TypeConfig>, CallError>> {
+    fn append(&self, route: Route, request: AppendRequest, option: RPCOption) -> AppendFuture {
         let (here, what) = (self.clone(), (RPCTypes::AppendEntries, route.clone()));
         self.ask(what, request, option, move |replica, request| {
             here.check_append(&route, &request);
@@ -509,18 +495,14 @@ impl Transport for Attachment {
         })
     }
 
-    fn stream_append(
-        &self,
-        route: Route,
-        requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-        _option: RPCOption,
-    ) -> BoxFuture<'static, Result<AppendResponses<'static>, CallError>> {
+    fn stream_append(&self, route: Route, requests: AppendRequests) -> StreamFuture {
         Box::pin(self.clone().stream(route, requests))
     }
 
     fn vote(
         &self,
         route: Route,
+        kind: VoteKind,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
@@ -529,6 +511,9 @@ impl Transport for Attachment {
         self.ask((RPCTypes::Vote, route), request, option, move |replica, request| {
             let conditions = Arc::clone(&conditions);
             async move {
+                if kind == VoteKind::PreVote {
+                    return replica.pre_vote(request).await;
+                }
                 let term = request.vote.leader_id.term;
                 let response = replica.vote(request).await?;
                 if response.vote_granted {
@@ -536,17 +521,6 @@ impl Transport for Attachment {
                 }
                 Ok::<_, RaftError<TypeConfig>>(response)
             }
-        })
-    }
-
-    fn pre_vote(
-        &self,
-        route: Route,
-        request: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> BoxFuture<'static, Result<VoteResponse<TypeConfig>, CallError>> {
-        self.ask((RPCTypes::Vote, route), request, option, |replica, request| async move {
-            replica.pre_vote(request).await
         })
     }
 

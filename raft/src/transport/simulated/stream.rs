@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use futures::{StreamExt as _, stream};
-use openraft::base::BoxStream;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::StreamAppendResult;
 use rotabase_engine::threshold::Threshold;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{Attachment, RESPONSE_TIMEOUT};
 use crate::replica::type_config::TypeConfig;
 use crate::runtime;
-use crate::transport::{AppendResponses, CallError, Route, unreachable};
+use crate::transport::{
+    AppendRequest, AppendRequests, AppendResponses, CallError, Route, unreachable,
+};
 
 /// The maximum number of in-flight appends per stream.
 const STREAM_WINDOW: Threshold = Threshold::new(64, 4);
@@ -23,7 +24,7 @@ impl Attachment {
     pub(super) async fn stream(
         self,
         route: Route,
-        requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
+        requests: AppendRequests,
     ) -> Result<AppendResponses<'static>, CallError> {
         let to = route.node_address.id;
         let receiver = self.network.life(to).ok_or_else(|| unreachable("not connected"))?;
@@ -31,8 +32,14 @@ impl Attachment {
         let (output, responses) = mpsc::channel(STREAM_WINDOW.get());
         let sent = Arc::<Sent>::default();
         let (wanted, stopped) = oneshot::channel();
-        let (pump, count) = (self.clone(), Arc::clone(&sent));
-        runtime::spawn(pump.pump_while(route.clone(), requests, arriving, count, stopped));
+        let pumping = self.clone().pump(route.clone(), requests, arriving, Arc::clone(&sent));
+        runtime::spawn(async move {
+            // Stop when the sender drops its side. A request taken after that would be missing from the next stream.
+            tokio::select! { biased;
+                _ = stopped => {}
+                () = pumping => {}
+            }
+        });
         let appending = self.clone().append_all(route, input, output);
         self.network.conditions.start(to, Box::pin(appending));
         let responses = Responses {
@@ -50,27 +57,12 @@ impl Attachment {
         Ok(Box::pin(responses))
     }
 
-    /// Forwards a stream's requests in order until the sender drops its side. A request taken after that would be
-    /// missing from the next stream.
-    async fn pump_while(
-        self,
-        route: Route,
-        requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-        arriving: mpsc::Sender<(tokio::time::Instant, AppendEntriesRequest<TypeConfig>)>,
-        sent: Arc<Sent>,
-        wanted: oneshot::Receiver<()>,
-    ) {
-        tokio::select! { biased;
-            _ = wanted => {}
-            () = self.pump(route, requests, arriving, sent) => {}
-        }
-    }
-
+    /// Forwards a stream's requests in order.
     async fn pump(
         self,
         route: Route,
-        mut requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
-        arriving: mpsc::Sender<(tokio::time::Instant, AppendEntriesRequest<TypeConfig>)>,
+        mut requests: AppendRequests,
+        arriving: mpsc::Sender<(tokio::time::Instant, AppendRequest)>,
         sent: Arc<Sent>,
     ) {
         let mut last = tokio::time::Instant::now();
@@ -108,7 +100,7 @@ impl Attachment {
     async fn append_all(
         self,
         route: Route,
-        arriving: mpsc::Receiver<(tokio::time::Instant, AppendEntriesRequest<TypeConfig>)>,
+        arriving: mpsc::Receiver<(tokio::time::Instant, AppendRequest)>,
         responses: mpsc::Sender<(
             tokio::time::Instant,
             Result<StreamAppendResult<TypeConfig>, CallError>,
