@@ -197,16 +197,12 @@ impl Pipeline {
         clock: Arc<HybridClock>,
         metrics: Arc<NodeMetrics>,
     ) -> Arc<Self> {
-        let unfinished = AtomicUsize::new(0);
-        let statements = AtomicUsize::new(0);
-        let refused_from = AtomicU64::new(u64::MAX);
-        let lost = AtomicBool::new(false);
         Arc::new(Self {
             shard,
-            unfinished,
-            statements,
-            refused_from,
-            lost,
+            unfinished: AtomicUsize::new(0),
+            statements: AtomicUsize::new(0),
+            refused_from: AtomicU64::new(u64::MAX),
+            lost: AtomicBool::new(false),
             batching,
             clock,
             metrics,

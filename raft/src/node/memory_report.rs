@@ -37,36 +37,22 @@ impl MemoryUse {
 impl<D: Domain> Node<D> {
     /// Returns the usage of the node's bounded queues and caches.
     pub fn memory_report(&self) -> Vec<MemoryUse> {
+        let usage = |what, held, limit| MemoryUse { what, held, limit };
         let open = self.inner.open_writes.load(Ordering::Acquire);
-        let mut all = vec![MemoryUse {
-            what: "open multi-part statements",
-            held: open,
-            limit: WRITES_MAX.get(),
-        }];
-
-        let (feed, limit) = self.inner.feed.recent_bytes();
-        all.push(MemoryUse { what: "cached log bytes per shard", held: feed, limit });
+        let (feed, feed_limit) = self.inner.feed.recent_bytes();
+        let mut all = vec![
+            usage("open multi-part statements", open, WRITES_MAX.get()),
+            usage("cached log bytes per shard", feed, feed_limit),
+        ];
 
         for shard in self.inner.shards.iter() {
             let jobs = shard.queue.jobs();
             let commands = shard.queue.commands();
             let (_, waiting) = shard.reservations.counts();
             all.extend([
-                MemoryUse {
-                    what: "queued jobs per shard",
-                    held: jobs,
-                    limit: QUEUE_JOBS_MAX.get(),
-                },
-                MemoryUse {
-                    what: "queued commands per shard",
-                    held: commands,
-                    limit: shard.queue.commands_limit(),
-                },
-                MemoryUse {
-                    what: "waiters for aggregates",
-                    held: waiting,
-                    limit: WAITERS_MAX.get(),
-                },
+                usage("queued jobs per shard", jobs, QUEUE_JOBS_MAX.get()),
+                usage("queued commands per shard", commands, shard.queue.commands_limit()),
+                usage("waiters for aggregates", waiting, WAITERS_MAX.get()),
             ]);
         }
         all

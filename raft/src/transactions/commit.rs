@@ -150,8 +150,7 @@ impl<D: Domain> Commit<D> {
     /// Stores a single-entry statement that depends on reads in other shards.
     async fn store_beside_reads(&self, shard: ShardId) -> Result<Outcome, WriteError<D>> {
         let readers: Vec<ShardId> = self.shards().into_iter().filter(|it| *it != shard).collect();
-        let attempt = self.attempt;
-        let prepared = self.prepare(&readers, attempt, shard).await;
+        let prepared = self.prepare(&readers, shard).await;
         let result = match prepared {
             Ok((confirmed, confirmed_at)) => {
                 let is_ordered = !planted::has(Bug::SerializableWritersUnordered);
@@ -173,7 +172,7 @@ impl<D: Domain> Commit<D> {
         let decision = CommitDecision::abort(self.node.inner.clock.tick_after(stored));
         if result.is_err() || !self.node.inner.config.networked {
             // A retry could otherwise meet these reservations, and a single node has no round trip to save.
-            self.conclude_in(&readers, attempt, &decision).await;
+            self.conclude_in(&readers, &decision).await;
             return result;
         }
 
@@ -182,14 +181,13 @@ impl<D: Domain> Commit<D> {
         // prevent that, because the statement has committed. Only sentinels order timestamps under such faults.
         for reader in readers {
             let (reply, _) = oneshot::channel();
-            let (write, decision) = (Some(self.write), decision.clone());
+            let (attempt, write, decision) = (self.attempt, Some(self.write), decision.clone());
             self.leader_of(reader).order(Order::Conclude { attempt, write, decision, reply });
         }
         result
     }
 
     async fn commit_parts(&self, parts: EntryCounts) -> Result<Outcome, WriteError<D>> {
-        let attempt = self.attempt;
         let with_one_entry = || parts.0.iter().find(|(_, entries)| *entries == 1);
         let (deciding, own_part) = match (self.deciding, with_one_entry()) {
             (Some(deciding), _) => (deciding, false),
@@ -201,23 +199,23 @@ impl<D: Domain> Commit<D> {
         assert!(!others.is_empty(), "two-phase commit prepares in at least one shard");
 
         add(&self.node.inner.metrics.transactions, 1);
-        let (prepared, prepared_at) = match self.prepare(&others, attempt, deciding).await {
+        let (prepared, prepared_at) = match self.prepare(&others, deciding).await {
             Ok(prepared) => prepared,
-            Err(error) => return Err(self.give_up(&others, attempt, deciding, error).await),
+            Err(error) => return Err(self.give_up(&others, deciding, error).await),
         };
 
         // Require a commit timestamp after the latest prepare, because the deciding node's clock may be behind the
         // clocks of the nodes that prepared.
         let if_undecided =
             IfUndecided::Commit { write: self.write, after: prepared_at, parts, own_part };
-        let decided = self.decide(attempt, deciding, if_undecided).await?;
+        let decided = self.decide(deciding, if_undecided).await?;
         let (decision, position) = match decided {
             Ok(decided) => decided,
-            Err(error) => return Err(self.give_up(&others, attempt, deciding, error).await),
+            Err(error) => return Err(self.give_up(&others, deciding, error).await),
         };
         if !decision.commit {
             let error = WriteError::Unavailable { shard: deciding };
-            return Err(self.give_up(&others, attempt, deciding, error).await);
+            return Err(self.give_up(&others, deciding, error).await);
         }
 
         let mut positions = Positions::default();
@@ -230,13 +228,11 @@ impl<D: Domain> Commit<D> {
         let (writers, readers): (Vec<ShardId>, Vec<ShardId>) =
             others.iter().partition(|shard| own_part || self.entries[shard] > 0);
         for shards in [writers, readers] {
-            let concluded = self.conclude_in(&shards, attempt, &decision).await;
+            let concluded = self.conclude_in(&shards, &decision).await;
             for (shard, part) in shards.iter().zip(concluded) {
                 let position = match part.receipt() {
                     Some(receipt) => receipt.position,
-                    None => {
-                        self.wait_until_concluded(*shard, attempt, prepared.get(*shard)).await?
-                    }
+                    None => self.wait_until_concluded(*shard, prepared.get(*shard)).await?,
                 };
                 positions.advance(*shard, position);
             }
@@ -254,10 +250,9 @@ impl<D: Domain> Commit<D> {
     async fn prepare(
         &self,
         shards: &[ShardId],
-        attempt: Attempt,
         deciding: ShardId,
     ) -> Result<(Positions, Timestamp), WriteError<D>> {
-        let write = self.write;
+        let (attempt, write) = (self.attempt, self.write);
         let mut positions = Positions::default();
         let mut prepared_at = Timestamp::default();
         let parts =
@@ -278,7 +273,6 @@ impl<D: Domain> Commit<D> {
     /// that the node closed while the outcome was unknown.
     async fn decide(
         &self,
-        attempt: Attempt,
         deciding: ShardId,
         mut if_undecided: IfUndecided,
     ) -> Result<Result<(CommitDecision, Position), WriteError<D>>, WriteError<D>> {
@@ -292,7 +286,7 @@ impl<D: Domain> Commit<D> {
 
             let (reply, response) = oneshot::channel();
             if let Some(leader) = &leader {
-                leader.order(Order::Decide { attempt, if_undecided, reply });
+                leader.order(Order::Decide { attempt: self.attempt, if_undecided, reply });
             } else {
                 drop(reply);
             }
@@ -323,7 +317,6 @@ impl<D: Domain> Commit<D> {
     async fn give_up(
         &self,
         others: &[ShardId],
-        attempt: Attempt,
         deciding: ShardId,
         error: WriteError<D>,
     ) -> WriteError<D> {
@@ -332,17 +325,12 @@ impl<D: Domain> Commit<D> {
             self.leader_of(deciding).abort(self.write);
         }
         let decision = CommitDecision::abort(self.node.inner.clock.tick());
-        self.conclude_in(others, attempt, &decision).await;
+        self.conclude_in(others, &decision).await;
         error
     }
 
-    async fn conclude_in(
-        &self,
-        shards: &[ShardId],
-        attempt: Attempt,
-        decision: &CommitDecision,
-    ) -> Vec<PartOutcome> {
-        let write = Some(self.write);
+    async fn conclude_in(&self, shards: &[ShardId], decision: &CommitDecision) -> Vec<PartOutcome> {
+        let (attempt, write) = (self.attempt, Some(self.write));
         let responses =
             if planted::has(Bug::DroppedOutcome) { shards.len().min(1) } else { shards.len() };
         self.order(&shards[..responses], |reply| Order::Conclude {
@@ -358,11 +346,10 @@ impl<D: Domain> Commit<D> {
     async fn wait_until_concluded(
         &self,
         shard: ShardId,
-        attempt: Attempt,
         prepared: Position,
     ) -> Result<Position, WriteError<D>> {
         loop {
-            if let Some(applied) = self.concluded_at(shard, attempt, prepared.index()).await {
+            if let Some(applied) = self.concluded_at(shard, prepared.index()).await {
                 return Ok(Position::end_of(applied));
             }
             if self.node.inner.closed.load(Ordering::Acquire) {
@@ -372,15 +359,10 @@ impl<D: Domain> Commit<D> {
         }
     }
 
-    /// Returns an applied index that covers an attempt's outcomes in a shard. A write node also asks the leader, because
+    /// Returns an applied index that covers the attempt's outcomes in a shard. A write node also asks the leader, because
     /// its own replica may be absent or about to be deleted.
-    async fn concluded_at(
-        &self,
-        shard: ShardId,
-        attempt: Attempt,
-        prepared: LogIndex,
-    ) -> Option<LogIndex> {
-        let node = &self.node.inner;
+    async fn concluded_at(&self, shard: ShardId, prepared: LogIndex) -> Option<LogIndex> {
+        let (node, attempt) = (&self.node.inner, self.attempt);
         let local = node.shard(shard).and_then(|here| here.concluded_at(attempt, prepared));
         if local.is_some() || node.node_type == NodeType::Full {
             return local;
