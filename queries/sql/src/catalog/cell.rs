@@ -84,7 +84,8 @@ pub(crate) fn column_numbers(places: &[usize]) -> Datum {
     array(PgType::Int2, places.iter().map(|place| int2(place + 1)).collect())
 }
 
-fn list(element: PgType, elements: Vec<Datum>, lower: i32) -> Datum {
+/// A one-dimensional array whose first subscript is `lower`.
+pub(crate) fn list(element: PgType, elements: Vec<Datum>, lower: i32) -> Datum {
     let dimensions = if elements.is_empty() { vec![] } else { vec![(elements.len(), lower)] };
     Datum::Array(Arc::new(ArrayValue { element, dimensions, elements }))
 }

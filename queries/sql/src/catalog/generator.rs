@@ -24,8 +24,6 @@ pub(crate) struct Scope<'a> {
 pub(crate) struct RowGenerator {
     /// The relation's name.
     pub(super) name: &'static str,
-    /// The columns that the generator supplies, in the order of its values.
-    pub(super) columns: &'static [&'static str],
     pub(super) source: Source,
 }
 
@@ -41,18 +39,16 @@ impl RowGenerator {
     /// Defines a generator whose rows depend only on the catalog.
     pub(crate) const fn of_names(
         name: &'static str,
-        columns: &'static [&'static str],
         rows: fn(&Objects, &mut TableBuilder<'_>),
     ) -> Self {
-        Self { name, columns, source: Source::Names(rows) }
+        Self { name, source: Source::Names(rows) }
     }
 
     /// Defines a generator whose rows depend on the session or the server's state.
     pub(crate) const fn live(
         name: &'static str,
-        columns: &'static [&'static str],
         rows: fn(&Scope<'_>, &mut TableBuilder<'_>),
     ) -> Self {
-        Self { name, columns, source: Source::Live(rows) }
+        Self { name, source: Source::Live(rows) }
     }
 }

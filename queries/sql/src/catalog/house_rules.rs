@@ -129,7 +129,7 @@ impl Relation for RuleRelation {
         let system = System::of(settings);
         let objects = system.objects();
 
-        let mut table = TableBuilder::new(&self.0, &["name", "description", "problem"]);
+        let mut table = TableBuilder::new(&self.0);
         for (name, view) in objects.catalog.house_rules() {
             let cancel = context.eval.cancel.clone();
             let budget = PlanningBudget::full(cancel, &context.resources.memory_pool);
@@ -138,9 +138,9 @@ impl Relation for RuleRelation {
             budget.check_interrupt()?;
 
             table.push([
-                Datum::text(name),
-                text_or_null(view.comments.view.as_deref()),
-                text_or_null(checked.err().map(|error| error.message)),
+                ("name", Datum::text(name)),
+                ("description", text_or_null(view.comments.view.as_deref())),
+                ("problem", text_or_null(checked.err().map(|error| error.message))),
             ]);
         }
         Arc::new(table.finish()).scan(access, columns)

@@ -58,12 +58,9 @@ impl ObjectNames for Objects {
                 let left = operator.left.map_or("NONE", PgType::name);
                 Some(format!("{}({left},{})", operator.name, operator.right.name()))
             }
-            PgType::Regcollation => named_rows("pg_collation")
-                .find(|(known, _)| *known == oid)
-                .map(|(_, name)| names::quote(name)),
-            PgType::Regconfig | PgType::Regdictionary => named_rows(text_search(ty))
-                .find(|(known, _)| *known == oid)
-                .map(|(_, name)| names::quote(name)),
+            PgType::Regcollation | PgType::Regconfig | PgType::Regdictionary => {
+                named_rows(ty).find(|(known, _)| *known == oid).map(|(_, name)| names::quote(name))
+            }
             PgType::Regtype => BuiltInNames.name(ty, oid).or_else(|| self.row_type_name(oid)),
             _ => BuiltInNames.name(ty, oid),
         }
@@ -97,8 +94,9 @@ impl ObjectNames for Objects {
             PgType::Regclass => self.lookup(schema, bare, &[PUBLIC.to_owned()]),
             PgType::Regnamespace => Some(self.namespace_oid(bare)).filter(|oid| *oid != 0),
             PgType::Regproc => function(schema, bare)?,
-            PgType::Regcollation => named_row("pg_collation", bare),
-            PgType::Regconfig | PgType::Regdictionary => named_row(text_search(ty), bare),
+            PgType::Regcollation | PgType::Regconfig | PgType::Regdictionary => {
+                named_rows(ty).find(|(_, known)| *known == bare).map(|(oid, _)| oid)
+            }
             _ => return BuiltInNames.oid(ty, name),
         };
         found.ok_or_else(|| undefined_object(ty, &parts.join(".")))
@@ -132,20 +130,17 @@ impl Objects {
     }
 }
 
-fn text_search(ty: PgType) -> &'static str {
-    if ty == PgType::Regconfig { "pg_ts_config" } else { "pg_ts_dict" }
-}
-
-/// Returns the OID and name of each row in a static catalog table.
-fn named_rows(relation: &str) -> impl Iterator<Item = (u32, &'static str)> {
+/// Returns the OID and name of each row in the static catalog table of a `reg*` type.
+fn named_rows(ty: PgType) -> impl Iterator<Item = (u32, &'static str)> {
+    let relation = match ty {
+        PgType::Regcollation => "pg_collation",
+        PgType::Regconfig => "pg_ts_config",
+        _ => "pg_ts_dict",
+    };
     static_rows::of(relation).filter_map(|line| {
         let mut fields = line.split('\t');
         Some((fields.next()?.parse().ok()?, fields.next()?))
     })
-}
-
-fn named_row(relation: &str, name: &str) -> Option<u32> {
-    named_rows(relation).find(|(_, known)| *known == name).map(|(oid, _)| oid)
 }
 
 /// Whether a function is in `schema` or, without a schema, in `pg_catalog` or `public`.

@@ -25,10 +25,7 @@ pub(crate) struct SystemRelation {
 
 /// Returns all virtual relations.
 pub(crate) fn all() -> Vec<Arc<dyn Relation>> {
-    let relation = |place: usize| {
-        let relation: Arc<dyn Relation> = Arc::new(SystemRelation::at(place));
-        relation
-    };
+    let relation = |place| -> Arc<dyn Relation> { Arc::new(SystemRelation::at(place)) };
     (0..shapes::all().len()).map(relation).collect()
 }
 
@@ -69,28 +66,23 @@ impl SystemRelation {
         let system = System::of(&context.settings);
         let objects = system.objects_for(&context.settings);
         let schema = &self.shape.schema;
-        match self.maker {
-            None => objects.table(self.place, || {
-                let mut rows = TableBuilder::new(schema, &[]);
-                if schema.schema == "pg_catalog" {
+        let build = || {
+            let mut rows = TableBuilder::new(schema);
+            match self.maker.map(|it| it.source) {
+                None if schema.schema == "pg_catalog" => {
                     rows.push_text(static_rows::of(&schema.name));
                 }
-                rows.finish()
-            }),
-            Some(RowGenerator { columns, source: Source::Names(make), .. }) => {
-                objects.table(self.place, || {
-                    let mut rows = TableBuilder::new(schema, columns);
-                    make(&objects, &mut rows);
-                    rows.finish()
-                })
+                None => {}
+                Some(Source::Names(make)) => make(&objects, &mut rows),
+                Some(Source::Live(make)) => {
+                    let (state, settings) = (system.state(), &*context.settings);
+                    make(&Scope { objects: &objects, state, settings, context }, &mut rows);
+                }
             }
-            Some(RowGenerator { columns, source: Source::Live(make), .. }) => {
-                let mut rows = TableBuilder::new(schema, columns);
-                let (state, settings) = (system.state(), &*context.settings);
-                make(&Scope { objects: &objects, state, settings, context }, &mut rows);
-                Arc::new(rows.finish())
-            }
-        }
+            rows.finish()
+        };
+        let is_live = self.maker.is_some_and(|it| matches!(it.source, Source::Live(_)));
+        if is_live { Arc::new(build()) } else { objects.table(self.place, build) }
     }
 }
 
@@ -123,17 +115,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_row_generator_names_an_existing_relation_and_columns() {
+    fn every_row_generator_names_an_existing_relation() {
         let check = |schema: &str, makers: &[RowGenerator]| {
             for maker in makers {
-                let found = |shape: &&Shape| {
+                let found = |shape: &Shape| {
                     shape.schema.schema == schema && shape.schema.name == maker.name
                 };
-                let shape = shapes::all().iter().find(found).unwrap_or_else(|| panic!("{maker:?}"));
-                for column in maker.columns {
-                    let known = shape.schema.columns.iter().any(|it| it.name == *column);
-                    assert!(known, "{}.{column}", maker.name);
-                }
+                assert!(shapes::all().iter().any(found), "{maker:?}");
             }
         };
         for makers in pg::GENERATORS {

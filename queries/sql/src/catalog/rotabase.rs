@@ -9,55 +9,28 @@ use super::setting_unit::SettingUnit;
 use super::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::live(
-        "nodes",
-        &[
-            "node",
-            "address",
-            "role",
-            "connected",
-            "this_node",
-            "shards_led",
-            "version",
-            "shards_voted",
-            "draining",
-            "node_type",
-        ],
-        nodes,
-    ),
-    RowGenerator::live("replicas", &["shard", "node", "role", "placed"], replicas),
-    RowGenerator::live(
-        "shards",
-        &["shard", "leader", "leading", "term", "last_index", "committed", "applied", "size_bytes"],
-        shards,
-    ),
-    RowGenerator::live(
-        "projections",
-        &["projection", "shard", "position", "committed", "lag_events", "lag", "awaited"],
-        projections,
-    ),
-    RowGenerator::live("sessions", SESSION, sessions),
-    RowGenerator::live(
-        "settings",
-        &["name", "setting", "description", "unit", "default_setting", "needs_restart"],
-        settings,
-    ),
-    RowGenerator::live("storage", &["part", "bytes", "rows", "files"], storage),
+    RowGenerator::live("nodes", nodes),
+    RowGenerator::live("replicas", replicas),
+    RowGenerator::live("shards", shards),
+    RowGenerator::live("projections", projections),
+    RowGenerator::live("sessions", sessions),
+    RowGenerator::live("settings", settings),
+    RowGenerator::live("storage", storage),
 ];
 
 fn nodes(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for node in scope.state.nodes() {
         rows.push([
-            int8(node.node),
-            text(&node.address),
-            text(&node.role),
-            bool(node.connected),
-            bool(node.this_node),
-            int8(node.shards_led),
-            text_or_null(node.version),
-            int8(node.shards_voted),
-            bool(node.draining),
-            text(node.node_type),
+            ("node", int8(node.node)),
+            ("address", text(&node.address)),
+            ("role", text(&node.role)),
+            ("connected", bool(node.connected)),
+            ("this_node", bool(node.this_node)),
+            ("shards_led", int8(node.shards_led)),
+            ("version", text_or_null(node.version)),
+            ("shards_voted", int8(node.shards_voted)),
+            ("draining", bool(node.draining)),
+            ("node_type", text(node.node_type)),
         ]);
     }
 }
@@ -65,10 +38,10 @@ fn nodes(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 fn replicas(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for replica in scope.state.replicas() {
         rows.push([
-            int4(replica.shard),
-            int8(replica.node),
-            text(replica.role),
-            bool(replica.placed),
+            ("shard", int4(replica.shard)),
+            ("node", int8(replica.node)),
+            ("role", text(replica.role)),
+            ("placed", bool(replica.placed)),
         ]);
     }
 }
@@ -77,14 +50,14 @@ fn shards(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for shard in scope.state.shards() {
         let if_stored = |number| if shard.stored { int8(number) } else { Datum::Null };
         rows.push([
-            int4(shard.shard),
-            shard.leader.map_or(Datum::Null, int8),
-            bool(shard.leading),
-            int8(shard.term),
-            if_stored(shard.last_index),
-            if_stored(shard.committed),
-            if_stored(shard.applied),
-            if_stored(shard.size_bytes),
+            ("shard", int4(shard.shard)),
+            ("leader", shard.leader.map_or(Datum::Null, int8)),
+            ("leading", bool(shard.leading)),
+            ("term", int8(shard.term)),
+            ("last_index", if_stored(shard.last_index)),
+            ("committed", if_stored(shard.committed)),
+            ("applied", if_stored(shard.applied)),
+            ("size_bytes", if_stored(shard.size_bytes)),
         ]);
     }
 }
@@ -92,29 +65,16 @@ fn shards(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 fn projections(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for row in scope.state.projections() {
         rows.push([
-            text(&row.projection),
-            int4(row.shard),
-            int8(row.position),
-            int8(row.committed),
-            int8(row.lag_events),
-            row.lag.map_or(Datum::Null, Datum::Interval),
-            int4(row.awaited),
+            ("projection", text(&row.projection)),
+            ("shard", int4(row.shard)),
+            ("position", int8(row.position)),
+            ("committed", int8(row.committed)),
+            ("lag_events", int8(row.lag_events)),
+            ("lag", row.lag.map_or(Datum::Null, Datum::Interval)),
+            ("awaited", int4(row.awaited)),
         ]);
     }
 }
-
-const SESSION: &[&str] = &[
-    "pid",
-    "usename",
-    "database",
-    "application_name",
-    "client",
-    "state",
-    "connected_at",
-    "query_start",
-    "state_change",
-    "query",
-];
 
 fn sessions(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let visible = VisibleSessions::of(scope.state, &scope.settings.user);
@@ -126,16 +86,16 @@ fn sessions(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             None => address.clone(),
         });
         rows.push([
-            int4(session.pid),
-            text(&session.user),
-            text(&session.database),
-            text(&session.application_name),
-            private(text_or_null(client)),
-            private(text(&session.state)),
-            private(Datum::TimestampTz(session.connected_at)),
-            private(time(session.query_start)),
-            private(time(session.state_change)),
-            text(if is_visible { &session.query } else { INSUFFICIENT_PRIVILEGE }),
+            ("pid", int4(session.pid)),
+            ("usename", text(&session.user)),
+            ("database", text(&session.database)),
+            ("application_name", text(&session.application_name)),
+            ("client", private(text_or_null(client))),
+            ("state", private(text(&session.state))),
+            ("connected_at", private(Datum::TimestampTz(session.connected_at))),
+            ("query_start", private(time(session.query_start))),
+            ("state_change", private(time(session.state_change))),
+            ("query", text(if is_visible { &session.query } else { INSUFFICIENT_PRIVILEGE })),
         ]);
     }
 }
@@ -145,22 +105,22 @@ fn settings(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for row in super::pg::described_settings(scope) {
         let value = scope.settings.all.get(&row.name.to_lowercase()).unwrap_or(&row.default);
         rows.push([
-            text(&row.name),
-            text(value),
-            text(&row.description),
-            text_or_null(row.unit.map(SettingUnit::name)),
-            text(&row.default),
-            if row.changeable { bool(false) } else { Datum::Null },
+            ("name", text(&row.name)),
+            ("setting", text(value)),
+            ("description", text(&row.description)),
+            ("unit", text_or_null(row.unit.map(SettingUnit::name))),
+            ("default_setting", text(&row.default)),
+            ("needs_restart", if row.changeable { bool(false) } else { Datum::Null }),
         ]);
     }
     for row in scope.state.server_settings() {
         rows.push([
-            text(row.name),
-            text(row.value),
-            text(row.description),
-            text_or_null(row.unit),
-            text_or_null(row.default),
-            bool(row.needs_restart),
+            ("name", text(row.name)),
+            ("setting", text(row.value)),
+            ("description", text(row.description)),
+            ("unit", text_or_null(row.unit)),
+            ("default_setting", text_or_null(row.default)),
+            ("needs_restart", bool(row.needs_restart)),
         ]);
     }
 }
@@ -168,6 +128,11 @@ fn settings(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 fn storage(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let or_null = |number: Option<i64>| number.map_or(Datum::Null, int8);
     for row in scope.state.storage() {
-        rows.push([text(row.part), int8(row.bytes), or_null(row.rows), or_null(row.files)]);
+        rows.push([
+            ("part", text(row.part)),
+            ("bytes", int8(row.bytes)),
+            ("rows", or_null(row.rows)),
+            ("files", or_null(row.files)),
+        ]);
     }
 }

@@ -7,7 +7,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use rotabase_executor::relation::{Column, Index, RelationKind, RelationSchema};
+use rotabase_executor::relation::{Column, Index, RelationSchema};
 use rotabase_values::PgType;
 
 /// The schema definition of a virtual relation.
@@ -65,18 +65,7 @@ fn head(schema: &'static str, line: &'static str) -> (u8, RelationSchema) {
     let mut word = || words.next().expect("a relation line has a kind, an OID and a name");
     let kind = word().as_bytes()[0];
     let oid = word().parse().expect("the field is an OID");
-    let relation = RelationSchema {
-        oid,
-        schema,
-        name: word().into(),
-        kind: RelationKind::View,
-        columns: Vec::new(),
-        indexes: Vec::new(),
-        foreign_keys: Vec::new(),
-        comment: "",
-        read_as: None,
-    };
-    (kind, relation)
+    (kind, RelationSchema { schema, ..RelationSchema::view(oid, word(), Vec::new()) })
 }
 
 fn column(text: &'static str) -> Column {
@@ -98,16 +87,8 @@ fn read_index(columns: &[Column], text: &'static str) -> Option<Index> {
         let column = &columns[*place];
         column.not_null && rotabase_values::is_ordered(column.ty)
     });
-    let index = Index {
-        name,
-        oid,
-        columns: places,
-        unique: kind != "plain",
-        primary: kind == "primary",
-        ordered: true,
-        shared: 0,
-    };
-    ordered.then_some(index)
+    let (unique, primary) = (kind != "plain", kind == "primary");
+    ordered.then(|| Index { unique, primary, ..Index::plain(oid, name, &places) })
 }
 
 #[cfg(test)]

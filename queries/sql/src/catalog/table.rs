@@ -21,56 +21,57 @@ pub(crate) struct Table {
     orders: Vec<OnceLock<Vec<usize>>>,
 }
 
+/// The name of a column, and its value in one row.
+pub(crate) type Cell = (&'static str, Datum);
+
 /// A builder for a `Table`.
 #[derive(Debug)]
 pub(crate) struct TableBuilder<'a> {
     schema: &'a Arc<RelationSchema>,
     /// The default values that each new row starts from.
     template: Vec<Datum>,
-    /// The column index of each value that the generator supplies.
+    /// The column index of each value of the previous row. The next row usually names the same columns.
     places: Vec<usize>,
     values: Vec<Datum>,
 }
 
 impl<'a> TableBuilder<'a> {
-    /// Starts a table whose rows supply the named columns. Other columns are null, or zero or empty if they are NOT
-    /// NULL.
-    pub(crate) fn new(schema: &'a Arc<RelationSchema>, columns: &[&str]) -> Self {
+    /// Starts an empty table.
+    pub(crate) fn new(schema: &'a Arc<RelationSchema>) -> Self {
         let template = schema
             .columns
             .iter()
             .map(|column| if column.not_null { cell::nothing(column.ty) } else { Datum::Null });
-        let places = columns.iter().filter_map(|name| {
-            let place = schema.columns.iter().position(|column| column.name == *name);
-            debug_assert!(place.is_some(), "{} has no column {name}", schema.name);
-            place
-        });
-        Self { schema, template: template.collect(), places: places.collect(), values: Vec::new() }
+        Self { schema, template: template.collect(), places: Vec::new(), values: Vec::new() }
     }
 
-    /// Appends a row.
-    pub(crate) fn push<const N: usize>(&mut self, row: [Datum; N]) {
-        self.push_row(row.into());
-    }
-
-    /// Appends a row from a vector. Panics unless it has one value per supplied column.
-    pub(crate) fn push_row(&mut self, row: Vec<Datum>) {
-        assert_eq!(row.len(), self.places.len(), "a value for each column of {}", self.schema.name);
-        let start = self.values.len();
+    /// Appends a row of column names and values. Other columns are null, or zero or empty if they are NOT NULL.
+    /// Panics if the relation lacks a named column.
+    pub(crate) fn push(&mut self, row: impl IntoIterator<Item = Cell>) {
         self.values.extend_from_slice(&self.template);
-        for (place, value) in self.places.iter().zip(row) {
-            self.values[start + place] = value;
-        }
+        self.fill_last(row);
     }
 
-    /// Appends a row and sets the numeric columns that it does not supply to zero, as statistics views need.
-    pub(crate) fn push_counts(&mut self, row: Vec<Datum>) {
-        let start = self.values.len();
-        self.push_row(row);
-        for (place, column) in self.schema.columns.iter().enumerate() {
-            if column.ty.category() == b'N' && !self.places.contains(&place) {
-                self.values[start + place] = cell::nothing(column.ty);
+    /// Like [`Self::push`], but all other numeric columns are zero, as statistics views need.
+    pub(crate) fn push_counts(&mut self, row: impl IntoIterator<Item = Cell>) {
+        for (column, default) in self.schema.columns.iter().zip(&self.template) {
+            let is_counter = column.ty.category() == b'N';
+            self.values.push(if is_counter { cell::nothing(column.ty) } else { default.clone() });
+        }
+        self.fill_last(row);
+    }
+
+    fn fill_last(&mut self, row: impl IntoIterator<Item = Cell>) {
+        let columns = &self.schema.columns;
+        let start = self.values.len() - columns.len();
+        for (at, (name, value)) in row.into_iter().enumerate() {
+            if self.places.get(at).is_none_or(|place| columns[*place].name != name) {
+                let place = columns.iter().position(|column| column.name == name);
+                self.places.truncate(at);
+                self.places
+                    .push(place.unwrap_or_else(|| panic!("the relation has no column {name}")));
             }
+            self.values[start + self.places[at]] = value;
         }
     }
 

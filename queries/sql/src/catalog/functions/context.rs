@@ -34,7 +34,6 @@ pub(super) fn relation(context: &EvalContext, name: &str) -> Result<u32> {
 }
 
 /// Wraps an optional string as a function result, with `None` as null.
-#[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
 pub(super) fn text_or_null(text: Option<impl AsRef<str>>) -> Result<Datum> {
     Ok(text.map_or(Datum::Null, Datum::text))
 }

@@ -10,6 +10,7 @@ use rotabase_values::{Datum, ObjectNames};
 
 use super::context::{objects, relation, system, text_or_null};
 use crate::catalog::objects::ClassOrIndex;
+use crate::catalog::pg::{PG_CLASS, PG_NAMESPACE, PG_PROC, PG_TYPE};
 use crate::catalog::procedures::{default_of, input_name};
 use crate::catalog::{PUBLIC, all_functions, definitions};
 
@@ -212,12 +213,6 @@ fn serial_sequence(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let message = format!("column \"{column}\" of relation \"{}\" does not exist", class.name);
     Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message))
 }
-
-/// The OIDs of the system catalogs, as used in `classid`.
-const PG_TYPE: u32 = 1247;
-const PG_PROC: u32 = 1255;
-const PG_CLASS: u32 = 1259;
-const PG_NAMESPACE: u32 = 2615;
 
 fn describe(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let (objects, oid) = (objects(context), a.oid(1)?);

@@ -8,13 +8,8 @@ use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction, SetFu
 
 use super::context::objects;
 
-pub(crate) static TABLE: FunctionTable = FunctionTable {
-    schema: "information_schema",
-    scalars: FUNCTIONS,
-    aggregates: &[],
-    sets: SETS,
-    windows: &[],
-};
+pub(crate) static TABLE: FunctionTable =
+    FunctionTable { schema: "information_schema", sets: SETS, ..FunctionTable::scalars(FUNCTIONS) };
 
 /// The precision of the binary number types, in bits.
 const BINARY_DIGITS: [(PgType, i32); 5] =

@@ -53,15 +53,16 @@ static FUNCTIONS: &[ScalarFunction] = &cheap([
 ]);
 
 fn lock(a: &[Datum], (shared, transaction): (bool, bool)) -> Result<AdvisoryLock> {
-    let half = |value: i32| u32::from_be_bytes(value.to_be_bytes());
     let key = if a.len() == 2 {
-        AdvisoryKey { class: half(a.int4(0)?), object: half(a.int4(1)?), kind: 2 }
+        AdvisoryKey {
+            class: a.int4(0)?.cast_unsigned(),
+            object: a.int4(1)?.cast_unsigned(),
+            kind: 2,
+        }
     } else {
         let bytes = a.int8(0)?.to_be_bytes();
-        let part = |at: usize| {
-            u32::from_be_bytes([bytes[at], bytes[at + 1], bytes[at + 2], bytes[at + 3]])
-        };
-        AdvisoryKey { class: part(0), object: part(4), kind: 1 }
+        let half = |at: usize| u32::from_be_bytes(bytes.as_chunks().0[at]);
+        AdvisoryKey { class: half(0), object: half(1), kind: 1 }
     };
     Ok(AdvisoryLock { key, shared, transaction })
 }

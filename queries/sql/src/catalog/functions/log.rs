@@ -9,13 +9,8 @@ use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction, SetFu
 
 use super::context::system;
 
-pub(crate) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: FUNCTIONS,
-    aggregates: &[],
-    sets: SETS,
-    windows: &[],
-};
+pub(crate) static TABLE: FunctionTable =
+    FunctionTable { sets: SETS, ..FunctionTable::scalars(FUNCTIONS) };
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &cheap([

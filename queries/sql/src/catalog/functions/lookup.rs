@@ -83,7 +83,6 @@ fn parse_ident(text: &str, strict: bool) -> Result<Datum> {
     }
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
 fn known(visible: bool) -> Result<Datum> {
     Ok(Datum::Bool(visible))
 }

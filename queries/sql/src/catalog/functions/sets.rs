@@ -11,13 +11,7 @@ use crate::catalog::acl_items;
 use crate::catalog::pg::time_zones;
 use crate::catalog::{cell, role_oid};
 
-pub(crate) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: &[],
-    aggregates: &[],
-    sets: FUNCTIONS,
-    windows: &[],
-};
+pub(crate) static TABLE: FunctionTable = FunctionTable::sets(FUNCTIONS);
 
 #[rustfmt::skip]
 static FUNCTIONS: &[SetFunction] = &[
@@ -36,12 +30,10 @@ static FUNCTIONS: &[SetFunction] = &[
     rows(6119, "pg_get_publication_tables", &[Text], &[("relid", Oid), ("attrs", Int2Vector), ("qual", PgNodeTree)], |_, _| none()),
 ];
 
-#[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
 fn none() -> Result<RowIterator> {
     Ok(Box::new(std::iter::empty()))
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
 fn keywords() -> Result<RowIterator> {
     Ok(Box::new(names::keywords().map(|keyword| {
         let description = match keyword.category {

@@ -53,7 +53,6 @@ fn relation(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 }
 
 /// Applies `bytes` to a relation's data and index sizes. Returns null for an unknown OID.
-#[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
 fn known(context: &EvalContext, oid: u32, bytes: fn((i64, i64)) -> i64) -> Result<Datum> {
     let objects = objects(context);
     let Some(found) = objects.found(oid) else { return Ok(Datum::Null) };

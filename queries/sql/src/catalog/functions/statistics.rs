@@ -9,19 +9,14 @@ use rotabase_values::functions::define::{Implementation, f, rows};
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 
 use super::context::system;
-use crate::catalog::cell::{int4, int8};
+use crate::catalog::cell::{self, int4, int8};
 use crate::catalog::pg::DATABASE_OID;
 use crate::catalog::privileges::{INSUFFICIENT_PRIVILEGE, VisibleSessions};
 use crate::catalog::state::{SessionRow, role_oid};
 use crate::catalog::waits::{WaitEvent, Waits};
 
-pub(crate) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: FUNCTIONS,
-    aggregates: &[],
-    sets: SETS,
-    windows: &[],
-};
+pub(crate) static TABLE: FunctionTable =
+    FunctionTable { sets: SETS, ..FunctionTable::scalars(FUNCTIONS) };
 
 const fn count(oid: u32, name: &'static str) -> ScalarFunction {
     f(oid, name, &[Oid], Int8, |_, _| Ok(Datum::Int8(0))).stable()
@@ -77,10 +72,6 @@ fn of_visible_session(
 ) -> Result<Datum> {
     let visible = VisibleSessions::of(system(context).state(), &context.settings.user);
     of_session(context, a, |it| if visible.contains(&it) { value(it) } else { hidden.clone() })
-}
-
-fn moment_or_null(moment: Option<i64>) -> Datum {
-    moment.map_or(Datum::Null, Datum::TimestampTz)
 }
 
 #[rustfmt::skip]
@@ -165,10 +156,10 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1938, "pg_stat_get_backend_dbid", &[Int4], Oid, |c, a| of_session(c, a, |_| Datum::Oid(DATABASE_OID))).stable(),
     f(1939, "pg_stat_get_backend_userid", &[Int4], Oid, |c, a| of_session(c, a, |it| Datum::Oid(role_oid(&it.user)))).stable(),
     f(1940, "pg_stat_get_backend_activity", &[Int4], Text, |c, a| of_visible_session(c, a, Datum::text(INSUFFICIENT_PRIVILEGE), |it| Datum::text(it.query))).stable(),
-    f(2094, "pg_stat_get_backend_activity_start", &[Int4], TimestampTz, |c, a| of_visible_session(c, a, Datum::Null, |it| moment_or_null(it.query_start))).stable(),
+    f(2094, "pg_stat_get_backend_activity_start", &[Int4], TimestampTz, |c, a| of_visible_session(c, a, Datum::Null, |it| cell::time(it.query_start))).stable(),
     f(1391, "pg_stat_get_backend_start", &[Int4], TimestampTz, |c, a| of_visible_session(c, a, Datum::Null, |it| Datum::TimestampTz(it.connected_at))).stable(),
-    f(2857, "pg_stat_get_backend_xact_start", &[Int4], TimestampTz, |c, a| of_visible_session(c, a, Datum::Null, |it| moment_or_null(it.transaction_start))).stable(),
-    f(1392, "pg_stat_get_backend_client_addr", &[Int4], Inet, |c, a| of_visible_session(c, a, Datum::Null, |it| crate::catalog::cell::inet(it.client_address.as_deref()))).stable(),
+    f(2857, "pg_stat_get_backend_xact_start", &[Int4], TimestampTz, |c, a| of_visible_session(c, a, Datum::Null, |it| cell::time(it.transaction_start))).stable(),
+    f(1392, "pg_stat_get_backend_client_addr", &[Int4], Inet, |c, a| of_visible_session(c, a, Datum::Null, |it| cell::inet(it.client_address.as_deref()))).stable(),
     f(1393, "pg_stat_get_backend_client_port", &[Int4], Int4, |c, a| of_visible_session(c, a, Datum::Null, |it| Datum::Int4(it.client_port.unwrap_or(-1)))).stable(),
     f(2788, "pg_stat_get_backend_wait_event_type", &[Int4], Text, |c, a| of_visible_session(c, a, Datum::text(INSUFFICIENT_PRIVILEGE), |it| waiting(c, &it, |event| event.kind))).stable(),
     f(2853, "pg_stat_get_backend_wait_event", &[Int4], Text, |c, a| of_visible_session(c, a, Datum::text(INSUFFICIENT_PRIVILEGE), |it| waiting(c, &it, |event| event.name))).stable(),

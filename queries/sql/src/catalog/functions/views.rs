@@ -10,16 +10,9 @@ use rotabase_values::functions::{FunctionTable, SetFunction};
 
 use crate::catalog::relation::rows_of;
 
-pub(crate) static TABLE: FunctionTable = FunctionTable {
-    schema: "pg_catalog",
-    scalars: &[],
-    aggregates: &[],
-    sets: FUNCTIONS,
-    windows: &[],
-};
+pub(crate) static TABLE: FunctionTable = FunctionTable::sets(FUNCTIONS);
 
 /// Returns the given columns of a view. A non-null integer argument filters the rows by `pid`.
-#[expect(clippy::unnecessary_wraps, reason = "matches the signature of catalog functions")]
 fn shown(
     context: &EvalContext,
     a: &[Datum],

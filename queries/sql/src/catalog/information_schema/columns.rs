@@ -8,34 +8,7 @@ use crate::catalog::definitions;
 use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::table::TableBuilder;
 
-pub(super) static GENERATORS: &[RowGenerator] = &[RowGenerator::live("columns", COLUMN, columns)];
-
-const COLUMN: &[&str] = &[
-    "table_catalog",
-    "table_schema",
-    "table_name",
-    "column_name",
-    "ordinal_position",
-    "column_default",
-    "is_nullable",
-    "data_type",
-    "character_maximum_length",
-    "character_octet_length",
-    "numeric_precision",
-    "numeric_precision_radix",
-    "numeric_scale",
-    "datetime_precision",
-    "udt_catalog",
-    "udt_schema",
-    "udt_name",
-    "dtd_identifier",
-    "is_self_referencing",
-    "is_identity",
-    "identity_cycle",
-    "is_generated",
-    "generation_expression",
-    "is_updatable",
-];
+pub(super) static GENERATORS: &[RowGenerator] = &[RowGenerator::live("columns", columns)];
 
 fn columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in visible(scope) {
@@ -43,32 +16,38 @@ fn columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             let [length, octets, precision, radix, scale, moments] =
                 modified_sizes(column.ty, column.typmod);
             rows.push([
-                database(scope),
-                text(&class.schema),
-                text(&class.name),
-                text(&column.name),
-                int4(place + 1),
-                text_or_null(
-                    column.default.as_deref().map(|it| definitions::expression(it, scope.settings)),
+                ("table_catalog", database(scope)),
+                ("table_schema", text(&class.schema)),
+                ("table_name", text(&class.name)),
+                ("column_name", text(&column.name)),
+                ("ordinal_position", int4(place + 1)),
+                (
+                    "column_default",
+                    text_or_null(
+                        column
+                            .default
+                            .as_deref()
+                            .map(|it| definitions::expression(it, scope.settings)),
+                    ),
                 ),
-                yes_or_no(!column.not_null),
-                data_type(column.ty),
-                length,
-                octets,
-                precision,
-                radix,
-                scale,
-                moments,
-                database(scope),
-                text("pg_catalog"),
-                text(column.ty.typname()),
-                text((place + 1).to_string()),
-                yes_or_no(false),
-                yes_or_no(false),
-                yes_or_no(false),
-                text(if column.generated.is_some() { "ALWAYS" } else { "NEVER" }),
-                text_or_null(column.generated.as_deref()),
-                yes_or_no(class.is_writable()),
+                ("is_nullable", yes_or_no(!column.not_null)),
+                ("data_type", data_type(column.ty)),
+                ("character_maximum_length", length),
+                ("character_octet_length", octets),
+                ("numeric_precision", precision),
+                ("numeric_precision_radix", radix),
+                ("numeric_scale", scale),
+                ("datetime_precision", moments),
+                ("udt_catalog", database(scope)),
+                ("udt_schema", text("pg_catalog")),
+                ("udt_name", text(column.ty.typname())),
+                ("dtd_identifier", text((place + 1).to_string())),
+                ("is_self_referencing", yes_or_no(false)),
+                ("is_identity", yes_or_no(false)),
+                ("identity_cycle", yes_or_no(false)),
+                ("is_generated", text(if column.generated.is_some() { "ALWAYS" } else { "NEVER" })),
+                ("generation_expression", text_or_null(column.generated.as_deref())),
+                ("is_updatable", yes_or_no(class.is_writable())),
             ]);
         }
     }

@@ -11,16 +11,12 @@ use crate::catalog::objects::Class;
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::live("table_constraints", CONSTRAINT, table_constraints),
-    RowGenerator::live(
-        "check_constraints",
-        &["constraint_catalog", "constraint_schema", "constraint_name", "check_clause"],
-        check_constraints,
-    ),
-    RowGenerator::live("key_column_usage", KEY_COLUMN, key_columns),
-    RowGenerator::live("constraint_column_usage", USED_COLUMN, used_columns),
-    RowGenerator::live("constraint_table_usage", USED_TABLE, used_tables),
-    RowGenerator::live("referential_constraints", REFERENCE, references),
+    RowGenerator::live("table_constraints", table_constraints),
+    RowGenerator::live("check_constraints", check_constraints),
+    RowGenerator::live("key_column_usage", key_columns),
+    RowGenerator::live("constraint_column_usage", used_columns),
+    RowGenerator::live("constraint_table_usage", used_tables),
+    RowGenerator::live("referential_constraints", references),
 ];
 
 /// Returns the visible relations that appear as tables.
@@ -40,35 +36,21 @@ fn not_null(scope: &Scope<'_>, class: &Class) -> Vec<(String, String)> {
         .collect()
 }
 
-const CONSTRAINT: &[&str] = &[
-    "constraint_catalog",
-    "constraint_schema",
-    "constraint_name",
-    "table_catalog",
-    "table_schema",
-    "table_name",
-    "constraint_type",
-    "is_deferrable",
-    "initially_deferred",
-    "enforced",
-    "nulls_distinct",
-];
-
 fn table_constraints(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in tables(scope) {
         let mut add = |name: &str, kind: &str, nulls_distinct: Datum| {
             rows.push([
-                database(scope),
-                text(&class.schema),
-                text(name),
-                database(scope),
-                text(&class.schema),
-                text(&class.name),
-                text(kind),
-                yes_or_no(false),
-                yes_or_no(false),
-                yes_or_no(true),
-                nulls_distinct,
+                ("constraint_catalog", database(scope)),
+                ("constraint_schema", text(&class.schema)),
+                ("constraint_name", text(name)),
+                ("table_catalog", database(scope)),
+                ("table_schema", text(&class.schema)),
+                ("table_name", text(&class.name)),
+                ("constraint_type", text(kind)),
+                ("is_deferrable", yes_or_no(false)),
+                ("initially_deferred", yes_or_no(false)),
+                ("enforced", yes_or_no(true)),
+                ("nulls_distinct", nulls_distinct),
             ]);
         };
         if let Some(index) = class.primary_key() {
@@ -85,22 +67,15 @@ fn check_constraints(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in tables(scope) {
         for (name, column) in not_null(scope, class) {
             let clause = text(format!("{column} IS NOT NULL"));
-            rows.push([database(scope), text(&class.schema), text(name), clause]);
+            rows.push([
+                ("constraint_catalog", database(scope)),
+                ("constraint_schema", text(&class.schema)),
+                ("constraint_name", text(name)),
+                ("check_clause", clause),
+            ]);
         }
     }
 }
-
-const KEY_COLUMN: &[&str] = &[
-    "constraint_catalog",
-    "constraint_schema",
-    "constraint_name",
-    "table_catalog",
-    "table_schema",
-    "table_name",
-    "column_name",
-    "ordinal_position",
-    "position_in_unique_constraint",
-];
 
 fn key_columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in tables(scope) {
@@ -108,15 +83,18 @@ fn key_columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
         let mut add = |name: &str, columns: &[usize], referenced: Option<&ForeignKey>| {
             for (place, column) in columns.iter().enumerate() {
                 rows.push([
-                    database(scope),
-                    text(&class.schema),
-                    text(name),
-                    database(scope),
-                    text(&class.schema),
-                    text(&class.name),
-                    text(&attributes[*column].name),
-                    int4(place + 1),
-                    referenced.map_or(Datum::Null, |_| int4(place + 1)),
+                    ("constraint_catalog", database(scope)),
+                    ("constraint_schema", text(&class.schema)),
+                    ("constraint_name", text(name)),
+                    ("table_catalog", database(scope)),
+                    ("table_schema", text(&class.schema)),
+                    ("table_name", text(&class.name)),
+                    ("column_name", text(&attributes[*column].name)),
+                    ("ordinal_position", int4(place + 1)),
+                    (
+                        "position_in_unique_constraint",
+                        referenced.map_or(Datum::Null, |_| int4(place + 1)),
+                    ),
                 ]);
             }
         };
@@ -144,65 +122,34 @@ fn used<'a>(scope: &Scope<'a>) -> Vec<(&'a Class, &'a Class, &'a str, &'a [usize
     used
 }
 
-const USED_COLUMN: &[&str] = &[
-    "table_catalog",
-    "table_schema",
-    "table_name",
-    "column_name",
-    "constraint_catalog",
-    "constraint_schema",
-    "constraint_name",
-];
-
 fn used_columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for (class, table, name, columns) in used(scope) {
         for column in columns {
             rows.push([
-                database(scope),
-                text(&table.schema),
-                text(&table.name),
-                text(&scope.objects.attributes(table)[*column].name),
-                database(scope),
-                text(&class.schema),
-                text(name),
+                ("table_catalog", database(scope)),
+                ("table_schema", text(&table.schema)),
+                ("table_name", text(&table.name)),
+                ("column_name", text(&scope.objects.attributes(table)[*column].name)),
+                ("constraint_catalog", database(scope)),
+                ("constraint_schema", text(&class.schema)),
+                ("constraint_name", text(name)),
             ]);
         }
     }
 }
 
-const USED_TABLE: &[&str] = &[
-    "table_catalog",
-    "table_schema",
-    "table_name",
-    "constraint_catalog",
-    "constraint_schema",
-    "constraint_name",
-];
-
 fn used_tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for (class, table, name, _) in used(scope) {
         rows.push([
-            database(scope),
-            text(&table.schema),
-            text(&table.name),
-            database(scope),
-            text(&class.schema),
-            text(name),
+            ("table_catalog", database(scope)),
+            ("table_schema", text(&table.schema)),
+            ("table_name", text(&table.name)),
+            ("constraint_catalog", database(scope)),
+            ("constraint_schema", text(&class.schema)),
+            ("constraint_name", text(name)),
         ]);
     }
 }
-
-const REFERENCE: &[&str] = &[
-    "constraint_catalog",
-    "constraint_schema",
-    "constraint_name",
-    "unique_constraint_catalog",
-    "unique_constraint_schema",
-    "unique_constraint_name",
-    "match_option",
-    "update_rule",
-    "delete_rule",
-];
 
 fn references(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in tables(scope) {
@@ -210,15 +157,15 @@ fn references(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             let referenced = scope.objects.public(key.table).and_then(Class::primary_key);
             let Some(referenced) = referenced else { continue };
             rows.push([
-                database(scope),
-                text(&class.schema),
-                text(key.name),
-                database(scope),
-                text(PUBLIC),
-                text(referenced.name),
-                text("NONE"),
-                text("NO ACTION"),
-                text(key.on_delete()),
+                ("constraint_catalog", database(scope)),
+                ("constraint_schema", text(&class.schema)),
+                ("constraint_name", text(key.name)),
+                ("unique_constraint_catalog", database(scope)),
+                ("unique_constraint_schema", text(PUBLIC)),
+                ("unique_constraint_name", text(referenced.name)),
+                ("match_option", text("NONE")),
+                ("update_rule", text("NO ACTION")),
+                ("delete_rule", text(key.on_delete())),
             ]);
         }
     }

@@ -1,7 +1,5 @@
 //! Roles, privileges and character sets.
 
-use rotabase_values::Datum;
-
 use super::{database, visible};
 use crate::catalog::cell::{text, yes_or_no};
 use crate::catalog::generator::{RowGenerator, Scope};
@@ -11,97 +9,76 @@ use crate::catalog::state::BOOTSTRAP_ROLE;
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::live("enabled_roles", &["role_name"], |scope, rows| {
+    RowGenerator::live("enabled_roles", |scope, rows| {
         for role in privileges::effective_roles(scope.state, &scope.settings.user, true) {
-            rows.push([text(role)]);
+            rows.push([("role_name", text(role))]);
         }
     }),
-    RowGenerator::live("applicable_roles", APPLICABLE_ROLE, |scope, rows| {
+    RowGenerator::live("applicable_roles", |scope, rows| {
         applicable_roles(scope, rows, false);
     }),
-    RowGenerator::live("administrable_role_authorizations", APPLICABLE_ROLE, |scope, rows| {
+    RowGenerator::live("administrable_role_authorizations", |scope, rows| {
         applicable_roles(scope, rows, true);
     }),
-    RowGenerator::live("character_sets", CHARACTER_SET, |scope, rows| {
-        let database = || database(scope);
+    RowGenerator::live("character_sets", |scope, rows| {
         rows.push([
-            text("UTF8"),
-            text("UCS"),
-            text("UTF8"),
-            database(),
-            text("pg_catalog"),
-            text("ucs_basic"),
+            ("character_set_name", text("UTF8")),
+            ("character_repertoire", text("UCS")),
+            ("form_of_use", text("UTF8")),
+            ("default_collate_catalog", database(scope)),
+            ("default_collate_schema", text("pg_catalog")),
+            ("default_collate_name", text("ucs_basic")),
         ]);
     }),
-    RowGenerator::live("collations", COLLATION, |scope, rows| {
+    RowGenerator::live("collations", |scope, rows| {
         for name in COLLATIONS {
-            rows.push([database(scope), text("pg_catalog"), text(name), text("NO PAD")]);
+            rows.push([
+                ("collation_catalog", database(scope)),
+                ("collation_schema", text("pg_catalog")),
+                ("collation_name", text(name)),
+                ("pad_attribute", text("NO PAD")),
+            ]);
         }
     }),
-    RowGenerator::live("collation_character_set_applicability", APPLICABILITY, |scope, rows| {
+    RowGenerator::live("collation_character_set_applicability", |scope, rows| {
         for name in COLLATIONS {
-            rows.push([database(scope), text("pg_catalog"), text(name), text("UTF8")]);
+            rows.push([
+                ("collation_catalog", database(scope)),
+                ("collation_schema", text("pg_catalog")),
+                ("collation_name", text(name)),
+                ("character_set_name", text("UTF8")),
+            ]);
         }
     }),
-    RowGenerator::live("table_privileges", TABLE_PRIVILEGE, |scope, rows| {
+    RowGenerator::live("table_privileges", |scope, rows| {
         grants(scope, rows, true);
     }),
-    RowGenerator::live("role_table_grants", TABLE_PRIVILEGE, |scope, rows| {
+    RowGenerator::live("role_table_grants", |scope, rows| {
         grants(scope, rows, false);
     }),
-    RowGenerator::live("column_privileges", COLUMN_PRIVILEGE, |scope, rows| {
+    RowGenerator::live("column_privileges", |scope, rows| {
         column_grants(scope, rows, true);
     }),
-    RowGenerator::live("role_column_grants", COLUMN_PRIVILEGE, |scope, rows| {
+    RowGenerator::live("role_column_grants", |scope, rows| {
         column_grants(scope, rows, false);
     }),
 ];
-
-const APPLICABLE_ROLE: &[&str] = &["grantee", "role_name", "is_grantable"];
 
 /// Lists the current user's direct and indirect role memberships. `administrable` keeps those with the admin option.
 fn applicable_roles(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, administrable: bool) {
     let held = privileges::effective_roles(scope.state, &scope.settings.user, true);
     for role in scope.state.roles().iter().filter(|role| held.contains(&role.name)) {
         for (of, is_admin) in role.member_of.iter().filter(|it| it.1 || !administrable) {
-            rows.push([text(&role.name), text(of), yes_or_no(*is_admin)]);
+            rows.push([
+                ("grantee", text(&role.name)),
+                ("role_name", text(of)),
+                ("is_grantable", yes_or_no(*is_admin)),
+            ]);
         }
     }
 }
 
 const COLLATIONS: [&str; 4] = ["default", "C", "POSIX", "ucs_basic"];
-const COLLATION: &[&str] =
-    &["collation_catalog", "collation_schema", "collation_name", "pad_attribute"];
-const APPLICABILITY: &[&str] =
-    &["collation_catalog", "collation_schema", "collation_name", "character_set_name"];
-const CHARACTER_SET: &[&str] = &[
-    "character_set_name",
-    "character_repertoire",
-    "form_of_use",
-    "default_collate_catalog",
-    "default_collate_schema",
-    "default_collate_name",
-];
-const TABLE_PRIVILEGE: &[&str] = &[
-    "grantor",
-    "grantee",
-    "table_catalog",
-    "table_schema",
-    "table_name",
-    "privilege_type",
-    "is_grantable",
-    "with_hierarchy",
-];
-const COLUMN_PRIVILEGE: &[&str] = &[
-    "grantor",
-    "grantee",
-    "table_catalog",
-    "table_schema",
-    "table_name",
-    "column_name",
-    "privilege_type",
-    "is_grantable",
-];
 
 /// Returns the (grantor, grantee, privilege, grantable) entries on a relation that the current user may see. The owner has every
 /// applicable privilege. Grants to PUBLIC are included only if `everyone` is true.
@@ -143,14 +120,14 @@ fn grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool) {
     for class in visible(scope) {
         for (grantor, grantee, privilege, grantable) in privileges_on(scope, class, everyone) {
             rows.push([
-                text(&grantor),
-                text(grantee),
-                database(scope),
-                text(&class.schema),
-                text(&class.name),
-                text(privilege),
-                yes_or_no(grantable),
-                yes_or_no(privilege == "SELECT"),
+                ("grantor", text(&grantor)),
+                ("grantee", text(grantee)),
+                ("table_catalog", database(scope)),
+                ("table_schema", text(&class.schema)),
+                ("table_name", text(&class.name)),
+                ("privilege_type", text(privilege)),
+                ("is_grantable", yes_or_no(grantable)),
+                ("with_hierarchy", yes_or_no(privilege == "SELECT")),
             ]);
         }
     }
@@ -163,17 +140,16 @@ fn column_grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool)
                 continue;
             }
             for column in scope.objects.attributes(class) {
-                let row: [Datum; 8] = [
-                    text(&grantor),
-                    text(&grantee),
-                    database(scope),
-                    text(&class.schema),
-                    text(&class.name),
-                    text(&column.name),
-                    text(privilege),
-                    yes_or_no(grantable),
-                ];
-                rows.push(row);
+                rows.push([
+                    ("grantor", text(&grantor)),
+                    ("grantee", text(&grantee)),
+                    ("table_catalog", database(scope)),
+                    ("table_schema", text(&class.schema)),
+                    ("table_name", text(&class.name)),
+                    ("column_name", text(&column.name)),
+                    ("privilege_type", text(privilege)),
+                    ("is_grantable", yes_or_no(grantable)),
+                ]);
             }
         }
     }

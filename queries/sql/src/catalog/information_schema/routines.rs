@@ -11,31 +11,8 @@ use crate::catalog::cell::{int4, text, yes_or_no};
 use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::table::TableBuilder;
 
-pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::live("routines", ROUTINE, routines),
-    RowGenerator::live("parameters", PARAMETER, parameters),
-];
-
-const ROUTINE: &[&str] = &[
-    "specific_catalog",
-    "specific_schema",
-    "specific_name",
-    "routine_catalog",
-    "routine_schema",
-    "routine_name",
-    "routine_type",
-    "data_type",
-    "type_udt_catalog",
-    "type_udt_schema",
-    "type_udt_name",
-    "dtd_identifier",
-    "routine_body",
-    "external_language",
-    "parameter_style",
-    "is_deterministic",
-    "sql_data_access",
-    "security_type",
-];
+pub(super) static GENERATORS: &[RowGenerator] =
+    &[RowGenerator::live("routines", routines), RowGenerator::live("parameters", parameters)];
 
 /// Returns the functions that have an OID.
 fn known() -> impl Iterator<Item = &'static Registered> {
@@ -56,63 +33,51 @@ fn routines(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
         // A procedure has no result.
         let of_result = |value: Datum| if is_procedure { Datum::Null } else { value };
         rows.push([
-            database(scope),
-            text(registered.schema),
-            specific_name(callee),
-            database(scope),
-            text(registered.schema),
-            text(callee.name()),
-            match (is_procedure, plain) {
-                (true, _) => text("PROCEDURE"),
-                (_, true) => text("FUNCTION"),
-                _ => Datum::Null,
-            },
-            of_result(data_type(callee.result())),
-            of_result(database(scope)),
-            of_result(text("pg_catalog")),
-            of_result(text(callee.result().typname())),
-            of_result(text("0")),
-            text("EXTERNAL"),
-            text("INTERNAL"),
-            text("GENERAL"),
-            yes_or_no(deterministic),
-            text("MODIFIES"),
-            text("INVOKER"),
+            ("specific_catalog", database(scope)),
+            ("specific_schema", text(registered.schema)),
+            ("specific_name", specific_name(callee)),
+            ("routine_catalog", database(scope)),
+            ("routine_schema", text(registered.schema)),
+            ("routine_name", text(callee.name())),
+            (
+                "routine_type",
+                match (is_procedure, plain) {
+                    (true, _) => text("PROCEDURE"),
+                    (_, true) => text("FUNCTION"),
+                    _ => Datum::Null,
+                },
+            ),
+            ("data_type", of_result(data_type(callee.result()))),
+            ("type_udt_catalog", of_result(database(scope))),
+            ("type_udt_schema", of_result(text("pg_catalog"))),
+            ("type_udt_name", of_result(text(callee.result().typname()))),
+            ("dtd_identifier", of_result(text("0"))),
+            ("routine_body", text("EXTERNAL")),
+            ("external_language", text("INTERNAL")),
+            ("parameter_style", text("GENERAL")),
+            ("is_deterministic", yes_or_no(deterministic)),
+            ("sql_data_access", text("MODIFIES")),
+            ("security_type", text("INVOKER")),
         ]);
     }
 }
-
-const PARAMETER: &[&str] = &[
-    "specific_catalog",
-    "specific_schema",
-    "specific_name",
-    "ordinal_position",
-    "parameter_mode",
-    "is_result",
-    "as_locator",
-    "data_type",
-    "udt_catalog",
-    "udt_schema",
-    "udt_name",
-    "dtd_identifier",
-];
 
 fn parameters(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for registered in known() {
         for (place, ty) in registered.callee.arguments().iter().enumerate() {
             rows.push([
-                database(scope),
-                text(registered.schema),
-                specific_name(registered.callee),
-                int4(place + 1),
-                text("IN"),
-                yes_or_no(false),
-                yes_or_no(false),
-                data_type(*ty),
-                database(scope),
-                text("pg_catalog"),
-                text(ty.typname()),
-                text((place + 1).to_string()),
+                ("specific_catalog", database(scope)),
+                ("specific_schema", text(registered.schema)),
+                ("specific_name", specific_name(registered.callee)),
+                ("ordinal_position", int4(place + 1)),
+                ("parameter_mode", text("IN")),
+                ("is_result", yes_or_no(false)),
+                ("as_locator", yes_or_no(false)),
+                ("data_type", data_type(*ty)),
+                ("udt_catalog", database(scope)),
+                ("udt_schema", text("pg_catalog")),
+                ("udt_name", text(ty.typname())),
+                ("dtd_identifier", text((place + 1).to_string())),
             ]);
         }
     }

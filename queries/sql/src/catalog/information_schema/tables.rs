@@ -10,87 +10,61 @@ use crate::catalog::state::BOOTSTRAP_ROLE;
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::live("information_schema_catalog_name", &["catalog_name"], |scope, rows| {
-        rows.push([database(scope)]);
+    RowGenerator::live("information_schema_catalog_name", |scope, rows| {
+        rows.push([("catalog_name", database(scope))]);
     }),
-    RowGenerator::live("schemata", &["catalog_name", "schema_name", "schema_owner"], schemata),
-    RowGenerator::live(
-        "tables",
-        &[
-            "table_catalog",
-            "table_schema",
-            "table_name",
-            "table_type",
-            "is_insertable_into",
-            "is_typed",
-        ],
-        tables,
-    ),
-    RowGenerator::live("views", VIEW, views),
-    RowGenerator::live(
-        "view_table_usage",
-        &[
-            "view_catalog",
-            "view_schema",
-            "view_name",
-            "table_catalog",
-            "table_schema",
-            "table_name",
-        ],
-        view_table_usage,
-    ),
+    RowGenerator::live("schemata", schemata),
+    RowGenerator::live("tables", tables),
+    RowGenerator::live("views", views),
+    RowGenerator::live("view_table_usage", view_table_usage),
 ];
 
 fn schemata(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for schema in &scope.objects.namespaces {
-        rows.push([database(scope), text(&schema.name), text(BOOTSTRAP_ROLE.0)]);
+        rows.push([
+            ("catalog_name", database(scope)),
+            ("schema_name", text(&schema.name)),
+            ("schema_owner", text(BOOTSTRAP_ROLE.0)),
+        ]);
     }
 }
 
 fn tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in visible(scope) {
         rows.push([
-            database(scope),
-            text(&class.schema),
-            text(&class.name),
-            text(match class.kind {
-                _ if class.entry.is_temporary() => "LOCAL TEMPORARY",
-                b'r' => "BASE TABLE",
-                _ => "VIEW",
-            }),
-            yes_or_no(class.is_writable()),
-            yes_or_no(false),
+            ("table_catalog", database(scope)),
+            ("table_schema", text(&class.schema)),
+            ("table_name", text(&class.name)),
+            (
+                "table_type",
+                text(match class.kind {
+                    _ if class.entry.is_temporary() => "LOCAL TEMPORARY",
+                    b'r' => "BASE TABLE",
+                    _ => "VIEW",
+                }),
+            ),
+            ("is_insertable_into", yes_or_no(class.is_writable())),
+            ("is_typed", yes_or_no(false)),
         ]);
     }
 }
 
-const VIEW: &[&str] = &[
-    "table_catalog",
-    "table_schema",
-    "table_name",
-    "view_definition",
-    "check_option",
-    "is_updatable",
-    "is_insertable_into",
-    "is_trigger_updatable",
-    "is_trigger_deletable",
-    "is_trigger_insertable_into",
-];
-
 fn views(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in visible(scope).into_iter().filter(|class| class.kind == b'v') {
-        let no = || yes_or_no(false);
         rows.push([
-            database(scope),
-            text(&class.schema),
-            text(&class.name),
-            text(definitions::view(scope.objects, class, &scope.settings.search_path)),
-            text("NONE"),
-            no(),
-            no(),
-            no(),
-            no(),
-            no(),
+            ("table_catalog", database(scope)),
+            ("table_schema", text(&class.schema)),
+            ("table_name", text(&class.name)),
+            (
+                "view_definition",
+                text(definitions::view(scope.objects, class, &scope.settings.search_path)),
+            ),
+            ("check_option", text("NONE")),
+            ("is_updatable", yes_or_no(false)),
+            ("is_insertable_into", yes_or_no(false)),
+            ("is_trigger_updatable", yes_or_no(false)),
+            ("is_trigger_deletable", yes_or_no(false)),
+            ("is_trigger_insertable_into", yes_or_no(false)),
         ]);
     }
 }
@@ -101,12 +75,12 @@ fn view_table_usage(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
         let read: BTreeSet<u32> = scope.objects.view_dependencies(view).into_iter().collect();
         for table in read.into_iter().filter_map(|oid| scope.objects.class(oid)) {
             rows.push([
-                database(scope),
-                text(&view.schema),
-                text(&view.name),
-                database(scope),
-                text(&table.schema),
-                text(&table.name),
+                ("view_catalog", database(scope)),
+                ("view_schema", text(&view.schema)),
+                ("view_name", text(&view.name)),
+                ("table_catalog", database(scope)),
+                ("table_schema", text(&table.schema)),
+                ("table_name", text(&table.name)),
             ]);
         }
     }

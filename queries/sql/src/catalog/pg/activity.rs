@@ -13,30 +13,10 @@ use crate::catalog::table::TableBuilder;
 use crate::catalog::waits::Waits;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::live("pg_stat_activity", ACTIVITY, sessions),
-    RowGenerator::live("pg_stat_progress_copy", COPY, copies),
-    RowGenerator::live("pg_settings", SETTING, settings),
-    RowGenerator::live("pg_timezone_names", &["name", "abbrev", "utc_offset", "is_dst"], zones),
-];
-
-const ACTIVITY: &[&str] = &[
-    "datid",
-    "datname",
-    "pid",
-    "usesysid",
-    "usename",
-    "application_name",
-    "client_addr",
-    "client_port",
-    "backend_start",
-    "xact_start",
-    "query_start",
-    "state_change",
-    "wait_event_type",
-    "wait_event",
-    "state",
-    "query",
-    "backend_type",
+    RowGenerator::live("pg_stat_activity", sessions),
+    RowGenerator::live("pg_stat_progress_copy", copies),
+    RowGenerator::live("pg_settings", settings),
+    RowGenerator::live("pg_timezone_names", zones),
 ];
 
 fn sessions(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
@@ -47,39 +27,26 @@ fn sessions(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
         let private = |value| if is_visible { value } else { Datum::Null };
         let event = waits.event(&session);
         rows.push([
-            oid(DATABASE_OID),
-            text(&session.database),
-            int4(session.pid),
-            oid(role_oid(&session.user)),
-            if session.user.is_empty() { Datum::Null } else { text(&session.user) },
-            text(&session.application_name),
-            private(inet(session.client_address.as_deref())),
-            private(int4(session.client_port.unwrap_or(-1))),
-            private(Datum::TimestampTz(session.connected_at)),
-            private(time(session.transaction_start)),
-            private(time(session.query_start)),
-            private(time(session.state_change)),
-            private(text_or_null(event.map(|it| it.kind))),
-            private(text_or_null(event.map(|it| it.name))),
-            private(text(&session.state)),
-            text(if is_visible { &session.query } else { INSUFFICIENT_PRIVILEGE }),
-            private(text("client backend")),
+            ("datid", oid(DATABASE_OID)),
+            ("datname", text(&session.database)),
+            ("pid", int4(session.pid)),
+            ("usesysid", oid(role_oid(&session.user))),
+            ("usename", if session.user.is_empty() { Datum::Null } else { text(&session.user) }),
+            ("application_name", text(&session.application_name)),
+            ("client_addr", private(inet(session.client_address.as_deref()))),
+            ("client_port", private(int4(session.client_port.unwrap_or(-1)))),
+            ("backend_start", private(Datum::TimestampTz(session.connected_at))),
+            ("xact_start", private(time(session.transaction_start))),
+            ("query_start", private(time(session.query_start))),
+            ("state_change", private(time(session.state_change))),
+            ("wait_event_type", private(text_or_null(event.map(|it| it.kind)))),
+            ("wait_event", private(text_or_null(event.map(|it| it.name)))),
+            ("state", private(text(&session.state))),
+            ("query", text(if is_visible { &session.query } else { INSUFFICIENT_PRIVILEGE })),
+            ("backend_type", private(text("client backend"))),
         ]);
     }
 }
-
-const COPY: &[&str] = &[
-    "pid",
-    "datid",
-    "datname",
-    "relid",
-    "command",
-    "type",
-    "bytes_processed",
-    "bytes_total",
-    "tuples_processed",
-    "tuples_excluded",
-];
 
 fn copies(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     let visible = VisibleSessions::of(scope.state, &scope.settings.user);
@@ -88,36 +55,19 @@ fn copies(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
         let is_visible = sessions.iter().any(|it| it.pid == copy.pid && visible.contains(it));
         let private = |value| if is_visible { value } else { Datum::Null };
         rows.push([
-            int4(copy.pid),
-            oid(DATABASE_OID),
-            text(&copy.database),
-            private(oid(copy.relation)),
-            private(text(copy.command)),
-            private(text("PIPE")),
-            private(int8(copy.bytes_processed)),
-            private(int8(copy.bytes_total)),
-            private(int8(copy.tuples_processed)),
-            private(int8(copy.tuples_excluded)),
+            ("pid", int4(copy.pid)),
+            ("datid", oid(DATABASE_OID)),
+            ("datname", text(&copy.database)),
+            ("relid", private(oid(copy.relation))),
+            ("command", private(text(copy.command))),
+            ("type", private(text("PIPE"))),
+            ("bytes_processed", private(int8(copy.bytes_processed))),
+            ("bytes_total", private(int8(copy.bytes_total))),
+            ("tuples_processed", private(int8(copy.tuples_processed))),
+            ("tuples_excluded", private(int8(copy.tuples_excluded))),
         ]);
     }
 }
-
-const SETTING: &[&str] = &[
-    "name",
-    "setting",
-    "unit",
-    "category",
-    "short_desc",
-    "context",
-    "vartype",
-    "source",
-    "min_val",
-    "max_val",
-    "enumvals",
-    "boot_val",
-    "reset_val",
-    "pending_restart",
-];
 
 fn settings(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for row in described_settings(scope) {
@@ -133,28 +83,37 @@ fn settings(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
         };
         let ours = row.name.starts_with("rotabase.");
         rows.push([
-            text(&row.name),
-            text(number(value, row.unit)),
-            text_or_null(row.unit.map(SettingUnit::name)),
-            text(if ours { "Rotabase" } else { "PostgreSQL" }),
-            text(&row.description),
-            text(match (row.changeable, row.for_superusers) {
-                (true, false) => "user",
-                (true, true) => "superuser",
-                (false, _) => "internal",
-            }),
-            text(row.kind),
-            text(match (*value == row.default, row.changeable) {
-                (true, _) => "default",
-                (_, true) => "session",
-                (_, false) => "configuration file",
-            }),
-            least,
-            greatest,
-            words,
-            text(number(&row.default, row.unit)),
-            text(number(if row.changeable { &row.default } else { value }, row.unit)),
-            bool(false),
+            ("name", text(&row.name)),
+            ("setting", text(number(value, row.unit))),
+            ("unit", text_or_null(row.unit.map(SettingUnit::name))),
+            ("category", text(if ours { "Rotabase" } else { "PostgreSQL" })),
+            ("short_desc", text(&row.description)),
+            (
+                "context",
+                text(match (row.changeable, row.for_superusers) {
+                    (true, false) => "user",
+                    (true, true) => "superuser",
+                    (false, _) => "internal",
+                }),
+            ),
+            ("vartype", text(row.kind)),
+            (
+                "source",
+                text(match (*value == row.default, row.changeable) {
+                    (true, _) => "default",
+                    (_, true) => "session",
+                    (_, false) => "configuration file",
+                }),
+            ),
+            ("min_val", least),
+            ("max_val", greatest),
+            ("enumvals", words),
+            ("boot_val", text(number(&row.default, row.unit))),
+            (
+                "reset_val",
+                text(number(if row.changeable { &row.default } else { value }, row.unit)),
+            ),
+            ("pending_restart", bool(false)),
         ]);
     }
 }
@@ -186,7 +145,7 @@ pub(in crate::catalog) fn described_settings(scope: &Scope<'_>) -> Vec<SettingRo
 
 fn zones(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for row in time_zones(scope.context.transaction_time) {
-        rows.push(row);
+        rows.push(["name", "abbrev", "utc_offset", "is_dst"].into_iter().zip(row));
     }
 }
 

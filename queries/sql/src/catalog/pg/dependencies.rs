@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::{PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_PROC, PG_REWRITE};
 use crate::catalog::PUBLIC;
 use crate::catalog::all_functions;
 use crate::catalog::cell::{int4, letter, oid};
@@ -9,37 +10,17 @@ use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::{Class, Objects};
 use crate::catalog::table::TableBuilder;
 
-pub(super) static GENERATORS: &[RowGenerator] = &[RowGenerator::of_names(
-    "pg_depend",
-    &["classid", "objid", "objsubid", "refclassid", "refobjid", "refobjsubid", "deptype"],
-    dependencies,
-)];
-
-/// The OIDs of the system catalogs, as used in `classid`.
-const PG_PROC: u32 = 1255;
-const PG_CLASS: u32 = 1259;
-const PG_CONSTRAINT: u32 = 2606;
-const PG_NAMESPACE: u32 = 2615;
-const PG_REWRITE: u32 = 2618;
+pub(super) static GENERATORS: &[RowGenerator] =
+    &[RowGenerator::of_names("pg_depend", dependencies)];
 
 /// Generates all dependencies. As in PostgreSQL, a view's rule depends on the view and on the relations in its query.
 fn dependencies(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in objects.classes.iter().filter(|class| class.view().is_some()) {
-        let mut push = |relation: u32, how: u8| {
-            rows.push([
-                oid(PG_REWRITE),
-                oid(class.oid),
-                int4(0),
-                oid(PG_CLASS),
-                oid(relation),
-                int4(0),
-                letter(how),
-            ]);
-        };
-        push(class.oid, b'i');
+        let rule = (PG_REWRITE, class.oid, None);
+        depend(rows, rule, (PG_CLASS, class.oid, None), b'i');
         let named: BTreeSet<u32> = objects.view_dependencies(class).into_iter().collect();
         for relation in named {
-            push(relation, b'n');
+            depend(rows, rule, (PG_CLASS, relation, None), b'n');
         }
     }
     // Give each function and procedure an internal dependency on the `public` schema, so that `pg_dump` omits it.
@@ -57,16 +38,16 @@ fn dependencies(objects: &Objects, rows: &mut TableBuilder<'_>) {
 /// A catalog OID, an object OID and an optional 0-based column index.
 type Object = (u32, u32, Option<usize>);
 
-fn depend(rows: &mut TableBuilder<'_>, object: Object, on: Object, how: u8) {
+pub(super) fn depend(rows: &mut TableBuilder<'_>, object: Object, on: Object, how: u8) {
     let number = |place: Option<usize>| int4(place.map_or(0, |place| place + 1));
     rows.push([
-        oid(object.0),
-        oid(object.1),
-        number(object.2),
-        oid(on.0),
-        oid(on.1),
-        number(on.2),
-        letter(how),
+        ("classid", oid(object.0)),
+        ("objid", oid(object.1)),
+        ("objsubid", number(object.2)),
+        ("refclassid", oid(on.0)),
+        ("refobjid", oid(on.1)),
+        ("refobjsubid", number(on.2)),
+        ("deptype", letter(how)),
     ]);
 }
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use rotabase_executor::relation::Index;
-use rotabase_values::{ArrayValue, Datum, PgType};
+use rotabase_values::{Datum, PgType};
 
 use crate::catalog::cell::{
-    array, bool, column_numbers, column_vector, int2, letter, oid, oids, text,
+    array, bool, column_numbers, column_vector, int2, letter, list, oid, oids, text,
 };
 use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::{Class, Objects};
@@ -15,25 +15,8 @@ use crate::catalog::static_rows;
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::of_names("pg_index", INDEX, indexes),
-    RowGenerator::of_names("pg_constraint", CONSTRAINT, constraints),
-];
-
-const INDEX: &[&str] = &[
-    "indexrelid",
-    "indrelid",
-    "indnatts",
-    "indnkeyatts",
-    "indisunique",
-    "indisprimary",
-    "indimmediate",
-    "indisvalid",
-    "indisready",
-    "indislive",
-    "indkey",
-    "indcollation",
-    "indclass",
-    "indoption",
+    RowGenerator::of_names("pg_index", indexes),
+    RowGenerator::of_names("pg_constraint", constraints),
 ];
 
 fn indexes(objects: &Objects, rows: &mut TableBuilder<'_>) {
@@ -41,27 +24,21 @@ fn indexes(objects: &Objects, rows: &mut TableBuilder<'_>) {
         let attributes = objects.attributes(class);
         for index in class.indexes() {
             let types: Vec<PgType> = index.columns.iter().map(|it| attributes[*it].ty).collect();
-            let options = vec![Datum::Int2(0); types.len()];
-            let options = ArrayValue {
-                element: PgType::Int2,
-                dimensions: vec![(types.len(), 0)],
-                elements: options,
-            };
             rows.push([
-                oid(index.oid),
-                oid(class.oid),
-                int2(types.len()),
-                int2(types.len()),
-                bool(index.unique),
-                bool(index.primary),
-                bool(true),
-                bool(true),
-                bool(true),
-                bool(true),
-                column_vector(&index.columns),
-                oids(types.iter().map(|ty| ty.row().collation)),
-                oids(types.iter().map(|ty| operator_class(*ty))),
-                Datum::Array(options.into()),
+                ("indexrelid", oid(index.oid)),
+                ("indrelid", oid(class.oid)),
+                ("indnatts", int2(types.len())),
+                ("indnkeyatts", int2(types.len())),
+                ("indisunique", bool(index.unique)),
+                ("indisprimary", bool(index.primary)),
+                ("indimmediate", bool(true)),
+                ("indisvalid", bool(true)),
+                ("indisready", bool(true)),
+                ("indislive", bool(true)),
+                ("indkey", column_vector(&index.columns)),
+                ("indcollation", oids(types.iter().map(|ty| ty.row().collation))),
+                ("indclass", oids(types.iter().map(|ty| operator_class(*ty)))),
+                ("indoption", list(PgType::Int2, vec![int2(0); types.len()], 0)),
             ]);
         }
     }
@@ -88,27 +65,6 @@ fn operator_class(ty: PgType) -> u32 {
     OPERATOR_CLASSES.get(&ty.oid()).or_else(|| OPERATOR_CLASSES.get(&any.oid())).map_or(0, |it| *it)
 }
 
-const CONSTRAINT: &[&str] = &[
-    "oid",
-    "conname",
-    "connamespace",
-    "contype",
-    "convalidated",
-    "conrelid",
-    "conindid",
-    "confrelid",
-    "confupdtype",
-    "confdeltype",
-    "confmatchtype",
-    "conislocal",
-    "connoinherit",
-    "conkey",
-    "confkey",
-    "conpfeqop",
-    "conppeqop",
-    "conffeqop",
-];
-
 fn constraints(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in &objects.classes {
         if let Some(index) = class.primary_key() {
@@ -121,24 +77,19 @@ fn constraints(objects: &Objects, rows: &mut TableBuilder<'_>) {
 /// Adds a primary key constraint. It reuses its index's OID, which is still unique among constraints.
 fn primary_key(objects: &Objects, class: &Class, index: &Index, rows: &mut TableBuilder<'_>) {
     rows.push([
-        oid(index.oid),
-        text(index.name),
-        oid(objects.namespace_oid(&class.schema)),
-        letter(b'p'),
-        bool(true),
-        oid(class.oid),
-        oid(index.oid),
-        oid(0),
-        letter(b' '),
-        letter(b' '),
-        letter(b' '),
-        bool(true),
-        bool(true),
-        column_numbers(&index.columns),
-        Datum::Null,
-        Datum::Null,
-        Datum::Null,
-        Datum::Null,
+        ("oid", oid(index.oid)),
+        ("conname", text(index.name)),
+        ("connamespace", oid(objects.namespace_oid(&class.schema))),
+        ("contype", letter(b'p')),
+        ("convalidated", bool(true)),
+        ("conrelid", oid(class.oid)),
+        ("conindid", oid(index.oid)),
+        ("confupdtype", letter(b' ')),
+        ("confdeltype", letter(b' ')),
+        ("confmatchtype", letter(b' ')),
+        ("conislocal", bool(true)),
+        ("connoinherit", bool(true)),
+        ("conkey", column_numbers(&index.columns)),
     ]);
 }
 
@@ -154,24 +105,24 @@ fn foreign_keys(objects: &Objects, class: &Class, rows: &mut TableBuilder<'_>) {
         };
         let operators = array(PgType::Oid, key.columns.iter().map(equality).collect());
         rows.push([
-            oid(key.oid),
-            text(key.name),
-            oid(objects.namespace_oid(&class.schema)),
-            letter(b'f'),
-            bool(true),
-            oid(class.oid),
-            oid(referenced.primary_key().map_or(0, |index| index.oid)),
-            oid(referenced.oid),
-            letter(b'a'),
-            letter(if key.cascades { b'c' } else { b'n' }),
-            letter(b's'),
-            bool(true),
-            bool(true),
-            column_numbers(&key.columns),
-            column_numbers(&key.referenced),
-            operators.clone(),
-            operators.clone(),
-            operators,
+            ("oid", oid(key.oid)),
+            ("conname", text(key.name)),
+            ("connamespace", oid(objects.namespace_oid(&class.schema))),
+            ("contype", letter(b'f')),
+            ("convalidated", bool(true)),
+            ("conrelid", oid(class.oid)),
+            ("conindid", oid(referenced.primary_key().map_or(0, |index| index.oid))),
+            ("confrelid", oid(referenced.oid)),
+            ("confupdtype", letter(b'a')),
+            ("confdeltype", letter(if key.cascades { b'c' } else { b'n' })),
+            ("confmatchtype", letter(b's')),
+            ("conislocal", bool(true)),
+            ("connoinherit", bool(true)),
+            ("conkey", column_numbers(&key.columns)),
+            ("confkey", column_numbers(&key.referenced)),
+            ("conpfeqop", operators.clone()),
+            ("conppeqop", operators.clone()),
+            ("conffeqop", operators),
         ]);
     }
 }

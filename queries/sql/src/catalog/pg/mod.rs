@@ -39,3 +39,12 @@ pub(super) static GENERATORS: &[&[RowGenerator]] = &[
 
 /// The OID of schema `pg_catalog`.
 const PG_CATALOG_OID: u32 = 11;
+
+// The OIDs of the system catalogs, as used in `classid` and `classoid`.
+pub(super) const PG_TYPE: u32 = 1247;
+pub(super) const PG_PROC: u32 = 1255;
+pub(super) const PG_CLASS: u32 = 1259;
+pub(super) const PG_NAMESPACE: u32 = 2615;
+const PG_CONSTRAINT: u32 = 2606;
+const PG_REWRITE: u32 = 2618;
+const PG_EXTENSION: u32 = 3079;

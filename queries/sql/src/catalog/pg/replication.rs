@@ -1,4 +1,6 @@
 //! The replication streams that this node sends (`pg_stat_replication`) and receives (`pg_stat_wal_receiver`).
+//!
+//! A replica does not wait for its syncs, so neither view has a flush position.
 
 use std::time::Duration;
 
@@ -11,44 +13,8 @@ use crate::catalog::state::role_oid;
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::live("pg_stat_replication", SENDER_COLUMNS, streams),
-    RowGenerator::live("pg_stat_wal_receiver", RECEIVER_COLUMNS, receiver),
-];
-
-/// A replica does not wait for its syncs, so neither view has a flush position.
-const SENDER_COLUMNS: &[&str] = &[
-    "pid",
-    "usesysid",
-    "usename",
-    "application_name",
-    "client_addr",
-    "client_port",
-    "backend_start",
-    "state",
-    "sent_lsn",
-    "sync_priority",
-    "sync_state",
-    "client_hostname",
-    "write_lsn",
-    "replay_lsn",
-    "replay_lag",
-    "reply_time",
-];
-
-const RECEIVER_COLUMNS: &[&str] = &[
-    "pid",
-    "status",
-    "receive_start_lsn",
-    "receive_start_tli",
-    "written_lsn",
-    "received_tli",
-    "last_msg_send_time",
-    "last_msg_receipt_time",
-    "latest_end_lsn",
-    "latest_end_time",
-    "sender_host",
-    "sender_port",
-    "conninfo",
+    RowGenerator::live("pg_stat_replication", streams),
+    RowGenerator::live("pg_stat_wal_receiver", receiver),
 ];
 
 fn streams(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
@@ -60,22 +26,22 @@ fn streams(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
         let reply = stream.reply.as_ref().filter(|_| visible.contains(session));
 
         rows.push([
-            int4(session.pid),
-            oid(role_oid(&session.user)),
-            text(&session.user),
-            text(&session.application_name),
-            private(inet(session.client_address.as_deref())),
-            private(int4(session.client_port.unwrap_or(-1))),
-            private(Datum::TimestampTz(session.connected_at)),
-            private(text(if stream.has_caught_up { "streaming" } else { "catchup" })),
-            private(Datum::Int8(stream.sent_entries)),
-            private(int4(0)),
-            private(text("async")),
-            text_or_null(reply.and_then(|it| it.address.as_ref())),
-            reply.map_or(Datum::Null, |it| int8(it.received_entries)),
-            reply.map_or(Datum::Null, |it| int8(it.readable_entries)),
-            reply.and_then(|it| it.lag).map_or(Datum::Null, interval),
-            time(reply.map(|it| it.at)),
+            ("pid", int4(session.pid)),
+            ("usesysid", oid(role_oid(&session.user))),
+            ("usename", text(&session.user)),
+            ("application_name", text(&session.application_name)),
+            ("client_addr", private(inet(session.client_address.as_deref()))),
+            ("client_port", private(int4(session.client_port.unwrap_or(-1)))),
+            ("backend_start", private(Datum::TimestampTz(session.connected_at))),
+            ("state", private(text(if stream.has_caught_up { "streaming" } else { "catchup" }))),
+            ("sent_lsn", private(Datum::Int8(stream.sent_entries))),
+            ("sync_priority", private(int4(0))),
+            ("sync_state", private(text("async"))),
+            ("client_hostname", text_or_null(reply.and_then(|it| it.address.as_ref()))),
+            ("write_lsn", reply.map_or(Datum::Null, |it| int8(it.received_entries))),
+            ("replay_lsn", reply.map_or(Datum::Null, |it| int8(it.readable_entries))),
+            ("replay_lag", reply.and_then(|it| it.lag).map_or(Datum::Null, interval)),
+            ("reply_time", time(reply.map(|it| it.at))),
         ]);
     }
 }
@@ -93,18 +59,24 @@ fn receiver(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 
     rows.push([
         // The receiver is no session, and no session has this id.
-        int4(0),
-        private(text("streaming")),
-        private(int8(stream.start_entries)),
-        private(int4(1)),
-        private(int8(stream.received_entries)),
-        private(int4(1)),
-        private(time(sent_at)),
-        private(Datum::TimestampTz(stream.received_at)),
-        private(end.map_or(Datum::Null, int8)),
-        private(time(sent_at)),
-        private(text(&stream.host)),
-        private(int4(stream.port)),
-        private(text(format!("user={} host={} port={}", stream.user, stream.host, stream.port))),
+        ("pid", int4(0)),
+        ("status", private(text("streaming"))),
+        ("receive_start_lsn", private(int8(stream.start_entries))),
+        ("receive_start_tli", private(int4(1))),
+        ("written_lsn", private(int8(stream.received_entries))),
+        ("received_tli", private(int4(1))),
+        ("last_msg_send_time", private(time(sent_at))),
+        ("last_msg_receipt_time", private(Datum::TimestampTz(stream.received_at))),
+        ("latest_end_lsn", private(end.map_or(Datum::Null, int8))),
+        ("latest_end_time", private(time(sent_at))),
+        ("sender_host", private(text(&stream.host))),
+        ("sender_port", private(int4(stream.port))),
+        (
+            "conninfo",
+            private(text(format!(
+                "user={} host={} port={}",
+                stream.user, stream.host, stream.port
+            ))),
+        ),
     ]);
 }

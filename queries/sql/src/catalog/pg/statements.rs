@@ -10,22 +10,7 @@ use crate::catalog::state::role_oid;
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] =
-    &[RowGenerator::live("pg_stat_statements", COLUMNS, statements)];
-
-const COLUMNS: &[&str] = &[
-    "userid",
-    "dbid",
-    "toplevel",
-    "queryid",
-    "query",
-    "calls",
-    "total_exec_time",
-    "min_exec_time",
-    "max_exec_time",
-    "mean_exec_time",
-    "stddev_exec_time",
-    "rows",
-];
+    &[RowGenerator::live("pg_stat_statements", statements)];
 
 /// As in PostgreSQL, every role sees all figures, but only a superuser sees the statements of other roles.
 fn statements(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
@@ -34,19 +19,19 @@ fn statements(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 
     for statement in scope.state.statement_statistics() {
         let is_visible = sees_all || statement.role == own;
-        rows.push_counts(vec![
-            oid(statement.role),
-            oid(DATABASE_OID),
-            bool(true),
-            if is_visible { int8(statement.query_id) } else { Datum::Null },
-            text(if is_visible { &statement.query } else { INSUFFICIENT_PRIVILEGE }),
-            int8(statement.calls),
-            Datum::Float8(statement.total_ms),
-            Datum::Float8(statement.min_ms),
-            Datum::Float8(statement.max_ms),
-            Datum::Float8(statement.mean_ms),
-            Datum::Float8(statement.stddev_ms),
-            int8(statement.rows),
+        rows.push_counts([
+            ("userid", oid(statement.role)),
+            ("dbid", oid(DATABASE_OID)),
+            ("toplevel", bool(true)),
+            ("queryid", if is_visible { int8(statement.query_id) } else { Datum::Null }),
+            ("query", text(if is_visible { &statement.query } else { INSUFFICIENT_PRIVILEGE })),
+            ("calls", int8(statement.calls)),
+            ("total_exec_time", Datum::Float8(statement.total_ms)),
+            ("min_exec_time", Datum::Float8(statement.min_ms)),
+            ("max_exec_time", Datum::Float8(statement.max_ms)),
+            ("mean_exec_time", Datum::Float8(statement.mean_ms)),
+            ("stddev_exec_time", Datum::Float8(statement.stddev_ms)),
+            ("rows", int8(statement.rows)),
         ]);
     }
 }

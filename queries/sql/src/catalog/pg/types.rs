@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use rotabase_values::functions::registry;
 use rotabase_values::functions::tables::casts::{Context, Method};
 use rotabase_values::text::clip_name;
+use rotabase_values::type_table::TypeRow;
 use rotabase_values::{PgType, type_table};
 
 use super::PG_CATALOG_OID;
@@ -13,32 +14,13 @@ use crate::catalog::cell::{bool, int2, int4, letter, oid, text};
 use crate::catalog::generator::RowGenerator;
 use crate::catalog::objects::{Class, Objects};
 use crate::catalog::state::BOOTSTRAP_ROLE;
-use crate::catalog::table::TableBuilder;
+use crate::catalog::table::{Cell, TableBuilder};
 
-pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::of_names("pg_type", TYPE, types),
-    RowGenerator::of_names(
-        "pg_cast",
-        &["oid", "castsource", "casttarget", "castfunc", "castcontext", "castmethod"],
-        casts,
-    ),
-];
+pub(super) static GENERATORS: &[RowGenerator] =
+    &[RowGenerator::of_names("pg_type", types), RowGenerator::of_names("pg_cast", casts)];
 
-const TYPE: &[&str] = &[
-    "oid",
-    "typname",
-    "typnamespace",
-    "typowner",
-    "typlen",
-    "typbyval",
-    "typtype",
-    "typcategory",
-    "typispreferred",
-    "typisdefined",
-    "typdelim",
-    "typsubscript",
-    "typelem",
-    "typarray",
+/// The columns of `pg_type` for a type's support functions, in the order of [`TypeRow::functions`].
+const SUPPORT_FUNCTIONS: [&str; 8] = [
     "typinput",
     "typoutput",
     "typreceive",
@@ -46,45 +28,38 @@ const TYPE: &[&str] = &[
     "typmodin",
     "typmodout",
     "typanalyze",
-    "typalign",
-    "typstorage",
-    "typtypmod",
-    "typcollation",
-    "typrelid",
+    "typsubscript",
 ];
+
+/// Returns the values that describe a type's representation. A row type shares them with `record`.
+fn representation(row: &TypeRow) -> impl Iterator<Item = Cell> {
+    let layout = [
+        ("typlen", int2(row.length)),
+        ("typbyval", bool(row.by_value)),
+        ("typisdefined", bool(true)),
+        ("typdelim", letter(row.delimiter)),
+        ("typalign", letter(row.align)),
+        ("typstorage", letter(row.storage)),
+        ("typtypmod", int4(-1)),
+    ];
+    let functions = row.functions.map(|(function, _)| oid(function));
+    SUPPORT_FUNCTIONS.into_iter().zip(functions).chain(layout)
+}
 
 fn types(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for row in type_table::ROWS {
-        let [input, output, receive, send, modin, modout, analyze, subscript] =
-            row.functions.map(|(function, _)| oid(function));
-        rows.push([
-            oid(row.ty.oid()),
-            text(row.name),
-            oid(PG_CATALOG_OID),
-            oid(BOOTSTRAP_ROLE.1),
-            int2(row.length),
-            bool(row.by_value),
-            letter(row.kind),
-            letter(row.category),
-            bool(row.preferred),
-            bool(true),
-            letter(row.delimiter),
-            subscript,
-            oid(row.element),
-            oid(row.array),
-            input,
-            output,
-            receive,
-            send,
-            modin,
-            modout,
-            analyze,
-            letter(row.align),
-            letter(row.storage),
-            int4(-1),
-            oid(row.collation),
-            oid(0),
-        ]);
+        rows.push(representation(row).chain([
+            ("oid", oid(row.ty.oid())),
+            ("typname", text(row.name)),
+            ("typnamespace", oid(PG_CATALOG_OID)),
+            ("typowner", oid(BOOTSTRAP_ROLE.1)),
+            ("typtype", letter(row.kind)),
+            ("typcategory", letter(row.category)),
+            ("typispreferred", bool(row.preferred)),
+            ("typelem", oid(row.element)),
+            ("typarray", oid(row.array)),
+            ("typcollation", oid(row.collation)),
+        ]));
     }
     for class in &objects.classes {
         row_type(objects, class, rows);
@@ -93,42 +68,23 @@ fn types(objects: &Objects, rows: &mut TableBuilder<'_>) {
 
 /// Adds a relation's row type and its array type.
 fn row_type(objects: &Objects, class: &Class, rows: &mut TableBuilder<'_>) {
-    let (record, records) = (PgType::Record.row(), PgType::RecordArray.row());
     let namespace = objects.namespace_oid(&class.schema);
-    for (is_array, like) in [(false, record), (true, records)] {
-        let [input, output, receive, send, modin, modout, analyze, subscript] =
-            like.functions.map(|(function, _)| oid(function));
-        let own = if is_array { class.row_array_type() } else { class.row_type() };
-        let name = if is_array { format!("_{}", class.name) } else { class.name.clone() };
-        rows.push([
-            oid(own),
-            text(clip_name(&name)),
-            oid(namespace),
-            oid(class.owner),
-            int2(like.length),
-            bool(like.by_value),
-            letter(if is_array { b'b' } else { b'c' }),
-            letter(if is_array { b'A' } else { b'C' }),
-            bool(false),
-            bool(true),
-            letter(like.delimiter),
-            subscript,
-            oid(if is_array { class.row_type() } else { 0 }),
-            oid(if is_array { 0 } else { class.row_array_type() }),
-            input,
-            output,
-            receive,
-            send,
-            modin,
-            modout,
-            analyze,
-            letter(like.align),
-            letter(like.storage),
-            int4(-1),
-            oid(0),
-            oid(if is_array { 0 } else { class.oid }),
-        ]);
-    }
+    let owners = [("typnamespace", oid(namespace)), ("typowner", oid(class.owner))];
+    rows.push(representation(PgType::Record.row()).chain(owners.clone()).chain([
+        ("oid", oid(class.row_type())),
+        ("typname", text(clip_name(&class.name))),
+        ("typtype", letter(b'c')),
+        ("typcategory", letter(b'C')),
+        ("typarray", oid(class.row_array_type())),
+        ("typrelid", oid(class.oid)),
+    ]));
+    rows.push(representation(PgType::RecordArray.row()).chain(owners).chain([
+        ("oid", oid(class.row_array_type())),
+        ("typname", text(clip_name(&format!("_{}", class.name)))),
+        ("typtype", letter(b'b')),
+        ("typcategory", letter(b'A')),
+        ("typelem", oid(class.row_type())),
+    ]));
 }
 
 fn casts(_: &Objects, rows: &mut TableBuilder<'_>) {
@@ -145,12 +101,12 @@ fn casts(_: &Objects, rows: &mut TableBuilder<'_>) {
             Method::InOut => b'i',
         };
         rows.push([
-            oid(cast.oid),
-            oid(cast.source.oid()),
-            oid(cast.target.oid()),
-            oid(registered.function.map_or(0, |function| function.oid)),
-            letter(context),
-            letter(method),
+            ("oid", oid(cast.oid)),
+            ("castsource", oid(cast.source.oid())),
+            ("casttarget", oid(cast.target.oid())),
+            ("castfunc", oid(registered.function.map_or(0, |function| function.oid))),
+            ("castcontext", letter(context)),
+            ("castmethod", letter(method)),
         ]);
     }
 }

@@ -9,37 +9,20 @@ use crate::catalog::state::{BOOTSTRAP_ROLE, role_oid};
 use crate::catalog::table::TableBuilder;
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::live(
-        "pg_tables",
-        &[
-            "schemaname",
-            "tablename",
-            "tableowner",
-            "hasindexes",
-            "hasrules",
-            "hastriggers",
-            "rowsecurity",
-        ],
-        tables,
-    ),
-    RowGenerator::live("pg_views", &["schemaname", "viewname", "viewowner", "definition"], views),
-    RowGenerator::of_names(
-        "pg_indexes",
-        &["schemaname", "tablename", "indexname", "tablespace", "indexdef"],
-        |objects, rows| {
-            for class in &objects.classes {
-                for index in class.indexes() {
-                    rows.push([
-                        text(&class.schema),
-                        text(&class.name),
-                        text(index.name),
-                        Datum::Null,
-                        text_or_null(definitions::index(objects, index.oid)),
-                    ]);
-                }
+    RowGenerator::live("pg_tables", tables),
+    RowGenerator::live("pg_views", views),
+    RowGenerator::of_names("pg_indexes", |objects, rows| {
+        for class in &objects.classes {
+            for index in class.indexes() {
+                rows.push([
+                    ("schemaname", text(&class.schema)),
+                    ("tablename", text(&class.name)),
+                    ("indexname", text(index.name)),
+                    ("indexdef", text_or_null(definitions::index(objects, index.oid))),
+                ]);
             }
-        },
-    ),
+        }
+    }),
 ];
 
 /// Returns the name of the role with the OID `owner`, or null if there is no such role.
@@ -54,13 +37,13 @@ fn owner(scope: &Scope<'_>, owner: u32) -> Datum {
 fn tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in scope.objects.classes.iter().filter(|class| class.kind == b'r') {
         rows.push([
-            text(&class.schema),
-            text(&class.name),
-            owner(scope, class.owner),
-            bool(!class.indexes().is_empty()),
-            bool(false),
-            bool(!class.foreign_keys().is_empty()),
-            bool(false),
+            ("schemaname", text(&class.schema)),
+            ("tablename", text(&class.name)),
+            ("tableowner", owner(scope, class.owner)),
+            ("hasindexes", bool(!class.indexes().is_empty())),
+            ("hasrules", bool(false)),
+            ("hastriggers", bool(!class.foreign_keys().is_empty())),
+            ("rowsecurity", bool(false)),
         ]);
     }
 }
@@ -68,10 +51,13 @@ fn tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 fn views(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in scope.objects.classes.iter().filter(|class| class.kind == b'v') {
         rows.push([
-            text(&class.schema),
-            text(&class.name),
-            owner(scope, class.owner),
-            text(definitions::view(scope.objects, class, &scope.settings.search_path)),
+            ("schemaname", text(&class.schema)),
+            ("viewname", text(&class.name)),
+            ("viewowner", owner(scope, class.owner)),
+            (
+                "definition",
+                text(definitions::view(scope.objects, class, &scope.settings.search_path)),
+            ),
         ]);
     }
 }
