@@ -4,7 +4,7 @@ use std::any::Any;
 use std::fmt::Debug;
 
 use super::PgType;
-use crate::error::{Result, SqlError, SqlState};
+use crate::error::{Result, SqlError, error};
 
 /// Looks up objects by name and by OID for the `reg*` types.
 pub trait ObjectNames: Any + Debug + Send + Sync {
@@ -17,33 +17,27 @@ pub trait ObjectNames: Any + Debug + Send + Sync {
 
 /// Returns the "does not exist" error for a name given as input to a `reg*` type.
 pub fn undefined(ty: PgType, name: &str) -> SqlError {
-    let (state, message) = match ty {
-        PgType::Regtype => (SqlState::UNDEFINED_OBJECT, format!("type \"{name}\" does not exist")),
+    match ty {
+        PgType::Regtype => error!(UNDEFINED_OBJECT, "type \"{name}\" does not exist"),
         PgType::Regclass => {
-            (SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"))
+            error!(UNDEFINED_TABLE, "relation \"{name}\" does not exist")
         }
         PgType::Regproc | PgType::Regprocedure => {
-            (SqlState::UNDEFINED_FUNCTION, format!("function \"{name}\" does not exist"))
+            error!(UNDEFINED_FUNCTION, "function \"{name}\" does not exist")
         }
         PgType::Regoper | PgType::Regoperator => {
-            (SqlState::UNDEFINED_FUNCTION, format!("operator does not exist: {name}"))
+            error!(UNDEFINED_FUNCTION, "operator does not exist: {name}")
         }
         PgType::Regnamespace => {
-            (SqlState::INVALID_SCHEMA_NAME, format!("schema \"{name}\" does not exist"))
+            error!(INVALID_SCHEMA_NAME, "schema \"{name}\" does not exist")
         }
-        PgType::Regrole => (SqlState::UNDEFINED_OBJECT, format!("role \"{name}\" does not exist")),
-        PgType::Regcollation => (
-            SqlState::UNDEFINED_OBJECT,
-            format!("collation \"{name}\" for encoding \"UTF8\" does not exist"),
-        ),
-        PgType::Regconfig => (
-            SqlState::UNDEFINED_OBJECT,
-            format!("text search configuration \"{name}\" does not exist"),
-        ),
-        _ => (
-            SqlState::UNDEFINED_OBJECT,
-            format!("text search dictionary \"{name}\" does not exist"),
-        ),
-    };
-    SqlError::new(state, message)
+        PgType::Regrole => error!(UNDEFINED_OBJECT, "role \"{name}\" does not exist"),
+        PgType::Regcollation => {
+            error!(UNDEFINED_OBJECT, "collation \"{name}\" for encoding \"UTF8\" does not exist")
+        }
+        PgType::Regconfig => {
+            error!(UNDEFINED_OBJECT, "text search configuration \"{name}\" does not exist")
+        }
+        _ => error!(UNDEFINED_OBJECT, "text search dictionary \"{name}\" does not exist"),
+    }
 }

@@ -37,10 +37,6 @@ fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, message)
 }
 
-fn out_of_range(ty: PgType) -> SqlError {
-    error!(DATETIME_FIELD_OVERFLOW, "{ty} out of range")
-}
-
 fn read_value(ty: PgType, reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Result<Datum> {
     Ok(match ty {
         PgType::Bool => Datum::Bool(reader.u8()? != 0),
@@ -127,7 +123,7 @@ impl Datum {
         }
         Err(match ty {
             PgType::Time | PgType::TimeTz => error!(DATETIME_FIELD_OVERFLOW, "time out of range"),
-            PgType::Date => out_of_range(ty),
+            PgType::Date => error!(DATETIME_FIELD_OVERFLOW, "date out of range"),
             _ => error!(DATETIME_FIELD_OVERFLOW, "timestamp out of range"),
         })
     }

@@ -138,15 +138,7 @@ pub fn negate(it: Interval) -> Result<Interval> {
 
 /// `interval + interval`.
 pub(crate) fn sum(a: Interval, b: Interval) -> Result<Interval> {
-    let parts = (
-        a.months.checked_add(b.months),
-        a.days.checked_add(b.days),
-        a.microseconds.checked_add(b.microseconds),
-    );
-    let (Some(months), Some(days), Some(microseconds)) = parts else {
-        return Err(interval::out_of_range());
-    };
-    Ok(Interval { months, days, microseconds })
+    interval::plus(a, b).ok_or_else(interval::out_of_range)
 }
 
 /// Returns an interval multiplied or divided by a number, where `by` is that operation on a float.

@@ -1,6 +1,6 @@
 //! Errors from parsing dates, times and intervals.
 
-use crate::error::{SqlError, SqlState};
+use crate::error::{SqlError, error};
 
 /// The reason why date or time input was rejected.
 #[derive(Clone, Debug)]
@@ -22,28 +22,24 @@ pub(super) enum ParseError {
 impl ParseError {
     /// Converts to the error that the client receives.
     pub(super) fn report(self, ty: &str, text: &str) -> SqlError {
-        let (state, message) = match &self {
-            Self::Format => (
-                SqlState::INVALID_DATETIME_FORMAT,
-                format!("invalid input syntax for type {ty}: \"{text}\""),
-            ),
-            Self::Field | Self::MonthOrDay => (
-                SqlState::DATETIME_FIELD_OVERFLOW,
-                format!("date/time field value out of range: \"{text}\""),
-            ),
-            Self::Interval => (
-                SqlState::INTERVAL_FIELD_OVERFLOW,
-                format!("interval field value out of range: \"{text}\""),
-            ),
-            Self::Displacement => (
-                SqlState::INVALID_TIME_ZONE_DISPLACEMENT_VALUE,
-                format!("time zone displacement out of range: \"{text}\""),
+        let error = match &self {
+            Self::Format => {
+                error!(INVALID_DATETIME_FORMAT, "invalid input syntax for type {ty}: \"{text}\"")
+            }
+            Self::Field | Self::MonthOrDay => {
+                error!(DATETIME_FIELD_OVERFLOW, "date/time field value out of range: \"{text}\"")
+            }
+            Self::Interval => {
+                error!(INTERVAL_FIELD_OVERFLOW, "interval field value out of range: \"{text}\"")
+            }
+            Self::Displacement => error!(
+                INVALID_TIME_ZONE_DISPLACEMENT_VALUE,
+                "time zone displacement out of range: \"{text}\""
             ),
             Self::UnknownZone(name) => {
-                (SqlState::INVALID_PARAMETER_VALUE, format!("time zone \"{name}\" not recognized"))
+                error!(INVALID_PARAMETER_VALUE, "time zone \"{name}\" not recognized")
             }
         };
-        let error = SqlError::new(state, message);
         match self {
             Self::MonthOrDay => {
                 error.with_hint("Perhaps you need a different \"datestyle\" setting.")

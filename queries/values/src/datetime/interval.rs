@@ -130,7 +130,8 @@ impl Length {
     }
 }
 
-fn plus(left: Interval, right: Interval) -> Option<Interval> {
+/// Adds field by field. Returns `None` on overflow.
+pub(super) fn plus(left: Interval, right: Interval) -> Option<Interval> {
     Some(Interval {
         months: left.months.checked_add(right.months)?,
         days: left.days.checked_add(right.days)?,

@@ -63,6 +63,8 @@ arguments! {
     char: u8, Datum::Char(it) => *it, "\"char\"";
     /// Reads a `bytea` argument.
     bytea: &[u8], Datum::Bytea(it) => it, "bytea";
+    /// Reads a `uuid` argument.
+    uuid: uuid::Uuid, Datum::Uuid(it) => *it, "uuid";
     /// Reads a `date` argument.
     date: i32, Datum::Date(it) => *it, "date";
     /// Reads a `time` argument.

@@ -7,7 +7,7 @@
 use jiff::tz::TimeZone;
 
 use super::datetime::zone::{NamedZone, zone_of};
-use super::define::f;
+use super::define::{cheap, f};
 use super::{Arguments, ScalarFunction};
 use crate::PgType::{self, Date, Int4, Int4Array, Int8, Text, Timestamp, TimestampTz};
 use crate::context::EvalContext;
@@ -51,63 +51,51 @@ impl BoundFunctions {
 }
 
 /// The first and the last `timestamp` of a date.
-pub static TIMES_OF_DATE: BoundFunctions = BoundFunctions([
-    f(0, "day_start", &[Date], Timestamp, |_, a| Ok(Datum::Timestamp(midnight(a.date(0)?))))
-        .cheap(),
+pub static TIMES_OF_DATE: BoundFunctions = BoundFunctions(cheap([
+    f(0, "day_start", &[Date], Timestamp, |_, a| Ok(Datum::Timestamp(midnight(a.date(0)?)))),
     f(0, "day_end", &[Date], Timestamp, |_, a| {
         Ok(Datum::Timestamp(shift(midnight(a.date(0)?), i128::from(DAY - 1))))
-    })
-    .cheap(),
-]);
+    }),
+]));
 
 /// The first date that starts at or after a `timestamp`, and the last date that starts at or before it.
-pub static DATES_OF_TIME: BoundFunctions = BoundFunctions([
+pub static DATES_OF_TIME: BoundFunctions = BoundFunctions(cheap([
     f(0, "date_ceiling", &[Timestamp], Date, |_, a| {
         Ok(Datum::Date(day_of(shift(a.timestamp(0)?, i128::from(DAY - 1)))))
-    })
-    .cheap(),
-    f(0, "date_floor", &[Timestamp], Date, |_, a| Ok(Datum::Date(day_of(a.timestamp(0)?)))).cheap(),
-]);
+    }),
+    f(0, "date_floor", &[Timestamp], Date, |_, a| Ok(Datum::Date(day_of(a.timestamp(0)?)))),
+]));
 
 /// The range of the `timestamptz` values near a local time, over all UTC offsets that apply around it. The optional
 /// second argument names the time zone, which is otherwise the session's.
-pub static INSTANTS_OF_LOCAL: BoundFunctions = BoundFunctions([
+pub static INSTANTS_OF_LOCAL: BoundFunctions = BoundFunctions(cheap([
     f(0, "earliest_instant", &[Timestamp, Text], TimestampTz, |c, a| instant(c, a, End::Lower))
-        .stable()
-        .cheap(),
+        .stable(),
     f(0, "latest_instant", &[Timestamp, Text], TimestampTz, |c, a| instant(c, a, End::Upper))
-        .stable()
-        .cheap(),
-]);
+        .stable(),
+]));
 
 /// The inverse of [`INSTANTS_OF_LOCAL`].
-pub static LOCALS_OF_INSTANT: BoundFunctions = BoundFunctions([
+pub static LOCALS_OF_INSTANT: BoundFunctions = BoundFunctions(cheap([
     f(0, "earliest_local", &[TimestampTz, Text], Timestamp, |c, a| local(c, a, End::Lower))
-        .stable()
-        .cheap(),
-    f(0, "latest_local", &[TimestampTz, Text], Timestamp, |c, a| local(c, a, End::Upper))
-        .stable()
-        .cheap(),
-]);
+        .stable(),
+    f(0, "latest_local", &[TimestampTz, Text], Timestamp, |c, a| local(c, a, End::Upper)).stable(),
+]));
 
 const MOVED: &[PgType] = &[TimestampTz, PgType::Interval];
 
 /// The range of a `timestamp` or `timestamptz` plus an interval, over all month lengths and nearby clock changes. The
 /// result has the type of the first argument.
-pub static SUMS: BoundFunctions = BoundFunctions([
-    f(0, "earliest_sum", MOVED, TimestampTz, |c, a| moved(c, a, End::Lower, 1)).stable().cheap(),
-    f(0, "latest_sum", MOVED, TimestampTz, |c, a| moved(c, a, End::Upper, 1)).stable().cheap(),
-]);
+pub static SUMS: BoundFunctions = BoundFunctions(cheap([
+    f(0, "earliest_sum", MOVED, TimestampTz, |c, a| moved(c, a, End::Lower, 1)).stable(),
+    f(0, "latest_sum", MOVED, TimestampTz, |c, a| moved(c, a, End::Upper, 1)).stable(),
+]));
 
 /// Like [`SUMS`], for subtracting the interval.
-pub static DIFFERENCES: BoundFunctions = BoundFunctions([
-    f(0, "earliest_difference", MOVED, TimestampTz, |c, a| moved(c, a, End::Upper, -1))
-        .stable()
-        .cheap(),
-    f(0, "latest_difference", MOVED, TimestampTz, |c, a| moved(c, a, End::Lower, -1))
-        .stable()
-        .cheap(),
-]);
+pub static DIFFERENCES: BoundFunctions = BoundFunctions(cheap([
+    f(0, "earliest_difference", MOVED, TimestampTz, |c, a| moved(c, a, End::Upper, -1)).stable(),
+    f(0, "latest_difference", MOVED, TimestampTz, |c, a| moved(c, a, End::Lower, -1)).stable(),
+]));
 
 /// `date + integer`.
 pub static ADD_DAYS: ScalarFunction =

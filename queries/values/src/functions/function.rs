@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use std::fmt;
 
 use super::Cost;
+use super::define::RowIterator;
 use super::limit::VALUE_BYTES_MAX;
 use crate::compare::Comparison;
 use crate::context::EvalContext;
@@ -159,9 +160,7 @@ pub struct SetFunction {
     /// The bound on the duration of a call.
     pub cost: Cost,
     /// The implementation, which returns an iterator over the rows.
-    #[allow(clippy::type_complexity, reason = "the type appears only here")]
-    pub call:
-        fn(&EvalContext, &[Datum]) -> Result<Box<dyn Iterator<Item = Result<Vec<Datum>>> + Send>>,
+    pub call: fn(&EvalContext, &[Datum]) -> Result<RowIterator>,
 }
 
 /// Identifies a built-in window function. The executor's window operator implements them.

@@ -13,14 +13,11 @@ pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(400, "hashtext", &[Text], Int4, |_, a| {
-        Ok(Datum::Int4(i32::from_be_bytes(hash(a.text(0)?.as_bytes(), 0).1.to_be_bytes())))
+        Ok(Datum::Int4(hash(a.text(0)?.as_bytes(), 0).1.cast_signed()))
     }),
     f(448, "hashtextextended", &[Text, Int8], Int8, |_, a| {
-        let seed = u64::from_be_bytes(a.int8(1)?.to_be_bytes());
-        let (high, low) = hash(a.text(0)?.as_bytes(), seed);
-        let [high, low] = [high.to_be_bytes(), low.to_be_bytes()];
-        let bytes = [high[0], high[1], high[2], high[3], low[0], low[1], low[2], low[3]];
-        Ok(Datum::Int8(i64::from_be_bytes(bytes)))
+        let (high, low) = hash(a.text(0)?.as_bytes(), a.int8(1)?.cast_unsigned());
+        Ok(Datum::Int8((u64::from(high) << 32 | u64::from(low)).cast_signed()))
     }),
 ]);
 

@@ -1,5 +1,7 @@
 //! Functions on integers: overflow-checked arithmetic, bitwise operations and casts.
 
+use num_integer::gcd;
+
 use super::define::{cheap, f};
 use super::{Arguments, FunctionTable, ScalarFunction};
 use crate::Datum;
@@ -45,10 +47,6 @@ fn h(value: i16) -> i32 {
 
 fn hl(value: i16) -> i64 {
     i64::from(value)
-}
-
-fn gcd(a: u64, b: u64) -> u64 {
-    num_integer::gcd(a, b)
 }
 
 fn gcd4(arguments: &[Datum]) -> Result<Datum> {

@@ -55,12 +55,12 @@ pub(crate) static ARRAY_LENGTH: ScalarFunction = f(
 
 /// Returns the function that formats values of `ty` as text.
 pub(crate) fn output_function(ty: PgType) -> &'static ScalarFunction {
-    FUNCTIONS.get(&ty).map_or(&FALLBACK[0], |pair| &pair[0])
+    FUNCTIONS.get(&ty).map_or(&FALLBACK, |pair| &pair[0])
 }
 
 /// Returns the function that parses values of `ty` from text.
 pub(crate) fn input_function(ty: PgType) -> &'static ScalarFunction {
-    FUNCTIONS.get(&ty).map_or(&FALLBACK[1], |pair| &pair[1])
+    FUNCTIONS.get(&ty).map_or(&FALLBACK, |pair| &pair[1])
 }
 
 fn output(context: &EvalContext, arguments: &[Datum], ty: PgType) -> Result<Datum> {
@@ -99,10 +99,8 @@ conversions! {
     Inet InetArray Cidr CidrArray PgLsn PgLsnArray
 }
 
-static FALLBACK: [ScalarFunction; 2] = [
-    f(0, "text", &[PgType::Text], PgType::Text, |_, a| Ok(Datum::text(a.text(0)?))).cheap(),
-    f(0, "text", &[PgType::Text], PgType::Text, |_, a| Ok(Datum::text(a.text(0)?))).cheap(),
-];
+static FALLBACK: ScalarFunction =
+    f(0, "text", &[PgType::Text], PgType::Text, |_, a| Ok(Datum::text(a.text(0)?))).cheap();
 
 static FUNCTIONS: LazyLock<FxHashMap<PgType, &'static [ScalarFunction; 2]>> =
     LazyLock::new(|| PAIRS.iter().map(|(ty, pair)| (*ty, pair)).collect());

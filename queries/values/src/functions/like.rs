@@ -209,18 +209,12 @@ fn too_many_sections() -> SqlError {
     )
 }
 
-fn similar_or_null(arguments: &[Datum], default: bool) -> Result<Datum> {
+/// Implements `similar_escape`, for which a null escape means the default.
+fn similar_or_null(arguments: &[Datum]) -> Result<Datum> {
     if arguments.null(0) {
         return Ok(Datum::Null);
     }
-    let escape = if arguments.null(1) {
-        if !default {
-            return Ok(Datum::Null);
-        }
-        None
-    } else {
-        Some(arguments.text(1)?)
-    };
+    let escape = if arguments.null(1) { None } else { Some(arguments.text(1)?) };
     similar(arguments.text(0)?, escape)
 }
 
@@ -247,7 +241,7 @@ static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(1660, "bpchariclike", &[Bpchar, Text], Bool, |c, a| ilike(&c.cancel, a, true)),
     f(1661, "bpcharicnlike", &[Bpchar, Text], Bool, |c, a| ilike(&c.cancel, a, false)),
     f(1637, "like_escape", &[Text, Text], Text, |_, a| like_escape(a.text(0)?, a.text(1)?)).enlarging(|a| limited(2 * a.text(0)?.len())),
-    f(1623, "similar_escape", &[Text, Text], Text, |_, a| similar_or_null(a, true)).lax().enlarging(|a| limited(3 * a.text(0)?.len())),
+    f(1623, "similar_escape", &[Text, Text], Text, |_, a| similar_or_null(a)).lax().enlarging(|a| limited(3 * a.text(0)?.len())),
     f(1987, "similar_to_escape", &[Text], Text, |_, a| similar(a.text(0)?, None)).enlarging(|a| limited(3 * a.text(0)?.len())),
     f(1986, "similar_to_escape", &[Text, Text], Text, |_, a| similar(a.text(0)?, Some(a.text(1)?))).enlarging(|a| limited(3 * a.text(0)?.len())),
 ]);

@@ -31,13 +31,9 @@ pub(super) fn fit(value: &Numeric, typmod: i32) -> Result<Numeric> {
     }
     let rounded = value.round(i64::from(scale));
     let whole = precision - scale;
-    let limit_holds = match (&rounded, u32::try_from(whole)) {
-        (Numeric::Finite { coefficient, scale }, Ok(whole)) => {
-            coefficient.abs() < power_of_ten(whole + scale)
-        }
-        (Numeric::Finite { coefficient, scale: shown }, Err(_)) => {
-            let places = u32::try_from(i64::from(*shown) + i64::from(whole)).unwrap_or(0);
-            coefficient.abs() < power_of_ten(places)
+    let limit_holds = match &rounded {
+        Numeric::Finite { coefficient, scale } => {
+            coefficient.abs() < power_of_ten(scale.saturating_add_signed(whole))
         }
         _ => true,
     };
@@ -86,16 +82,8 @@ fn n(value: Result<Numeric>) -> Result<Datum> {
     value.map(Datum::from)
 }
 
-fn whole(value: &Numeric, ty: crate::PgType) -> Result<i64> {
-    value.to_integer(ty)
-}
-
 fn ten() -> Numeric {
     Numeric::new(BigInt::from(10), 0)
-}
-
-fn modulo(a: &Numeric, b: &Numeric) -> Result<Datum> {
-    n(a.rem(b))
 }
 
 fn checked_div(a: &Numeric, b: &Numeric) -> Result<Datum> {
@@ -125,8 +113,8 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1725, "numeric_sub", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.sub(a.numeric(1)?))).cheap(),
     f(1726, "numeric_mul", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.mul(a.numeric(1)?))).cheap(),
     f(1727, "numeric_div", &[Numeric, Numeric], Numeric, |_, a| checked_div(a.numeric(0)?, a.numeric(1)?)).cheap(),
-    f(1729, "numeric_mod", &[Numeric, Numeric], Numeric, |_, a| modulo(a.numeric(0)?, a.numeric(1)?)).cheap(),
-    f(1728, "mod", &[Numeric, Numeric], Numeric, |_, a| modulo(a.numeric(0)?, a.numeric(1)?)).cheap(),
+    f(1729, "numeric_mod", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.rem(a.numeric(1)?))).cheap(),
+    f(1728, "mod", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.rem(a.numeric(1)?))).cheap(),
     f(1980, "numeric_div_trunc", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.div_trunc(a.numeric(1)?))).cheap(),
     f(1973, "div", &[Numeric, Numeric], Numeric, |_, a| n(a.numeric(0)?.div_trunc(a.numeric(1)?))).cheap(),
     f(1771, "numeric_uminus", &[Numeric], Numeric, |_, a| Ok(Datum::from(a.numeric(0)?.neg()))).cheap(),
@@ -168,7 +156,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1782, "numeric", &[Int2], Numeric, |_, a| Ok(Datum::from(Numeric::from(i64::from(a.int2(0)?))))).cheap(),
     f(1740, "numeric", &[Int4], Numeric, |_, a| Ok(Datum::from(Numeric::from(i64::from(a.int4(0)?))))).cheap(),
     f(1781, "numeric", &[Int8], Numeric, |_, a| Ok(Datum::from(Numeric::from(a.int8(0)?)))).cheap(),
-    f(1783, "int2", &[Numeric], Int2, |_, a| Ok(Datum::Int2(i16::try_from(whole(a.numeric(0)?, Int2)?).unwrap_or(0)))).cheap(),
-    f(1744, "int4", &[Numeric], Int4, |_, a| Ok(Datum::Int4(i32::try_from(whole(a.numeric(0)?, Int4)?).unwrap_or(0)))).cheap(),
-    f(1779, "int8", &[Numeric], Int8, |_, a| Ok(Datum::Int8(whole(a.numeric(0)?, Int8)?))).cheap(),
+    f(1783, "int2", &[Numeric], Int2, |_, a| Ok(Datum::Int2(i16::try_from(a.numeric(0)?.to_integer( Int2)?).unwrap_or(0)))).cheap(),
+    f(1744, "int4", &[Numeric], Int4, |_, a| Ok(Datum::Int4(i32::try_from(a.numeric(0)?.to_integer( Int4)?).unwrap_or(0)))).cheap(),
+    f(1779, "int8", &[Numeric], Int8, |_, a| Ok(Datum::Int8(a.numeric(0)?.to_integer( Int8)?))).cheap(),
 ];

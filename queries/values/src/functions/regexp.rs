@@ -158,14 +158,9 @@ fn replace_at(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let from = start(a, 3)?;
     let mut options = options(a, 5)?;
     let number = if a.len() > 4 {
-        match positive(a, 4, "n", 0)? {
-            0 => None,
-            number => Some(number),
-        }
-    } else if options.global {
-        None
+        Some(positive(a, 4, "n", 0)?).filter(|number| *number != 0)
     } else {
-        Some(1)
+        (!options.global).then_some(1)
     };
     options.global = false;
     let text = a.text(0)?;

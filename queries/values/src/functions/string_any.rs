@@ -5,6 +5,7 @@ use super::define::{cheap, f};
 use super::estimate::{as_quoted, as_text};
 use super::format::{format, has_small_widths};
 use super::output::TextOutput;
+use super::resolve::types_literal;
 use super::{Arguments, FunctionTable, ScalarFunction, registry};
 use crate::Datum;
 use crate::PgType::{self, *};
@@ -94,16 +95,5 @@ static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(1285, "quote_literal", &[AnyElement], Text, quote_any).typed().stable().enlarging(as_quoted),
     f(1290, "quote_nullable", &[AnyElement], Text, quote_any).typed().lax().stable().enlarging(as_quoted),
     f(3539, "format", &[Text, Any], Text, format).typed().lax().stable().variadic().cheap_if(has_small_widths),
-    f(3540, "format", &[Text], Text, |c, a| { let mut all = a.to_vec(); all.push(no_types()); format(c, &all) }).lax().stable().cheap_if(has_small_widths),
+    f(3540, "format", &[Text], Text, |c, a| { format(c, &[a[0].clone(), types_literal(&[Text], false).0]) }).lax().stable().cheap_if(has_small_widths),
 ]);
-
-/// Returns the argument type list for a `format` call that has only the format string.
-fn no_types() -> Datum {
-    use crate::ArrayValue;
-    let text = Datum::Oid(Text.oid());
-    Datum::Array(std::sync::Arc::new(ArrayValue {
-        element: Oid,
-        dimensions: vec![(1, 1)],
-        elements: vec![text],
-    }))
-}

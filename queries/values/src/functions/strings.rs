@@ -247,13 +247,9 @@ fn ascii(text: &str) -> Datum {
     Datum::Int4(text.chars().next().map_or(0, |it| i32::try_from(u32::from(it)).unwrap_or(0)))
 }
 
-fn concat(a: &str, b: &str) -> Datum {
-    joined([a, b])
-}
-
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &cheap([
-    f(1258, "textcat", &[Text, Text], Text, |_, a| Ok(concat(a.text(0)?, a.text(1)?))),
+    f(1258, "textcat", &[Text, Text], Text, |_, a| Ok(joined([a.text(0)?, a.text(1)?]))),
     f(1317, "length", &[Text], Int4, |_, a| Ok(count(characters(a.text(0)?)))),
     f(1257, "textlen", &[Text], Int4, |_, a| Ok(count(characters(a.text(0)?)))),
     f(1318, "length", &[Bpchar], Int4, |_, a| Ok(count(characters(a.text(0)?.trim_end_matches(' '))))),

@@ -38,7 +38,7 @@ fn collation(a: &[Datum]) -> Result<Datum> {
 fn count_nulls(a: &[Datum], null: bool) -> Result<Datum> {
     let Some(values) = typed(a)?.spread(0) else { return Ok(Datum::Null) };
     let count = values.iter().filter(|(_, value)| value.is_null() == null).count();
-    Ok(Datum::Int4(i32::try_from(count).unwrap_or(i32::MAX)))
+    Ok(super::strings::count(count))
 }
 
 /// Sleeps in short slices, so that cancellation takes effect promptly.
@@ -68,9 +68,7 @@ fn seconds(microseconds: i128) -> f64 {
 fn column_size(a: &[Datum]) -> Result<Datum> {
     let ty = typed(a)?.types.first().copied().unwrap_or(Text);
     Ok(match a.first() {
-        Some(value) if !value.is_null() => {
-            Datum::Int4(i32::try_from(size(value, ty)).unwrap_or(i32::MAX))
-        }
+        Some(value) if !value.is_null() => super::strings::count(size(value, ty)),
         _ => Datum::Null,
     })
 }
@@ -94,7 +92,7 @@ fn size(value: &Datum, ty: PgType) -> usize {
             let element = array.element;
             let sizes =
                 array.elements.iter().filter(|it| !it.is_null()).map(|it| size(it, element));
-            let variable = ty_length(element).is_none();
+            let variable = element.row().length < 0;
             let padded = sizes.map(|size| if variable { size.next_multiple_of(4) } else { size });
             16 + 8 * array.dimensions.len() + padded.sum::<usize>()
         }
@@ -102,10 +100,6 @@ fn size(value: &Datum, ty: PgType) -> usize {
             HEADER + crate::text::to_string(other, ty, &crate::context::Settings::default()).len()
         }
     }
-}
-
-fn ty_length(ty: PgType) -> Option<usize> {
-    usize::try_from(ty.row().length).ok()
 }
 
 fn random_uuid(context: &EvalContext) -> Datum {

@@ -173,14 +173,10 @@ impl Numeric {
     fn logarithmic(&self) -> Result<&Self> {
         match self {
             Self::NaN => Ok(self),
-            _ if self.signum() < 0 => Err(SqlError::new(
-                SqlState::INVALID_ARGUMENT_FOR_LOG,
-                "cannot take logarithm of a negative number",
-            )),
-            _ if self.is_zero() => Err(SqlError::new(
-                SqlState::INVALID_ARGUMENT_FOR_LOG,
-                "cannot take logarithm of zero",
-            )),
+            _ if self.signum() < 0 => {
+                bail!(INVALID_ARGUMENT_FOR_LOG, "cannot take logarithm of a negative number")
+            }
+            _ if self.is_zero() => bail!(INVALID_ARGUMENT_FOR_LOG, "cannot take logarithm of zero"),
             _ => Ok(self),
         }
     }

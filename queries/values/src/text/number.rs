@@ -1,12 +1,12 @@
 //! The text formats of integers, floats and `oid`.
 
-use std::num::ParseFloatError;
+use std::str::FromStr;
 
 use num_bigint::BigUint;
 
 use super::{invalid_syntax, split_digits, trim};
 use crate::PgType;
-use crate::error::{Result, SqlError, error};
+use crate::error::{Result, bail, error};
 
 /// Parses a decimal integer with an optional sign and surrounding whitespace. `ty` names the type in errors.
 ///
@@ -69,105 +69,38 @@ pub(crate) fn write_u64(mut value: u64, out: &mut Vec<u8>) {
     out.extend_from_slice(&buffer[start..]);
 }
 
-/// Parses a decimal float, NaN or infinity. Returns `None` on invalid syntax.
-fn float_word<T: FloatText>(text: &str) -> Option<Result<T, ParseFloatError>> {
-    let word = trim(text);
-    let (negative, unsigned) = match word.as_bytes() {
-        [b'-', ..] => (true, &word[1..]),
-        [b'+', ..] => (false, &word[1..]),
-        _ => (false, word),
-    };
-    let is = |special: &str| unsigned.eq_ignore_ascii_case(special);
-    if is("nan") {
-        Some(T::parse("NaN"))
-    } else if is("inf") || is("infinity") {
-        Some(T::parse(if negative { "-inf" } else { "inf" }))
-    } else {
-        is_decimal(unsigned.as_bytes()).then(|| T::parse(word))
-    }
-}
-
-fn is_decimal(mut bytes: &[u8]) -> bool {
-    let digits = |bytes: &mut &[u8]| {
-        let count = bytes.iter().take_while(|byte| byte.is_ascii_digit()).count();
-        *bytes = &bytes[count..];
-        count
-    };
-    let mut count = digits(&mut bytes);
-    if let [b'.', rest @ ..] = bytes {
-        bytes = rest;
-        count += digits(&mut bytes);
-    }
-    if count == 0 {
-        return false;
-    }
-    if let [b'e' | b'E', rest @ ..] = bytes {
-        bytes = rest;
-        if let [b'-' | b'+', rest @ ..] = bytes {
-            bytes = rest;
-        }
-        if digits(&mut bytes) == 0 {
-            return false;
-        }
-    }
-    bytes.is_empty()
-}
-
-trait FloatText: Sized {
-    fn parse(text: &str) -> Result<Self, ParseFloatError>;
-}
-
-impl FloatText for f32 {
-    fn parse(text: &str) -> Result<Self, ParseFloatError> {
-        text.parse()
-    }
-}
-
-impl FloatText for f64 {
-    fn parse(text: &str) -> Result<Self, ParseFloatError> {
-        text.parse()
-    }
-}
-
 fn has_digit_but_zero(text: &str) -> bool {
     let mantissa = text.split(['e', 'E']).next().unwrap_or("");
     mantissa.bytes().any(|byte| (b'1'..=b'9').contains(&byte))
-}
-
-fn float_out_of_range(text: &str, ty: PgType) -> SqlError {
-    error!(NUMERIC_VALUE_OUT_OF_RANGE, "\"{text}\" is out of range for type {ty}")
 }
 
 fn is_infinity_word(text: &str) -> bool {
     text.bytes().any(|byte| matches!(byte, b'i' | b'I'))
 }
 
+/// Parses a decimal float, NaN or infinity. `ty` names the type in errors.
+fn read_float<T: FromStr + Into<f64> + Copy>(text: &str, ty: PgType) -> Result<T> {
+    let word = trim(text);
+    // `parse` would keep the sign in the bits of the NaN.
+    let word = if word.eq_ignore_ascii_case("-nan") { "NaN" } else { word };
+    let value: T = word.parse().map_err(|_| invalid_syntax(ty, text))?;
+    let wide: f64 = value.into();
+    let overflow = wide.is_infinite() && !is_infinity_word(word);
+    let underflow = wide == 0.0 && has_digit_but_zero(word);
+    if overflow || underflow {
+        bail!(NUMERIC_VALUE_OUT_OF_RANGE, "\"{word}\" is out of range for type {ty}");
+    }
+    Ok(value)
+}
+
 /// Reads a `float8`.
 pub(crate) fn read_float8(text: &str) -> Result<f64> {
-    let Some(Ok(value)) = float_word::<f64>(text) else {
-        return Err(invalid_syntax(PgType::Float8, text));
-    };
-    let overflow = value.is_infinite() && !is_infinity_word(text);
-    let underflow = value == 0.0 && has_digit_but_zero(text);
-    if overflow || underflow {
-        Err(float_out_of_range(trim(text), PgType::Float8))
-    } else {
-        Ok(value)
-    }
+    read_float(text, PgType::Float8)
 }
 
 /// Reads a `float4`.
 pub(crate) fn read_float4(text: &str) -> Result<f32> {
-    let Some(Ok(value)) = float_word::<f32>(text) else {
-        return Err(invalid_syntax(PgType::Float4, text));
-    };
-    let overflow = value.is_infinite() && !is_infinity_word(text);
-    let underflow = value == 0.0 && has_digit_but_zero(text);
-    if overflow || underflow {
-        Err(float_out_of_range(trim(text), PgType::Float4))
-    } else {
-        Ok(value)
-    }
+    read_float(text, PgType::Float4)
 }
 
 /// Writes a `float8` with the shortest digits that round-trip, or with `15 + extra_float_digits` digits if that setting
@@ -272,16 +205,13 @@ fn write_scientific(text: &str, fixed_below: i32, out: &mut Vec<u8>) {
 }
 
 fn write_fixed(digits: &[u8], exponent: i32, out: &mut Vec<u8>) {
-    let Ok(whole) = usize::try_from(exponent + 1) else {
+    let Ok(whole @ 1..) = usize::try_from(exponent + 1) else {
         out.extend_from_slice(b"0.");
         out.resize(out.len() + usize::try_from(-1 - exponent).unwrap_or(0), b'0');
         out.extend_from_slice(digits);
         return;
     };
-    if whole == 0 {
-        out.extend_from_slice(b"0.");
-        out.extend_from_slice(digits);
-    } else if whole >= digits.len() {
+    if whole >= digits.len() {
         out.extend_from_slice(digits);
         out.resize(out.len() + whole - digits.len(), b'0');
     } else {

@@ -81,9 +81,5 @@ pub(crate) fn hex(digit: u8) -> Option<u8> {
 
 /// Truncates text at a character boundary to fit a `name`.
 pub fn clip_name(text: &str) -> &str {
-    let mut end = text.len().min(NAME_BYTES_MAX);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    &text[..end]
+    &text[..text.floor_char_boundary(NAME_BYTES_MAX)]
 }

@@ -102,9 +102,7 @@ impl Accumulator for Elements {
         if self.values.is_empty() {
             return Ok(Datum::Null);
         }
-        let dimensions = vec![(self.values.len(), 1)];
-        let elements = self.values.clone();
-        Ok(Datum::Array(Arc::new(ArrayValue { element: self.element, dimensions, elements })))
+        Ok(Datum::Array(Arc::new(ArrayValue::list(self.element, self.values.clone()))))
     }
 
     fn bytes(&self) -> usize {

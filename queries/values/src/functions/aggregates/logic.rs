@@ -55,7 +55,6 @@ fn or(before: &Datum, next: &[Datum]) -> Result<Datum> {
     Ok(Datum::Bool(matches!(before, Datum::Bool(true)) || next.bool(0)?))
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "matches the signature of fallible combine functions")]
 /// Applies a 64-bit bitwise operation to integers of any width.
 fn bits(before: &Datum, next: &[Datum], join: fn(i64, i64) -> i64) -> Result<Datum> {
     let wide = |it: &Datum| it.integer().unwrap_or(0);

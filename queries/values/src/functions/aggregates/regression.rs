@@ -11,21 +11,6 @@ use crate::error::Result;
 use crate::functions::define::aggregate;
 use crate::functions::{Accumulator, AggregateFunction, Arguments};
 
-/// The state of `regr_count`.
-#[derive(Debug, Default)]
-struct Pairs(i64);
-
-impl Accumulator for Pairs {
-    fn add(&mut self, _: &EvalContext, _: &[Datum]) -> Result<()> {
-        self.0 += 1;
-        Ok(())
-    }
-
-    fn value(&self, _: &EvalContext) -> Result<Datum> {
-        Ok(Datum::Int8(self.0))
-    }
-}
-
 /// The running sums from which every statistic follows.
 #[derive(Debug, Default)]
 struct Sums {
@@ -119,7 +104,7 @@ fn statistic(formula: fn(&Sums) -> Option<f64>) -> Box<dyn Accumulator> {
 
 #[rustfmt::skip]
 pub(super) static FUNCTIONS: &[AggregateFunction] = &[
-    aggregate(2818, "regr_count", &[Float8, Float8], Int8, |_| Box::new(Pairs::default())),
+    aggregate(2818, "regr_count", &[Float8, Float8], Int8, super::sum::count),
     aggregate(2819, "regr_sxx", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.x.squares))),
     aggregate(2820, "regr_syy", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.y.squares))),
     aggregate(2821, "regr_sxy", &[Float8, Float8], Float8, |_| statistic(|it| Some(it.products))),

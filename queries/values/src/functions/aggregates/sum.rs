@@ -14,7 +14,7 @@ use crate::functions::integers::out_of_range;
 use crate::functions::{Accumulator, AggregateFunction, Arguments, floats};
 use crate::numeric::{power_of_ten, small};
 
-/// The state of `count`. The aggregate is strict, so it never receives null arguments.
+/// The state of `count` and `regr_count`. The aggregate is strict, so it never receives null arguments.
 #[derive(Debug, Default)]
 struct Count(i64);
 
@@ -30,8 +30,9 @@ impl Accumulator for Count {
 }
 
 /// Whether an accumulator returns the sum or the average.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum SumOrAverage {
+    #[default]
     Sum,
     Average,
 }
@@ -91,7 +92,7 @@ impl Accumulator for Integers {
 }
 
 /// The state for `numeric`. NaN and the infinities are separate flags, which keeps the sum a plain big integer.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Numerics {
     /// The coefficient of the total is `sum + small_sum`. The latter takes all values that fit, without allocation.
     sum: BigInt,
@@ -106,17 +107,7 @@ struct Numerics {
 
 impl Numerics {
     fn boxed(wanted: SumOrAverage) -> Box<dyn Accumulator> {
-        let sum = BigInt::ZERO;
-        Box::new(Self {
-            sum,
-            small_sum: 0,
-            scale: 0,
-            count: 0,
-            nan: false,
-            positive: false,
-            negative: false,
-            wanted,
-        })
+        Box::new(Self { wanted, ..Self::default() })
     }
 
     fn total(&self) -> BigInt {
@@ -267,7 +258,7 @@ impl Accumulator for Intervals {
     }
 }
 
-fn count(_: &[PgType]) -> Box<dyn Accumulator> {
+pub(super) fn count(_: &[PgType]) -> Box<dyn Accumulator> {
     Box::new(Count::default())
 }
 

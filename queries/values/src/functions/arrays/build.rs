@@ -68,21 +68,15 @@ fn concat(left: &Datum, right: &Datum) -> Result<Datum> {
             }
             [&[(first + second, *lower)], inner].concat()
         }
-        ([(first, lower), inner @ ..], other) if inner.len() == other.len() => {
+        ([(length, lower), inner @ ..], other) | (other, [(length, lower), inner @ ..])
+            if inner.len() == other.len() =>
+        {
             if inner != other {
                 return Err(incompatible(
                     "Arrays with differing dimensions are not compatible for concatenation.",
                 ));
             }
-            [&[(first + 1, *lower)], inner].concat()
-        }
-        (other, [(second, lower), inner @ ..]) if inner.len() == other.len() => {
-            if inner != other {
-                return Err(incompatible(
-                    "Arrays with differing dimensions are not compatible for concatenation.",
-                ));
-            }
-            [&[(second + 1, *lower)], inner].concat()
+            [&[(length + 1, *lower)], inner].concat()
         }
         _ => {
             let detail = format!(

@@ -22,17 +22,17 @@ fn overflow(message: String) -> SqlError {
 }
 
 /// Validates a date and converts it to days since 2000-01-01. A negative year is BC.
-fn day(year: i32, month: i32, day: i32) -> Option<i64> {
+fn day(year: i32, month: i32, day: i32) -> Result<i64> {
     let (y, month, day) = (i64::from(year), i64::from(month), i64::from(day));
     let y = if y < 0 { y + 1 } else { y };
     let valid =
         year != 0 && (1..=12).contains(&month) && day >= 1 && day <= calendar::month_days(y, month);
-    valid.then(|| calendar::days(y, month, day))
+    let invalid = || overflow(format!("date field value out of range: {year}-{month:02}-{day:02}"));
+    valid.then(|| calendar::days(y, month, day)).ok_or_else(invalid)
 }
 
 fn make_date(y: i32, m: i32, d: i32) -> Result<Datum> {
-    let days = day(y, m, d)
-        .ok_or_else(|| overflow(format!("date field value out of range: {y}-{m:02}-{d:02}")))?;
+    let days = day(y, m, d)?;
     let found = i32::try_from(days).ok().filter(|_| DATE_RANGE.contains(&days));
     found.map(Datum::Date).ok_or_else(|| overflow(format!("date out of range: {y}-{m:02}-{d:02}")))
 }
@@ -49,18 +49,12 @@ fn shown(seconds: f64) -> String {
     if text.len() < 2 { format!("0{text}") } else { text }
 }
 
-fn time(hour: i32, minute: i32, seconds: f64) -> Option<i64> {
+fn time(hour: i32, minute: i32, seconds: f64) -> Result<i64> {
     let valid =
         (0..=24).contains(&hour) && (0..60).contains(&minute) && (0.0..=60.0).contains(&seconds);
-    if !valid {
-        return None;
-    }
-    let total = i64::from(hour) * HOUR + i64::from(minute) * MINUTE + micros(seconds);
-    (total <= DAY).then_some(total)
-}
-
-fn make_time(hour: i32, minute: i32, seconds: f64) -> Result<Datum> {
-    time(hour, minute, seconds).map(Datum::Time).ok_or_else(|| {
+    let total =
+        valid.then(|| i64::from(hour) * HOUR + i64::from(minute) * MINUTE + micros(seconds));
+    total.filter(|total| *total <= DAY).ok_or_else(|| {
         overflow(format!("time field value out of range: {hour}:{minute:02}:{}", shown(seconds)))
     })
 }
@@ -69,11 +63,8 @@ fn make_time(hour: i32, minute: i32, seconds: f64) -> Result<Datum> {
 fn local(a: &[Datum]) -> Result<i64> {
     let (y, m, d) = (a.int4(0)?, a.int4(1)?, a.int4(2)?);
     let (hour, minute, seconds) = (a.int4(3)?, a.int4(4)?, a.float8(5)?);
-    let days = day(y, m, d)
-        .ok_or_else(|| overflow(format!("date field value out of range: {y}-{m:02}-{d:02}")))?;
-    let time = time(hour, minute, seconds).ok_or_else(|| {
-        overflow(format!("time field value out of range: {hour}:{minute:02}:{}", shown(seconds)))
-    })?;
+    let days = day(y, m, d)?;
+    let time = time(hour, minute, seconds)?;
     checked(days.checked_mul(DAY).and_then(|it| it.checked_add(time))).map_err(|_| {
         overflow(format!(
             "timestamp out of range: {y}-{m:02}-{d:02} {hour}:{minute:02}:{}",
@@ -127,7 +118,7 @@ fn to_timestamp(seconds: f64) -> Result<Datum> {
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(3846, "make_date", &[Int4, Int4, Int4], Date, |_, a| make_date(a.int4(0)?, a.int4(1)?, a.int4(2)?)),
-    f(3847, "make_time", &[Int4, Int4, Float8], Time, |_, a| make_time(a.int4(0)?, a.int4(1)?, a.float8(2)?)),
+    f(3847, "make_time", &[Int4, Int4, Float8], Time, |_, a| time(a.int4(0)?, a.int4(1)?, a.float8(2)?).map(Datum::Time)),
     f(3461, "make_timestamp", &[Int4, Int4, Int4, Int4, Int4, Float8], Timestamp, |_, a| local(a).map(Datum::Timestamp)),
     f(3462, "make_timestamptz", &[Int4, Int4, Int4, Int4, Int4, Float8], TimestampTz, |c, a| local_to_utc(local(a)?, session_zone(c)).map(Datum::TimestampTz)).stable(),
     f(3463, "make_timestamptz", &[Int4, Int4, Int4, Int4, Int4, Float8, Text], TimestampTz, make_timestamptz_at).stable(),

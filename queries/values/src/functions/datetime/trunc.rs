@@ -89,10 +89,8 @@ fn with_zone(name: &str, moment: i64, zone: &TimeZone) -> Result<Datum> {
 fn in_zone(name: &str, moment: i64, zone: &str) -> Result<Datum> {
     match &*zone_of(zone)? {
         NamedZone::Zone(zone) | NamedZone::Abbreviation(zone, _) => with_zone(name, moment, zone),
-        NamedZone::Fixed(seconds) => {
-            let seconds = i32::try_from(*seconds).unwrap_or(0);
-            let fixed = jiff::tz::Offset::from_seconds(seconds).unwrap_or(jiff::tz::Offset::UTC);
-            with_zone(name, moment, &TimeZone::fixed(fixed))
+        fixed @ NamedZone::Fixed(_) => {
+            with_zone(name, moment, &fixed.time_zone().unwrap_or(TimeZone::UTC))
         }
     }
 }

@@ -1,14 +1,14 @@
 //! JSON field and element access (`->`, `->>`, `#>`, `#>>`), type inspection, and casts of `jsonb` scalars.
 
-use std::sync::Arc;
-
-use super::{children, part, place, unquoted, unquoted_jsonb};
+use super::expand::{Form, json_value, jsonb_value};
+use super::{children, place, spread, text_of, unquoted_jsonb};
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
 use crate::error::{Result, invalid};
 use crate::functions::define::{cheap, f};
+use crate::functions::strings::count;
 use crate::functions::{Arguments, FunctionTable, ScalarFunction};
-use crate::{ArrayValue, Datum, Jsonb, json};
+use crate::{Datum, Jsonb, json};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -18,6 +18,11 @@ enum JsonAccessor<'a> {
     Index(i64),
     /// A path element, which is a key in an object or an index in an array.
     Either(&'a str),
+}
+
+/// Resolves a path element as an index into an array.
+fn written_place(index: &str, length: usize) -> Option<usize> {
+    place(i64::from(index.trim_start().parse::<i32>().ok()?), length)
 }
 
 fn in_jsonb<'a>(value: &'a Jsonb, step: &JsonAccessor<'_>) -> Option<&'a Jsonb> {
@@ -32,8 +37,7 @@ fn in_jsonb<'a>(value: &'a Jsonb, step: &JsonAccessor<'_>) -> Option<&'a Jsonb> 
         (Jsonb::Object(_), JsonAccessor::Index(_)) => None,
         (scalar, JsonAccessor::Index(index)) => place(*index, 1).map(|_| scalar),
         (Jsonb::Array(items), JsonAccessor::Either(text)) => {
-            let index = text.trim_start().parse::<i32>().ok()?;
-            place(i64::from(index), items.len()).map(|it| &items[it])
+            written_place(text, items.len()).map(|it| &items[it])
         }
         _ => None,
     }
@@ -47,96 +51,44 @@ fn in_json<'a>(c: &EvalContext, text: &'a str, step: &JsonAccessor<'_>) -> Resul
             found.items.iter().rposition(|(name, _)| name == key)
         }
         JsonAccessor::Index(index) if !found.object => place(*index, found.items.len()),
-        JsonAccessor::Either(text) => text
-            .trim_start()
-            .parse::<i32>()
-            .ok()
-            .and_then(|it| place(i64::from(it), found.items.len())),
+        JsonAccessor::Either(text) => written_place(text, found.items.len()),
         _ => None,
     };
     Ok(at.map(|at| {
         let (start, end) = found.items[at].1;
-        part(text, start, end)
+        &text[start..end]
     }))
 }
 
-fn jsonb_step(value: &Jsonb, step: &JsonAccessor<'_>) -> Datum {
-    in_jsonb(value, step).map_or(Datum::Null, |found| Datum::jsonb(found.clone()))
+fn jsonb_element(a: &[Datum], form: Form) -> Result<Datum> {
+    let found = in_jsonb(a.jsonb(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)));
+    Ok(found.map_or(Datum::Null, |it| jsonb_value(it, form)))
 }
 
-fn jsonb_step_text(value: &Jsonb, step: &JsonAccessor<'_>) -> Datum {
-    in_jsonb(value, step).and_then(unquoted_jsonb).map_or(Datum::Null, Datum::from)
+fn json_step(c: &EvalContext, text: &str, step: &JsonAccessor<'_>, form: Form) -> Result<Datum> {
+    in_json(c, text, step)?.map_or(Ok(Datum::Null), |it| json_value(it, form))
 }
 
-fn json_step(c: &EvalContext, text: &str, step: &JsonAccessor<'_>) -> Result<Datum> {
-    Ok(in_json(c, text, step)?.map_or(Datum::Null, |found| Datum::Json(found.into())))
+/// Returns the path in the arguments after the document, or `None` if any element is null.
+fn path(a: &[Datum]) -> Option<Vec<JsonAccessor<'_>>> {
+    spread(&a[1..]).iter().map(|it| text_of(it).map(JsonAccessor::Either)).collect()
 }
 
-fn json_step_text(c: &EvalContext, text: &str, step: &JsonAccessor<'_>) -> Result<Datum> {
-    Ok(match in_json(c, text, step)? {
-        Some(found) => unquoted(found)?.map_or(Datum::Null, Datum::from),
-        None => Datum::Null,
-    })
+fn jsonb_extract(a: &[Datum], form: Form) -> Result<Datum> {
+    let document = a.jsonb(0)?;
+    let found = path(a).and_then(|steps| steps.iter().try_fold(document, in_jsonb));
+    Ok(found.map_or(Datum::Null, |it| jsonb_value(it, form)))
 }
 
-/// Returns the elements of a path array, or `None` if any is null.
-pub(super) fn path(array: &ArrayValue) -> Option<Vec<&str>> {
-    array
-        .elements
-        .iter()
-        .map(|element| match element {
-            Datum::Text(text) => Some(text.as_str()),
-            _ => None,
-        })
-        .collect()
-}
-
-fn jsonb_path<'a>(value: &'a Jsonb, array: &ArrayValue) -> Option<&'a Jsonb> {
-    path(array)?
-        .into_iter()
-        .try_fold(value, |value, step| in_jsonb(value, &JsonAccessor::Either(step)))
-}
-
-fn json_path<'a>(c: &EvalContext, text: &'a str, array: &ArrayValue) -> Result<Option<&'a str>> {
-    let Some(steps) = path(array) else { return Ok(None) };
-    let mut found = text.trim_matches([' ', '\t', '\n', '\r']);
+fn json_extract(c: &EvalContext, a: &[Datum], form: Form) -> Result<Datum> {
+    let Some(steps) = path(a) else { return Ok(Datum::Null) };
+    let mut found = a.json(0)?.trim_matches([' ', '\t', '\n', '\r']);
     for step in steps {
         c.cancel.check()?;
-        match in_json(c, found, &JsonAccessor::Either(step))? {
-            Some(inner) => found = inner,
-            None => return Ok(None),
-        }
+        let Some(inner) = in_json(c, found, &step)? else { return Ok(Datum::Null) };
+        found = inner;
     }
-    Ok(Some(found))
-}
-
-fn jsonb_extract(a: &[Datum], as_text: bool) -> Result<Datum> {
-    let Some(found) = jsonb_path(a.jsonb(0)?, a.array(1)?) else { return Ok(Datum::Null) };
-    Ok(if as_text {
-        unquoted_jsonb(found).map_or(Datum::Null, Datum::from)
-    } else {
-        Datum::jsonb(found.clone())
-    })
-}
-
-fn json_extract(c: &EvalContext, a: &[Datum], as_text: bool) -> Result<Datum> {
-    let Some(found) = json_path(c, a.json(0)?, a.array(1)?)? else { return Ok(Datum::Null) };
-    if as_text {
-        Ok(unquoted(found)?.map_or(Datum::Null, Datum::from))
-    } else {
-        Ok(Datum::Json(found.into()))
-    }
-}
-
-/// Collects the expanded variadic arguments of a call into one path array.
-fn gathered(a: &[Datum]) -> Vec<Datum> {
-    if let [_, Datum::Array(_)] = a {
-        return a.to_vec();
-    }
-    let elements: Vec<Datum> = a[1..].to_vec();
-    let dimensions = vec![(elements.len(), 1)];
-    let array = Datum::Array(Arc::new(ArrayValue { element: Text, dimensions, elements }));
-    vec![a[0].clone(), array]
+    json_value(found, form)
 }
 
 fn json_typeof(text: &str) -> &'static str {
@@ -148,10 +100,6 @@ fn json_typeof(text: &str) -> &'static str {
         Some(b'n') => "null",
         _ => "number",
     }
-}
-
-fn count(items: usize) -> Datum {
-    Datum::Int4(i32::try_from(items).unwrap_or(i32::MAX))
 }
 
 fn jsonb_array_length(value: &Jsonb) -> Result<Datum> {
@@ -203,16 +151,16 @@ fn cast(value: &Jsonb, ty: PgType) -> Result<Datum> {
 static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(3478, "jsonb_object_field", &[Jsonb, Text], Jsonb, |_, a| Ok(a.document(0)?.field(a.text(1)?).map_or(Datum::Null, |it| Datum::jsonb(it.into_owned())))),
     f(3214, "jsonb_object_field_text", &[Jsonb, Text], Text, |_, a| Ok(a.document(0)?.field(a.text(1)?).and_then(|it| unquoted_jsonb(&it)).map_or(Datum::Null, Datum::from))),
-    f(3215, "jsonb_array_element", &[Jsonb, Int4], Jsonb, |_, a| Ok(jsonb_step(a.jsonb(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?))))),
-    f(3216, "jsonb_array_element_text", &[Jsonb, Int4], Text, |_, a| Ok(jsonb_step_text(a.jsonb(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?))))),
-    f(3217, "jsonb_extract_path", &[Jsonb, TextArray], Jsonb, |_, a| jsonb_extract(&gathered(a), false)).variadic(),
-    f(3940, "jsonb_extract_path_text", &[Jsonb, TextArray], Text, |_, a| jsonb_extract(&gathered(a), true)).variadic(),
-    f(3947, "json_object_field", &[Json, Text], Json, |c, a| json_step(c, a.json(0)?, &JsonAccessor::Key(a.text(1)?))),
-    f(3948, "json_object_field_text", &[Json, Text], Text, |c, a| json_step_text(c, a.json(0)?, &JsonAccessor::Key(a.text(1)?))),
-    f(3949, "json_array_element", &[Json, Int4], Json, |c, a| json_step(c, a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
-    f(3950, "json_array_element_text", &[Json, Int4], Text, |c, a| json_step_text(c, a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)))),
-    f(3951, "json_extract_path", &[Json, TextArray], Json, |c, a| json_extract(c, &gathered(a), false)).variadic(),
-    f(3953, "json_extract_path_text", &[Json, TextArray], Text, |c, a| json_extract(c, &gathered(a), true)).variadic(),
+    f(3215, "jsonb_array_element", &[Jsonb, Int4], Jsonb, |_, a| jsonb_element(a, Form::Json)),
+    f(3216, "jsonb_array_element_text", &[Jsonb, Int4], Text, |_, a| jsonb_element(a, Form::Text)),
+    f(3217, "jsonb_extract_path", &[Jsonb, TextArray], Jsonb, |_, a| jsonb_extract(a, Form::Json)).variadic(),
+    f(3940, "jsonb_extract_path_text", &[Jsonb, TextArray], Text, |_, a| jsonb_extract(a, Form::Text)).variadic(),
+    f(3947, "json_object_field", &[Json, Text], Json, |c, a| json_step(c, a.json(0)?, &JsonAccessor::Key(a.text(1)?), Form::Json)),
+    f(3948, "json_object_field_text", &[Json, Text], Text, |c, a| json_step(c, a.json(0)?, &JsonAccessor::Key(a.text(1)?), Form::Text)),
+    f(3949, "json_array_element", &[Json, Int4], Json, |c, a| json_step(c, a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)), Form::Json)),
+    f(3950, "json_array_element_text", &[Json, Int4], Text, |c, a| json_step(c, a.json(0)?, &JsonAccessor::Index(i64::from(a.int4(1)?)), Form::Text)),
+    f(3951, "json_extract_path", &[Json, TextArray], Json, |c, a| json_extract(c, a, Form::Json)).variadic(),
+    f(3953, "json_extract_path_text", &[Json, TextArray], Text, |c, a| json_extract(c, a, Form::Text)).variadic(),
     f(3210, "jsonb_typeof", &[Jsonb], Text, |_, a| Ok(Datum::text(Jsonb::type_name(a.jsonb(0)?)))),
     f(3968, "json_typeof", &[Json], Text, |_, a| Ok(Datum::text(json_typeof(a.json(0)?)))),
     f(3207, "jsonb_array_length", &[Jsonb], Int4, |_, a| jsonb_array_length(a.jsonb(0)?)),

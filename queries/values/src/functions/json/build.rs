@@ -1,5 +1,6 @@
 //! Functions that build JSON, such as `to_json`, `json_build_object` and `row_to_json`.
 
+use super::text_of;
 use crate::PgType::{self, *};
 use crate::context::EvalContext;
 use crate::error::{Result, SqlError, SqlState, error, invalid};
@@ -176,14 +177,10 @@ fn text_pairs<'a>(
         }
     };
 
-    let text = |value: &'a Datum| match value {
-        Datum::Text(text) => Some(text.as_str()),
-        _ => None,
-    };
     Ok(keys.elements.iter().zip(values).step_by(step).map(move |(key, value)| {
         context.cancel.check()?;
         let null = || error!(NULL_VALUE_NOT_ALLOWED, "null value not allowed for object key");
-        Ok((text(key).ok_or_else(null)?, text(value)))
+        Ok((text_of(key).ok_or_else(null)?, text_of(value)))
     }))
 }
 

@@ -1,5 +1,6 @@
 //! The `jsonb` containment and existence operators: `@>`, `<@`, `?`, `?|` and `?&`.
 
+use super::text_of;
 use crate::PgType::{Bool, Jsonb as JsonbType, Text, TextArray};
 use crate::context::Cancel;
 use crate::error::Result;
@@ -50,7 +51,7 @@ fn contains_at_top(cancel: &Cancel, left: &Document, right: &Jsonb) -> Result<Da
 /// Whether one of the keys exists in the value, or with `is_present` false, whether one is missing.
 fn has_key_where(cancel: &Cancel, a: &[Datum], is_present: bool) -> Result<bool> {
     let value = a.jsonb(0)?;
-    for key in keys(a)? {
+    for key in a.array(1)?.elements.iter().filter_map(text_of) {
         cancel.check()?;
         if exists(value, key) == is_present {
             return Ok(true);
@@ -66,16 +67,6 @@ fn exists(value: &Jsonb, key: &str) -> bool {
         Jsonb::String(text) => text == key,
         _ => false,
     }
-}
-
-fn keys(a: &[Datum]) -> Result<Vec<&str>> {
-    let texts = a.array(1)?.elements.iter().filter(|it| !it.is_null());
-    Ok(texts
-        .filter_map(|it| match it {
-            Datum::Text(text) => Some(text.as_str()),
-            _ => None,
-        })
-        .collect())
 }
 
 #[rustfmt::skip]

@@ -13,7 +13,7 @@ pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::sets(FUNCT
 
 /// Whether values are returned as JSON or as unquoted text.
 #[derive(Clone, Copy, PartialEq)]
-enum Form {
+pub(super) enum Form {
     Json,
     Text,
 }
@@ -31,14 +31,14 @@ fn collect(
     Ok(rows.into_rows(width))
 }
 
-fn jsonb_value(value: &Jsonb, form: Form) -> Datum {
+pub(super) fn jsonb_value(value: &Jsonb, form: Form) -> Datum {
     match form {
         Form::Json => Datum::jsonb(value.clone()),
         Form::Text => unquoted_jsonb(value).map_or(Datum::Null, Datum::from),
     }
 }
 
-fn json_value(text: &str, form: Form) -> Result<Datum> {
+pub(super) fn json_value(text: &str, form: Form) -> Result<Datum> {
     Ok(match form {
         Form::Json => Datum::Json(text.into()),
         Form::Text => unquoted(text)?.map_or(Datum::Null, Datum::from),

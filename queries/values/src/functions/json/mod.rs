@@ -8,15 +8,10 @@ pub(super) mod modify;
 pub(super) mod path;
 pub(super) mod record;
 
-use crate::Jsonb;
 use crate::context::{EvalContext, Meter};
 use crate::error::Result;
 use crate::json::{self, Event};
-
-/// Returns a byte range of `json` text verbatim.
-fn part(text: &str, start: usize, end: usize) -> &str {
-    &text[start..end]
-}
+use crate::{Datum, Jsonb};
 
 /// The top-level fields of a `json` object, or the elements of a `json` array.
 #[derive(Debug)]
@@ -89,4 +84,14 @@ pub(super) fn place(index: i64, length: usize) -> Option<usize> {
     let length = i64::try_from(length).ok()?;
     let index = if index < 0 { index + length } else { index };
     (0..length).contains(&index).then(|| usize::try_from(index).ok()).flatten()
+}
+
+/// Returns the content of a text element of an array, or `None` for null.
+fn text_of(element: &Datum) -> Option<&str> {
+    if let Datum::Text(text) = element { Some(text) } else { None }
+}
+
+/// Returns the values of a variadic `text[]`, given as one array or as separate arguments.
+fn spread(arguments: &[Datum]) -> &[Datum] {
+    if let [Datum::Array(array)] = arguments { &array.elements } else { arguments }
 }

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use super::place;
+use super::{place, spread, text_of};
 use crate::PgType::{Bool, Int4, Json, Jsonb as JsonbType, Text, TextArray};
 use crate::context::{EvalContext, Meter};
-use crate::error::{Result, SqlError, SqlState, error, invalid};
+use crate::error::{Result, SqlError, SqlState, bail, error, invalid};
 use crate::functions::define::{cheap, f};
 use crate::functions::estimate::json_string_bytes;
 use crate::functions::output::TextOutput;
@@ -16,10 +16,6 @@ use crate::text::into_string;
 use crate::{ArrayValue, Datum, Jsonb, json};
 
 pub(in crate::functions) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
-
-fn b(value: Jsonb) -> Datum {
-    Datum::jsonb(value)
-}
 
 fn concat(left: &Jsonb, right: &Jsonb) -> Jsonb {
     if let (Jsonb::Object(left), Jsonb::Object(right)) = (left, right) {
@@ -40,7 +36,7 @@ fn as_items(value: &Jsonb) -> &[Jsonb] {
 fn delete_keys(value: &Jsonb, keys: &[&str]) -> Result<Datum> {
     let keys: BTreeSet<&str> = keys.iter().copied().collect();
     let wanted = |key: &str| keys.contains(key);
-    Ok(b(match value {
+    Ok(Datum::jsonb(match value {
         Jsonb::Object(fields) => {
             let kept = fields.iter().filter(|(key, _)| !wanted(key));
             json::object(kept.map(|(key, value)| (key.clone(), value.clone())).collect())
@@ -67,7 +63,7 @@ fn delete_index(value: &Jsonb, index: i32) -> Result<Datum> {
             if let Some(place) = place(i64::from(index), items.len()) {
                 items.remove(place);
             }
-            Ok(b(Jsonb::Array(items)))
+            Ok(Datum::jsonb(Jsonb::Array(items)))
         }
         Jsonb::Object(_) => Err(invalid("cannot delete from object using integer index")),
         _ => Err(invalid("cannot delete from scalar")),
@@ -90,16 +86,9 @@ fn check_flat(array: &ArrayValue) -> Result<()> {
 }
 
 fn steps(array: &ArrayValue) -> Result<Vec<&str>> {
-    let step = |(place, element): (usize, &'_ Datum)| -> Result<()> {
-        match element {
-            Datum::Text(_) => Ok(()),
-            _ => Err(SqlError::new(
-                SqlState::NULL_VALUE_NOT_ALLOWED,
-                format!("path element at position {} is null", place + 1),
-            )),
-        }
-    };
-    array.elements.iter().enumerate().try_for_each(step)?;
+    if let Some(place) = array.elements.iter().position(Datum::is_null) {
+        bail!(NULL_VALUE_NOT_ALLOWED, "path element at position {} is null", place + 1);
+    }
     Ok(texts(&array.elements))
 }
 
@@ -188,9 +177,9 @@ fn delete_path(value: &Jsonb, path: &ArrayValue) -> Result<Datum> {
         return Err(invalid("cannot delete path in scalar"));
     }
     if is_empty(value) {
-        return Ok(b(value.clone()));
+        return Ok(Datum::jsonb(value.clone()));
     }
-    Ok(b(change(value, &steps(path)?, PathEdit::Delete)?))
+    Ok(Datum::jsonb(change(value, &steps(path)?, PathEdit::Delete)?))
 }
 
 fn set(a: &[Datum], create: bool) -> Result<Datum> {
@@ -202,7 +191,11 @@ fn set(a: &[Datum], create: bool) -> Result<Datum> {
     if is_empty(target) && !create {
         return Ok(a[0].clone());
     }
-    Ok(b(change(target, &steps(a.array(1)?)?, PathEdit::Set { value: a.jsonb(2)?, create })?))
+    Ok(Datum::jsonb(change(
+        target,
+        &steps(a.array(1)?)?,
+        PathEdit::Set { value: a.jsonb(2)?, create },
+    )?))
 }
 
 /// Implements `jsonb_set_lax`. The fifth argument selects how a null replacement value is treated.
@@ -223,7 +216,9 @@ fn set_lax(a: &[Datum]) -> Result<Datum> {
 
     match (&a[2], treatment) {
         (Datum::Jsonb(_), Some(_)) => set(a, create),
-        (_, Some("use_json_null")) => set(&[a[0].clone(), a[1].clone(), b(Jsonb::Null)], create),
+        (_, Some("use_json_null")) => {
+            set(&[a[0].clone(), a[1].clone(), Datum::jsonb(Jsonb::Null)], create)
+        }
         (_, Some("return_target")) => Ok(a[0].clone()),
         (_, Some("delete_key")) => delete_path(a.jsonb(0)?, a.array(1)?),
         (_, Some("raise_exception")) => Err(null_replacement()),
@@ -249,7 +244,11 @@ fn insert(a: &[Datum], after: bool) -> Result<Datum> {
     if is_scalar(target) {
         return Err(invalid("cannot set path in scalar"));
     }
-    Ok(b(change(target, &steps(a.array(1)?)?, PathEdit::Insert { value: a.jsonb(2)?, after })?))
+    Ok(Datum::jsonb(change(
+        target,
+        &steps(a.array(1)?)?,
+        PathEdit::Insert { value: a.jsonb(2)?, after },
+    )?))
 }
 
 fn strip(value: &Jsonb) -> Jsonb {
@@ -345,22 +344,12 @@ fn pretty_text(context: &EvalContext, arguments: &[Datum]) -> Result<Datum> {
 
 /// Returns the non-null strings, given as one array or as separate arguments.
 fn texts(values: &[Datum]) -> Vec<&str> {
-    let elements = match values {
-        [Datum::Array(array)] => array.elements.as_slice(),
-        spread => spread,
-    };
-    let mut found = Vec::with_capacity(elements.len());
-    for element in elements {
-        if let Datum::Text(text) = element {
-            found.push(text.as_str());
-        }
-    }
-    found
+    spread(values).iter().filter_map(text_of).collect()
 }
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &cheap([
-    f(3301, "jsonb_concat", &[JsonbType, JsonbType], JsonbType, |_, a| Ok(b(concat(a.jsonb(0)?, a.jsonb(1)?)))),
+    f(3301, "jsonb_concat", &[JsonbType, JsonbType], JsonbType, |_, a| Ok(Datum::jsonb(concat(a.jsonb(0)?, a.jsonb(1)?)))),
     f(3302, "jsonb_delete", &[JsonbType, Text], JsonbType, |_, a| delete_keys(a.jsonb(0)?, &[a.text(1)?])),
     f(3343, "jsonb_delete", &[JsonbType, TextArray], JsonbType, |_, a| delete_all(a)).variadic(),
     f(3303, "jsonb_delete", &[JsonbType, Int4], JsonbType, |_, a| delete_index(a.jsonb(0)?, a.int4(1)?)),
@@ -372,7 +361,7 @@ static FUNCTIONS: &[ScalarFunction] = &cheap([
     f(0, "jsonb_set_lax", &[JsonbType, TextArray, JsonbType], JsonbType, |_, a| set_lax(a)).lax(),
     f(3579, "jsonb_insert", &[JsonbType, TextArray, JsonbType, Bool], JsonbType, |_, a| insert(a, a.bool(3)?)),
     f(0, "jsonb_insert", &[JsonbType, TextArray, JsonbType], JsonbType, |_, a| insert(a, false)),
-    f(3262, "jsonb_strip_nulls", &[JsonbType], JsonbType, |_, a| Ok(b(strip(a.jsonb(0)?)))),
+    f(3262, "jsonb_strip_nulls", &[JsonbType], JsonbType, |_, a| Ok(Datum::jsonb(strip(a.jsonb(0)?)))),
     f(3261, "json_strip_nulls", &[Json], Json, |c, a| Ok(Datum::Json(strip_text(c, a.json(0)?)?.into()))),
     f(3306, "jsonb_pretty", &[JsonbType], Text, pretty_text),
 ]);

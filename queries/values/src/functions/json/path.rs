@@ -3,14 +3,14 @@
 use crate::PgType::{Bool, Jsonb as JsonbType, Jsonpath};
 use crate::context::{EvalContext, Meter};
 use crate::error::{Result, error};
-use crate::functions::define::{RowIterator, f, rows};
+use crate::functions::define::{Implementation, RowIterator, f, rows};
 use crate::functions::{Arguments, FunctionTable, ScalarFunction, SetFunction};
 use crate::jsonpath::eval::{Failure, query};
 use crate::jsonpath::path;
-use crate::{Datum, Jsonb, json};
+use crate::{Datum, Jsonb, PgType, json};
 
 pub(in crate::functions) static TABLE: FunctionTable =
-    FunctionTable { sets: SETS, ..FunctionTable::scalars(FUNCTIONS) };
+    FunctionTable { sets: SETS, ..FunctionTable::scalars(FUNCTIONS.as_flattened()) };
 
 /// The items that a path produced, and whether silent mode suppressed an error.
 struct PathResult {
@@ -57,12 +57,12 @@ fn matched(walked: &PathResult) -> Result<Datum> {
     }
 }
 
-fn array(walked: PathResult) -> Datum {
-    Datum::jsonb(Jsonb::Array(walked.items))
+fn array(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
+    Ok(Datum::jsonb(Jsonb::Array(walk(c, a, false)?.items)))
 }
 
-fn first(walked: PathResult) -> Datum {
-    walked.items.into_iter().next().map_or(Datum::Null, Datum::jsonb)
+fn first(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
+    Ok(walk(c, a, false)?.items.into_iter().next().map_or(Datum::Null, Datum::jsonb))
 }
 
 fn items(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
@@ -70,36 +70,29 @@ fn items(c: &EvalContext, a: &[Datum]) -> Result<RowIterator> {
     Ok(Box::new(walked.items.into_iter().map(|it| Ok(vec![Datum::jsonb(it)]))))
 }
 
-macro_rules! with_defaults {
-    ($oid:literal, $name:literal, $result:expr, $call:expr) => {
-        [
-            f($oid, $name, &[JsonbType, Jsonpath, JsonbType, Bool], $result, $call).stable(),
-            f(0, $name, &[JsonbType, Jsonpath, JsonbType], $result, $call).stable(),
-            f(0, $name, &[JsonbType, Jsonpath], $result, $call).stable(),
-        ]
-    };
+/// Defines a path function for each number of its optional arguments.
+const fn with_defaults(
+    oid: u32,
+    name: &'static str,
+    result: PgType,
+    call: Implementation,
+) -> [ScalarFunction; 3] {
+    [
+        f(oid, name, &[JsonbType, Jsonpath, JsonbType, Bool], result, call).stable(),
+        f(0, name, &[JsonbType, Jsonpath, JsonbType], result, call).stable(),
+        f(0, name, &[JsonbType, Jsonpath], result, call).stable(),
+    ]
 }
 
-macro_rules! table {
-    ($($group:expr),* $(,)?) => {{
-        const GROUPS: &[[ScalarFunction; 3]] = &[$($group),*];
-        GROUPS.as_flattened()
-    }};
-}
-
-static FUNCTIONS: &[ScalarFunction] = table![
-    with_defaults!(4005, "jsonb_path_exists", Bool, |c, a| Ok(exists(&walk(c, a, true)?))),
-    with_defaults!(1177, "jsonb_path_exists_tz", Bool, |c, a| Ok(exists(&walk(c, a, true)?))),
-    with_defaults!(4009, "jsonb_path_match", Bool, |c, a| matched(&walk(c, a, false)?)),
-    with_defaults!(2030, "jsonb_path_match_tz", Bool, |c, a| matched(&walk(c, a, false)?)),
-    with_defaults!(4007, "jsonb_path_query_array", JsonbType, |c, a| Ok(array(walk(c, a, false)?))),
-    with_defaults!(1180, "jsonb_path_query_array_tz", JsonbType, |c, a| Ok(array(walk(
-        c, a, false
-    )?))),
-    with_defaults!(4008, "jsonb_path_query_first", JsonbType, |c, a| Ok(first(walk(c, a, false)?))),
-    with_defaults!(2023, "jsonb_path_query_first_tz", JsonbType, |c, a| Ok(first(walk(
-        c, a, false
-    )?))),
+static FUNCTIONS: [[ScalarFunction; 3]; 8] = [
+    with_defaults(4005, "jsonb_path_exists", Bool, |c, a| Ok(exists(&walk(c, a, true)?))),
+    with_defaults(1177, "jsonb_path_exists_tz", Bool, |c, a| Ok(exists(&walk(c, a, true)?))),
+    with_defaults(4009, "jsonb_path_match", Bool, |c, a| matched(&walk(c, a, false)?)),
+    with_defaults(2030, "jsonb_path_match_tz", Bool, |c, a| matched(&walk(c, a, false)?)),
+    with_defaults(4007, "jsonb_path_query_array", JsonbType, array),
+    with_defaults(1180, "jsonb_path_query_array_tz", JsonbType, array),
+    with_defaults(4008, "jsonb_path_query_first", JsonbType, first),
+    with_defaults(2023, "jsonb_path_query_first_tz", JsonbType, first),
 ];
 
 #[rustfmt::skip]

@@ -90,10 +90,6 @@ impl<'a> JsonPart<'a> {
         }
     }
 
-    fn is_array(self, c: &EvalContext) -> Result<bool> {
-        Ok(self.elements(c)?.is_some())
-    }
-
     fn is_string(self) -> bool {
         match self {
             Self::Json(text) => text.trim_start().starts_with('"'),
@@ -223,7 +219,7 @@ fn one(c: &EvalContext, a: &[Datum], place: usize) -> Result<RowIterator> {
     };
     let mut found = ListOutput::new(c);
     if !row(c, part, &columns, &mut found)? {
-        let what = if part.is_array(c)? { "an array" } else { "a scalar" };
+        let what = if part.elements(c)?.is_some() { "an array" } else { "a scalar" };
         bail!(INVALID_PARAMETER_VALUE, "cannot call populate_composite on {what}");
     }
     Ok(found.into_rows(columns.len()))

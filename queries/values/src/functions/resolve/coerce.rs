@@ -123,7 +123,7 @@ pub fn resolve_cast(from: PgType, to: PgType, context: CoercionContext) -> Optio
         && declared.cast.method != Method::InOut
     {
         if let Some(function) = declared.function {
-            coercion.push(function, cast_extras(function, context), function.result);
+            coercion.push(function, cast_extras(function, -1, context), function.result);
         }
         coercion.reinterpret(declared.function.map_or(from, |it| it.result), to);
     } else if let (Some(from_element), Some(to_element)) = (from.element(), to.element()) {
@@ -137,13 +137,14 @@ pub fn resolve_cast(from: PgType, to: PgType, context: CoercionContext) -> Optio
     Some(coercion)
 }
 
-/// Returns the extra arguments that a cast function takes: the modifier -1, and whether the cast is explicit.
+/// Returns the extra arguments that a cast function takes: the modifier, and whether the cast is explicit.
 fn cast_extras(
     function: &ScalarFunction,
+    typmod: i32,
     context: CoercionContext,
 ) -> SmallVec<(Datum, PgType), 2> {
     let all = [
-        (Datum::Int4(-1), PgType::Int4),
+        (Datum::Int4(typmod), PgType::Int4),
         (Datum::Bool(context == CoercionContext::Explicit), PgType::Bool),
     ];
     all.into_iter().take(function.arguments.len() - 1).collect()
@@ -155,25 +156,19 @@ pub fn length_coercion(ty: PgType, typmod: i32, context: CoercionContext) -> Opt
     if typmod < 0 {
         return None;
     }
-    let explicit = context == CoercionContext::Explicit;
     if ty.is_array() {
         let element = ty.element()?;
         registry::cast(element, element)?;
         let extra = [
             (Datum::Oid(element.oid()), PgType::Oid),
             (Datum::Int4(typmod), PgType::Int4),
-            (Datum::Bool(explicit), PgType::Bool),
+            (Datum::Bool(context == CoercionContext::Explicit), PgType::Bool),
         ];
-        return Some(CoercionStep {
-            function: &io::ARRAY_LENGTH,
-            extra: extra.into_iter().collect(),
-            result: ty,
-        });
+        let extra = extra.into_iter().collect();
+        return Some(CoercionStep { function: &io::ARRAY_LENGTH, extra, result: ty });
     }
     let function = registry::cast(ty, ty)?.function?;
-    let all = [(Datum::Int4(typmod), PgType::Int4), (Datum::Bool(explicit), PgType::Bool)];
-    let extra = all.into_iter().take(function.arguments.len() - 1).collect();
-    Some(CoercionStep { function, extra, result: ty })
+    Some(CoercionStep { function, extra: cast_extras(function, typmod, context), result: ty })
 }
 
 impl Coercion {

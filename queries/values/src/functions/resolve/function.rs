@@ -255,15 +255,8 @@ fn resolved(
     let typed = matches!(callee, Callee::Scalar(it) if it.typed);
     // An `any` argument reports its original type, so that `pg_typeof` of a literal is `unknown`. Other arguments
     // report their resolved types.
-    let seen: Vec<PgType> = declared
-        .iter()
-        .zip(actual.iter().zip(&arguments))
-        .map(
-            |(declared, (actual, resolved))| {
-                if *declared == PgType::Any { *actual } else { *resolved }
-            },
-        )
-        .collect();
+    let seen = |at: usize| if declared[at] == PgType::Any { actual[at] } else { arguments[at] };
+    let seen: Vec<PgType> = (0..arguments.len()).map(seen).collect();
     let extra = typed.then(|| types_literal(&seen, callee.is_variadic() && !spread));
     Ok(ResolvedFunction { callee, arguments, extra, result, columns, spread })
 }

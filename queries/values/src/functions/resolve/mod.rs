@@ -24,11 +24,9 @@ use crate::{ArrayValue, Datum, PgType};
 
 /// Builds the extra argument of a [typed](super::ScalarFunction::typed) function: an `oid[]` of the argument types. Its
 /// lower bound is 0 instead of 1 if the last argument was passed with `VARIADIC`.
-fn types_literal(types: &[PgType], variadic_call: bool) -> (Datum, PgType) {
+pub(super) fn types_literal(types: &[PgType], variadic_call: bool) -> (Datum, PgType) {
     let elements: Vec<Datum> = types.iter().map(|ty| Datum::Oid(ty.oid())).collect();
     let dimensions = vec![(elements.len(), i32::from(!variadic_call))];
-    (
-        Datum::Array(Arc::new(ArrayValue { element: PgType::Oid, dimensions, elements })),
-        PgType::OidArray,
-    )
+    let array = ArrayValue { element: PgType::Oid, dimensions, elements };
+    (Datum::Array(Arc::new(array)), PgType::OidArray)
 }

@@ -65,7 +65,7 @@ fn exact(actual: &[PgType], candidates: &[RegisteredOperator]) -> Option<Registe
 }
 
 fn resolved(
-    found: RegisteredOperator,
+    RegisteredOperator { operator, function }: RegisteredOperator,
     actual: &[PgType],
     declared: &[PgType],
 ) -> Result<ResolvedOperator> {
@@ -78,15 +78,9 @@ fn resolved(
             _ => unified.resolve(*declared),
         })
         .collect::<Result<_>>()?;
-    let result = unified.resolve(found.operator.result)?;
-    let extra = found.function.typed.then(|| types_literal(&arguments, false));
-    Ok(ResolvedOperator {
-        operator: found.operator,
-        function: found.function,
-        arguments,
-        extra,
-        result,
-    })
+    let result = unified.resolve(operator.result)?;
+    let extra = function.typed.then(|| types_literal(&arguments, false));
+    Ok(ResolvedOperator { operator, function, arguments, extra, result })
 }
 
 fn signature(name: &str, actual: &[PgType]) -> String {

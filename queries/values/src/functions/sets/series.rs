@@ -83,7 +83,7 @@ fn moments(
         return Err(zero_step());
     }
     let mut next = Some(start);
-    let with_zone = zone.is_some();
+    let make = if zone.is_some() { Datum::TimestampTz } else { Datum::Timestamp };
     Ok(Box::new(std::iter::from_fn(move || {
         let value = next.take()?;
         if value.cmp(&end) == direction {
@@ -91,11 +91,7 @@ fn moments(
         }
         // An infinite start never advances, so return it only once.
         if !is_finite(value) {
-            return Some(Ok(vec![if with_zone {
-                Datum::TimestampTz(value)
-            } else {
-                Datum::Timestamp(value)
-            }]));
+            return Some(Ok(vec![make(value)]));
         }
         let following = match &zone {
             Some(zone) => add_with_zone(value, step, zone),
@@ -105,7 +101,7 @@ fn moments(
             Ok(following) => next = Some(following),
             Err(error) => return Some(Err(error)),
         }
-        Some(Ok(vec![if with_zone { Datum::TimestampTz(value) } else { Datum::Timestamp(value) }]))
+        Some(Ok(vec![make(value)]))
     })))
 }
 
