@@ -61,8 +61,7 @@ fn keys(a: &[Datum]) -> Result<Datum> {
             found.extend(key.first().map(|(_, value)| value.clone()));
         }
     }
-    let dimensions = if found.is_empty() { vec![] } else { vec![(found.len(), 1)] };
-    Ok(Datum::Array(Arc::new(ArrayValue { element, dimensions, elements: found })))
+    Ok(Datum::Array(Arc::new(ArrayValue::list(element, found))))
 }
 
 /// The identity of a row: its table's OID and its typed primary key values.

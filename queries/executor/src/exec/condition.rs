@@ -58,7 +58,7 @@ impl Condition {
             ..context.clone()
         };
         let mut conjuncts = filter.cloned().map_or_default(walk::conjuncts);
-        conjuncts.retain(is_self_contained);
+        conjuncts.retain(references::is_row_local);
         let filter = walk::conjunction(conjuncts);
         let version = tracked.shared_version();
         let looks_at_version = filter.as_ref().is_some_and(|filter| {
@@ -92,13 +92,4 @@ impl Condition {
             all.push(access.clone());
         }
     }
-}
-
-/// Returns whether a predicate can be re-evaluated later from the row alone: it is repeatable and has no subqueries or
-/// outer references.
-fn is_self_contained(condition: &Expr) -> bool {
-    let mut is_row_local =
-        references::is_repeatable(condition) && !references::has_subquery(condition);
-    walk::visit(condition, 0, &mut |expr, _| is_row_local &= !matches!(expr, Expr::Outer { .. }));
-    is_row_local
 }

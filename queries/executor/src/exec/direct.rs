@@ -6,14 +6,14 @@
 //! or its calls are too costly. The caller then opens a cursor.
 
 use rotabase_values::Datum;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError};
 use rotabase_values::size::heap_bytes;
 use smallvec::SmallVec;
 
 use crate::exec::calls::Placement;
 use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, eval_all};
-use crate::exec::operators::limit::count;
+use crate::exec::operators::limit;
 use crate::exec::operators::scan::{CompiledAccess, Source};
 use crate::exec::search::{DirectRead, DirectSearch};
 use crate::exec::{BATCH_BYTES_MAX, Batch, ExecContext};
@@ -168,7 +168,7 @@ impl DirectPlan {
         batch.width = self.width;
         batch.rows = 0;
         batch.values.clear();
-        let (limit, offset) = self.bounds(env)?;
+        let (limit, offset) = limit::counts(self.limit.as_ref(), self.offset.as_ref(), env)?;
         if limit == Some(0) {
             return Ok(true);
         }
@@ -245,27 +245,6 @@ impl DirectPlan {
             }
         }
         Ok(true)
-    }
-
-    fn bounds(&self, env: &Env<'_>) -> Result<(Option<usize>, usize)> {
-        let offset = match &self.offset {
-            Some(offset) => count(
-                &*offset.eval(&[], env)?,
-                SqlState::INVALID_ROW_COUNT_IN_RESULT_OFFSET_CLAUSE,
-                "OFFSET",
-            )?
-            .unwrap_or(0),
-            None => 0,
-        };
-        let limit = match &self.limit {
-            Some(limit) => count(
-                &*limit.eval(&[], env)?,
-                SqlState::INVALID_ROW_COUNT_IN_LIMIT_CLAUSE,
-                "LIMIT",
-            )?,
-            None => None,
-        };
-        Ok((limit, offset))
     }
 
     /// Reads the single row that the key identifies, if it exists and passes the filter.

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use rotabase_values::{Datum, PgType};
+use rotabase_values::PgType;
 
 use crate::budget::PlanningBudget;
 use crate::optimize::copying::may_repeat_in_key;
@@ -24,7 +24,7 @@ fn choose_in(plan: &mut Plan, is_aggregated: bool, budget: &PlanningBudget) {
     if budget.is_interrupted() {
         return;
     }
-    walk::expressions_mut(&mut plan.node, &mut |expr| choose_in_expression(expr, budget));
+    walk::subqueries_mut(&mut plan.node, &mut |subquery| choose(&mut subquery.plan, budget));
     let are_aggregated = aggregates_inputs(&plan.node, is_aggregated);
     walk::inputs_mut(&mut plan.node, &mut |input, _| choose_in(input, are_aggregated, budget));
     match &mut plan.node {
@@ -54,13 +54,6 @@ fn aggregates_inputs(node: &PlanNode, is_aggregated: bool) -> bool {
         | PlanNode::Filter { .. }
         | PlanNode::Join { lateral: false, .. } => is_aggregated,
         _ => false,
-    }
-}
-
-fn choose_in_expression(expr: &mut Expr, budget: &PlanningBudget) {
-    walk::parts_mut(expr, &mut |part| choose_in_expression(part, budget));
-    if let Expr::Subquery(subquery) = expr {
-        choose(&mut subquery.plan, budget);
     }
 }
 
@@ -118,22 +111,12 @@ fn drop_sort(plan: &mut Plan, limited: bool) {
     match &mut plan.node {
         PlanNode::Project { input, .. } => drop_sort(input, limited),
         PlanNode::Sort { input, keys } => {
-            let places: Option<Vec<(usize, &SortKey)>> = keys
-                .iter()
-                .map(|key| {
-                    references::column_at(&key.expression, 0).map(|(column, _)| (column, key))
-                })
-                .collect();
-            let ordered = places.is_some_and(|places| {
-                let keys: Vec<Key> = places
-                    .into_iter()
-                    .map(|(column, key)| Key { column, descending: key.descending })
-                    .collect();
-                order_input(input, keys, limited)
-            });
-            if ordered {
-                let sorted = shape::take(input);
-                plan.node = sorted.node;
+            let key = |it: &SortKey| {
+                Some(Key { column: it.expression.column()?, descending: it.descending })
+            };
+            let keys: Option<Vec<Key>> = keys.iter().map(key).collect();
+            if keys.is_some_and(|keys| order_input(input, keys, limited)) {
+                plan.node = input.take().node;
             }
         }
         _ => {}
@@ -256,13 +239,9 @@ fn order_scan(
 ) -> bool {
     match access {
         ScanAccess::Index { index, prefix, backward, .. } => {
-            match direction(relation, *index, prefix.len(), keys) {
-                Some(direction) => {
-                    *backward = direction;
-                    true
-                }
-                None => false,
-            }
+            let found = direction(relation, *index, prefix.len(), keys);
+            *backward = found.unwrap_or(*backward);
+            found.is_some()
         }
         ScanAccess::Full => {
             let usable = |(place, index): (usize, &crate::relation::Index)| {
@@ -271,14 +250,8 @@ fn order_scan(
             };
             let mut indexes = relation.schema().indexes.iter().enumerate();
             let Some((index, backward)) = indexes.find_map(usable) else { return false };
-            *access = ScanAccess::Index {
-                index,
-                prefix: Vec::new(),
-                lower: None,
-                upper: None,
-                backward,
-                broad: false,
-            };
+            let (prefix, lower, upper) = (Vec::new(), None, None);
+            *access = ScanAccess::Index { index, prefix, lower, upper, backward, broad: false };
             true
         }
         ScanAccess::IndexAny { .. } | ScanAccess::Count => false,
@@ -387,15 +360,7 @@ fn use_index_for_min_max(plan: &mut Plan) {
     let [Expr::Column(column, _)] = &*call.arguments else { return };
     let PlanNode::Scan { filter: None, .. } = &input.node else { return };
     let keys = vec![Key { column: *column, descending }];
-    if !order_input(input, keys, true) {
-        return;
+    if order_input(input, keys, true) {
+        **input = shape::limit(input.take(), shape::bigint(1));
     }
-    let columns = Arc::clone(&input.columns);
-    let node = PlanNode::Limit {
-        input: Box::new(shape::take(input)),
-        limit: Some(Expr::Literal(Datum::Int8(1), PgType::Int8)),
-        offset: None,
-        ties: None,
-    };
-    **input = Plan { node, columns };
 }

@@ -3,7 +3,7 @@
 //! Applications select an order with `ORDER BY CASE WHEN 'a' = 'a' THEN x END, CASE WHEN 'a' = 'b' THEN y END`.
 
 use super::predicate::{is_constant_per_execution, is_fixed};
-use super::{shape, simplify};
+use super::simplify;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, references, walk};
 
 /// Resolves the leading constant conditions of each `CASE` in an expression, without entering subqueries.
@@ -53,18 +53,11 @@ pub(crate) fn is_empty(plan: &Plan, rejects: &mut dyn FnMut(&Expr) -> bool) -> b
         PlanNode::Aggregate { input, grouping_sets, .. } => {
             grouping_sets.iter().all(|set| !set.is_empty()) && is_empty(input, rejects)
         }
-        PlanNode::Filter { input, .. }
-        | PlanNode::Project { input, .. }
-        | PlanNode::ProjectSet { input, .. }
-        | PlanNode::Window { input, .. }
-        | PlanNode::Sort { input, .. }
-        | PlanNode::Limit { input, .. }
-        | PlanNode::Distinct { input, .. }
-        | PlanNode::With { body: input, .. }
+        PlanNode::With { body: input, .. }
         | PlanNode::Join { left: input, kind: JoinKind::Left | JoinKind::Anti, .. } => {
             is_empty(input, rejects)
         }
-        _ => false,
+        node => node.input().is_some_and(|input| is_empty(input, rejects)),
     }
 }
 
@@ -79,7 +72,7 @@ pub(super) fn drop_sort_keys(plan: &mut Plan) {
     if keys.is_empty()
         && let PlanNode::Sort { input, .. } = &mut plan.node
     {
-        plan.node = shape::take(input).node;
+        plan.node = input.take().node;
     }
 }
 

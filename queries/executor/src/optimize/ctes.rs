@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::estimate;
-use super::shape::take;
 use crate::budget::PlanningBudget;
 use crate::plan::{Inlining, Plan, PlanNode, references, size, walk};
 
@@ -40,7 +39,7 @@ pub(super) fn inline(plan: &mut Plan, budget: &PlanningBudget) {
         }
     }
     if ctes.is_empty() {
-        plan.node = take(body).node;
+        plan.node = body.take().node;
     }
 }
 
@@ -78,8 +77,7 @@ fn inline_one(
         Inlining::Always => true,
     };
     // Copies of a nested `WITH` clause would share the numbers of its CTEs.
-    let mut defines_ctes = false;
-    walk::each_plan(cte, &mut |it| defines_ctes |= matches!(it.node, PlanNode::With { .. }));
+    let defines_ctes = walk::any_node(cte, |it| matches!(it, PlanNode::With { .. }));
     if !is_wanted
         || matches!(cte.node, PlanNode::RecursiveUnion { .. })
         || (reads > 1 && (defines_ctes || size::of_plan(cte) > COPIED_CTE_NODES_MAX))

@@ -4,6 +4,7 @@ use rotabase_values::functions::{ScalarFunction, resolve_operator};
 use rotabase_values::{Datum, PgType};
 
 use super::copying::may_repeat_in_key;
+use super::predicate::call;
 use crate::budget::PlanningBudget;
 use crate::ctid::{CTID, ROW_KEY, ROW_KEYS};
 use crate::plan::{Call, Expr};
@@ -105,9 +106,10 @@ fn compared(
     match (function.name, turned) {
         ("tideq", _) => {
             let equal = |(number, column): (usize, &Expr)| {
-                let (function, ty) = (equality(column.ty())?, PgType::Bool);
-                let arguments = vec![column.clone(), field(place, value, number)];
-                Some(Expr::Call(Call { function, arguments, ty, position: None }))
+                Some(call(
+                    equality(column.ty())?,
+                    vec![column.clone(), field(place, value, number)],
+                ))
             };
             place.key.iter().enumerate().map(equal).collect()
         }
@@ -119,10 +121,8 @@ fn compared(
 
 /// Returns an expression for key column `number` of the row whose `ctid` is `value`.
 fn field(place: &Ctid<'_>, value: &Expr, number: usize) -> Expr {
-    let arguments = vec![place.table.clone(), value.clone()];
-    let key = Call { function: &ROW_KEY, arguments, ty: PgType::Record, position: None };
-    let ty = place.key[number].ty();
-    Expr::Field { record: Box::new(Expr::Call(key)), field: number, ty }
+    let record = Box::new(call(&ROW_KEY, vec![place.table.clone(), value.clone()]));
+    Expr::Field { record, field: number, ty: place.key[number].ty() }
 }
 
 fn equality(ty: PgType) -> Option<&'static ScalarFunction> {

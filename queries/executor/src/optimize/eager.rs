@@ -73,7 +73,7 @@ impl Split {
         let keys: Vec<usize> = references::columns(on).split_off(&width).into_iter().collect();
         let first_stage =
             keys.iter().map(|it| Expr::Column(it - width, input.columns[*it].ty)).collect();
-        let outputs = shape::columns_of(plan).into_iter().take(group.len()).collect();
+        let outputs = plan.row().into_iter().take(group.len()).collect();
         let mut split =
             Self { keys, group: first_stage, partial: Vec::new(), combining: Vec::new(), outputs };
         for call in aggregates {
@@ -136,7 +136,7 @@ impl Split {
         let Self { keys, group: first_group, partial, combining, outputs } = self;
         let columns = Arc::clone(&plan.columns);
         let PlanNode::Aggregate { input, group, .. } = &mut plan.node else { return };
-        let PlanNode::Join { left, right, mut on, .. } = shape::take(input).node else { return };
+        let PlanNode::Join { left, right, mut on, .. } = input.take().node else { return };
         let width = left.columns.len();
         if let Some(on) = &mut on {
             references::renumber(on, &|it| {
@@ -150,8 +150,7 @@ impl Split {
             on,
             false,
         );
-        *plan =
-            shape::project(aggregation(join, std::mem::take(group), combining), outputs, columns);
+        *plan = aggregation(join, std::mem::take(group), combining).project(outputs, columns);
     }
 }
 

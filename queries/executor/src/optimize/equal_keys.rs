@@ -1,7 +1,7 @@
 //! Replaces the sort keys of an inner join with equal cached columns, so that one scan can supply the order.
 
 use super::predicate::Compared;
-use super::{pushdown, shape};
+use super::pushdown;
 use crate::budget::PlanningBudget;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, SortKey, references, walk};
 
@@ -60,5 +60,5 @@ fn reject_nulls(join: &mut Plan, column: &Expr, budget: &PlanningBudget) {
         None => (&mut **left, column),
     };
     let condition = Expr::IsNotNull(Box::new(Expr::Column(column, ty)));
-    *input = pushdown::push(shape::take(input), vec![condition], budget);
+    *input = pushdown::push(input.take(), vec![condition], budget);
 }

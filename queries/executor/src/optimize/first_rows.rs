@@ -135,7 +135,7 @@ fn keys_of_input(operator: &Plan, keys: &[SortKey]) -> Vec<SortKey> {
             };
             // Without a sort, any complete partitions will do.
             let any_order =
-                calls.iter().flat_map(|it| &it.partition).take(1).cloned().map(ascending);
+                calls.iter().flat_map(|it| &it.partition).take(1).cloned().map(SortKey::ascending);
             let keys = if keys.is_empty() { any_order.collect() } else { keys.to_vec() };
             let shared =
                 keys.into_iter().take_while(|key| calls.iter().all(|it| partitions_by(it, key)));
@@ -170,14 +170,14 @@ fn below_rank_bound<'p>(
     // No rank satisfies a null or negative bound. `LIMIT` would ignore the former and reject the latter.
     let inputs = vec![cast(bound.right.clone(), PgType::Int8)?, shape::bigint(0)];
     let count = Expr::Extreme { inputs, greatest: true, ty: PgType::Int8 };
-    let keys = vec![ascending(bound.left.clone())];
+    let keys = vec![SortKey::ascending(bound.left.clone())];
     let first = FirstRows { keys, count, wanted: estimate::row_count(bound.right) };
     first.streamed(window, budget).map(|streamed| (&mut **window, streamed))
 }
 
 /// Whether an expression over the rows of a window is the result of `row_number` or `rank`.
 fn is_rank(expr: &Expr, input: &Plan, calls: &[WindowCall]) -> bool {
-    let call = column(expr).and_then(|it| calls.get(it.checked_sub(input.columns.len())?));
+    let call = expr.column().and_then(|it| calls.get(it.checked_sub(input.columns.len())?));
     matches!(call.and_then(|it| it.function.kind()), Some(WindowKind::RowNumber | WindowKind::Rank))
 }
 
@@ -234,13 +234,11 @@ fn literal_integer(expr: &Expr) -> Option<i64> {
 
 /// Returns the first input of a chain of left joins, or else the plan itself.
 fn leftmost(plan: &mut Plan) -> &mut Plan {
-    match plan {
-        Plan { node: PlanNode::Join { kind: JoinKind::Left, .. }, .. } => {
-            let PlanNode::Join { left, .. } = &mut plan.node else { unreachable!("matched above") };
-            leftmost(left)
-        }
-        _ => plan,
+    if !matches!(plan.node, PlanNode::Join { kind: JoinKind::Left, .. }) {
+        return plan;
     }
+    let PlanNode::Join { left, .. } = &mut plan.node else { unreachable!("matched above") };
+    leftmost(left)
 }
 
 /// Returns the number of leading keys that two orders have in common.
@@ -250,10 +248,6 @@ fn shared_keys(left: &[SortKey], right: &[SortKey]) -> usize {
             && (left.descending, left.nulls_first) == (right.descending, right.nulls_first)
     };
     left.iter().zip(right).take_while(is_same).count()
-}
-
-fn ascending(expression: Expr) -> SortKey {
-    SortKey { expression, descending: false, nulls_first: false }
 }
 
 /// Whether an expression is an integer constant or parameter, whose evaluation cannot fail.
@@ -303,7 +297,7 @@ impl FirstRows {
             call.partition
                 .iter()
                 .cloned()
-                .map(ascending)
+                .map(SortKey::ascending)
                 .chain(call.order.iter().cloned())
                 .collect()
         };
@@ -356,7 +350,7 @@ impl FirstRows {
         let mut reduced = grouping.clone();
         let PlanNode::Aggregate { input, .. } = &mut reduced.node else { return None };
         let table = leftmost(input);
-        let grouped: BTreeSet<usize> = group.iter().map(column).collect::<Option<_>>()?;
+        let grouped: BTreeSet<usize> = group.iter().map(Expr::column).collect::<Option<_>>()?;
         if grouped.iter().any(|it| *it >= table.columns.len())
             || !unique::has_primary_key(table, &grouped)
         {
@@ -371,7 +365,7 @@ impl FirstRows {
             return None;
         }
 
-        let sorted = shape::wrap(shape::take(table), |input| PlanNode::Sort { input, keys });
+        let sorted = shape::sort(table.take(), keys);
         *table = if is_exact {
             shape::limit(sorted, first.count)
         } else {
@@ -383,7 +377,7 @@ impl FirstRows {
     /// Limits a plan that is sorted by `ties` to the first rows, and those that tie with the last one.
     fn limit(&self, plan: Plan, ties: Vec<SortKey>) -> Plan {
         let (limit, ties) = (Some(self.count.clone()), Some(ties));
-        shape::wrap(plan, |input| PlanNode::Limit { input, limit, offset: None, ties })
+        plan.wrap(|input| PlanNode::Limit { input, limit, offset: None, ties })
     }
 
     /// Returns a plan that starts with the first distinct rows of `input`, if those are found among few rows.
@@ -391,13 +385,13 @@ impl FirstRows {
         if !may_reorder(input, budget) {
             return None;
         }
-        let (all, columns) = (estimate::of(input, OuterRows::NONE), shape::columns_of(input));
+        let (all, columns) = (estimate::of(input, OuterRows::NONE), input.row());
         let groups = estimate::distinct_values(all.clone(), &columns).rows;
-        let distinct = |plan, on| shape::wrap(plan, |input| PlanNode::Distinct { input, on });
+        let distinct = |plan: Plan, on| plan.wrap(|input| PlanNode::Distinct { input, on });
         if self.keys.is_empty() {
             // The second branch runs only if the first one lacks enough distinct rows.
             let left = Box::new(shape::limit(input.clone(), shape::bigint(TRIED_ROWS.into())));
-            let both = shape::wrap(distinct(input.clone(), None), |right| PlanNode::SetOperation {
+            let both = distinct(input.clone(), None).wrap(|right| PlanNode::SetOperation {
                 kind: SetOperationKind::Union,
                 all: true,
                 left,
@@ -411,7 +405,7 @@ impl FirstRows {
             return None;
         }
         let is_key = |it: &Expr| self.keys.iter().any(|key| is_same_column(&key.expression, it));
-        let others = columns.iter().filter(|it| !is_key(it)).cloned().map(ascending);
+        let others = columns.iter().filter(|it| !is_key(it)).cloned().map(SortKey::ascending);
         let keys: Vec<SortKey> = self.keys.iter().cloned().chain(others).collect();
         let ordered = in_order(input, &keys, self.wanted * all.rows / groups, budget)?;
         Some(shape::limit(distinct(ordered, Some(columns)), self.count.clone()))
@@ -449,7 +443,7 @@ impl FirstRows {
         let conditions = self.keys.iter().map(equality).collect::<Option<Vec<_>>>()?;
         let on = Some(self.expressions());
         let ordered = in_order(input, &self.keys, rows, budget)?;
-        let distinct = shape::wrap(ordered, |input| PlanNode::Distinct { input, on });
+        let distinct = ordered.wrap(|input| PlanNode::Distinct { input, on });
         let first = shape::limit(distinct, self.count);
         let mut lookup = input.clone();
         references::add_levels(&mut lookup, 1);
@@ -463,8 +457,8 @@ impl FirstRows {
             return None;
         }
         let join = shape::join(first, lookup, JoinKind::Inner, None, true);
-        let found = shape::columns_of(&join).split_off(input.columns.len());
-        Some(shape::project(join, found, Arc::clone(&input.columns)))
+        let found = join.row().split_off(input.columns.len());
+        Some(join.project(found, Arc::clone(&input.columns)))
     }
 
     fn expressions(&self) -> Vec<Expr> {
@@ -495,12 +489,11 @@ fn may_reorder(plan: &Plan, budget: &PlanningBudget) -> bool {
 
 /// Returns a plan that produces the first `rows` rows of `plan` in the order of `keys` without reading the others.
 fn in_order(plan: &Plan, keys: &[SortKey], rows: f64, budget: &PlanningBudget) -> Option<Plan> {
-    let sorted =
-        || shape::wrap(plan.clone(), |input| PlanNode::Sort { input, keys: keys.to_vec() });
+    let sorted = || shape::sort(plan.clone(), keys.to_vec());
     match &plan.node {
         PlanNode::Scan { relation, columns, .. } => {
             let is_searchable = |key: &SortKey| {
-                column(&key.expression).and_then(|it| Search::column(columns, it)).is_some()
+                key.expression.column().and_then(|it| Search::column(columns, it)).is_some()
             };
             (relation.keeps_columns(columns) && keys.iter().all(is_searchable)).then(sorted)
         }
@@ -508,7 +501,7 @@ fn in_order(plan: &Plan, keys: &[SortKey], rows: f64, budget: &PlanningBudget) -
             let below =
                 Some(leading_columns(keys, expressions)).filter(|it| it.len() == keys.len());
             let ordered = in_order(input, &below?, rows, budget)?;
-            Some(shape::project(ordered, expressions.clone(), Arc::clone(&plan.columns)))
+            Some(ordered.project(expressions.clone(), Arc::clone(&plan.columns)))
         }
         _ => ordered_join::in_order(&sorted(), rows, budget),
     }
@@ -530,8 +523,8 @@ fn below_projections(plan: &mut Plan, keys: Vec<SortKey>) -> Option<(&mut Plan, 
 /// Rewrites `keys` over the input of `expressions`, up to the first key that is not a column of that input.
 fn leading_columns(keys: &[SortKey], expressions: &[Expr]) -> Vec<SortKey> {
     let below = |key: &SortKey| {
-        let expression = expressions.get(column(&key.expression)?)?;
-        column(expression).map(|_| SortKey { expression: expression.clone(), ..*key })
+        let expression = expressions.get(key.expression.column()?)?;
+        expression.column().map(|_| SortKey { expression: expression.clone(), ..*key })
     };
     keys.iter().map_while(below).collect()
 }
@@ -557,10 +550,6 @@ fn is_never_null(plan: &Plan, expr: &Expr) -> bool {
     }
 }
 
-fn column(expr: &Expr) -> Option<usize> {
-    references::column_at(expr, 0).map(|(column, _)| column)
-}
-
 fn is_same_column(left: &Expr, right: &Expr) -> bool {
-    column(left).is_some_and(|left| Some(left) == column(right))
+    left.column().is_some() && left.column() == right.column()
 }

@@ -8,22 +8,19 @@ use rotabase_values::{ArrayValue, Datum, PgType};
 use crate::plan::{Expr, Plan, PlanNode, walk};
 
 /// The grouping sets of an aggregation, and the column that holds each row's set number if there are several sets.
-struct Sets<'a> {
-    sets: &'a [Vec<usize>],
+struct Sets {
+    sets: Vec<Vec<usize>>,
     column: Option<usize>,
 }
 
 /// Replaces every `GROUPING(..)` of a plan.
 pub(super) fn lower(plan: &mut Plan) {
     walk::inputs_mut(&mut plan.node, &mut |input, _| lower(input));
-    let sets = source(&plan.node).map(|sets| (sets.sets.to_vec(), sets.column));
-    walk::expressions_mut(&mut plan.node, &mut |expr| {
-        let sets = sets.as_ref().map(|(sets, column)| Sets { sets, column: *column });
-        lower_expression(expr, sets.as_ref());
-    });
+    let sets = source(&plan.node);
+    walk::expressions_mut(&mut plan.node, &mut |expr| lower_expression(expr, sets.as_ref()));
 }
 
-fn lower_expression(expr: &mut Expr, sets: Option<&Sets<'_>>) {
+fn lower_expression(expr: &mut Expr, sets: Option<&Sets>) {
     walk::parts_mut(expr, &mut |part| lower_expression(part, sets));
     match expr {
         Expr::Subquery(subquery) => lower(&mut subquery.plan),
@@ -33,21 +30,11 @@ fn lower_expression(expr: &mut Expr, sets: Option<&Sets<'_>>) {
 }
 
 /// Returns the grouping sets of the aggregation that feeds `node`, if any.
-fn source(node: &PlanNode) -> Option<Sets<'_>> {
-    let (PlanNode::Filter { input, .. }
-    | PlanNode::Project { input, .. }
-    | PlanNode::ProjectSet { input, .. }
-    | PlanNode::Window { input, .. }
-    | PlanNode::Sort { input, .. }
-    | PlanNode::Limit { input, .. }
-    | PlanNode::Distinct { input, .. }) = node
-    else {
-        return None;
-    };
-    match &input.node {
+fn source(node: &PlanNode) -> Option<Sets> {
+    match &node.input()?.node {
         PlanNode::Aggregate { group, grouping_sets, aggregates, .. } => {
             let column = (grouping_sets.len() > 1).then(|| group.len() + aggregates.len());
-            Some(Sets { sets: grouping_sets, column })
+            Some(Sets { sets: grouping_sets.clone(), column })
         }
         // Projections between a `GROUPING` and its aggregation only append columns to the row.
         other => source(other),
@@ -56,7 +43,7 @@ fn source(node: &PlanNode) -> Option<Sets<'_>> {
 
 /// Builds the replacement for a `GROUPING` call: a constant for one grouping set, and otherwise a zero-based array of
 /// masks indexed by the set number.
-fn mask(places: &[usize], sets: Option<&Sets<'_>>) -> Expr {
+fn mask(places: &[usize], sets: Option<&Sets>) -> Expr {
     let Some(sets) = sets else { return Expr::Literal(Datum::Int4(0), PgType::Int4) };
     let masks = sets.sets.iter().map(|set| {
         let bits =

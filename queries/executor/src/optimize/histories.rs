@@ -81,5 +81,5 @@ pub(crate) fn whole(lookup: &Plan, filter: Option<Expr>) -> Option<Plan> {
     let Some(at) = columns.iter().position(|it| *it == version) else { return Some(whole) };
     let expression = Expr::Column(at, schema.columns[version].ty);
     let keys = vec![SortKey { expression, descending: backward, nulls_first: false }];
-    Some(shape::wrap(whole, |input| PlanNode::Sort { input, keys }))
+    Some(shape::sort(whole, keys))
 }

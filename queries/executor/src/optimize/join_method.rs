@@ -199,7 +199,7 @@ fn use_cheapest_method(
         JoinKind::Inner => {
             let for_left =
                 || lateral_conditions(conditions.iter().copied(), &|it| Side::left_of(width, it));
-            attempt.plan(for_left, limit, budget).map(|lookup| (shape::take(right), lookup))
+            attempt.plan(for_left, limit, budget).map(|lookup| (right.take(), lookup))
         }
         JoinKind::Semi => look_up_distinct_keys(&attempt, right, &conditions, limit, budget),
         _ => None,
@@ -208,10 +208,10 @@ fn use_cheapest_method(
         let outer_width = outer.columns.len();
         let mut swapped = shape::join(outer, lookup.plan, JoinKind::Inner, None, true);
         walk::inputs_mut(&mut swapped.node, &mut |input, _| visit(input, None, budget));
-        let mut expressions = shape::columns_of(&swapped);
+        let mut expressions = swapped.row();
         expressions.rotate_left(outer_width);
         expressions.truncate(plan.columns.len());
-        *plan = shape::project(swapped, expressions, Arc::clone(&plan.columns));
+        *plan = swapped.project(expressions, Arc::clone(&plan.columns));
         return true;
     }
     if let Some(lookup) = forward {
@@ -258,8 +258,8 @@ fn look_up_distinct_keys(
         budget,
     )?;
     let columns = shape::unnamed(keys.iter().map(Expr::ty));
-    let keys = shape::project(shape::take(right), keys, columns);
-    Some((shape::wrap(keys, |input| PlanNode::Distinct { input, on: None }), lookup))
+    let keys = right.take().project(keys, columns);
+    Some((keys.wrap(|input| PlanNode::Distinct { input, on: None }), lookup))
 }
 
 /// Makes the choices after which no condition can be pushed into a plan any more, and continues with its subqueries.

@@ -95,10 +95,7 @@ pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) 
     let columns = Arc::clone(&plan.columns);
     let mut graph = Graph::default();
     let outputs = graph.flatten(plan, budget);
-    for mut condition in conditions {
-        references::substitute(&mut condition, &outputs);
-        graph.conditions.push(condition);
-    }
+    graph.conditions.extend(substituted(conditions, &outputs));
     simplify::sort(&mut graph.conditions);
     graph.derive_conditions(budget);
     let (joined, rest) = graph.join(budget);
@@ -110,11 +107,10 @@ pub(super) fn order(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) 
     };
     let outputs: Vec<Expr> = outputs.into_iter().map(renumbered).collect();
     let plan = shape::filter(joined.plan, rest.into_iter().map(renumbered).collect());
-    let in_place = |(place, output): (usize, &Expr)| matches!(output, Expr::Column(column, _) if *column == place);
-    if outputs.len() == plan.columns.len() && outputs.iter().enumerate().all(in_place) {
+    if shape::is_identity(&outputs, &plan) {
         return Plan { node: plan.node, columns };
     }
-    Plan { node: PlanNode::Project { input: Box::new(plan), expressions: outputs }, columns }
+    plan.project(outputs, columns)
 }
 
 impl Graph {
@@ -127,27 +123,16 @@ impl Graph {
             {
                 let mut outputs = self.flatten(*left, budget);
                 outputs.extend(self.flatten(*right, budget));
-                for mut condition in on.map_or_default(walk::conjuncts) {
-                    references::substitute(&mut condition, &outputs);
-                    self.conditions.push(condition);
-                }
+                self.conditions.extend(substituted(on.map_or_default(walk::conjuncts), &outputs));
                 outputs
             }
             PlanNode::Filter { input, predicate } if references::is_repeatable(&predicate) => {
                 let outputs = self.flatten(*input, budget);
-                for mut condition in walk::conjuncts(predicate) {
-                    references::substitute(&mut condition, &outputs);
-                    self.conditions.push(condition);
-                }
+                self.conditions.extend(substituted(walk::conjuncts(predicate), &outputs));
                 outputs
             }
             PlanNode::Project { input, expressions } if only_picks(&expressions) => {
-                let outputs = self.flatten(*input, budget);
-                let picked = expressions.into_iter().map(|mut expression| {
-                    references::substitute(&mut expression, &outputs);
-                    expression
-                });
-                picked.collect()
+                substituted(expressions, &self.flatten(*input, budget))
             }
             node => self.add(Plan { node, columns: plan.columns }),
         }
@@ -163,12 +148,8 @@ impl Graph {
     fn add(&mut self, plan: Plan) -> Vec<Expr> {
         let start = self.width;
         self.width += plan.columns.len();
-        let outputs = plan
-            .columns
-            .iter()
-            .enumerate()
-            .map(|(place, column)| Expr::Column(start + place, column.ty))
-            .collect();
+        let outputs =
+            (start..).zip(&*plan.columns).map(|(at, it)| Expr::Column(at, it.ty)).collect();
         self.starts.push(start);
         self.inputs.push(plan);
         outputs
@@ -234,6 +215,14 @@ impl Graph {
         let steps = search.cheapest_order(budget);
         (search.build(steps), rest)
     }
+}
+
+/// Replaces the column references of `expressions` with `columns`.
+fn substituted(mut expressions: Vec<Expr>, columns: &[Expr]) -> Vec<Expr> {
+    for expression in &mut expressions {
+        references::substitute(expression, columns);
+    }
+    expressions
 }
 
 /// Returns whether a projection only selects columns, so that it can be flattened.
@@ -330,7 +319,7 @@ impl Search {
             let Input { plan, start, .. } = &mut self.inputs[input];
             let next = Joined {
                 columns: (*start..*start + plan.columns.len()).collect(),
-                plan: shape::take(plan),
+                plan: plan.take(),
             };
             let take =
                 |it: usize| std::mem::replace(&mut self.conditions[it].0, Expr::And(Vec::new()));

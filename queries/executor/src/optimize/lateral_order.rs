@@ -75,7 +75,7 @@ pub(super) fn reordered(join: &Plan, conditions: &[Expr], budget: &PlanningBudge
     let conditions = tree.conditions.iter().map(|(it, start)| renumbered(it, *start, &positions));
     let plan = shape::filter(product(&inputs)?, conditions.flat_map(walk::conjuncts).collect());
     let outputs = positions.values().zip(&*join.columns).map(|(at, it)| Expr::Column(*at, it.ty));
-    Some(shape::project(plan, outputs.collect(), Arc::clone(&join.columns)))
+    Some(plan.project(outputs.collect(), Arc::clone(&join.columns)))
 }
 
 /// Whether a join tree has a lateral join with an inner join on its left.

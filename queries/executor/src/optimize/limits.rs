@@ -52,17 +52,17 @@ fn limit_sort(plan: &mut Plan, rows: &ConsumedRows, depth: usize, budget: &Plann
         input.node =
             PlanNode::SetOperation { kind: SetOperationKind::Union, all: true, left, right };
     }
-    let columns = keys.iter().map(|key| references::column_at(&key.expression, 0));
+    let columns = keys.iter().map(|key| key.expression.column());
     let Some(columns) = columns.collect::<Option<Vec<_>>>() else { return };
     let keep_first_rows = |input: &mut Plan| {
-        let mut sorted = sorted(shape::take(input), keys);
+        let mut sorted = sorted(input.take(), keys);
         limit_sort(&mut sorted, rows, depth - 1, budget);
         *input = shape::limit(sorted, rows.count.clone());
     };
     match &mut input.node {
         // Each left row yields at least one row, so the first rows of the join come from the first left rows.
         PlanNode::Join { left, right, kind: JoinKind::Left, on, .. }
-            if columns.iter().all(|(column, _)| *column < left.columns.len())
+            if columns.iter().all(|column| *column < left.columns.len())
                 && on.iter().all(references::is_repeatable)
                 && references::is_repeatable_plan(right) =>
         {
@@ -78,7 +78,7 @@ fn limit_sort(plan: &mut Plan, rows: &ConsumedRows, depth: usize, budget: &Plann
 
 /// Sorts a plan by those `keys` that are not constant in it, as the label of a union's branch is.
 fn sorted(plan: Plan, keys: &[SortKey]) -> Plan {
-    let mut sorted = shape::wrap(plan, |input| PlanNode::Sort { input, keys: keys.to_vec() });
+    let mut sorted = shape::sort(plan, keys.to_vec());
     constants::drop_sort_keys(&mut sorted);
     sorted
 }
@@ -98,7 +98,7 @@ fn split_union(plan: &mut Plan, keys: &[SortKey], budget: &PlanningBudget) -> Op
     let with_branch = |is_left: bool| {
         let mut copy = plan.clone();
         let union = union_of(&mut copy, key)?;
-        let PlanNode::SetOperation { left, right, .. } = shape::take(union).node else {
+        let PlanNode::SetOperation { left, right, .. } = union.take().node else {
             return None;
         };
         *union = *if is_left { left } else { right };
@@ -143,14 +143,13 @@ fn postpone_projection(plan: &mut Plan) {
     let PlanNode::Sort { input, keys } = &mut plan.node else { return };
     let PlanNode::Project { input: below, expressions } = &mut input.node else { return };
     let key = |key: &SortKey| {
-        let expression = expressions.get(references::column_at(&key.expression, 0)?.0)?;
-        matches!(expression, Expr::Column(..))
-            .then(|| SortKey { expression: expression.clone(), ..*key })
+        let expression = expressions.get(key.expression.column()?)?;
+        expression.column().map(|_| SortKey { expression: expression.clone(), ..*key })
     };
     let Some(keys) = keys.iter().map(key).collect::<Option<Vec<_>>>() else { return };
     if expressions.iter().all(references::is_repeatable) {
-        let sorted = shape::wrap(shape::take(below), |input| PlanNode::Sort { input, keys });
-        *plan = shape::project(sorted, std::mem::take(expressions), Arc::clone(&plan.columns));
+        let sorted = shape::sort(below.take(), keys);
+        *plan = sorted.project(std::mem::take(expressions), Arc::clone(&plan.columns));
     }
 }
 

@@ -60,7 +60,6 @@ pub(crate) use relations::relations_read;
 pub use relations::{StatisticsVersions, relations};
 pub use restrictions::ScanRestrictions;
 use rotabase_values::error::Result;
-use shape::take;
 
 use crate::budget::PlanningBudget;
 use crate::plan::{Plan, PlanNode, size, walk};
@@ -121,19 +120,22 @@ fn rewrite(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     plan = unnest::unnest(plan, budget);
     ctes::inline(&mut plan, budget);
     rewrite_subqueries(&mut plan, budget);
-    let plan = pushdown::push(plan, Vec::new(), budget);
-    if budget.is_interrupted() { plan } else { prune::prune_root(plan) }
+    let mut plan = pushdown::push(plan, Vec::new(), budget);
+    if !budget.is_interrupted() {
+        prune::prune_root(&mut plan);
+    }
+    plan
 }
 
 /// Rewrites the plan of each subquery and CTE independently.
 fn rewrite_subqueries(plan: &mut Plan, budget: &PlanningBudget) {
-    walk::subqueries_mut(&mut plan.node, &mut |it| rewrite_in_place(&mut it.plan, budget));
+    walk::subqueries_mut(&mut plan.node, &mut |it| it.plan = rewrite(it.plan.take(), budget));
     if let PlanNode::With { ctes, body } = &mut plan.node {
         let mut sizes = BTreeMap::new();
         for (number, cte) in ctes {
             let cte = std::sync::Arc::make_mut(cte);
             ctes::note_sizes(cte, &sizes);
-            rewrite_in_place(cte, budget);
+            *cte = rewrite(cte.take(), budget);
             sizes.insert(*number, estimate::rows(cte));
         }
         ctes::note_sizes(body, &sizes);
@@ -141,8 +143,4 @@ fn rewrite_subqueries(plan: &mut Plan, budget: &PlanningBudget) {
         return;
     }
     walk::inputs_mut(&mut plan.node, &mut |input, _| rewrite_subqueries(input, budget));
-}
-
-fn rewrite_in_place(plan: &mut Plan, budget: &PlanningBudget) {
-    *plan = rewrite(take(plan), budget);
 }

@@ -61,7 +61,7 @@ impl<'e> Chain<'e> {
 
     /// Returns the column that the chain starts from, if its base is one.
     pub(super) fn column(&self) -> Option<usize> {
-        references::column_at(self.base, 0).map(|(column, _)| column)
+        self.base.column()
     }
 }
 
@@ -173,7 +173,7 @@ fn add(end: End, bound: Expr, amount: Expr, negated: bool) -> Expr {
         (_, false) => SUMS.at(end),
         (_, true) => DIFFERENCES.at(end),
     };
-    Expr::Call(Call { function, arguments: vec![bound, amount], ty, position: None })
+    Expr::call(function, vec![bound, amount], ty)
 }
 
 fn microseconds(microseconds: i64) -> Expr {

@@ -147,14 +147,14 @@ impl<'p> NeighbourLookup<'p> {
         scan.columns = scan.columns.iter().chain(&*added).cloned().collect();
         // The order column is never null, so its neighbour shows whether there is a row.
         arguments.extend((kind == JoinKind::Inner).then_some(self.order));
-        let inputs = shape::columns_of(&scan);
+        let inputs = scan.row();
         let calls: Vec<WindowCall> =
             arguments.iter().map(|it| self.call(&inputs, *it)).collect::<Option<_>>()?;
         let results = shape::unnamed(calls.iter().map(|call| call.ty));
         let columns: Vec<_> = scan.columns.iter().chain(&*results).cloned().collect();
         let node = PlanNode::Window { input: Box::new(scan), calls, sorted_keys: None };
         let window = Plan::new(node, columns);
-        let mut neighbours = shape::columns_of(&window).split_off(inputs.len());
+        let mut neighbours = window.row().split_off(inputs.len());
         if kind == JoinKind::Inner {
             conditions.extend(neighbours.pop().map(|it| Expr::IsNotNull(Box::new(it))));
         }
@@ -172,12 +172,8 @@ impl<'p> NeighbourLookup<'p> {
                 };
             }
         }
-        let expressions = [shape::columns_of(self.left), neighbours].concat();
-        Some(shape::project(
-            shape::filter(window, conditions),
-            expressions,
-            Arc::clone(&join.columns),
-        ))
+        let expressions = [self.left.row(), neighbours].concat();
+        Some(shape::filter(window, conditions).project(expressions, Arc::clone(&join.columns)))
     }
 
     fn call(&self, inputs: &[Expr], argument: usize) -> Option<WindowCall> {
@@ -190,7 +186,7 @@ impl<'p> NeighbourLookup<'p> {
             arguments: vec![inputs[argument].clone()],
             filter: None,
             partition: vec![inputs[self.partition].clone()],
-            order: vec![SortKey { expression, descending: false, nulls_first: false }],
+            order: vec![SortKey::ascending(expression)],
             frame: Frame {
                 unit: FrameUnit::Range,
                 start: FrameBound::UnboundedPreceding,

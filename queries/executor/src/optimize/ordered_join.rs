@@ -39,7 +39,7 @@ pub(super) fn limit_by_leading_keys(plan: &mut Plan, budget: &PlanningBudget) {
     };
     if let PlanNode::Sort { input, keys } = &mut sort.node {
         limit_lookups(&mut ordered, keys.clone(), &rows.count);
-        **input = shape::wrap(ordered, |input| PlanNode::Limit {
+        **input = ordered.wrap(|input| PlanNode::Limit {
             input,
             limit: Some(rows.count),
             offset: None,
@@ -81,7 +81,7 @@ fn limit_lookups(plan: &mut Plan, mut keys: Vec<SortKey>, count: &Expr) {
 
             let mut count = count.clone();
             references::shift_out_references(&mut count);
-            let sorted = shape::wrap(shape::take(right), |input| PlanNode::Sort { input, keys });
+            let sorted = shape::sort(right.take(), keys);
             **right = shape::limit(sorted, count);
         }
         _ => {}
@@ -176,14 +176,14 @@ fn estimates(ordered: &Plan, sort: &Plan) -> [Estimate; 2] {
 /// the way into lookups.
 fn ordered(mut plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> Option<Plan> {
     equal_keys::prefer_cached(&mut plan, &mut keys, budget);
-    let columns = keys.iter().map(|key| Some(references::column_at(&key.expression, 0)?.0));
-    let columns: Vec<usize> = columns.collect::<Option<_>>()?;
+    let columns: Vec<usize> =
+        keys.iter().map(|key| key.expression.column()).collect::<Option<_>>()?;
     match &plan.node {
         PlanNode::Scan { columns: read, .. }
             if has_cached_columns(&plan)
                 && columns.iter().all(|column| Search::column(read, *column).is_some()) =>
         {
-            return Some(shape::wrap(plan, |input| PlanNode::Sort { input, keys }));
+            return Some(shape::sort(plan, keys));
         }
         PlanNode::Join { left, kind: JoinKind::Inner, lateral: false, .. }
             if !columns.is_empty()
@@ -199,7 +199,7 @@ fn ordered(mut plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> O
             for (key, column) in keys.iter_mut().zip(columns) {
                 key.expression = expressions[column].clone();
             }
-            Some(shape::project(ordered(*input, keys, budget)?, expressions, outputs))
+            Some(ordered(*input, keys, budget)?.project(expressions, outputs))
         }
         PlanNode::Filter { input, predicate } => {
             Some(shape::filter(ordered(*input, keys, budget)?, vec![predicate]))
@@ -211,7 +211,7 @@ fn ordered(mut plan: Plan, mut keys: Vec<SortKey>, budget: &PlanningBudget) -> O
             let width = left.columns.len();
             let left =
                 if kind == JoinKind::Inner && is_small_scan(&left) && has_cached_columns(&right) {
-                    shape::wrap(*left, |input| PlanNode::Sort { input, keys })
+                    shape::sort(*left, keys)
                 } else {
                     ordered(*left, keys, budget)?
                 };

@@ -164,7 +164,7 @@ pub(super) fn bounded(left: Expr, end: End, bound: Expr) -> Option<Expr> {
 
 /// Builds a call of a function whose result type is not polymorphic.
 pub(super) fn call(function: &'static ScalarFunction, arguments: Vec<Expr>) -> Expr {
-    Expr::Call(Call { function, arguments, ty: function.result, position: None })
+    Expr::call(function, arguments, function.result)
 }
 
 /// Builds a cast. Returns `None` unless the types are equal or one function converts between them.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{shape, unique};
+use crate::plan::references::is_repeatable;
 use crate::plan::{
     Expr, JoinKind, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind, references,
     walk,
@@ -14,27 +15,20 @@ use crate::plan::{
 type PrunedColumns = Vec<Option<usize>>;
 
 /// Prunes the intermediate results of a plan while keeping all of its output columns.
-pub(super) fn prune_root(plan: Plan) -> Plan {
-    let all = all_columns(&plan);
-    exactly(plan, &all)
-}
-
-fn all_columns(plan: &Plan) -> BTreeSet<usize> {
-    (0..plan.columns.len()).collect()
+pub(super) fn prune_root(plan: &mut Plan) {
+    exactly(plan, &(0..plan.columns.len()).collect());
 }
 
 /// Prunes a plan to exactly the `wanted` columns, adding a projection if necessary.
-fn exactly(plan: Plan, wanted: &BTreeSet<usize>) -> Plan {
-    let columns: Vec<OutputColumn> =
-        wanted.iter().map(|column| plan.columns[*column].clone()).collect();
-    let (plan, places) = prune(plan, wanted);
-    let kept: Vec<usize> = wanted.iter().map(|column| place(&places, *column)).collect();
-    if kept.len() == plan.columns.len() && kept.iter().enumerate().all(|(at, kept)| at == *kept) {
-        return Plan { node: plan.node, columns: columns.into() };
+fn exactly(plan: &mut Plan, wanted: &BTreeSet<usize>) {
+    let columns = wanted.iter().map(|column| plan.columns[*column].clone()).collect();
+    let places = prune(plan, wanted);
+    let kept = wanted.iter().map(|column| place(&places, *column));
+    let expressions: Vec<Expr> = kept.map(|at| Expr::Column(at, plan.columns[at].ty)).collect();
+    if !shape::is_identity(&expressions, plan) {
+        plan.node = PlanNode::Project { input: Box::new(plan.take()), expressions };
     }
-    let expressions =
-        kept.into_iter().map(|place| Expr::Column(place, plan.columns[place].ty)).collect();
-    Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, columns)
+    plan.columns = columns;
 }
 
 fn place(places: &PrunedColumns, column: usize) -> usize {
@@ -43,10 +37,6 @@ fn place(places: &PrunedColumns, column: usize) -> usize {
 
 fn renumber(expr: &mut Expr, places: &PrunedColumns) {
     references::renumber(expr, &|column| place(places, column));
-}
-
-fn identity(width: usize) -> PrunedColumns {
-    (0..width).map(Some).collect()
 }
 
 /// Returns the column mapping that results from keeping only the `kept` columns.
@@ -62,322 +52,183 @@ fn compacted(width: usize, kept: impl Fn(usize) -> bool) -> PrunedColumns {
 }
 
 /// Returns the columns that the mapping keeps.
-fn remaining(columns: &Arc<[OutputColumn]>, places: &PrunedColumns) -> Arc<[OutputColumn]> {
+fn remaining(columns: &[OutputColumn], places: &PrunedColumns) -> Arc<[OutputColumn]> {
     let left = columns.iter().zip(places).filter(|(_, place)| place.is_some());
     left.map(|(column, _)| column.clone()).collect()
 }
 
-/// Prunes a plan to a superset of the `wanted` columns, and returns it with its column mapping.
-fn prune(plan: Plan, wanted: &BTreeSet<usize>) -> (Plan, PrunedColumns) {
-    let Plan { node, columns } = plan;
-    match node {
-        PlanNode::Scan { relation, columns: read, access, mut filter, alias, defers_reads } => {
-            let mut needed = wanted.clone();
-            if let Some(filter) = &filter {
-                references::collect_columns(filter, &mut needed);
-            }
-            let places = compacted(read.len(), |column| needed.contains(&column));
-            if let Some(filter) = &mut filter {
+/// Removes the items whose entry in `places` is `None`.
+fn retain<T>(items: &mut Vec<T>, places: &[Option<usize>]) {
+    let mut places = places.iter();
+    items.retain(|_| places.next().is_some_and(Option::is_some));
+}
+
+/// Prunes a plan to a superset of the `wanted` columns, and returns its column mapping.
+fn prune(plan: &mut Plan, wanted: &BTreeSet<usize>) -> PrunedColumns {
+    let width = plan.columns.len();
+    let wanted_or =
+        |stays: &dyn Fn(usize) -> bool| compacted(width, |it| wanted.contains(&it) || stays(it));
+    let places = match &mut plan.node {
+        PlanNode::Scan { columns: read, filter, .. } => {
+            let tested = filter.as_ref().map_or_default(references::columns);
+            let places = wanted_or(&|column| tested.contains(&column));
+            if let Some(filter) = filter {
                 renumber(filter, &places);
             }
-            let read = read
-                .into_iter()
-                .enumerate()
-                .filter(|(at, _)| needed.contains(at))
-                .map(|(_, column)| column)
-                .collect();
-            let columns = remaining(&columns, &places);
-            let node =
-                PlanNode::Scan { relation, columns: read, access, filter, alias, defers_reads };
-            (Plan { node, columns }, places)
+            retain(read, &places);
+            places
         }
-        PlanNode::Values(rows) => values(rows, &columns, wanted),
-        PlanNode::Project { input, expressions } => project(*input, expressions, &columns, wanted),
-        PlanNode::Join { left, right, kind, on, lateral } => {
-            let sides = Sides { left: *left, right: *right, kind, on, lateral };
-            join(sides, &columns, wanted)
+        PlanNode::Values(rows) => {
+            let places = wanted_or(&|column| !rows.iter().all(|row| is_repeatable(&row[column])));
+            for row in rows {
+                retain(row, &places);
+            }
+            places
         }
-        PlanNode::Aggregate { .. } => aggregate(node, &columns, wanted),
-        PlanNode::Window { .. } => window(node, &columns, wanted),
-        PlanNode::ProjectSet { input, items } => project_set(*input, items, &columns, wanted),
-        PlanNode::Filter { .. }
+        PlanNode::Project { expressions, .. } => {
+            let places = wanted_or(&|column| !is_repeatable(&expressions[column]));
+            retain(expressions, &places);
+            prune_input(&mut plan.node, BTreeSet::new());
+            if let PlanNode::Project { input, expressions } = &mut plan.node
+                && shape::is_identity(expressions, input)
+            {
+                plan.node = input.take().node;
+            }
+            places
+        }
+        PlanNode::ProjectSet { items, .. } => {
+            // Set-returning functions determine the row count, so they stay even if their values are unused.
+            let places = wanted_or(&|column| match &items[column] {
+                ProjectSetItem::Set(_) => true,
+                ProjectSetItem::Expr(value) => !is_repeatable(value),
+            });
+            retain(items, &places);
+            prune_input(&mut plan.node, BTreeSet::new());
+            places
+        }
+        PlanNode::Aggregate { group, aggregates, .. } => {
+            let call = |column: usize| aggregates.get(column.checked_sub(group.len())?);
+            let places = wanted_or(&|column| {
+                call(column).is_none_or(|it| !it.arguments.iter().all(is_repeatable))
+            });
+            retain(aggregates, &places[group.len()..]);
+            prune_input(&mut plan.node, BTreeSet::new());
+            places
+        }
+        PlanNode::SetOperation { kind: SetOperationKind::Union, all: true, left, right } => {
+            exactly(left, wanted);
+            exactly(right, wanted);
+            wanted_or(&|_| false)
+        }
+        PlanNode::Join { .. } => return join(plan, wanted),
+        PlanNode::Window { .. } => return window(plan, wanted),
+        _ => return passing(plan, wanted),
+    };
+    plan.columns = remaining(&plan.columns, &places);
+    places
+}
+
+/// Prunes the only input of `node` to the `needed` columns and those that the node's expressions refer to. Returns the
+/// column mapping of that input.
+fn prune_input(node: &mut PlanNode, mut needed: BTreeSet<usize>) -> PrunedColumns {
+    walk::expressions(node, &mut |expr| references::collect_columns(expr, &mut needed));
+    let mut places = Vec::new();
+    walk::inputs_mut(node, &mut |input, _| places = prune(input, &needed));
+    walk::expressions_mut(node, &mut |expr| renumber(expr, &places));
+    places
+}
+
+/// Prunes a node that passes the columns of its input through, or that needs all of them.
+fn passing(plan: &mut Plan, wanted: &BTreeSet<usize>) -> PrunedColumns {
+    match &mut plan.node {
+        PlanNode::With { body, .. } => {
+            let places = prune(body, wanted);
+            plan.columns = Arc::clone(&body.columns);
+            places
+        }
+        node @ (PlanNode::Filter { .. }
         | PlanNode::Sort { .. }
         | PlanNode::Limit { .. }
-        | PlanNode::Distinct { .. } => passing(node, columns, wanted),
-        PlanNode::SetOperation { kind, all, left, right } => {
-            let wanted = if kind == SetOperationKind::Union && all {
-                wanted.clone()
-            } else {
-                (0..columns.len()).collect()
-            };
-            let places = compacted(columns.len(), |column| wanted.contains(&column));
-            let left = Box::new(exactly(*left, &wanted));
-            let right = Box::new(exactly(*right, &wanted));
-            let columns = remaining(&columns, &places);
-            (Plan { node: PlanNode::SetOperation { kind, all, left, right }, columns }, places)
+        | PlanNode::Distinct { on: Some(_), .. }) => {
+            let places = prune_input(node, wanted.clone());
+            plan.columns = Arc::clone(&node.input().expect("the node has one input").columns);
+            places
         }
-        PlanNode::With { ctes, body } => {
-            let (body, places) = prune(*body, wanted);
-            let columns = Arc::clone(&body.columns);
-            (Plan { node: PlanNode::With { ctes, body: Box::new(body) }, columns }, places)
-        }
-        PlanNode::RecursiveUnion { cte, start, step, distinct } => {
-            let start = Box::new(prune_root(*start));
-            let step = Box::new(prune_root(*step));
-            let places = identity(columns.len());
-            (
-                Plan { node: PlanNode::RecursiveUnion { cte, start, step, distinct }, columns },
-                places,
-            )
-        }
-        node @ (PlanNode::CteScan { .. } | PlanNode::FunctionScan { .. }) => {
-            let places = identity(columns.len());
-            (Plan { node, columns }, places)
+        node => {
+            walk::inputs_mut(node, &mut |input, _| prune_root(input));
+            (0..plan.columns.len()).map(Some).collect()
         }
     }
 }
 
-fn project(
-    input: Plan,
-    expressions: Vec<Expr>,
-    columns: &Arc<[OutputColumn]>,
-    wanted: &BTreeSet<usize>,
-) -> (Plan, PrunedColumns) {
-    let is_volatile = |column: usize| !references::is_repeatable(&expressions[column]);
-    let places =
-        compacted(expressions.len(), |column| wanted.contains(&column) || is_volatile(column));
-    let columns = remaining(columns, &places);
-    let kept = expressions.into_iter().zip(&places).filter(|(_, place)| place.is_some());
-    let mut expressions: Vec<Expr> = kept.map(|(expression, _)| expression).collect();
-    let mut needed = BTreeSet::new();
-    for expression in &expressions {
-        references::collect_columns(expression, &mut needed);
-    }
-    let (input, input_places) = prune(input, &needed);
-    for expression in &mut expressions {
-        renumber(expression, &input_places);
-    }
-    let in_place = |(at, expression): (usize, &Expr)| matches!(expression, Expr::Column(column, _) if *column == at);
-    if expressions.len() == input.columns.len() && expressions.iter().enumerate().all(in_place) {
-        return (Plan { node: input.node, columns }, places);
-    }
-    (Plan { node: PlanNode::Project { input: Box::new(input), expressions }, columns }, places)
+/// Replaces a plan with its first input, to which it only adds unwanted columns.
+fn replace_with(plan: &mut Plan, input: Plan, wanted: &BTreeSet<usize>) -> PrunedColumns {
+    let width = std::mem::replace(plan, input).columns.len();
+    let mut places = prune(plan, wanted);
+    places.resize(width, None);
+    places
 }
 
-fn values(
-    rows: Vec<Vec<Expr>>,
-    columns: &Arc<[OutputColumn]>,
-    wanted: &BTreeSet<usize>,
-) -> (Plan, PrunedColumns) {
-    let is_volatile =
-        |column: usize| !rows.iter().all(|row| references::is_repeatable(&row[column]));
-    let places = compacted(columns.len(), |column| wanted.contains(&column) || is_volatile(column));
-    let rows = rows.into_iter().map(|row| {
-        let kept = row.into_iter().zip(&places).filter(|(_, place)| place.is_some());
-        kept.map(|(value, _)| value).collect()
-    });
-    (Plan { node: PlanNode::Values(rows.collect()), columns: remaining(columns, &places) }, places)
-}
-
-fn project_set(
-    input: Plan,
-    items: Vec<ProjectSetItem>,
-    columns: &Arc<[OutputColumn]>,
-    wanted: &BTreeSet<usize>,
-) -> (Plan, PrunedColumns) {
-    // Set-returning functions determine the row count, so they stay even if their values are unused.
-    let stays = |column: usize| match &items[column] {
-        ProjectSetItem::Set(_) => true,
-        ProjectSetItem::Expr(value) => !references::is_repeatable(value),
-    };
-    let places = compacted(items.len(), |column| wanted.contains(&column) || stays(column));
-    let columns = remaining(columns, &places);
-    let kept = items.into_iter().zip(&places).filter(|(_, place)| place.is_some());
-    let items = kept.map(|(item, _)| item).collect();
-    let node = PlanNode::ProjectSet { input: Box::new(shape::nothing()), items };
-    (with_input(node, input, BTreeSet::new(), columns).0, places)
-}
-
-/// Attaches `input` to `node`, pruned to the `needed` columns and those that the node's expressions refer to. Returns
-/// the plan and the column mapping of `input`, not that of `node`.
-fn with_input(
-    mut node: PlanNode,
-    input: Plan,
-    mut needed: BTreeSet<usize>,
-    columns: Arc<[OutputColumn]>,
-) -> (Plan, PrunedColumns) {
-    walk::expressions(&node, &mut |expr| references::collect_columns(expr, &mut needed));
-    let (input, places) = prune(input, &needed);
-    walk::expressions_mut(&mut node, &mut |expr| renumber(expr, &places));
-    match &mut node {
-        PlanNode::ProjectSet { input: slot, .. }
-        | PlanNode::Filter { input: slot, .. }
-        | PlanNode::Aggregate { input: slot, .. }
-        | PlanNode::Window { input: slot, .. }
-        | PlanNode::Sort { input: slot, .. }
-        | PlanNode::Limit { input: slot, .. }
-        | PlanNode::Distinct { input: slot, .. } => **slot = input,
-        _ => {}
-    }
-    (Plan { node, columns }, places)
-}
-
-/// Prunes a node that passes its input columns through: a filter, sort, limit or `DISTINCT`.
-fn passing(
-    mut node: PlanNode,
-    columns: Arc<[OutputColumn]>,
-    wanted: &BTreeSet<usize>,
-) -> (Plan, PrunedColumns) {
-    let mut needed = wanted.clone();
-    let (PlanNode::Filter { input, .. }
-    | PlanNode::Sort { input, .. }
-    | PlanNode::Limit { input, .. }
-    | PlanNode::Distinct { input, .. }) = &mut node
-    else {
-        return (Plan { node, columns: Arc::clone(&columns) }, identity(columns.len()));
-    };
-    let input = shape::take(input);
-    if matches!(node, PlanNode::Distinct { on: None, .. }) {
-        needed = (0..columns.len()).collect();
-        let input = exactly(input, &needed);
-        let PlanNode::Distinct { input: slot, .. } = &mut node else {
-            unreachable!("matched above")
-        };
-        **slot = input;
-        let places = identity(columns.len());
-        return (Plan { node, columns }, places);
-    }
-    let (plan, places) = with_input(node, input, needed, columns);
-    let columns = match &plan.node {
-        PlanNode::Filter { input, .. }
-        | PlanNode::Sort { input, .. }
-        | PlanNode::Limit { input, .. }
-        | PlanNode::Distinct { input, .. } => Arc::clone(&input.columns),
-        _ => Arc::clone(&plan.columns),
-    };
-    (Plan { node: plan.node, columns }, places)
-}
-
-fn aggregate(
-    node: PlanNode,
-    columns: &Arc<[OutputColumn]>,
-    wanted: &BTreeSet<usize>,
-) -> (Plan, PrunedColumns) {
-    let PlanNode::Aggregate { input, group, grouping_sets, aggregates } = node else {
-        return (Plan { node, columns: Arc::clone(columns) }, identity(columns.len()));
-    };
-    let groups = group.len();
-    let calls = groups..groups + aggregates.len();
-    let is_volatile = |column: usize| {
-        !aggregates[column - groups].arguments.iter().all(references::is_repeatable)
-    };
-    let places = compacted(columns.len(), |column| {
-        wanted.contains(&column) || !calls.contains(&column) || is_volatile(column)
-    });
-    let kept =
-        aggregates.into_iter().zip(&places[calls.clone()]).filter(|(_, place)| place.is_some());
-    let aggregates = kept.map(|(call, _)| call).collect();
-    let node =
-        PlanNode::Aggregate { input: Box::new(shape::nothing()), group, grouping_sets, aggregates };
-    (with_input(node, *input, BTreeSet::new(), remaining(columns, &places)).0, places)
-}
-
-fn window(
-    node: PlanNode,
-    columns: &Arc<[OutputColumn]>,
-    wanted: &BTreeSet<usize>,
-) -> (Plan, PrunedColumns) {
-    let PlanNode::Window { input, calls, sorted_keys } = node else {
-        return (Plan { node, columns: Arc::clone(columns) }, identity(columns.len()));
-    };
+fn window(plan: &mut Plan, wanted: &BTreeSet<usize>) -> PrunedColumns {
+    let PlanNode::Window { input, calls, .. } = &mut plan.node else { unreachable!("a window") };
     let width = input.columns.len();
-    let call_wanted = |place: usize| wanted.contains(&(width + place));
-    let call_places = compacted(calls.len(), call_wanted);
-    let call_columns: Vec<OutputColumn> = columns[width..].to_vec();
-    let kept = calls.into_iter().zip(&call_places).filter(|(_, place)| place.is_some());
-    let calls: Vec<_> = kept.map(|(call, _)| call).collect();
-    let needed = wanted.iter().copied().filter(|column| *column < width).collect();
+    let call_places = compacted(calls.len(), |place| wanted.contains(&(width + place)));
+    retain(calls, &call_places);
+    let needed = wanted.range(..width).copied().collect();
     if calls.is_empty() {
-        let (input, mut places) = prune(*input, &needed);
-        places.resize(columns.len(), None);
-        return (input, places);
+        let input = input.take();
+        return replace_with(plan, input, &needed);
     }
-    let node = PlanNode::Window { input: Box::new(shape::nothing()), calls, sorted_keys };
-    let (plan, mut places) = with_input(node, *input, needed, Arc::clone(columns));
-    let PlanNode::Window { input, .. } = &plan.node else { unreachable!("constructed above") };
-    let before = input.columns.len();
-    places.extend(call_places.iter().map(|place| place.map(|place| before + place)));
-    let kept = call_columns.into_iter().zip(&call_places).filter(|(_, place)| place.is_some());
-    let columns = input.columns.iter().cloned().chain(kept.map(|(column, _)| column)).collect();
-    (Plan { node: plan.node, columns }, places)
+    let mut places = prune_input(&mut plan.node, needed);
+    let passed = &plan.node.input().expect("a window has one input").columns;
+    places.extend(call_places.iter().map(|place| place.map(|place| passed.len() + place)));
+    let results = remaining(&plan.columns[width..], &call_places);
+    plan.columns = passed.iter().chain(&*results).cloned().collect();
+    places
 }
 
-struct Sides {
-    left: Plan,
-    right: Plan,
-    kind: JoinKind,
-    on: Option<Expr>,
-    lateral: bool,
-}
-
-fn join(
-    sides: Sides,
-    columns: &Arc<[OutputColumn]>,
-    wanted: &BTreeSet<usize>,
-) -> (Plan, PrunedColumns) {
-    let Sides { left, mut right, kind, mut on, lateral } = sides;
+fn join(plan: &mut Plan, wanted: &BTreeSet<usize>) -> PrunedColumns {
+    let PlanNode::Join { left, right, kind, on, lateral } = &mut plan.node else {
+        unreachable!("a join")
+    };
     let left_width = left.columns.len();
-    if kind == JoinKind::Left
+    if *kind == JoinKind::Left
         && wanted.last().is_none_or(|last| *last < left_width)
-        && unique::matches_at_most_once(&right, on.as_ref(), left_width)
-        && on.iter().all(references::is_repeatable)
-        && references::is_repeatable_plan(&right)
+        && unique::matches_at_most_once(right, on.as_ref(), left_width)
+        && on.iter().all(is_repeatable)
+        && references::is_repeatable_plan(right)
     {
-        let (left, mut places) = prune(left, wanted);
-        places.resize(columns.len(), None);
-        return (left, places);
+        let left = left.take();
+        return replace_with(plan, left, wanted);
     }
-    let mut needed = wanted.clone();
-    if let Some(on) = &on {
-        references::collect_columns(on, &mut needed);
+    let mut left_needed = wanted.clone();
+    left_needed.extend(on.iter().flat_map(references::columns));
+    let right_needed =
+        left_needed.split_off(&left_width).iter().map(|it| it - left_width).collect();
+    if *lateral {
+        let outer = references::outer_references(right).into_iter();
+        left_needed.extend(outer.filter(|(depth, _)| *depth == 1).map(|(_, column)| column));
     }
-    let mut left_needed: BTreeSet<usize> =
-        needed.iter().copied().filter(|column| *column < left_width).collect();
-    let right_needed = needed
-        .iter()
-        .filter(|column| **column >= left_width)
-        .map(|column| column - left_width)
-        .collect();
-    if lateral {
-        let outer = references::outer_references(&right);
-        left_needed
-            .extend(outer.iter().filter(|(depth, _)| *depth == 1).map(|(_, column)| *column));
-    }
-    let (left, left_places) = prune(left, &left_needed);
-    if lateral {
-        walk::transform_plan(&mut right, 1, &mut |expr, level| {
+    let mut places = prune(left, &left_needed);
+    if *lateral {
+        walk::transform_plan(right, 1, &mut |expr, level| {
             if let Expr::Outer { depth, column, .. } = expr
                 && *depth == level
             {
-                *column = place(&left_places, *column);
+                *column = place(&places, *column);
             }
         });
     }
-    let (right, right_places) = prune(right, &right_needed);
     let before = left.columns.len();
-    let mut places = left_places;
-    places.extend(right_places.iter().map(|place| place.map(|place| before + place)));
-    if let Some(on) = &mut on {
+    places.extend(prune(right, &right_needed).iter().map(|it| it.map(|place| before + place)));
+    if let Some(on) = on {
         renumber(on, &places);
     }
     if matches!(kind, JoinKind::Semi | JoinKind::Anti) {
-        places.truncate(columns.len());
+        places.truncate(plan.columns.len());
+        plan.columns = Arc::clone(&left.columns);
+    } else {
+        plan.columns = left.columns.iter().chain(&*right.columns).cloned().collect();
     }
-    let both = left
-        .columns
-        .iter()
-        .chain(right.columns.iter().filter(|_| !matches!(kind, JoinKind::Semi | JoinKind::Anti)));
-    let columns: Arc<[OutputColumn]> = both.cloned().collect();
-    let node = PlanNode::Join { left: Box::new(left), right: Box::new(right), kind, on, lateral };
-    (Plan { node, columns }, places)
+    places
 }

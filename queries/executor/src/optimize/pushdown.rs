@@ -26,28 +26,19 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -
     let (movable, fixed): (Vec<Expr>, Vec<Expr>) = conditions
         .into_iter()
         .partition(|it| references::is_repeatable(it) && !(is_join && it.is_never_true()));
-    let Plan { node, columns } = lateral_order::reordered(&plan, &movable, budget).unwrap_or(plan);
+    let Plan { mut node, columns } =
+        lateral_order::reordered(&plan, &movable, budget).unwrap_or(plan);
     let pushed = match node {
         PlanNode::Filter { input, predicate } => {
             let mut conditions = walk::conjuncts(predicate);
             conditions.extend(movable);
             Plan { node: push(*input, conditions, budget).node, columns }
         }
-        PlanNode::Scan { relation, columns: read, access, filter, alias, defers_reads } => {
-            let mut conditions = filter.map_or_default(walk::conjuncts);
+        PlanNode::Scan { ref mut filter, .. } => {
+            let mut conditions = filter.take().map_or_default(walk::conjuncts);
             conditions.extend(movable);
-            let filter = walk::conjunction(sargable::complete(conditions, budget));
-            Plan {
-                node: PlanNode::Scan {
-                    relation,
-                    columns: read,
-                    access,
-                    filter,
-                    alias,
-                    defers_reads,
-                },
-                columns,
-            }
+            *filter = walk::conjunction(sargable::complete(conditions, budget));
+            Plan { node, columns }
         }
         PlanNode::Project { input, expressions } => {
             project(*input, expressions, columns, movable, budget)
@@ -88,7 +79,7 @@ fn project(
 /// would move a volatile call or repeat an expression other than a column or constant.
 fn merge_projects(input: Plan, mut expressions: Vec<Expr>, columns: Arc<[OutputColumn]>) -> Plan {
     let PlanNode::Project { input: below, expressions: inner } = input.node else {
-        return Plan { node: PlanNode::Project { input: Box::new(input), expressions }, columns };
+        return input.project(expressions, columns);
     };
     let mut uses = vec![0_usize; inner.len()];
     for expression in &expressions {
@@ -152,25 +143,12 @@ fn single_input(
         return filter(Plan { node, columns }, rest);
     }
 
-    let (down, up) = passing(&node, conditions, budget);
+    let (mut down, up) = passing(&node, conditions, budget);
+    let mut push_into =
+        |input: &mut Plan, _| *input = push(input.take(), std::mem::take(&mut down), budget);
     match &mut node {
-        PlanNode::ProjectSet { input, .. }
-        | PlanNode::Aggregate { input, .. }
-        | PlanNode::Window { input, .. }
-        | PlanNode::Sort { input, .. }
-        | PlanNode::Limit { input, .. }
-        | PlanNode::Distinct { input, .. }
-        | PlanNode::With { body: input, .. } => {
-            let below = std::mem::replace(&mut **input, shape::nothing());
-            **input = push(below, down, budget);
-        }
-        PlanNode::RecursiveUnion { start, step, .. } => {
-            for side in [start, step] {
-                let below = std::mem::replace(&mut **side, shape::nothing());
-                **side = push(below, Vec::new(), budget);
-            }
-        }
-        _ => {}
+        PlanNode::With { body, .. } => push_into(body, 0),
+        node => walk::inputs_mut(node, &mut push_into),
     }
     merge_aggregate_input(&mut node);
     filter(Plan { node, columns }, up)
@@ -185,7 +163,7 @@ fn push_into_rule(
 ) -> Vec<Expr> {
     let (admitted, rest): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(admits);
     if !admitted.is_empty() {
-        *rule = push(shape::take(rule), admitted, budget);
+        *rule = push(rule.take(), admitted, budget);
     }
     rest
 }
@@ -197,7 +175,7 @@ pub(super) fn push_keys_into_rules(plan: &mut Plan, budget: &PlanningBudget) {
     {
         let conditions = walk::conjuncts(predicate.clone());
         let rest = push_into_rule(rule, conditions, rule_boundary::admits_lookup, budget);
-        plan.node = filter(shape::take(input), rest).node;
+        plan.node = filter(input.take(), rest).node;
         return;
     }
 
@@ -266,8 +244,7 @@ fn through(
 }
 
 fn plain_columns(keys: &[Expr]) -> BTreeSet<usize> {
-    let columns = keys.iter().filter_map(|expr| references::column_at(expr, 0));
-    columns.map(|(column, _)| column).collect()
+    keys.iter().filter_map(Expr::column).collect()
 }
 
 /// Splits predicates into those that refer to `keys` only, and so keep or drop whole groups, and the rest.
@@ -283,7 +260,7 @@ fn merge_aggregate_input(node: &mut PlanNode) {
     if !expressions.iter().all(|expr| matches!(expr, Expr::Column(..))) {
         return;
     }
-    let PlanNode::Project { input: below, expressions } = shape::take(input).node else { return };
+    let PlanNode::Project { input: below, expressions } = input.take().node else { return };
     **input = *below;
     walk::expressions_mut(node, &mut |expr| references::substitute(expr, &expressions));
 }
@@ -311,21 +288,14 @@ fn push_join(
         nulls::strengthen_joins(&mut parts.left, parts.on.as_slice());
     }
 
+    let plan = |JoinParts { left, right, kind, on, lateral }, columns| Plan {
+        node: PlanNode::Join { left, right, kind, on, lateral },
+        columns,
+    };
     match (parts.kind, parts.lateral) {
-        (JoinKind::Inner, false) => {
-            let node = PlanNode::Join {
-                left: parts.left,
-                right: parts.right,
-                kind: parts.kind,
-                on: parts.on,
-                lateral: false,
-            };
-            join_order::order(Plan { node, columns }, conditions, budget)
-        }
+        (JoinKind::Inner, false) => join_order::order(plan(parts, columns), conditions, budget),
         (JoinKind::Right, false) => {
-            let JoinParts { left, right, kind, on, lateral } = parts;
-            let join = Plan { node: PlanNode::Join { left, right, kind, on, lateral }, columns };
-            push(shape::swap_inputs(join, JoinKind::Left), conditions, budget)
+            push(shape::swap_inputs(plan(parts, columns), JoinKind::Left), conditions, budget)
         }
         (JoinKind::Left, _)
             if let Some(at) = conditions.iter().position(|it| means_unmatched(it, &parts)) =>
@@ -333,7 +303,7 @@ fn push_join(
             let mut conditions = conditions;
             conditions.remove(at);
             let JoinParts { left, right, on, lateral, .. } = parts;
-            let mut expressions = shape::columns_of(&left);
+            let mut expressions = left.row();
             expressions.extend(right.columns.iter().map(|it| Expr::Literal(Datum::Null, it.ty)));
             let anti_join = shape::join(*left, *right, JoinKind::Anti, on, lateral);
             project(anti_join, expressions, columns, conditions, budget)

@@ -86,7 +86,7 @@ pub(super) fn implied(condition: &Expr) -> Vec<Expr> {
 }
 
 /// Returns the sargable conditions among and implied by `conditions`.
-fn restrictions<'e>(conditions: impl IntoIterator<Item = &'e Expr>) -> Vec<Expr> {
+pub(super) fn restrictions<'e>(conditions: impl IntoIterator<Item = &'e Expr>) -> Vec<Expr> {
     let mut found = Vec::new();
     for condition in conditions {
         match Restriction::of(condition) {

@@ -4,33 +4,17 @@ use std::sync::Arc;
 
 use rotabase_values::{Datum, PgType};
 
-use crate::plan::{Expr, JoinKind, OutputColumn, Plan, PlanNode, references, walk};
-
-/// Returns an empty placeholder plan.
-pub(super) fn nothing() -> Plan {
-    Plan::new(PlanNode::Values(Vec::new()), Vec::new())
-}
-
-/// Moves a plan out of its parent, leaving a placeholder.
-pub(super) fn take(plan: &mut Plan) -> Plan {
-    std::mem::replace(plan, nothing())
-}
-
-/// Puts a node that keeps the columns of its input on top of a plan.
-pub(super) fn wrap(plan: Plan, node: impl FnOnce(Box<Plan>) -> PlanNode) -> Plan {
-    let columns = Arc::clone(&plan.columns);
-    Plan { node: node(Box::new(plan)), columns }
-}
+use crate::plan::{Expr, JoinKind, OutputColumn, Plan, PlanNode, SortKey, references, walk};
 
 /// Wraps a plan in a filter, unless `conditions` is empty.
 pub(super) fn filter(plan: Plan, conditions: Vec<Expr>) -> Plan {
     let Some(predicate) = walk::conjunction(conditions) else { return plan };
-    wrap(plan, |input| PlanNode::Filter { input, predicate })
+    plan.wrap(|input| PlanNode::Filter { input, predicate })
 }
 
 /// Wraps a plan in `LIMIT count`.
 pub(crate) fn limit(plan: Plan, count: Expr) -> Plan {
-    wrap(plan, |input| PlanNode::Limit { input, limit: Some(count), offset: None, ties: None })
+    plan.wrap(|input| PlanNode::Limit { input, limit: Some(count), offset: None, ties: None })
 }
 
 /// Returns a `bigint` constant.
@@ -38,20 +22,19 @@ pub(crate) fn bigint(number: i64) -> Expr {
     Expr::Literal(Datum::Int8(number), PgType::Int8)
 }
 
-/// Returns a reference to each column of a plan.
-pub(super) fn columns_of(plan: &Plan) -> Vec<Expr> {
-    let columns = plan.columns.iter().enumerate();
-    columns.map(|(position, column)| Expr::Column(position, column.ty)).collect()
-}
-
 /// Returns a nameless output column for each type.
 pub(crate) fn unnamed(types: impl IntoIterator<Item = PgType>) -> Arc<[OutputColumn]> {
     types.into_iter().map(|ty| OutputColumn::computed("?column?", ty)).collect()
 }
 
-/// Computes `expressions` over a plan.
-pub(crate) fn project(plan: Plan, expressions: Vec<Expr>, columns: Arc<[OutputColumn]>) -> Plan {
-    Plan { node: PlanNode::Project { input: Box::new(plan), expressions }, columns }
+/// Whether `expressions` are the columns of `input` in their order, so that a projection would change nothing.
+pub(super) fn is_identity(expressions: &[Expr], input: &Plan) -> bool {
+    expressions.iter().map(Expr::column).eq((0..input.columns.len()).map(Some))
+}
+
+/// Sorts a plan.
+pub(super) fn sort(plan: Plan, keys: Vec<SortKey>) -> Plan {
+    plan.wrap(|input| PlanNode::Sort { input, keys })
 }
 
 /// Joins two plans.
@@ -81,7 +64,7 @@ pub(super) fn swap_inputs(plan: Plan, kind: JoinKind) -> Plan {
         });
     }
     let swapped = join(*right, *left, kind, on, false);
-    let mut expressions = columns_of(&swapped);
+    let mut expressions = swapped.row();
     expressions.rotate_left(right_width);
-    project(swapped, expressions, plan.columns)
+    swapped.project(expressions, plan.columns)
 }

@@ -111,15 +111,8 @@ fn through(link: &Link<'_>, condition: &Expr, restriction: Restriction<'_>) -> V
 
 /// Adds the restrictions among and implied by `conditions` to `out`, except those with a subquery.
 fn add_restrictions<'e>(conditions: impl IntoIterator<Item = &'e Expr>, out: &mut Vec<Expr>) {
-    for condition in conditions.into_iter().take(DERIVED_MAX) {
-        if references::has_subquery(condition) {
-            continue;
-        }
-        match Restriction::of(condition) {
-            Some(_) => out.push(condition.clone()),
-            None => out.extend(sargable::implied(condition)),
-        }
-    }
+    let examined = conditions.into_iter().take(DERIVED_MAX);
+    out.extend(sargable::restrictions(examined.filter(|it| !references::has_subquery(it))));
 }
 
 /// Returns restrictions that hold for all rows of a plan, with its columns numbered from `start`.

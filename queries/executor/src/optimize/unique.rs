@@ -37,7 +37,7 @@ fn equated(condition: Option<&Expr>, is_given: &dyn Fn(&Expr) -> bool) -> Vec<us
     let equalities =
         conjuncts.into_iter().filter_map(Compared::equality).flat_map(Compared::both_ways);
     let given = equalities.filter(|it| is_given(it.right));
-    given.filter_map(|it| references::column_at(it.left, 0)).map(|(column, _)| column).collect()
+    given.filter_map(|it| it.left.column()).collect()
 }
 
 /// Whether a plan has at most one row for any values of the `given` columns.
@@ -50,9 +50,8 @@ fn is_unique(plan: &Plan, mut given: BTreeSet<usize>, depth: usize) -> bool {
             relation.schema().indexes.iter().any(|it| it.unique && it.columns.iter().all(is_given))
         }
         PlanNode::Project { input, expressions } => {
-            let columns =
-                given.iter().filter_map(|it| references::column_at(expressions.get(*it)?, 0));
-            is_unique(input, columns.map(|(column, _)| column).collect(), depth)
+            let columns = given.iter().filter_map(|it| expressions.get(*it)?.column());
+            is_unique(input, columns.collect(), depth)
         }
         PlanNode::Filter { input, .. }
         | PlanNode::Sort { input, .. }

@@ -4,15 +4,12 @@
 //! `NOT IN` is not unnested, because a null in the subquery makes it unknown, which an anti join cannot express.
 //! Neither is a subquery that has outer references anywhere but in its top-level predicates.
 
-use std::sync::Arc;
-
-use rotabase_values::PgType;
-
+use super::predicate::call;
 use crate::budget::PlanningBudget;
 use crate::exec::expression::comparison::is_hashable_equality;
 use crate::optimize::copying::Replacements;
 use crate::optimize::{constants, ctid, shape, simplify};
-use crate::plan::{Call, Expr, JoinKind, Plan, PlanNode, Subquery, SubqueryKind, references, walk};
+use crate::plan::{Expr, JoinKind, Plan, PlanNode, Subquery, SubqueryKind, references, walk};
 
 /// The most conditions of one filter that become joins. Each makes the plan one level deeper.
 const UNNESTED_CONDITIONS_MAX: usize = 64;
@@ -20,7 +17,7 @@ const UNNESTED_CONDITIONS_MAX: usize = 64;
 /// Simplifies all conditions of a plan, and unnests the subqueries in its filters. Filters inside subqueries are handled
 /// when those are rewritten.
 pub(super) fn unnest(mut plan: Plan, budget: &PlanningBudget) -> Plan {
-    walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(shape::take(input), budget));
+    walk::inputs_mut(&mut plan.node, &mut |input, _| *input = unnest(input.take(), budget));
     walk::expressions_mut(&mut plan.node, &mut constants::fold_cases);
     if let PlanNode::Join { on, .. } = &mut plan.node {
         *on = on.take().map(simplify::sorted_conjuncts).and_then(walk::conjunction);
@@ -29,54 +26,32 @@ pub(super) fn unnest(mut plan: Plan, budget: &PlanningBudget) -> Plan {
     let mut input = *input;
     let (mut kept, mut unnested) = (Vec::new(), 0);
     for condition in simplify::sorted_conjuncts(predicate) {
-        if unnested == UNNESTED_CONDITIONS_MAX || budget.is_interrupted() {
+        if unnested < UNNESTED_CONDITIONS_MAX
+            && !budget.is_interrupted()
+            && let Some((kind, subquery)) = join_of(&condition)
+            && let Some((right, on)) = pulled_up(subquery, input.columns.len(), budget)
+        {
+            drop(condition);
+            let right = unnest(right, budget);
+            let on = on.map(simplify::sorted_conjuncts).and_then(walk::conjunction);
+            input = shape::join(input, right, kind, on, false);
+            unnested += 1;
+        } else {
             kept.push(condition);
-            continue;
-        }
-        match joined(input, condition, budget) {
-            Ok(joined) => (input, unnested) = (joined, unnested + 1),
-            Err(back) => {
-                let (unchanged, condition) = *back;
-                input = unchanged;
-                kept.push(condition);
-            }
         }
     }
-    match walk::conjunction(kept) {
-        Some(predicate) => Plan {
-            node: PlanNode::Filter { input: Box::new(input), predicate },
-            columns: plan.columns,
-        },
-        None => Plan { node: input.node, columns: plan.columns },
-    }
+    Plan { node: shape::filter(input, kept).node, columns: plan.columns }
 }
 
-/// Turns a subquery predicate into a join with `input`. If that is not possible, returns both arguments in `Err`.
-fn joined(
-    input: Plan,
-    condition: Expr,
-    budget: &PlanningBudget,
-) -> Result<Plan, Box<(Plan, Expr)>> {
-    let (kind, subquery) = match &condition {
-        Expr::Subquery(subquery) => (JoinKind::Semi, subquery),
-        Expr::Not(inner) => match &**inner {
-            Expr::Subquery(subquery) if matches!(subquery.kind, SubqueryKind::Exists) => {
-                (JoinKind::Anti, subquery)
-            }
-            _ => return Err(Box::new((input, condition))),
-        },
-        _ => return Err(Box::new((input, condition))),
-    };
-    let Some((right, on)) = pulled_up(subquery, input.columns.len(), budget) else {
-        return Err(Box::new((input, condition)));
-    };
-    let columns = Arc::clone(&input.columns);
-    drop(condition);
-    let (right, on) =
-        (unnest(right, budget), on.map(simplify::sorted_conjuncts).and_then(walk::conjunction));
-    let node =
-        PlanNode::Join { left: Box::new(input), right: Box::new(right), kind, on, lateral: false };
-    Ok(Plan { node, columns })
+/// Returns the kind of join that a predicate may become, and its subquery.
+fn join_of(condition: &Expr) -> Option<(JoinKind, &Subquery)> {
+    match condition {
+        Expr::Subquery(subquery) => Some((JoinKind::Semi, subquery)),
+        Expr::Not(inner) if let Expr::Subquery(subquery) = &**inner => {
+            matches!(subquery.kind, SubqueryKind::Exists).then_some((JoinKind::Anti, subquery))
+        }
+        _ => None,
+    }
 }
 
 /// Decorrelates a subquery. Returns its plan without the correlated predicates, and a join condition made of those
@@ -88,10 +63,10 @@ fn pulled_up(
     budget: &PlanningBudget,
 ) -> Option<(Plan, Option<Expr>)> {
     let mut on = Vec::new();
-    let (plan, outputs) = match &subquery.kind {
+    let (plan, operands, operators) = match &subquery.kind {
         // Evaluating an uncorrelated `EXISTS` once is cheaper than a join.
         SubqueryKind::Exists if !subquery.correlated => return None,
-        SubqueryKind::Exists => (without_outputs(&subquery.plan), None),
+        SubqueryKind::Exists => (without_outputs(&subquery.plan), &[][..], &[][..]),
         SubqueryKind::Quantified { left, operators, all: false } => {
             let repeatable = left
                 .iter()
@@ -99,9 +74,7 @@ fn pulled_up(
             if !repeatable {
                 return None;
             }
-            let outputs: Vec<(Expr, &'static _)> =
-                left.iter().cloned().zip(operators.iter().copied()).collect();
-            (subquery.plan.clone(), Some(outputs))
+            (subquery.plan.clone(), &**left, &**operators)
         }
         _ => return None,
     };
@@ -112,23 +85,18 @@ fn pulled_up(
     if references::outer_references(&plan).iter().any(|(depth, _)| *depth == 1) {
         return None;
     }
-    lift_plan(&mut plan);
+    references::remove_lateral_level(&mut plan);
     for mut condition in conditions {
         lift_condition(&mut condition, left_width);
         on.push(condition);
     }
-    for (place, (left, operator)) in outputs.unwrap_or_default().into_iter().enumerate() {
+    for (place, (left, operator)) in operands.iter().zip(operators).enumerate() {
         if !is_hashable_equality(operator) {
             return None;
         }
         let mut right = picked.get(place)?.clone();
         lift_condition(&mut right, left_width);
-        on.push(ctid::joined_by_key(Expr::Call(Call {
-            function: operator,
-            arguments: vec![left, right],
-            ty: PgType::Bool,
-            position: None,
-        })));
+        on.push(ctid::joined_by_key(call(operator, vec![left.clone(), right])));
     }
     Some((plan, walk::conjunction(on)))
 }
@@ -146,7 +114,7 @@ fn without_outputs(plan: &Plan) -> Plan {
 /// Removes the correlated predicates and projections from the top of a plan. Returns the remaining plan, the
 /// predicates, and the original output columns as expressions over it. Returns `None` if a projection contains a
 /// subquery or the expressions would grow too much.
-fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Expr>)> {
+fn split(mut plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Expr>)> {
     match plan.node {
         PlanNode::Filter { input, predicate } => {
             let (below, mut conditions, picked) = split(*input, budget)?;
@@ -162,19 +130,16 @@ fn split(plan: Plan, budget: &PlanningBudget) -> Option<(Plan, Vec<Expr>, Vec<Ex
             }
             Some((below, conditions, substituted(expressions, &picked, budget)?))
         }
-        PlanNode::Scan { relation, columns, access, filter, alias, defers_reads } => {
-            let conditions = filter.map_or_default(walk::conjuncts);
-            let (correlated, own): (Vec<Expr>, Vec<Expr>) =
+        PlanNode::Scan { ref mut filter, .. } => {
+            let conditions = filter.take().map_or_default(walk::conjuncts);
+            let (correlated, own) =
                 conditions.into_iter().partition(references::uses_enclosing_row);
-            let filter = walk::conjunction(own);
-            let node = PlanNode::Scan { relation, columns, access, filter, alias, defers_reads };
-            let plan = Plan { node, columns: plan.columns };
-            let picked = shape::columns_of(&plan);
+            *filter = walk::conjunction(own);
+            let picked = plan.row();
             Some((plan, correlated, picked))
         }
-        node => {
-            let plan = Plan { node, columns: plan.columns };
-            let picked = shape::columns_of(&plan);
+        _ => {
+            let picked = plan.row();
             Some((plan, Vec::new(), picked))
         }
     }
@@ -188,17 +153,6 @@ fn substituted(
 ) -> Option<Vec<Expr>> {
     let (replaced, rest) = Replacements::new(columns.iter().map(Some)).split(expressions, budget);
     rest.is_empty().then_some(replaced)
-}
-
-/// Adjusts the outer references of a subquery's plan that becomes a join input, and so has one enclosing query fewer.
-fn lift_plan(plan: &mut Plan) {
-    walk::transform_plan(plan, 0, &mut |expr, level| {
-        if let Expr::Outer { depth, .. } = expr
-            && *depth > level + 1
-        {
-            *depth -= 1;
-        }
-    });
 }
 
 /// Rewrites a subquery's predicate as a join condition: outer references become left columns, and its own columns

@@ -12,7 +12,6 @@ pub mod rule_boundary;
 pub mod size;
 pub mod walk;
 
-use std::fmt;
 use std::sync::Arc;
 
 pub use backward::scans_backward;
@@ -594,11 +593,11 @@ pub enum FrameUnit {
 /// One end of a frame.
 #[derive(Clone, Debug)]
 #[allow(missing_docs, reason = "the names match the SQL keywords")]
-pub enum FrameBound {
+pub enum FrameBound<Offset = Box<Expr>> {
     UnboundedPreceding,
-    Preceding(Box<Expr>),
+    Preceding(Offset),
     CurrentRow,
-    Following(Box<Expr>),
+    Following(Offset),
     UnboundedFollowing,
 }
 
@@ -617,6 +616,54 @@ impl Plan {
     pub fn new(node: PlanNode, columns: impl Into<Arc<[OutputColumn]>>) -> Self {
         Self { node, columns: columns.into() }
     }
+
+    /// Moves a plan out of its parent, leaving a placeholder.
+    #[must_use]
+    pub fn take(&mut self) -> Self {
+        std::mem::replace(self, Self::new(PlanNode::Values(Vec::new()), Vec::new()))
+    }
+
+    /// Adds a node above this plan that returns the same columns, such as a `Sort`.
+    #[must_use]
+    pub fn wrap(self, node: impl FnOnce(Box<Self>) -> PlanNode) -> Self {
+        let columns = Arc::clone(&self.columns);
+        Self { node: node(Box::new(self)), columns }
+    }
+
+    /// Adds a `Project` node above this plan.
+    #[must_use]
+    pub fn project(self, expressions: Vec<Expr>, columns: impl Into<Arc<[OutputColumn]>>) -> Self {
+        Self::new(PlanNode::Project { input: Box::new(self), expressions }, columns)
+    }
+
+    /// Returns a reference to each output column.
+    pub fn row(&self) -> Vec<Expr> {
+        self.columns.iter().enumerate().map(|(at, column)| Expr::Column(at, column.ty)).collect()
+    }
+}
+
+impl SortKey {
+    /// Creates a key with the default order: ascending, with nulls last.
+    pub fn ascending(expression: Expr) -> Self {
+        Self { expression, descending: false, nulls_first: false }
+    }
+}
+
+impl PlanNode {
+    /// Returns the input of a node that has exactly one, and no CTEs.
+    pub(crate) fn input(&self) -> Option<&Plan> {
+        match self {
+            Self::Project { input, .. }
+            | Self::ProjectSet { input, .. }
+            | Self::Filter { input, .. }
+            | Self::Aggregate { input, .. }
+            | Self::Window { input, .. }
+            | Self::Sort { input, .. }
+            | Self::Limit { input, .. }
+            | Self::Distinct { input, .. } => Some(input),
+            _ => None,
+        }
+    }
 }
 
 impl OutputColumn {
@@ -627,16 +674,26 @@ impl OutputColumn {
 }
 
 impl Expr {
+    /// Creates a call of a scalar function that has no position in the statement text.
+    pub fn call(function: &'static ScalarFunction, arguments: Vec<Self>, ty: PgType) -> Self {
+        Self::Call(Call { function, arguments, ty, position: None })
+    }
+
     /// Whether a condition is the constant false or null.
     pub(crate) fn is_never_true(&self) -> bool {
         matches!(self, Self::Literal(Datum::Bool(false) | Datum::Null, _))
+    }
+
+    /// Returns the position of the input column that the expression is, if it is one.
+    pub fn column(&self) -> Option<usize> {
+        if let Self::Column(column, _) = self { Some(*column) } else { None }
     }
 
     /// Applies a function of one argument to the value, if one is given.
     #[must_use]
     pub fn converted(self, conversion: Option<&'static ScalarFunction>) -> Self {
         let Some(function) = conversion else { return self };
-        Self::Call(Call { function, arguments: vec![self], ty: function.result, position: None })
+        Self::call(function, vec![self], function.result)
     }
 
     /// The type of the expression's value.
@@ -669,18 +726,5 @@ impl Expr {
             | Self::Quantified { .. }
             | Self::InList { .. } => PgType::Bool,
         }
-    }
-}
-
-impl fmt::Display for JoinKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Inner => "Inner",
-            Self::Left => "Left",
-            Self::Right => "Right",
-            Self::Full => "Full",
-            Self::Semi => "Semi",
-            Self::Anti => "Anti",
-        })
     }
 }

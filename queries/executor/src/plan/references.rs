@@ -6,7 +6,9 @@ use std::collections::BTreeSet;
 use rotabase_values::PgType;
 use rotabase_values::functions::Volatility;
 
-use super::walk::{any_node, each_plan, transform, transform_plan, visit, visit_plan};
+use super::walk::{
+    any_expression, any_node, each_plan, transform, transform_plan, visit, visit_plan,
+};
 use super::{Expr, Plan, PlanNode, ScanAccess};
 
 /// Returns the position and type of the column if `expr`, nested `level` levels deep, refers directly to the row at
@@ -55,9 +57,7 @@ pub fn outer_references(plan: &Plan) -> BTreeSet<(usize, usize)> {
 
 /// Whether an expression calls no volatile function, so that it always yields the same value for the same row.
 pub fn is_repeatable(expr: &Expr) -> bool {
-    let mut repeatable = true;
-    visit(expr, 0, &mut |expr, _| repeatable &= !is_volatile_call(expr));
-    repeatable
+    !any_expression(expr, is_volatile_call)
 }
 
 /// Whether a plan calls no volatile function, so that it always yields the same rows for the same enclosing rows.
@@ -81,13 +81,10 @@ pub(crate) fn is_key_lookup(plan: &Plan) -> bool {
 /// Whether a plan calls a function that can wait, for example for a lock.
 pub fn may_wait(plan: &Plan) -> bool {
     let mut waits = false;
-    visit_plan(plan, 0, &mut |expr, _| waits |= is_waiting_call(expr));
+    visit_plan(plan, 0, &mut |expr, _| {
+        waits |= matches!(expr, Expr::Call(it) if it.function.waits);
+    });
     waits
-}
-
-/// Whether an expression is a call of a function that can wait.
-fn is_waiting_call(expr: &Expr) -> bool {
-    matches!(expr, Expr::Call(call) if call.function.waits)
 }
 
 fn is_volatile_call(expr: &Expr) -> bool {
@@ -102,9 +99,7 @@ pub fn is_leaf(expr: &Expr) -> bool {
 
 /// Whether an expression contains a subquery.
 pub fn has_subquery(expr: &Expr) -> bool {
-    let mut found = false;
-    visit(expr, 0, &mut |expr, _| found |= matches!(expr, Expr::Subquery(_)));
-    found
+    any_expression(expr, |it| matches!(it, Expr::Subquery(_)))
 }
 
 /// Whether an expression can be evaluated once without an input row: it has no input columns, subqueries or volatile
@@ -219,4 +214,14 @@ pub fn set_column(expr: &mut Expr, to: usize) {
     if let Expr::Column(column, _) | Expr::Outer { column, .. } = expr {
         *column = to;
     }
+}
+
+/// Returns whether an expression depends only on its row and the statement, so that any thread can evaluate it at any
+/// time.
+pub(crate) fn is_row_local(expr: &Expr) -> bool {
+    let mut own = is_repeatable(expr);
+    visit(expr, 0, &mut |expr, _| {
+        own &= !matches!(expr, Expr::Outer { .. } | Expr::Subquery(_));
+    });
+    own
 }

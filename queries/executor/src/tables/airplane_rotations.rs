@@ -1,8 +1,6 @@
 //! The `airplane_rotations` table, which assigns rotations to airplanes: its columns, its storage layout, and the
 //! commands that modify it.
 
-use std::sync::Arc;
-
 use rotabase_engine::schedule::{AggregateId, Command, Registration, RotationId, table_name};
 use rotabase_projection::assignment::AssignedRotation;
 use rotabase_projection::count::Count;
@@ -24,52 +22,34 @@ use crate::exec::AggregateKind::{Airplane, Rotation};
 use crate::relation::{ForeignKey, Index, RelationSchema};
 
 static COLUMNS: [Column<()>; 5] = [
-    Column {
-        definition: required("registration", Text, "Registration of the airplane."),
-        stored: |key, _, _| Ok(Datum::text(AssignmentKey(key).registration()?.as_str())),
-        value: (),
-    },
-    Column {
-        definition: required("rotation_id", Uuid, "Id of the rotation.").once(super::IDENTITY),
-        stored: |key, _, _| Ok(Datum::Uuid(AssignmentKey(key).rotation()?.0)),
-        value: (),
-    },
-    Column {
-        definition: nullable(
-            "rotation",
-            Text,
-            "Name of the rotation. An INSERT can specify it instead of the id.",
-        )
-        .once("the name of the rotation"),
-        stored: |key, _, versions| versions.name_of(AssignmentKey(key).rotation()?),
-        value: (),
-    },
-    Column {
-        definition: nullable(
-            "first_departure",
-            TimestampTz,
-            "Departure time of the rotation's first leg. Maintained automatically.",
-        )
-        .maintained(),
-        stored: |key, value, _| {
-            let ends = AssignedRotation::decode(key, value)?.ends;
-            Ok(time(ends.map(|ends| ends.first.departure)))
-        },
-        value: (),
-    },
-    Column {
-        definition: nullable(
-            "last_arrival",
-            TimestampTz,
-            "Arrival time of the rotation's last leg. Maintained automatically.",
-        )
-        .maintained(),
-        stored: |key, value, _| {
-            let ends = AssignedRotation::decode(key, value)?.ends;
-            Ok(time(ends.map(|ends| ends.last.arrival)))
-        },
-        value: (),
-    },
+    required("registration", Text, "Registration of the airplane.")
+        .stored(|key, _, _| Ok(Datum::text(AssignmentKey(key).registration()?.as_str()))),
+    required("rotation_id", Uuid, "Id of the rotation.")
+        .once(super::IDENTITY)
+        .stored(|key, _, _| Ok(Datum::Uuid(AssignmentKey(key).rotation()?.0))),
+    nullable("rotation", Text, "Name of the rotation. An INSERT can specify it instead of the id.")
+        .once("the name of the rotation")
+        .stored(|key, _, versions| versions.name_of(AssignmentKey(key).rotation()?)),
+    nullable(
+        "first_departure",
+        TimestampTz,
+        "Departure time of the rotation's first leg. Maintained automatically.",
+    )
+    .maintained()
+    .stored(|key, value, _| {
+        let ends = AssignedRotation::decode(key, value)?.ends;
+        Ok(time(ends.map(|ends| ends.first.departure)))
+    }),
+    nullable(
+        "last_arrival",
+        TimestampTz,
+        "Arrival time of the rotation's last leg. Maintained automatically.",
+    )
+    .maintained()
+    .stored(|key, value, _| {
+        let ends = AssignedRotation::decode(key, value)?.ends;
+        Ok(time(ends.map(|ends| ends.last.arrival)))
+    }),
 ];
 
 /// The position of the `registration` column.
@@ -118,8 +98,8 @@ pub(super) struct AirplaneRotations;
 impl Table for AirplaneRotations {
     const COUNT: Count = Count::AirplaneRotations;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        RelationSchema {
             indexes: vec![
                 Index::primary(16395, "airplane_rotations_pkey", &[REGISTRATION, ROTATION_ID]),
                 Index::plain(16396, "airplane_rotations_rotation_id_idx", &[ROTATION_ID]),
@@ -145,26 +125,24 @@ impl Table for AirplaneRotations {
             comment: "Assignments of rotations to airplanes. An airplane flies its rotations in sequence.",
             read_as: Some("legs"),
             ..Target::AirplaneRotations.schema(shown(&COLUMNS))
-        })
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        &[
-            Layout {
-                table: table::ASSIGNMENTS,
-                parts: &[KeyPart::Code(REGISTRATION_BYTES), KeyPart::Uuid],
-                rows: None,
-            },
-            Layout {
-                table: table::ROTATION_AIRPLANES,
-                parts: &[KeyPart::Uuid, KeyPart::Code(REGISTRATION_BYTES)],
-                rows: Some(|_, key, _, keys| {
-                    keys.push(RotationAirplaneKey(key).assignment()?);
-                    Ok(())
-                }),
-            },
-        ]
-    }
+    const INDEXES: &'static [Layout] = &[
+        Layout {
+            table: table::ASSIGNMENTS,
+            parts: &[KeyPart::Code(REGISTRATION_BYTES), KeyPart::Uuid],
+            rows: None,
+        },
+        Layout {
+            table: table::ROTATION_AIRPLANES,
+            parts: &[KeyPart::Uuid, KeyPart::Code(REGISTRATION_BYTES)],
+            rows: Some(|_, key, _, keys| {
+                keys.push(RotationAirplaneKey(key).assignment()?);
+                Ok(())
+            }),
+        },
+    ];
 
     fn value(at: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> rows::Result<Datum> {
         value_of(&COLUMNS, at, key, value, versions)

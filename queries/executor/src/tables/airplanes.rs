@@ -1,7 +1,5 @@
 //! The `airplanes` table: its columns, its storage layout, and the commands that modify it.
 
-use std::sync::Arc;
-
 use rotabase_engine::schedule::{AggregateId, Command, RotationId, table_name};
 use rotabase_projection::count::Count;
 use rotabase_projection::encoded::{AirplaneKey, RotationAirplaneKey};
@@ -123,8 +121,8 @@ pub(super) struct Airplanes;
 impl Table for Airplanes {
     const COUNT: Count = Count::Airplanes;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        RelationSchema {
             indexes: vec![
                 Index::primary(16391, "airplanes_pkey", &[REGISTRATION]),
                 Index::plain(16392, "airplanes_rotation_id_idx", &[ROTATION_ID]),
@@ -136,31 +134,25 @@ impl Table for Airplanes {
             )],
             comment: "Airplanes, with their minimum ground time and current rotation.",
             ..Target::Airplanes.schema(shown(&COLUMNS))
-        })
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        &[
-            Layout {
-                table: table::AIRPLANES,
-                parts: &[KeyPart::Code(REGISTRATION_BYTES)],
-                rows: None,
-            },
-            Layout {
-                table: table::ROTATION_AIRPLANES,
-                parts: &[KeyPart::Uuid, KeyPart::Code(REGISTRATION_BYTES)],
-                // The index has an entry for each rotation assigned to an airplane. Return the airplane only for the
-                // rotation that its `rotation_id` column currently shows.
-                rows: Some(|versions, key, _, keys| {
-                    let entry = RotationAirplaneKey(key);
-                    if versions.rotation_of(entry.registration()?)? == Some(entry.rotation()?) {
-                        keys.push(entry.airplane()?);
-                    }
-                    Ok(())
-                }),
-            },
-        ]
-    }
+    const INDEXES: &'static [Layout] = &[
+        Layout { table: table::AIRPLANES, parts: &[KeyPart::Code(REGISTRATION_BYTES)], rows: None },
+        Layout {
+            table: table::ROTATION_AIRPLANES,
+            parts: &[KeyPart::Uuid, KeyPart::Code(REGISTRATION_BYTES)],
+            // The index has an entry for each rotation assigned to an airplane. Return the airplane only for the
+            // rotation that its `rotation_id` column currently shows.
+            rows: Some(|versions, key, _, keys| {
+                let entry = RotationAirplaneKey(key);
+                if versions.rotation_of(entry.registration()?)? == Some(entry.rotation()?) {
+                    keys.push(entry.airplane()?);
+                }
+                Ok(())
+            }),
+        },
+    ];
 
     fn value(at: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> rows::Result<Datum> {
         value_of(&COLUMNS, at, key, value, versions)

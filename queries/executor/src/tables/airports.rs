@@ -1,7 +1,5 @@
 //! The `airports` table: its columns, its storage layout, and the commands that modify it.
 
-use std::sync::Arc;
-
 use rotabase_engine::schedule::{AggregateId, Command, TimeZoneName, table_name};
 use rotabase_projection::count::Count;
 use rotabase_projection::encoded::AirportKey;
@@ -101,17 +99,16 @@ pub(super) struct Airports;
 impl Table for Airports {
     const COUNT: Count = Count::Airports;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        RelationSchema {
             indexes: vec![Index::primary(16385, "airports_pkey", &[CODE])],
             comment: "Airports, with their minimum ground time and time zone.",
             ..Target::Airports.schema(shown(&COLUMNS))
-        })
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        &[Layout { table: table::AIRPORTS, parts: &[KeyPart::Code(3)], rows: None }]
-    }
+    const INDEXES: &'static [Layout] =
+        &[Layout { table: table::AIRPORTS, parts: &[KeyPart::Code(3)], rows: None }];
 
     fn value(at: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> rows::Result<Datum> {
         value_of(&COLUMNS, at, key, value, versions)

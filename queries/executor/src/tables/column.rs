@@ -41,23 +41,23 @@ pub(crate) struct Definition {
     pub(crate) written: Written,
     /// The description that `\d+` shows, or an empty string for none.
     pub(crate) comment: &'static str,
-    /// The column's representation in the column cache, if its table is cached.
-    pub(crate) kept: ColumnKind,
 }
+
+/// Decodes a column's value from the key and value of a stored row.
+type Decode = fn(&[u8], &[u8], &mut Versions) -> Result<Datum>;
 
 /// A column of a writable table. `V` is a function that extracts its value from the domain object in a command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Column<V> {
     pub(crate) definition: Definition,
-    /// Decodes the column's value from the key and value of a stored row.
-    pub(crate) stored: fn(&[u8], &[u8], &mut Versions) -> Result<Datum>,
+    pub(super) stored: Decode,
     pub(crate) value: V,
 }
 
 /// Defines a `NOT NULL` column without a default.
 pub(crate) const fn required(name: &'static str, ty: PgType, comment: &'static str) -> Definition {
     let (missing, written) = (Missing::Refused, Written::Always);
-    Definition { name, ty, missing, written, comment, kept: ColumnKind::Any }
+    Definition { name, ty, missing, written, comment }
 }
 
 /// Defines a nullable column.
@@ -86,27 +86,23 @@ impl Definition {
         Self { written: Written::Never, ..self }
     }
 
-    /// Sets the column's representation in the column cache.
-    pub(crate) const fn kept(self, kept: ColumnKind) -> Self {
-        Self { kept, ..self }
+    /// Defines a column whose table builds the rows of its commands itself.
+    pub(super) const fn stored(self, stored: Decode) -> Column<()> {
+        Column { definition: self, stored, value: () }
     }
 
     /// Converts the definition to a column of a relation schema.
     pub(crate) fn shown(&self) -> relation::Column {
         let default = match self.missing {
-            Missing::Default(default) => Some(default),
+            Missing::Default(default) => Some(default.into()),
             Missing::Refused | Missing::Null => None,
         };
-        let not_null = self.missing != Missing::Null;
-        let maintained = self.written == Written::Never;
-        let (name, ty, comment) = (self.name, self.ty, self.comment);
-        let default = default.map(Into::into);
         relation::Column {
-            not_null,
+            not_null: self.missing != Missing::Null,
             default,
-            comment,
-            maintained,
-            ..relation::Column::required(name, ty)
+            comment: self.comment,
+            maintained: self.written == Written::Never,
+            ..relation::Column::required(self.name, self.ty)
         }
     }
 }
@@ -147,12 +143,21 @@ pub(crate) const fn names<V, const N: usize>(columns: &[Column<V>; N]) -> [&'sta
     names
 }
 
-/// Returns the column cache representation of each column.
+/// Returns the column cache representation of each column. All `text` columns must hold codes.
 pub(crate) const fn kinds<V, const N: usize>(columns: &[Column<V>; N]) -> [ColumnKind; N] {
     let mut kinds = [ColumnKind::Any; N];
     let mut place = 0;
     while place < N {
-        kinds[place] = columns[place].definition.kept;
+        kinds[place] = match columns[place].definition.ty {
+            PgType::Bool => ColumnKind::Bool,
+            PgType::Int4 => ColumnKind::Int4,
+            PgType::Int8 => ColumnKind::Int8,
+            PgType::Date => ColumnKind::Date,
+            PgType::TimestampTz => ColumnKind::TimestampTz,
+            PgType::Uuid => ColumnKind::Uuid,
+            PgType::Text => ColumnKind::Code,
+            _ => ColumnKind::Any,
+        };
         place += 1;
     }
     kinds

@@ -24,6 +24,7 @@ use rotabase_values::{Datum, Jsonb, json};
 use super::changes::{direction, times};
 use super::event_metadata::LastMetadata;
 use super::event_streams::Streams;
+use super::functions::Scan;
 use super::stored::no_column;
 use crate::entry_cache::EntryCache;
 use crate::exec::ExecContext;
@@ -194,7 +195,9 @@ impl Relation for EventsRelation {
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let snapshot = &context.snapshot;
-        let Some(feed) = snapshot.feed() else { return Ok(Box::new(Nothing)) };
+        let Some(feed) = snapshot.feed() else {
+            return Ok(Box::new(Scan { rows: Box::new(std::iter::empty()), columns: Vec::new() }));
+        };
         let visible = Visible::of(snapshot)?;
         let seen = visible.last.clone().into_iter().map(|(shard, last)| Span {
             shard,
@@ -312,7 +315,7 @@ fn narrowed(
     for mut span in seen {
         let shard = i64::from(span.shard.0);
         let inside = match prefix {
-            [] => above(lower, shard)? && below(upper, shard)?,
+            [] => (lowest(lower)?..=highest(upper)?).contains(&shard),
             [of_shard, position @ ..] => {
                 let (mut first, mut last) = match position {
                     [position, ..] => (number(position)?, number(position)?),
@@ -343,22 +346,6 @@ pub(super) fn number(value: &Datum) -> Result<i64> {
     }
 }
 
-fn above(lower: &Bound, value: i64) -> Result<bool> {
-    Ok(match lower {
-        Bound::Open => true,
-        Bound::Included(bound) => value >= number(bound)?,
-        Bound::Excluded(bound) => value > number(bound)?,
-    })
-}
-
-fn below(upper: &Bound, value: i64) -> Result<bool> {
-    Ok(match upper {
-        Bound::Open => true,
-        Bound::Included(bound) => value <= number(bound)?,
-        Bound::Excluded(bound) => value < number(bound)?,
-    })
-}
-
 pub(super) fn lowest(lower: &Bound) -> Result<i64> {
     Ok(match lower {
         Bound::Open => 0,
@@ -373,15 +360,6 @@ pub(super) fn highest(upper: &Bound) -> Result<i64> {
         Bound::Included(bound) => number(bound)?,
         Bound::Excluded(bound) => number(bound)?.saturating_sub(1),
     })
-}
-
-/// An empty scan, for snapshots that have no feed.
-struct Nothing;
-
-impl RowScan for Nothing {
-    fn next(&mut self, _rows_max: usize, _out: &mut Vec<Datum>) -> Result<bool> {
-        Ok(false)
-    }
 }
 
 /// The part of the log that a scan has yet to read.

@@ -207,7 +207,9 @@ impl RowScan for Scan {
 }
 
 /// Returns an iterator over the rows of all batches. It calls `next` for each batch until `next` returns `None`.
-fn batches(mut next: impl FnMut() -> Result<Option<RowIterator>> + Send + 'static) -> RowIterator {
+pub(super) fn batches(
+    mut next: impl FnMut() -> Result<Option<RowIterator>> + Send + 'static,
+) -> RowIterator {
     let failed = |error| -> RowIterator { Box::new(std::iter::once(Err(error))) };
     Box::new(std::iter::from_fn(move || next().unwrap_or_else(|it| Some(failed(it)))).flatten())
 }

@@ -5,6 +5,7 @@ use std::str::FromStr;
 use rotabase_engine::schedule::{MinimumGroundTime, ValueError};
 use rotabase_values::compare::span;
 use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::functions::Arguments;
 use rotabase_values::{Datum, Interval};
 use uuid::Uuid;
 
@@ -64,16 +65,52 @@ impl GivenRow<'_> {
         error
     }
 
-    pub(super) fn text(&self, column: usize) -> Result<Option<String>> {
+    /// Reads a nullable column with an accessor of [`Arguments`]. An omitted value is null.
+    pub(super) fn optional<'r, T>(
+        &'r self,
+        column: usize,
+        read: impl FnOnce(&'r [Datum], usize) -> Result<T>,
+    ) -> Result<Option<T>> {
         match self.datum(column) {
             None | Some(Datum::Null) => Ok(None),
-            Some(Datum::Text(text)) => Ok(Some(text.to_string())),
-            Some(other) => Err(self.unexpected(column, other)),
+            Some(datum) => read(std::slice::from_ref(datum), 0).map(Some),
         }
     }
 
-    pub(super) fn unexpected(&self, column: usize, datum: &Datum) -> SqlError {
-        SqlError::internal(format!("column \"{}\" was bound to {datum:?}", self.name(column)))
+    /// Reads a `NOT NULL` column without a default.
+    pub(super) fn required<T>(
+        &self,
+        column: usize,
+        read: impl FnOnce(&[Datum], usize) -> Result<T>,
+    ) -> Result<T> {
+        self.optional(column, read)?.ok_or_else(|| self.missing(column))
+    }
+
+    /// Reads a `NOT NULL` column that has a default. An omitted value yields `default`, and an explicit null is an
+    /// error.
+    pub(super) fn defaulted<T>(
+        &self,
+        column: usize,
+        default: T,
+        read: impl FnOnce(&[Datum], usize) -> Result<T>,
+    ) -> Result<T> {
+        if self.datum(column).is_some() { self.required(column, read) } else { Ok(default) }
+    }
+
+    pub(super) fn int4(&self, column: usize, default: i32) -> Result<i32> {
+        self.defaulted(column, default, Arguments::int4)
+    }
+
+    pub(super) fn int8(&self, column: usize, default: i64) -> Result<i64> {
+        self.defaulted(column, default, Arguments::int8)
+    }
+
+    pub(super) fn text(&self, column: usize) -> Result<Option<String>> {
+        Ok(self.optional(column, Arguments::text)?.map(str::to_owned))
+    }
+
+    pub(super) fn uuid(&self, column: usize) -> Result<Option<Uuid>> {
+        self.optional(column, Arguments::uuid)
     }
 
     pub(super) fn parse<T: FromStr<Err = ValueError>>(&self, column: usize) -> Result<T> {
@@ -84,13 +121,8 @@ impl GivenRow<'_> {
         &self,
         column: usize,
     ) -> Result<Option<T>> {
-        match self.datum(column) {
-            None | Some(Datum::Null) => Ok(None),
-            Some(Datum::Text(text)) => {
-                text.trim().parse().map(Some).map_err(|error| self.malformed(column, &error))
-            }
-            Some(other) => Err(self.unexpected(column, other)),
-        }
+        let Some(text) = self.optional(column, Arguments::text)? else { return Ok(None) };
+        text.trim().parse().map(Some).map_err(|error| self.malformed(column, &error))
     }
 
     pub(super) fn malformed(&self, column: usize, error: &ValueError) -> SqlError {
@@ -107,54 +139,6 @@ impl GivenRow<'_> {
         sql
     }
 
-    /// Reads a `NOT NULL` column that has a default. An omitted value yields `default`, and an explicit null is an
-    /// error.
-    pub(super) fn defaulted<T>(
-        &self,
-        column: usize,
-        default: T,
-        read: impl FnOnce(&Datum) -> Option<T>,
-    ) -> Result<T> {
-        match self.datum(column) {
-            None => Ok(default),
-            Some(Datum::Null) => Err(self.missing(column)),
-            Some(datum) => read(datum).ok_or_else(|| self.unexpected(column, datum)),
-        }
-    }
-
-    pub(super) fn int4(&self, column: usize, default: i32) -> Result<i32> {
-        self.defaulted(column, default, |datum| match datum {
-            Datum::Int4(value) => Some(*value),
-            _ => None,
-        })
-    }
-
-    pub(super) fn int8(&self, column: usize, default: i64) -> Result<i64> {
-        self.defaulted(column, default, |datum| match datum {
-            Datum::Int8(value) => Some(*value),
-            _ => None,
-        })
-    }
-
-    pub(super) fn required<T>(
-        &self,
-        column: usize,
-        read: impl FnOnce(&Datum) -> Option<T>,
-    ) -> Result<T> {
-        match self.datum(column) {
-            None | Some(Datum::Null) => Err(self.missing(column)),
-            Some(datum) => read(datum).ok_or_else(|| self.unexpected(column, datum)),
-        }
-    }
-
-    pub(super) fn uuid(&self, column: usize) -> Result<Option<Uuid>> {
-        match self.datum(column) {
-            None | Some(Datum::Null) => Ok(None),
-            Some(Datum::Uuid(uuid)) => Ok(Some(*uuid)),
-            Some(other) => Err(self.unexpected(column, other)),
-        }
-    }
-
     pub(super) fn required_uuid(&self, column: usize) -> Result<Uuid> {
         self.uuid(column)?.ok_or_else(|| self.missing(column))
     }
@@ -167,10 +151,7 @@ impl GivenRow<'_> {
     }
 
     pub(super) fn ground_time(&self, column: usize) -> Result<MinimumGroundTime> {
-        let interval = self.defaulted(column, Interval::default(), |datum| match datum {
-            Datum::Interval(interval) => Some(*interval),
-            _ => None,
-        })?;
+        let interval = self.defaulted(column, Interval::default(), Arguments::interval)?;
         let Interval { months, days, microseconds } = interval;
         MinimumGroundTime::new(months, days, microseconds).ok_or_else(|| {
             let wrong = if span(interval) < 0 { "must not be negative" } else { "is out of range" };

@@ -1,7 +1,5 @@
 //! The `ground_time_rules` table: its columns, its storage layout, and the checks of its rows.
 
-use std::sync::Arc;
-
 use rotabase_engine::schedule::{AggregateId, ChildRow, GroundTimeRule, table_name};
 use rotabase_projection::children::decode_rule;
 use rotabase_projection::count::Count;
@@ -22,31 +20,20 @@ use crate::exec::AggregateKind::Airport;
 use crate::relation::{Index, RelationSchema};
 
 static COLUMNS: [Column<()>; 4] = [
-    Column {
-        definition: required("airport", Text, "Code of the airport.").once(PART_OF_KEY),
-        stored: |key, _, _| Ok(Datum::text(RuleKey(key).airport()?.as_str())),
-        value: (),
-    },
-    Column {
-        definition: required("aircraft_type", Text, "Aircraft type of the arriving leg.")
-            .once(PART_OF_KEY),
-        stored: |key, _, _| Ok(Datum::text(RuleKey(key).aircraft_type()?.as_str())),
-        value: (),
-    },
-    Column {
-        definition: required(
-            "minimum_ground_time",
-            Interval,
-            "Minimum ground time after such a leg. It replaces the airport's minimum.",
-        ),
-        stored: |key, value, _| Ok(interval(decode_rule(key, value)?.minimum_ground_time)),
-        value: (),
-    },
-    Column {
-        definition: defaulted("revision", Int8, "1", super::REVISION),
-        stored: |key, value, _| Ok(Datum::Int8(decode_rule(key, value)?.revision)),
-        value: (),
-    },
+    required("airport", Text, "Code of the airport.")
+        .once(PART_OF_KEY)
+        .stored(|key, _, _| Ok(Datum::text(RuleKey(key).airport()?.as_str()))),
+    required("aircraft_type", Text, "Aircraft type of the arriving leg.")
+        .once(PART_OF_KEY)
+        .stored(|key, _, _| Ok(Datum::text(RuleKey(key).aircraft_type()?.as_str()))),
+    required(
+        "minimum_ground_time",
+        Interval,
+        "Minimum ground time after such a leg. It replaces the airport's minimum.",
+    )
+    .stored(|key, value, _| Ok(interval(decode_rule(key, value)?.minimum_ground_time))),
+    defaulted("revision", Int8, "1", super::REVISION)
+        .stored(|key, value, _| Ok(Datum::Int8(decode_rule(key, value)?.revision))),
 ];
 
 pub(super) static TABLE: TableDefinition = TableDefinition {
@@ -75,18 +62,17 @@ impl Table for GroundTimeRules {
     const COUNT: Count = Count::GroundTimeRules;
     const CAN_BE_SHADOWED: bool = true;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        RelationSchema {
             indexes: vec![Index::primary(16551, "ground_time_rules_pkey", &[0, 1])],
             foreign_keys: to_owner(16552, "ground_time_rules_airport_fkey", "airports"),
             comment: "Minimum ground times by airport and aircraft type.",
             ..Target::GroundTimeRules.schema(shown(&COLUMNS))
-        })
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        &[Layout { table: table::RULES, parts: &[KeyPart::Code(3), KeyPart::Code(4)], rows: None }]
-    }
+    const INDEXES: &'static [Layout] =
+        &[Layout { table: table::RULES, parts: &[KeyPart::Code(3), KeyPart::Code(4)], rows: None }];
 
     fn value(at: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> rows::Result<Datum> {
         value_of(&COLUMNS, at, key, value, versions)

@@ -156,16 +156,12 @@ impl HistoryRelation {
     }
 
     fn table(&self) -> (u8, KeyPart) {
+        let by_code = |table| (table, KeyPart::Code(Subject::width(table)));
         match self.kind {
             Kind::Leg => (table::LEG_HISTORY, KeyPart::Uuid),
             Kind::Rotation => (table::ROTATION_HISTORY, KeyPart::Uuid),
-            Kind::Airplane => {
-                let width = Subject::width(table::AIRPLANE_HISTORY);
-                (table::AIRPLANE_HISTORY, KeyPart::Code(width))
-            }
-            Kind::Airport => {
-                (table::AIRPORT_HISTORY, KeyPart::Code(Subject::width(table::AIRPORT_HISTORY)))
-            }
+            Kind::Airplane => by_code(table::AIRPLANE_HISTORY),
+            Kind::Airport => by_code(table::AIRPORT_HISTORY),
         }
     }
 }

@@ -89,15 +89,11 @@ impl HistoryWalk {
                 self.apply(record, before, facts);
             }
             Some(removal) => {
-                let before = shown(&self.state);
-                self.apply(removal, before, facts);
+                self.apply(removal, shown(&self.state), facts);
                 self.push_ordered(record, facts);
             }
             None if removes_leg(&record.event) => self.pending_removal = Some(record),
-            None => {
-                let before = shown(&self.state);
-                self.apply(record, before, facts);
-            }
+            None => self.apply(record, shown(&self.state), facts),
         }
     }
 
@@ -105,8 +101,7 @@ impl HistoryWalk {
     pub(super) fn finish(&mut self, facts: &mut VecDeque<Fact>) {
         self.end_leg_transaction(facts);
         if let Some(removal) = self.pending_removal.take() {
-            let before = shown(&self.state);
-            self.apply(removal, before, facts);
+            self.apply(removal, shown(&self.state), facts);
         }
         self.flush(None, facts);
     }

@@ -1,7 +1,5 @@
 //! The `maintenance_periods` table: its columns, its storage layout, and the checks of its rows.
 
-use std::sync::Arc;
-
 use rotabase_engine::schedule::{
     AggregateId, BlockTime, ChildRow, MaintenancePeriod, PeriodId, UtcTime, table_name,
 };
@@ -13,6 +11,7 @@ use rotabase_projection::rows;
 use rotabase_values::Datum;
 use rotabase_values::PgType::{Int8, Text, TimestampTz, Uuid};
 use rotabase_values::error::Result;
+use rotabase_values::functions::Arguments;
 
 use super::children::{self, PART_OF_KEY, airport_of, to_owner};
 use super::column::{Column, defaulted, names, nullable, place, required, shown, value_of};
@@ -27,47 +26,22 @@ use crate::relation::{Index, RelationSchema};
 const DESCRIPTION_BYTES_MAX: usize = 10_000;
 
 static COLUMNS: [Column<()>; 7] = [
-    Column {
-        definition: required("registration", Text, "Registration of the airplane."),
-        stored: |key, _, _| Ok(Datum::text(PeriodKey(key).registration()?.as_str())),
-        value: (),
-    },
-    Column {
-        definition: defaulted("id", Uuid, super::NEW_ID, "Id of the period.").once(PART_OF_KEY),
-        stored: |key, _, _| Ok(Datum::Uuid(PeriodKey(key).id()?.0)),
-        value: (),
-    },
-    Column {
-        definition: nullable(
-            "airport",
-            Text,
-            "Airport at which the airplane must be. Null means any.",
-        ),
-        stored: |key, value, _| Ok(airport_of(&decode_period(key, value)?)),
-        value: (),
-    },
-    Column {
-        definition: required("starts_at", TimestampTz, "Start of the period."),
-        stored: |_, value, _| Ok(Datum::TimestampTz(PeriodValue(value).start()?.0)),
-        value: (),
-    },
-    Column {
-        definition: required("ends_at", TimestampTz, "End of the period."),
-        stored: |_, value, _| Ok(Datum::TimestampTz(PeriodValue(value).end()?.0)),
-        value: (),
-    },
-    Column {
-        definition: nullable("description", Text, "Free text, such as the name of a check."),
-        stored: |key, value, _| {
-            Ok(decode_period(key, value)?.description.map_or(Datum::Null, Datum::text))
-        },
-        value: (),
-    },
-    Column {
-        definition: defaulted("revision", Int8, "1", super::REVISION),
-        stored: |key, value, _| Ok(Datum::Int8(decode_period(key, value)?.revision)),
-        value: (),
-    },
+    required("registration", Text, "Registration of the airplane.")
+        .stored(|key, _, _| Ok(Datum::text(PeriodKey(key).registration()?.as_str()))),
+    defaulted("id", Uuid, super::NEW_ID, "Id of the period.")
+        .once(PART_OF_KEY)
+        .stored(|key, _, _| Ok(Datum::Uuid(PeriodKey(key).id()?.0))),
+    nullable("airport", Text, "Airport at which the airplane must be. Null means any.")
+        .stored(|key, value, _| Ok(airport_of(&decode_period(key, value)?))),
+    required("starts_at", TimestampTz, "Start of the period.")
+        .stored(|_, value, _| Ok(Datum::TimestampTz(PeriodValue(value).start()?.0))),
+    required("ends_at", TimestampTz, "End of the period.")
+        .stored(|_, value, _| Ok(Datum::TimestampTz(PeriodValue(value).end()?.0))),
+    nullable("description", Text, "Free text, such as the name of a check.").stored(
+        |key, value, _| Ok(decode_period(key, value)?.description.map_or(Datum::Null, Datum::text)),
+    ),
+    defaulted("revision", Int8, "1", super::REVISION)
+        .stored(|key, value, _| Ok(Datum::Int8(decode_period(key, value)?.revision))),
 ];
 
 pub(super) static TABLE: TableDefinition = TableDefinition {
@@ -96,19 +70,20 @@ impl Table for MaintenancePeriods {
     const COUNT: Count = Count::MaintenancePeriods;
     const CAN_BE_SHADOWED: bool = true;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        RelationSchema {
             indexes: vec![Index::primary(16541, "maintenance_periods_pkey", &[0, 1])],
             foreign_keys: to_owner(16542, "maintenance_periods_registration_fkey", "airplanes"),
             comment: "Times in which an airplane cannot fly, and the airport at which it must be then.",
             ..Target::MaintenancePeriods.schema(shown(&COLUMNS))
-        })
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        const PARTS: &[KeyPart] = &[KeyPart::Code(REGISTRATION_BYTES), KeyPart::Uuid];
-        &[Layout { table: table::PERIODS, parts: PARTS, rows: None }]
-    }
+    const INDEXES: &'static [Layout] = &[Layout {
+        table: table::PERIODS,
+        parts: &[KeyPart::Code(REGISTRATION_BYTES), KeyPart::Uuid],
+        rows: None,
+    }];
 
     fn value(at: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> rows::Result<Datum> {
         value_of(&COLUMNS, at, key, value, versions)
@@ -120,12 +95,7 @@ fn read(row: RowValues<'_>, new_id: NewId<'_>) -> Result<(AggregateId, ChildRow)
     let owner = AggregateId::Airplane(row.parse(0)?);
 
     let column = |name| place(&COLUMNS, name);
-    let time = |name| {
-        row.required(column(name), |datum| match datum {
-            Datum::TimestampTz(time) => Some(UtcTime(*time)),
-            _ => None,
-        })
-    };
+    let time = |name| row.required(column(name), Arguments::timestamp_tz).map(UtcTime);
     let (starts, ends) = (time("starts_at")?, time("ends_at")?);
     let time = BlockTime::new(starts, ends).ok_or_else(|| {
         row.check("time", "a maintenance period must end after it starts".to_owned())

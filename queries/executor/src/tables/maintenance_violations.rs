@@ -10,6 +10,7 @@ use rotabase_values::Datum;
 use rotabase_values::PgType::{Text, TimestampTz, Uuid};
 use rotabase_values::error::Result;
 
+use super::changes::direction;
 use super::stored::no_column;
 use super::stored::range::{KeyPart, range};
 use crate::exec::ExecContext;
@@ -23,24 +24,21 @@ pub(super) struct MaintenanceViolationsRelation {
 }
 
 fn schema() -> Arc<RelationSchema> {
+    let columns = vec![
+        Column::required("registration", Text),
+        Column::required("period_id", Uuid),
+        Column::required("rotation_id", Uuid),
+        Column::required("leg_id", Uuid),
+        Column::required("problem", Text),
+        Column::nullable("airport", Text),
+        Column::required("starts_at", TimestampTz),
+        Column::required("ends_at", TimestampTz),
+    ];
     Arc::new(RelationSchema {
         indexes: vec![Index::plain(16561, "maintenance_violations_registration_idx", &[0])],
         comment: "Legs that overlap a maintenance period of their airplane, or that leave it at another airport.",
         read_as: Some("legs"),
-        ..RelationSchema::view(
-            16560,
-            "maintenance_violations",
-            vec![
-                Column::required("registration", Text),
-                Column::required("period_id", Uuid),
-                Column::required("rotation_id", Uuid),
-                Column::required("leg_id", Uuid),
-                Column::required("problem", Text),
-                Column::nullable("airport", Text),
-                Column::required("starts_at", TimestampTz),
-                Column::required("ends_at", TimestampTz),
-            ],
-        )
+        ..RelationSchema::view(16560, "maintenance_violations", columns)
     })
 }
 
@@ -62,18 +60,17 @@ impl Relation for MaintenanceViolationsRelation {
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let start = Key::table(table::MAINTENANCE);
-        let (left, backward) = match access {
-            AccessPath::Full => (Some(Range::prefix(start)), false),
-            AccessPath::Index { index: _, prefix, lower, upper, backward } => {
-                let parts = [KeyPart::Code(REGISTRATION_BYTES)];
-                (range(start, &parts, prefix, lower, upper)?, *backward)
+        let left = match access {
+            AccessPath::Full => Some(Range::prefix(start)),
+            AccessPath::Index { prefix, lower, upper, .. } => {
+                range(start, &[KeyPart::Code(REGISTRATION_BYTES)], prefix, lower, upper)?
             }
         };
         Ok(Box::new(AirplaneScan {
             snapshot: context.snapshot.clone(),
             columns: columns.to_vec(),
             left,
-            direction: if backward { Direction::Backward } else { Direction::Forward },
+            direction: direction(access),
             of_airplane: Box::new(std::iter::empty()),
         }))
     }

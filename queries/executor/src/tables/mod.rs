@@ -81,29 +81,25 @@ const VERSION: &str =
 
 /// Returns the table `legs`.
 pub fn legs_relation(projections: &Projections) -> Arc<dyn Relation> {
-    Arc::new(
-        TableRelation::<legs::Legs>::of(projections.estimates()).sampled(projections.samples()),
-    )
+    sampled::<legs::Legs>(projections)
+}
+
+/// Returns a stored table with statistics.
+fn sampled<T: stored::Table>(projections: &Projections) -> Arc<dyn Relation> {
+    Arc::new(TableRelation::<T>::of(projections.estimates()).sampled(projections.samples()))
 }
 
 /// Returns all schedule relations that SQL can query, backed by `projections`.
 pub fn relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
-    let (estimates, samples) = (projections.estimates(), projections.samples());
+    let estimates = projections.estimates();
     vec![
-        Arc::new(TableRelation::<airports::Airports>::of(estimates).sampled(samples)),
-        Arc::new(TableRelation::<airplanes::Airplanes>::of(estimates).sampled(samples)),
-        Arc::new(
-            TableRelation::<airplane_rotations::AirplaneRotations>::of(estimates).sampled(samples),
-        ),
-        Arc::new(TableRelation::<rotations::Rotations>::of(estimates).sampled(samples)),
+        sampled::<airports::Airports>(projections),
+        sampled::<airplanes::Airplanes>(projections),
+        sampled::<airplane_rotations::AirplaneRotations>(projections),
+        sampled::<rotations::Rotations>(projections),
         legs_relation(projections),
-        Arc::new(
-            TableRelation::<maintenance_periods::MaintenancePeriods>::of(estimates)
-                .sampled(samples),
-        ),
-        Arc::new(
-            TableRelation::<ground_time_rules::GroundTimeRules>::of(estimates).sampled(samples),
-        ),
+        sampled::<maintenance_periods::MaintenancePeriods>(projections),
+        sampled::<ground_time_rules::GroundTimeRules>(projections),
         Arc::new(events::EventsRelation::of(estimates)),
         Arc::new(TableRelation::<violations::ContinuityViolations>::of(estimates)),
         Arc::new(TableRelation::<violations::GroundTimeViolations>::of(estimates)),

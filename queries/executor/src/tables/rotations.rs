@@ -1,7 +1,5 @@
 //! The `rotations` table: its columns, its storage layout, and the commands that modify it.
 
-use std::sync::Arc;
-
 use rotabase_engine::schedule::{AggregateId, Command, RotationId, UtcTime, table_name};
 use rotabase_projection::count::Count;
 use rotabase_projection::encoded::{RotationKey, RotationNameKey};
@@ -129,32 +127,28 @@ pub(super) struct Rotations;
 impl Table for Rotations {
     const COUNT: Count = Count::Rotations;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        RelationSchema {
             indexes: vec![
                 Index::primary(16401, "rotations_pkey", &[ID]),
                 Index::plain(16402, "rotations_name_idx", &[NAME]),
             ],
             comment: "Rotations: sequences of legs for one airplane to fly.",
             ..Target::Rotations.schema(shown(&COLUMNS))
-        })
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        &[
-            Layout { table: table::ROTATIONS, parts: &[KeyPart::Uuid], rows: None },
-            Layout {
-                table: table::ROTATION_NAMES,
-                parts: &[KeyPart::Text, KeyPart::Uuid],
-                rows: Some(|_, key, _, keys| {
-                    keys.push(
-                        Key::table(table::ROTATIONS).uuid(RotationNameKey(key).rotation()?.0),
-                    );
-                    Ok(())
-                }),
-            },
-        ]
-    }
+    const INDEXES: &'static [Layout] = &[
+        Layout { table: table::ROTATIONS, parts: &[KeyPart::Uuid], rows: None },
+        Layout {
+            table: table::ROTATION_NAMES,
+            parts: &[KeyPart::Text, KeyPart::Uuid],
+            rows: Some(|_, key, _, keys| {
+                keys.push(Key::table(table::ROTATIONS).uuid(RotationNameKey(key).rotation()?.0));
+                Ok(())
+            }),
+        },
+    ];
 
     fn value(at: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> rows::Result<Datum> {
         value_of(&COLUMNS, at, key, value, versions)

@@ -11,10 +11,12 @@ use rotabase_projection::snapshot::Snapshot;
 use rotabase_values::Datum;
 use rotabase_values::PgType::{Int8, Text};
 use rotabase_values::error::Result;
+use rotabase_values::functions::define::RowIterator;
 use rustc_hash::FxHashMap;
 
+use super::functions::{Scan, batches};
 use super::legs::{ARRIVAL_AIRPORT, DEPARTURE_AIRPORT, Legs};
-use super::stored::{TableRelation, no_column};
+use super::stored::TableRelation;
 use crate::exec::{BATCH_ROWS, Cancel, ExecContext};
 use crate::relation::{AccessPath, Column, Relation, RelationSchema, RowScan};
 
@@ -65,13 +67,12 @@ impl Relation for UnregisteredAirportsRelation {
             Some(columns) => LegAirports::Columns(columns),
             None => LegAirports::Rows(self.legs.scan(context, &AccessPath::Full, &AIRPORTS)?),
         };
-        Ok(Box::new(Scan {
-            snapshot: context.snapshot.clone(),
-            cancel: context.eval.cancel.clone(),
-            legs: Some(legs),
-            columns: columns.to_vec(),
-            left: Vec::new(),
-        }))
+        let (snapshot, cancel) = (context.snapshot.clone(), context.eval.cancel.clone());
+        let mut legs = Some(legs);
+        let rows = batches(move || {
+            legs.take().map(|legs| unregistered(&snapshot, used(legs, &cancel)?)).transpose()
+        });
+        Ok(Box::new(Scan { rows, columns: columns.to_vec() }))
     }
 
     fn estimate(&self) -> u64 {
@@ -88,34 +89,6 @@ impl Relation for UnregisteredAirportsRelation {
 enum LegAirports {
     Columns(Arc<dyn ColumnSource>),
     Rows(Box<dyn RowScan>),
-}
-
-struct Scan {
-    snapshot: Snapshot,
-    cancel: Cancel,
-    /// The input, until the first call consumes it.
-    legs: Option<LegAirports>,
-    columns: Vec<usize>,
-    /// A stack of the airport codes that remain to be returned, with their leg counts.
-    left: Vec<(u32, i64)>,
-}
-
-impl RowScan for Scan {
-    fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
-        if let Some(legs) = self.legs.take() {
-            self.left = unregistered(&self.snapshot, used(legs, &self.cancel)?)?;
-        }
-        for (airport, legs) in self.left.drain(self.left.len().saturating_sub(rows_max)..).rev() {
-            for column in &self.columns {
-                out.push(match column {
-                    0 => code_text(airport),
-                    1 => Datum::Int8(legs),
-                    _ => return Err(no_column(*column).into()),
-                });
-            }
-        }
-        Ok(!self.left.is_empty())
-    }
 }
 
 /// Counts the legs that depart from or arrive at each airport.
@@ -165,18 +138,18 @@ fn used(legs: LegAirports, cancel: &Cancel) -> Result<FxHashMap<u32, i64>> {
     Ok(used)
 }
 
-/// Returns the unregistered airports among `used`, in descending order of code.
-fn unregistered(snapshot: &Snapshot, used: FxHashMap<u32, i64>) -> Result<Vec<(u32, i64)>> {
+/// Returns the rows of the unregistered airports among `used`, in the order of their codes.
+fn unregistered(snapshot: &Snapshot, used: FxHashMap<u32, i64>) -> Result<RowIterator> {
     let mut used: Vec<(u32, i64)> = used.into_iter().collect();
-    used.sort_by(|a, b| b.cmp(a));
-    let mut left = Vec::new();
+    used.sort_unstable();
+    let mut rows = Vec::new();
     for (airport, legs) in used {
         let [a, b, c, _] = airport.to_be_bytes();
         let known = AirportCode::from_stored(&[a, b, c])
             .ok_or_else(|| corrupted("invalid airport code"))?;
         if snapshot.airport(known)?.is_none() {
-            left.push((airport, legs));
+            rows.push(Ok(vec![code_text(airport), Datum::Int8(legs)]));
         }
     }
-    Ok(left)
+    Ok(Box::new(rows.into_iter()))
 }

@@ -1,8 +1,6 @@
 //! The relations `continuity_violations`, `ground_time_violations` and `designator_violations`, each of which exposes
 //! the stored rows of one kind of violation.
 
-use std::sync::Arc;
-
 use rotabase_projection::count::Count;
 use rotabase_projection::encoded::{DesignatorKey, TurnKey, TurnValue};
 use rotabase_projection::key::table;
@@ -25,30 +23,26 @@ pub(super) struct DesignatorViolations;
 impl Table for ContinuityViolations {
     const COUNT: Count = Count::ContinuityViolations;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        let columns = vec![
+            Column::required("rotation_id", Uuid),
+            Column::required("leg_id", Uuid),
+            Column::required("next_leg_id", Uuid),
+            Column::required("arrival_airport", Text),
+            Column::required("next_departure_airport", Text),
+            Column::nullable("registration", Text),
+        ];
+        RelationSchema {
             indexes: vec![Index::plain(16431, "continuity_violations_rotation_id_idx", &[0])],
             comment: "Legs whose arrival airport differs from the departure airport of the next leg of their rotation or \
              airplane.",
             read_as: Some("legs"),
-            ..RelationSchema::view(
-                16430,
-                "continuity_violations",
-                vec![
-                    Column::required("rotation_id", Uuid),
-                    Column::required("leg_id", Uuid),
-                    Column::required("next_leg_id", Uuid),
-                    Column::required("arrival_airport", Text),
-                    Column::required("next_departure_airport", Text),
-                    Column::nullable("registration", Text),
-                ],
-            )
-        })
+            ..RelationSchema::view(16430, "continuity_violations", columns)
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        &[Layout { table: table::CONTINUITY, parts: &[KeyPart::Uuid], rows: None }]
-    }
+    const INDEXES: &'static [Layout] =
+        &[Layout { table: table::CONTINUITY, parts: &[KeyPart::Uuid], rows: None }];
 
     fn value(column: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> Result<Datum> {
         let key = TurnKey(key);
@@ -71,31 +65,27 @@ impl Table for ContinuityViolations {
 impl Table for GroundTimeViolations {
     const COUNT: Count = Count::GroundTimeViolations;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        let columns = vec![
+            Column::required("rotation_id", Uuid),
+            Column::nullable("registration", Text),
+            Column::required("leg_id", Uuid),
+            Column::required("next_leg_id", Uuid),
+            Column::required("airport", Text),
+            Column::required("ground_time", Interval),
+            Column::required("required", Interval),
+            Column::required("required_by", Text),
+        ];
+        RelationSchema {
             indexes: vec![Index::plain(16441, "ground_time_violations_rotation_id_idx", &[0])],
             comment: "Legs followed by a ground time below the minimum of the airplane or the airport.",
             read_as: Some("legs"),
-            ..RelationSchema::view(
-                16440,
-                "ground_time_violations",
-                vec![
-                    Column::required("rotation_id", Uuid),
-                    Column::nullable("registration", Text),
-                    Column::required("leg_id", Uuid),
-                    Column::required("next_leg_id", Uuid),
-                    Column::required("airport", Text),
-                    Column::required("ground_time", Interval),
-                    Column::required("required", Interval),
-                    Column::required("required_by", Text),
-                ],
-            )
-        })
+            ..RelationSchema::view(16440, "ground_time_violations", columns)
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        &[Layout { table: table::GROUND_TIME, parts: &[KeyPart::Uuid], rows: None }]
-    }
+    const INDEXES: &'static [Layout] =
+        &[Layout { table: table::GROUND_TIME, parts: &[KeyPart::Uuid], rows: None }];
 
     fn value(column: usize, key: &[u8], value: &[u8], _: &mut Versions) -> Result<Datum> {
         let key = TurnKey(key);
@@ -117,8 +107,16 @@ impl Table for GroundTimeViolations {
 impl Table for DesignatorViolations {
     const COUNT: Count = Count::DesignatorViolations;
 
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
+    fn schema() -> RelationSchema {
+        let columns = vec![
+            Column::required("carrier", Text),
+            Column::required("flight_number", Int4),
+            Column::required("suffix", Text),
+            Column::required("departure_airport", Text),
+            Column::required("day_of_origin", Date),
+            Column::required("leg_id", Uuid),
+        ];
+        RelationSchema {
             indexes: vec![Index::plain(
                 16451,
                 "designator_violations_carrier_flight_number_suffix_departur_idx",
@@ -126,32 +124,22 @@ impl Table for DesignatorViolations {
             )],
             comment: "Legs that share their flight designator with another leg.",
             read_as: Some("legs"),
-            ..RelationSchema::view(
-                16450,
-                "designator_violations",
-                vec![
-                    Column::required("carrier", Text),
-                    Column::required("flight_number", Int4),
-                    Column::required("suffix", Text),
-                    Column::required("departure_airport", Text),
-                    Column::required("day_of_origin", Date),
-                    Column::required("leg_id", Uuid),
-                ],
-            )
-        })
+            ..RelationSchema::view(16450, "designator_violations", columns)
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
-        const PARTS: &[KeyPart] = &[
+    const INDEXES: &'static [Layout] = &[Layout {
+        table: table::DESIGNATOR,
+        parts: &[
             KeyPart::Code(3),
             KeyPart::Int4,
             KeyPart::Code(1),
             KeyPart::Code(3),
             KeyPart::Int4,
             KeyPart::Uuid,
-        ];
-        &[Layout { table: table::DESIGNATOR, parts: PARTS, rows: None }]
-    }
+        ],
+        rows: None,
+    }];
 
     fn value(column: usize, key: &[u8], _: &[u8], _: &mut Versions) -> Result<Datum> {
         let key = DesignatorKey(key);

@@ -6,7 +6,7 @@ use super::flow::Flow;
 use super::{aggregate, join, scan, window};
 use crate::exec::builder::Builder;
 use crate::exec::joined_reads;
-use crate::plan::{Expr, JoinKind, Plan, PlanNode};
+use crate::plan::{JoinKind, Plan, PlanNode};
 
 impl Flow {
     /// Compiles a plan into a flow, or returns `None` if it cannot run on columns.
@@ -41,8 +41,7 @@ impl Flow {
             }
             PlanNode::Distinct { input, on: None } => {
                 // DISTINCT is equivalent to grouping by all columns.
-                let columns = input.columns.iter().enumerate();
-                let group: Vec<Expr> = columns.map(|(at, it)| Expr::Column(at, it.ty)).collect();
+                let group = input.row();
                 if group.is_empty() {
                     return Ok(None);
                 }

@@ -2,7 +2,6 @@
 
 use std::cmp::Ordering;
 use std::collections::VecDeque;
-use std::fmt;
 use std::sync::Arc;
 
 use rotabase_projection::column::{Column, Piece, Values, code, index};
@@ -26,6 +25,7 @@ pub(crate) struct Filter {
     width: usize,
 }
 
+#[derive(Debug)]
 enum Condition {
     /// Compares a column with a non-null constant.
     Value { column: usize, comparison: Comparison, value: Datum },
@@ -35,17 +35,6 @@ enum Condition {
     Null { column: usize, negated: bool },
     /// Any other predicate, evaluated row by row over the columns that it references.
     Rows { predicate: Compiled, columns: Vec<usize> },
-}
-
-impl fmt::Debug for Condition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Value { .. } => "Value",
-            Self::Columns { .. } => "Columns",
-            Self::Null { .. } => "Null",
-            Self::Rows { .. } => "Rows",
-        })
-    }
 }
 
 impl Filter {
@@ -58,7 +47,7 @@ impl Filter {
     ) -> Result<Option<Self>> {
         let mut filter = Self { conditions: Vec::new(), determinants: Vec::new(), width };
         let Some(condition) = condition else { return Ok(Some(filter)) };
-        if !is_row_local(condition) {
+        if !references::is_row_local(condition) {
             return Ok(None);
         }
         for condition in walk::conjuncts(condition.clone()) {
@@ -181,21 +170,11 @@ impl Source for FilteredSource {
     }
 }
 
-/// Returns whether an expression depends only on its row and the statement, so that any thread can evaluate it at any
-/// time.
-pub(super) fn is_row_local(expr: &Expr) -> bool {
-    let mut own = references::is_repeatable(expr);
-    walk::visit(expr, 0, &mut |expr, _| {
-        own &= !matches!(expr, Expr::Outer { .. } | Expr::Subquery(_));
-    });
-    own
-}
-
 impl Condition {
     fn new(predicate: Compiled, columns: Vec<usize>) -> Self {
         match predicate {
-            Compiled::IsNull { input, negated } if input.column().is_some() => {
-                Self::Null { column: input.column().unwrap_or_default(), negated }
+            Compiled::IsNull { input, negated } if let Some(column) = input.column() => {
+                Self::Null { column, negated }
             }
             Compiled::Compare(it) => Self::comparison(*it, columns),
             predicate => Self::Rows { predicate, columns },

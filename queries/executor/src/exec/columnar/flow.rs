@@ -96,11 +96,7 @@ impl Flow {
 
     /// Adds a projection stage. Returns `None` if an expression is not a plain column reference.
     pub(super) fn projected(self, expressions: &[Expr]) -> Option<Self> {
-        let column = |expression: &Expr| match expression {
-            Expr::Column(column, _) => Some(*column),
-            _ => None,
-        };
-        let of = expressions.iter().map(column).collect::<Option<Vec<_>>>()?;
+        let of = expressions.iter().map(Expr::column).collect::<Option<Vec<_>>>()?;
         let columns = of.iter().map(|column| self.columns.get(*column).copied());
         let columns = columns.collect::<Option<Vec<_>>>()?;
         let width = self.columns.len();

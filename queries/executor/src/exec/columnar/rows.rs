@@ -78,7 +78,7 @@ pub(crate) fn columnar_operator(
     };
     let operator: BoxOperator = match flow {
         Some(flow) => Box::new(ColumnarOperator {
-            rows: FlowRows::new(flow, builder.statement()),
+            rows: FlowRows { flow, statement: Arc::clone(builder.statement()), open: None },
             otherwise: by_rows,
             few_by_rows,
             state: ExecutionMode::Start,
@@ -121,10 +121,6 @@ impl Operator for ColumnarOperator {
 }
 
 impl FlowRows {
-    fn new(flow: Flow, statement: &Arc<ExecState>) -> Self {
-        Self { flow, statement: Arc::clone(statement), open: None }
-    }
-
     /// Opens the flow. Returns `false` if it cannot run on columns.
     fn open(&mut self, env: &Env<'_>) -> Result<bool> {
         let Some(source) = self.flow.stage.open(true, env)? else { return Ok(false) };

@@ -275,7 +275,7 @@ fn join(
 ) -> NodeDescription {
     let (left_names, right_names) = (Names::of(left, around), Names::of(right, around));
     let names = Names::of(left, around).and(Names::of(right, around));
-    let word = if kind == JoinKind::Inner { String::new() } else { format!(" {kind}") };
+    let word = if kind == JoinKind::Inner { String::new() } else { format!(" {kind:?}") };
     let shown = |condition: Option<Expr>| condition.map(|it| expression(&it, &names));
     let (hashed, range, filter) = if lateral {
         (None, None, shown(on.cloned()))
@@ -302,7 +302,7 @@ fn join(
         let word = if word.is_empty() { word } else { format!("{word} Join") };
         NodeDescription::titled(format!("Nested Loop{word}"), "Nested Loop")
     };
-    let shape = NodeDescription { joins: true, ..shape.with("Join Type", &kind.to_string()) };
+    let shape = NodeDescription { joins: true, ..shape.with("Join Type", &format!("{kind:?}")) };
     let properties = [("Hash Cond", hashed), ("Range Cond", range), ("Join Filter", filter)];
     properties.into_iter().fold(shape, |shape, (name, value)| match value {
         Some(value) => shape.with_property(name, value),

@@ -11,8 +11,7 @@ use crate::exec::expression::Compiled;
 
 /// Builds a one-dimensional array with a lower bound of 1. As in PostgreSQL, an empty array has no dimensions.
 pub(crate) fn vector(element: PgType, elements: Vec<Datum>) -> Datum {
-    let dimensions = if elements.is_empty() { Vec::new() } else { vec![(elements.len(), 1)] };
-    Datum::Array(Arc::new(ArrayValue { element, dimensions, elements }))
+    Datum::Array(Arc::new(ArrayValue::list(element, elements)))
 }
 
 /// Evaluates `ARRAY[..]`. If `nested` is set, the elements are arrays, which [`nest`] stacks.
@@ -174,10 +173,5 @@ fn offset(offset: i64) -> usize {
 }
 
 fn int4(value: &Datum) -> Option<i32> {
-    match value {
-        Datum::Int4(value) => Some(*value),
-        Datum::Int2(value) => Some(i32::from(*value)),
-        Datum::Int8(value) => i32::try_from(*value).ok(),
-        _ => None,
-    }
+    i32::try_from(value.integer()?).ok()
 }

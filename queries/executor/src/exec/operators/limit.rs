@@ -51,7 +51,7 @@ pub(crate) fn build(
 }
 
 /// Converts the value of `LIMIT` or `OFFSET` to a count, or `None` for null. A negative value fails with `state`.
-pub(crate) fn count(value: &Datum, state: SqlState, name: &str) -> Result<Option<usize>> {
+fn count(value: &Datum, state: SqlState, name: &str) -> Result<Option<usize>> {
     if value.is_null() {
         return Ok(None);
     }
@@ -64,14 +64,7 @@ pub(crate) fn count(value: &Datum, state: SqlState, name: &str) -> Result<Option
 
 impl Limit {
     fn start(&mut self, env: &Env<'_>) -> Result<()> {
-        let evaluated = |it: &Option<Compiled>, state, name| match it {
-            Some(it) => count(&*it.eval(&[], env)?, state, name),
-            None => Ok(None),
-        };
-        let skip =
-            evaluated(&self.offset, SqlState::INVALID_ROW_COUNT_IN_RESULT_OFFSET_CLAUSE, "OFFSET")?
-                .unwrap_or(0);
-        let give = evaluated(&self.rows, SqlState::INVALID_ROW_COUNT_IN_LIMIT_CLAUSE, "LIMIT")?;
+        let (give, skip) = counts(self.rows.as_ref(), self.offset.as_ref(), env)?;
         if let Some(rows) = give.map(|give| skip.saturating_add(give)) {
             match &self.ties {
                 Some(keys) => self.input.bound_with_ties(rows, keys.len()),
@@ -154,4 +147,19 @@ impl Progress {
         batch.rows = kept;
         Ok(())
     }
+}
+
+/// Evaluates `LIMIT` and `OFFSET`. A null limit is `None`, and a null offset is 0.
+pub(crate) fn counts(
+    limit: Option<&Compiled>,
+    offset: Option<&Compiled>,
+    env: &Env<'_>,
+) -> Result<(Option<usize>, usize)> {
+    let evaluated = |it: Option<&Compiled>, state, name| match it {
+        Some(it) => count(&*it.eval(&[], env)?, state, name),
+        None => Ok(None),
+    };
+    let offset = evaluated(offset, SqlState::INVALID_ROW_COUNT_IN_RESULT_OFFSET_CLAUSE, "OFFSET")?;
+    let limit = evaluated(limit, SqlState::INVALID_ROW_COUNT_IN_LIMIT_CLAUSE, "LIMIT")?;
+    Ok((limit, offset.unwrap_or(0)))
 }

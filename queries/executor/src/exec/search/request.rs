@@ -136,12 +136,8 @@ impl Search {
     /// Records the indexes and the examined rows of a search for `EXPLAIN ANALYZE`.
     pub(crate) fn measure(&self, matches: &mut Matches) {
         let Some(counters) = &self.counters else { return };
-        let names = |columns: Vec<usize>| {
-            columns
-                .iter()
-                .map(|it| self.relation.schema().columns[*it].name.clone())
-                .collect::<Vec<_>>()
-        };
+        let name = |column: usize| self.relation.schema().columns[column].name.clone();
+        let names = |columns: Vec<usize>| columns.into_iter().map(name).collect::<Vec<_>>();
         let examined = matches.take_examined();
         counters.record_search(matches.indexes().map(names), examined);
     }

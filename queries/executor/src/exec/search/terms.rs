@@ -141,10 +141,7 @@ impl<'e> Scope<'e, '_> {
     }
 
     fn column(self, expr: &'e Expr) -> Option<usize> {
-        match self.resolve(expr) {
-            Expr::Column(position, _) => (self.column)(*position),
-            _ => None,
-        }
+        (self.column)(self.resolve(expr).column()?)
     }
 
     /// Returns an expression if it has one value for the whole scan and can be evaluated outside the condition.

@@ -36,7 +36,7 @@ pub(super) fn candidates(
         defers_reads: false,
     };
     let id = vec![Expr::Column(ID, PgType::Uuid)];
-    let plan = shape::project(Plan { node, columns }, id, shape::unnamed([PgType::Uuid]));
+    let plan = Plan { node, columns }.project(id, shape::unnamed([PgType::Uuid]));
     let plan = optimize(shape::limit(plan, shape::bigint(CANDIDATES_MAX.into())));
 
     let (mut cursor, mut ids) = (Cursor::open(Arc::new(plan), context)?, Vec::new());

@@ -7,6 +7,7 @@ use rotabase_engine::schedule::{
 use rotabase_projection::Snapshot;
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlError, error};
+use rotabase_values::functions::Arguments;
 
 use super::{
     AIRCRAFT_TYPE, ARRIVAL_AIRPORT, ARRIVAL_TIME, ARRIVAL_UTC_OFFSET, CARRIER, COLUMNS,
@@ -181,18 +182,12 @@ fn leg_of(row: &GivenRow<'_>, id: LegId) -> Result<Leg> {
             .parse_optional(OPERATING_CARRIER)?
             .filter(|it| *it != flight.carrier),
         revision: row.int8(REVISION, 1)?,
-        is_pinned: row.defaulted(IS_PINNED, false, |datum| match datum {
-            Datum::Bool(value) => Some(*value),
-            _ => None,
-        })?,
+        is_pinned: row.defaulted(IS_PINNED, false, Arguments::bool)?,
     })
 }
 
 fn flight(row: &GivenRow<'_>) -> Result<FlightId> {
-    let number = row.required(FLIGHT_NUMBER, |datum| match datum {
-        Datum::Int4(number) => Some(*number),
-        _ => None,
-    })?;
+    let number = row.required(FLIGHT_NUMBER, Arguments::int4)?;
     let number = FlightNumber::new(i64::from(number)).ok_or_else(|| {
         row.check("flight_number", format!("flight number {number} is out of range"))
             .with_detail("Flight numbers must be between 1 and 9999.")
@@ -205,10 +200,7 @@ fn flight(row: &GivenRow<'_>) -> Result<FlightId> {
 }
 
 fn time(row: &GivenRow<'_>, column: usize) -> Result<UtcTime> {
-    let time = row.required(column, |datum| match datum {
-        Datum::TimestampTz(time) => Some(*time),
-        _ => None,
-    })?;
+    let time = row.required(column, Arguments::timestamp_tz)?;
     if time == i64::MIN || time == i64::MAX {
         return Err(infinite(row, column));
     }
@@ -216,14 +208,10 @@ fn time(row: &GivenRow<'_>, column: usize) -> Result<UtcTime> {
 }
 
 fn day_of_origin(row: &GivenRow<'_>) -> Result<DayOfOrigin> {
-    let day = match row.datum(DAY_OF_ORIGIN) {
-        Some(Datum::Date(day)) => *day,
-        None | Some(Datum::Null) => {
-            let hint = "Specify the local date on which the flight's first leg departs.";
-            return Err(row.missing(DAY_OF_ORIGIN).with_hint(hint));
-        }
-        Some(other) => return Err(row.unexpected(DAY_OF_ORIGIN, other)),
-    };
+    let hint = "Specify the local date on which the flight's first leg departs.";
+    let day = row
+        .optional(DAY_OF_ORIGIN, Arguments::date)?
+        .ok_or_else(|| row.missing(DAY_OF_ORIGIN).with_hint(hint))?;
     if day == i32::MIN || day == i32::MAX {
         return Err(infinite(row, DAY_OF_ORIGIN));
     }

@@ -4,7 +4,6 @@ pub(super) mod commands;
 pub(super) mod local_time;
 
 use std::ops::ControlFlow;
-use std::sync::Arc;
 
 pub use commands::{
     add_leg, change_leg, check_new_carrier, leg_row, move_leg, read_leg, remove_leg,
@@ -39,9 +38,7 @@ const UTC_OFFSET_DEFAULT: &str = "COALESCE(NULL::integer, 0)";
 
 pub(super) static COLUMNS: [Column<LegValue>; 20] = [
     Column {
-        definition: defaulted("id", Uuid, super::NEW_ID, "")
-            .once(super::IDENTITY)
-            .kept(ColumnKind::Uuid),
+        definition: defaulted("id", Uuid, super::NEW_ID, "").once(super::IDENTITY),
         stored: |key, _, _| Ok(Datum::Uuid(LegKey(key).id()?.0)),
         value: |leg, _| Datum::Uuid(leg.id.0),
     },
@@ -50,8 +47,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             "rotation_id",
             Uuid,
             "Rotation that the leg belongs to. Null for an open leg.",
-        )
-        .kept(ColumnKind::Uuid),
+        ),
         stored: |_, value, _| {
             let rotation = Fields::at(value, leg::OWNER).owner()?.rotation();
             Ok(rotation.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)))
@@ -59,13 +55,12 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
         value: |_, rotation| rotation.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)),
     },
     Column {
-        definition: required("carrier", Text, "IATA code of the airline.").kept(ColumnKind::Code),
+        definition: required("carrier", Text, "IATA code of the airline."),
         stored: |_, value, _| code(value, leg::CARRIER, 3),
         value: |leg, _| Datum::text(leg.carrier().as_str()),
     },
     Column {
-        definition: required("flight_number", Int4, "Flight number, from 1 to 9999.")
-            .kept(ColumnKind::Int4),
+        definition: required("flight_number", Int4, "Flight number, from 1 to 9999."),
         stored: |_, value, _| int4(value, leg::FLIGHT_NUMBER),
         value: |leg, _| Datum::Int4(i32::from(leg.flight_number().get())),
     },
@@ -75,8 +70,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             Text,
             "''::text",
             "Operational suffix; empty if there is none.",
-        )
-        .kept(ColumnKind::Code),
+        ),
         stored: |_, value, _| code(value, leg::SUFFIX, 1),
         value: |leg, _| Datum::text(leg.suffix().to_string()),
     },
@@ -85,8 +79,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             "day_of_origin",
             Date,
             "Local date on which the first leg of the flight departs.",
-        )
-        .kept(ColumnKind::Date),
+        ),
         stored: |_, value, _| Ok(Datum::Date(Fields::at(value, leg::DAY_OF_ORIGIN).int4()?)),
         value: |leg, _| Datum::Date(leg.designator.day_of_origin.0),
     },
@@ -95,24 +88,22 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             "departure_airport",
             Text,
             "IATA code of the departure airport. Part of the flight designator.",
-        )
-        .kept(ColumnKind::Code),
+        ),
         stored: |_, value, _| code(value, leg::DEPARTURE_AIRPORT, 3),
         value: |leg, _| Datum::text(leg.designator.departure_airport.as_str()),
     },
     Column {
-        definition: required("arrival_airport", Text, "IATA code of the arrival airport.")
-            .kept(ColumnKind::Code),
+        definition: required("arrival_airport", Text, "IATA code of the arrival airport."),
         stored: |_, value, _| code(value, leg::ARRIVAL_AIRPORT, 3),
         value: |leg, _| Datum::text(leg.arrival_airport.as_str()),
     },
     Column {
-        definition: required("departure_time", TimestampTz, "").kept(ColumnKind::TimestampTz),
+        definition: required("departure_time", TimestampTz, ""),
         stored: |_, value, _| Ok(Datum::TimestampTz(Fields::at(value, leg::DEPARTURE).int8()?)),
         value: |leg, _| Datum::TimestampTz(leg.block.departure().0),
     },
     Column {
-        definition: required("arrival_time", TimestampTz, "").kept(ColumnKind::TimestampTz),
+        definition: required("arrival_time", TimestampTz, ""),
         stored: |_, value, _| Ok(Datum::TimestampTz(Fields::at(value, leg::ARRIVAL).int8()?)),
         value: |leg, _| Datum::TimestampTz(leg.block.arrival().0),
     },
@@ -122,8 +113,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             Int4,
             UTC_OFFSET_DEFAULT,
             "Minutes that local time is ahead of UTC at departure.",
-        )
-        .kept(ColumnKind::Int4),
+        ),
         stored: |_, value, _| int4(value, leg::DEPARTURE_OFFSET),
         value: |leg, _| Datum::Int4(leg.departure_utc_offset_minutes),
     },
@@ -133,8 +123,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             Int4,
             UTC_OFFSET_DEFAULT,
             "Minutes that local time is ahead of UTC at arrival.",
-        )
-        .kept(ColumnKind::Int4),
+        ),
         stored: |_, value, _| int4(value, leg::ARRIVAL_OFFSET),
         value: |leg, _| Datum::Int4(leg.arrival_utc_offset_minutes),
     },
@@ -144,8 +133,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             Int4,
             "1",
             "Position of the leg in its flight, starting at 1.",
-        )
-        .kept(ColumnKind::Int4),
+        ),
         stored: |_, value, _| int4(value, leg::SEQUENCE),
         value: |leg, _| Datum::Int4(leg.leg_sequence),
     },
@@ -155,19 +143,17 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             Int4,
             "1",
             "SSIM itinerary variation, starting at 1.",
-        )
-        .kept(ColumnKind::Int4),
+        ),
         stored: |_, value, _| int4(value, leg::VARIATION),
         value: |leg, _| Datum::Int4(leg.itinerary_variation),
     },
     Column {
-        definition: defaulted("service_type", Text, "'J'::text", "IATA service type.")
-            .kept(ColumnKind::Code),
+        definition: defaulted("service_type", Text, "'J'::text", "IATA service type."),
         stored: |_, value, _| code(value, leg::SERVICE_TYPE, 1),
         value: |leg, _| Datum::text(leg.service_type.as_str()),
     },
     Column {
-        definition: nullable("aircraft_type", Text, super::AIRCRAFT_TYPE).kept(ColumnKind::Code),
+        definition: nullable("aircraft_type", Text, super::AIRCRAFT_TYPE),
         stored: |_, value, _| {
             Ok(optional_text(Fields::at(value, leg::AIRCRAFT_TYPE).code_text(4)?))
         },
@@ -179,8 +165,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             Int8,
             "Version of the leg's rotation or, for an open leg, of its flight.",
         )
-        .maintained()
-        .kept(ColumnKind::Int8),
+        .maintained(),
         stored: |_, value, versions| {
             versions.of(Fields::at(value, leg::OWNER).owner()?.aggregate())
         },
@@ -192,8 +177,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             Text,
             "Airline that operates the leg, if it differs from the carrier. \
              Such a leg needs no rotation.",
-        )
-        .kept(ColumnKind::Code),
+        ),
         stored: |_, value, _| {
             Ok(optional_text(Fields::at(value, leg::OPERATING_CARRIER).code_text(3)?))
         },
@@ -202,7 +186,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
         },
     },
     Column {
-        definition: defaulted("revision", Int8, "1", super::REVISION).kept(ColumnKind::Int8),
+        definition: defaulted("revision", Int8, "1", super::REVISION),
         stored: |_, value, _| Ok(Datum::Int8(Fields::at(value, leg::REVISION).int8()?)),
         value: |leg, _| Datum::Int8(leg.revision),
     },
@@ -212,8 +196,7 @@ pub(super) static COLUMNS: [Column<LegValue>; 20] = [
             Bool,
             "false",
             "Whether planning procedures must leave the leg on its airplane.",
-        )
-        .kept(ColumnKind::Bool),
+        ),
         stored: |_, value, _| Ok(Datum::Bool(Fields::at(value, leg::IS_PINNED).byte()? != 0)),
         value: |leg, _| Datum::Bool(leg.is_pinned),
     },
@@ -319,10 +302,10 @@ impl Table for Legs {
     /// The legs of a rotation cannot overlap, and each has a positive block time.
     const UNIQUE: Option<&'static [usize]> = Some(&[ROTATION_ID, DEPARTURE_TIME]);
 
-    fn schema() -> Arc<RelationSchema> {
+    fn schema() -> RelationSchema {
         const FLIGHT_DESIGNATOR: [usize; 5] =
             [CARRIER, FLIGHT_NUMBER, SUFFIX, DEPARTURE_AIRPORT, DAY_OF_ORIGIN];
-        Arc::new(RelationSchema {
+        RelationSchema {
             indexes: vec![
                 Index::primary(16411, "legs_pkey", &[ID]),
                 Index::plain(
@@ -351,10 +334,10 @@ impl Table for Legs {
             comment: "Legs: dated movements from one airport to another. A leg without a rotation is open. \
                 The legs of one rotation must not overlap in time.",
             ..Target::Legs.schema(shown(&COLUMNS))
-        })
+        }
     }
 
-    fn indexes() -> &'static [Layout] {
+    const INDEXES: &'static [Layout] = {
         use KeyPart::{Code, Int4, Time, Uuid};
         &[
             Layout { table: table::LEGS, parts: &[Uuid], rows: None },
@@ -380,7 +363,7 @@ impl Table for Legs {
                 }),
             },
         ]
-    }
+    };
 
     fn value(at: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> rows::Result<Datum> {
         value_of(&COLUMNS, at, key, value, versions)

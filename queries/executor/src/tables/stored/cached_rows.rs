@@ -24,7 +24,7 @@ impl DecodedScan {
         let mut decoded = Vec::with_capacity(columns.len());
         for column in columns {
             let mut versions = Versions::new(snapshot.clone());
-            let table = T::indexes()[0].table;
+            let table = T::INDEXES[0].table;
             let values = stored.caches().decoded_column(table, *column, |key, value| {
                 let datum = T::value(*column, key, value, &mut versions)?;
                 Ok((!versions.depends_on_time).then_some(datum))

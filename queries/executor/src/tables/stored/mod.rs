@@ -12,7 +12,6 @@ mod scan;
 mod versions;
 
 use std::fmt::Debug;
-use std::sync::Arc;
 
 use range::KeyPart;
 pub(super) use relation::TableRelation;
@@ -53,10 +52,10 @@ pub(super) type RowsOf = fn(&mut Versions, &[u8], &[u8], &mut Vec<Key>) -> rows:
 /// Describes the schema and storage layout of one stored relation.
 pub(super) trait Table: Debug + Send + Sync + 'static {
     /// Returns the relation's SQL schema.
-    fn schema() -> Arc<RelationSchema>;
+    fn schema() -> RelationSchema;
 
-    /// Returns the layout of each index, in schema order. The first one holds the rows.
-    fn indexes() -> &'static [Layout];
+    /// The layout of each index, in schema order. The first one holds the rows.
+    const INDEXES: &'static [Layout];
 
     /// The counter that maintains the relation's row count.
     const COUNT: Count;

@@ -39,12 +39,12 @@ pub(in crate::tables) struct TableRelation<T> {
 impl<T: Table> TableRelation<T> {
     pub(in crate::tables) fn of(estimates: &Arc<Estimates>) -> Self {
         let relation = Self {
-            schema: T::schema(),
+            schema: Arc::new(T::schema()),
             estimates: Arc::clone(estimates),
             statistics: None,
             table: std::marker::PhantomData,
         };
-        assert!(relation.schema.indexes.len() == T::indexes().len(), "each index has its layout");
+        assert!(relation.schema.indexes.len() == T::INDEXES.len(), "each index has its layout");
         relation
     }
 
@@ -54,7 +54,7 @@ impl<T: Table> TableRelation<T> {
             let mut versions = Versions::new(snapshot);
             rows.iter().map(|(key, value)| T::value(column, key, value, &mut versions)).collect()
         };
-        let (samples, prefix) = (Arc::clone(samples), T::indexes()[0].table);
+        let (samples, prefix) = (Arc::clone(samples), T::INDEXES[0].table);
         Self { statistics: Some(SampledTable { samples, count: T::COUNT, prefix, decode }), ..self }
     }
 }
@@ -77,7 +77,7 @@ impl<T: Table> Relation for TableRelation<T> {
         }
         let start = match access {
             AccessPath::Full => {
-                let layout = &T::indexes()[0];
+                let layout = &T::INDEXES[0];
                 let all = Range::prefix(Key::table(layout.table));
                 let large = self.estimates.get(T::COUNT) >= PARALLEL_ROWS_MIN;
                 let rest = match large.then(readers).flatten() {
@@ -87,7 +87,7 @@ impl<T: Table> Relation for TableRelation<T> {
                 (layout, rest, Direction::Forward)
             }
             AccessPath::Index { index, prefix, lower, upper, backward } => {
-                let layout = &T::indexes()[*index];
+                let layout = &T::INDEXES[*index];
                 let unique = self.schema.indexes[*index].unique;
                 let direction = if *backward { Direction::Backward } else { Direction::Forward };
                 let range = range(Key::table(layout.table), layout.parts, prefix, lower, upper)?;
@@ -107,7 +107,7 @@ impl<T: Table> Relation for TableRelation<T> {
     }
 
     fn is_key(&self, index: usize, columns: usize) -> bool {
-        T::indexes()[index].is_key(columns, self.schema.indexes[index].unique)
+        T::INDEXES[index].is_key(columns, self.schema.indexes[index].unique)
     }
 
     fn find(
@@ -118,7 +118,7 @@ impl<T: Table> Relation for TableRelation<T> {
         columns: &[usize],
         out: &mut Vec<Datum>,
     ) -> Result<bool> {
-        let layout = &T::indexes()[index];
+        let layout = &T::INDEXES[index];
         let Some(key) = key(Key::table(layout.table), layout.parts, values)? else {
             return Ok(false);
         };
@@ -147,13 +147,8 @@ impl<T: Table> Relation for TableRelation<T> {
 
     fn note_unpacked_read(&self, context: &ExecContext, read: usize) {
         if !T::COLUMNS.is_empty() {
-            let rows = self.estimates.get(T::COUNT);
-            packed_loader::note_miss::<Decoder<T>>(
-                &context.snapshot,
-                rows,
-                read,
-                &context.eval.cancel,
-            );
+            let (snapshot, cancel) = (&context.snapshot, &context.eval.cancel);
+            packed_loader::note_miss::<Decoder<T>>(snapshot, self.estimate(), read, cancel);
         }
     }
 
@@ -162,7 +157,7 @@ impl<T: Table> Relation for TableRelation<T> {
         let AccessPath::Index { index, prefix, lower, upper, .. } = access else {
             return Ok(snapshot.count(T::COUNT)? > entries);
         };
-        let layout = &T::indexes()[*index];
+        let layout = &T::INDEXES[*index];
         let range = range(Key::table(layout.table), layout.parts, prefix, lower, upper)?;
         let Some(range) = range else { return Ok(false) };
         let mut left = entries;

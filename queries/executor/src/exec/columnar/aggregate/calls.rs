@@ -68,13 +68,9 @@ impl ColumnarAggregate {
         call: &AggregateCall,
         columns: &[FlowColumn],
     ) -> Result<Option<Self>> {
-        let mut inputs = Vec::new();
-        for input in call.order.iter().map(|key| &key.expression).chain(&call.arguments) {
-            let Some(input) = ColumnExpression::compile(builder, input, columns)? else {
-                return Ok(None);
-            };
-            inputs.push(input);
-        }
+        let inputs = call.order.iter().map(|key| &key.expression).chain(&call.arguments);
+        let inputs = inputs.map(|input| ColumnExpression::compile(builder, input, columns));
+        let Some(inputs) = inputs.collect::<Result<Option<Vec<_>>>>()? else { return Ok(None) };
         let mut filter = None;
         if let Some(condition) = &call.filter {
             filter = Filter::compile(builder, Some(condition), columns.len())?;

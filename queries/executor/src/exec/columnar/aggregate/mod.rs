@@ -24,11 +24,11 @@ use rotabase_values::PgType;
 use rotabase_values::error::Result;
 
 use super::computed::ColumnExpression;
-use super::filter::is_row_local;
 use super::flow::{Chunk, Flow, FlowColumn, Pieces, Source, Stage, wanted};
 use super::groups::KeyShape;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
+use crate::plan::references::is_row_local;
 use crate::plan::{AggregateCall, Expr, Plan, PlanNode, references, size, walk};
 
 /// The maximum weighted size of the expressions of an aggregation after those of a projection are substituted in them.

@@ -14,12 +14,12 @@ use rotabase_values::error::{Result, SqlError};
 use rotabase_values::size::heap_bytes;
 use rotabase_values::{Datum, PgType};
 
-use super::filter::is_row_local;
 use super::flow::FlowColumn;
 use super::scan;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
+use crate::plan::references::is_row_local;
 use crate::plan::{Expr, references};
 
 /// The maximum total size in bytes of the values that one expression computes for one chunk.

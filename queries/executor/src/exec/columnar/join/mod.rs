@@ -19,7 +19,6 @@ use rotabase_values::error::{Result, SqlError};
 use rotabase_values::size::bytes_of;
 use rotabase_values::{Datum, PgType};
 
-use super::filter::is_row_local;
 use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, placeholder_column, wanted};
 use super::groups::{Groups, KeyShape};
 use crate::exec::builder::Builder;
@@ -30,6 +29,7 @@ use crate::exec::operators::join::condition::JoinCondition;
 use crate::exec::operators::join::runtime_filter::SMALL_SIDE_ROWS_MAX;
 use crate::exec::operators::{Operator as _, SharedOperator};
 use crate::exec::row_table::RowTable;
+use crate::plan::references::is_row_local;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, references};
 
 struct Join {

@@ -8,9 +8,9 @@ use rotabase_values::PgType;
 use rotabase_values::error::Result;
 
 use self::packed::PackedScan;
-use super::filter::is_row_local;
 use super::flow::{Flow, FlowColumn};
 use crate::exec::builder::Builder;
+use crate::plan::references::is_row_local;
 use crate::plan::{Plan, PlanNode, ScanAccess};
 
 /// Returns the representation of a type in a packed table.

@@ -190,9 +190,8 @@ impl Term {
         let types = [self.column.ty(), self.value.ty()];
         let resolved = resolve_operator(operator, Some(types[0]), types[1]).ok()?;
         let arguments = vec![self.column.clone(), Expr::Literal(value.clone(), types[1])];
-        let call =
-            Call { function: resolved.function, arguments, ty: PgType::Bool, position: None };
-        (resolved.arguments == types && resolved.extra.is_none()).then_some(Expr::Call(call))
+        let call = Expr::call(resolved.function, arguments, PgType::Bool);
+        (resolved.arguments == types && resolved.extra.is_none()).then_some(call)
     }
 }
 

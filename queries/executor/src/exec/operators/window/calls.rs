@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use rotabase_projection::memory::Reservation;
-use rotabase_values::error::{Result, error};
+use rotabase_values::error::{Result, bail, error};
 use rotabase_values::float_casts::from_count;
 use rotabase_values::functions::{AggregateFunction, WindowKind};
 use rotabase_values::size::heap_bytes;
@@ -174,23 +174,14 @@ impl Call {
             WindowKind::FirstValue => rows.nth(0),
             WindowKind::LastValue => rows.last(),
             _ => {
-                let Some(number) = self
-                    .argument(1, partition.row(place), env)?
-                    .as_deref()
-                    .and_then(Datum::integer)
-                else {
-                    return Ok(None);
-                };
-                let number = usize::try_from(number)
-                    .ok()
-                    .and_then(|number| number.checked_sub(1))
-                    .ok_or_else(|| {
-                        error!(
-                            INVALID_ARGUMENT_FOR_NTH_VALUE,
-                            "argument of nth_value must be greater than zero"
-                        )
-                    })?;
-                rows.nth(number)
+                let number = self.argument(1, partition.row(place), env)?;
+                match number.as_deref().and_then(Datum::integer) {
+                    Some(..=0) => bail!(
+                        INVALID_ARGUMENT_FOR_NTH_VALUE,
+                        "argument of nth_value must be greater than zero"
+                    ),
+                    number => number.and_then(|it| rows.nth(usize::try_from(it - 1).ok()?)),
+                }
             }
         };
         target.map_or(Ok(None), |target| self.argument(0, partition.row(target), env))

@@ -53,18 +53,19 @@ impl<'w> ExternalWindows<'w> {
             let width = self.width + places.len();
             let mut sorter = Sorter::new(width + window.calls.len(), env.statement);
             let mut sorted = self.sorter.finish(&window.by, env)?;
-            let mut stage = Stage { window, width, sorter: &mut self.sorter, sorted: &mut sorted };
-            stage.run(env, &mut |row: &[Datum]| match next {
-                Some(next) => sorter.push(row, &next.by, env),
-                None => {
-                    let first = self.width;
-                    let mut whole = row[..first].to_vec();
-                    whole.resize(first + places.len() + window.calls.len(), Datum::Null);
-                    let own = window.calls.iter().map(|(place, _)| *place);
-                    for (at, place) in places.iter().copied().chain(own).enumerate() {
-                        whole[first + place] = row[first + at].clone();
+            evaluate(window, width, &mut self.sorter, &mut sorted, env, &mut |row: &[Datum]| {
+                match next {
+                    Some(next) => sorter.push(row, &next.by, env),
+                    None => {
+                        let first = self.width;
+                        let mut whole = row[..first].to_vec();
+                        whole.resize(first + places.len() + window.calls.len(), Datum::Null);
+                        let own = window.calls.iter().map(|(place, _)| *place);
+                        for (at, place) in places.iter().copied().chain(own).enumerate() {
+                            whole[first + place] = row[first + at].clone();
+                        }
+                        out.push(&whole)
                     }
-                    out.push(&whole)
                 }
             })?;
             places.extend(window.calls.iter().map(|(place, _)| *place));
@@ -74,34 +75,29 @@ impl<'w> ExternalWindows<'w> {
     }
 }
 
-/// One pass over the sorted rows, which evaluates one window.
-struct Stage<'s> {
-    window: &'s SharedWindow,
+/// Evaluates one window in one pass over the sorted rows, which have `width` columns.
+fn evaluate(
+    window: &SharedWindow,
     width: usize,
-    sorter: &'s mut Sorter,
-    sorted: &'s mut Sorted,
-}
-
-impl Stage<'_> {
-    fn run(&mut self, env: &Env<'_>, put: &mut dyn FnMut(&[Datum]) -> Result<()>) -> Result<()> {
-        let mut gathered = PartitionBuffer::new(self.window, self.width, env);
-        let (mut row, mut key) = (Vec::new(), Vec::new());
-        loop {
-            row.clear();
-            if !self.sorter.next_row(self.sorted, &self.window.by, &mut row)? {
-                break;
-            }
-            key.clear();
-            self.window.by.key_of(&row, env, &mut key)?;
-            let own = &key[..self.window.partition];
-            let same = gathered.key.iter().zip(own).all(|(left, right)| equal(left, right));
-            if gathered.rows.count > 0 && !same {
-                gathered.put(self.window, env, put)?;
-            }
-            gathered.push(&row, &key, self.window.partition, env)?;
+    sorter: &mut Sorter,
+    sorted: &mut Sorted,
+    env: &Env<'_>,
+    put: &mut dyn FnMut(&[Datum]) -> Result<()>,
+) -> Result<()> {
+    let mut gathered = PartitionBuffer::new(window, width, env);
+    let (mut row, mut key) = (Vec::new(), Vec::new());
+    while sorter.next_row(sorted, &window.by, &mut row)? {
+        window.by.key_of(&row, env, &mut key)?;
+        let own = &key[..window.partition];
+        let same = gathered.key.iter().zip(own).all(|(left, right)| equal(left, right));
+        if gathered.rows.count > 0 && !same {
+            gathered.put(window, env, put)?;
         }
-        gathered.put(self.window, env, put)
+        gathered.push(&row, &key, window.partition, env)?;
+        row.clear();
+        key.clear();
     }
+    gathered.put(window, env, put)
 }
 
 impl PartitionBuffer {

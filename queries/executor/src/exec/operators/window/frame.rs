@@ -16,17 +16,9 @@ use crate::plan::{Frame, FrameBound, FrameExclusion, FrameUnit};
 /// A compiled frame.
 pub(super) struct CompiledFrame {
     unit: FrameUnit,
-    start: CompiledBound,
-    end: CompiledBound,
+    start: FrameBound<Compiled>,
+    end: FrameBound<Compiled>,
     exclusion: FrameExclusion,
-}
-
-enum CompiledBound {
-    UnboundedPreceding,
-    Preceding(Compiled),
-    CurrentRow,
-    Following(Compiled),
-    UnboundedFollowing,
 }
 
 /// The positions of a frame's rows, as ascending ranges that are neither empty nor adjacent.
@@ -64,21 +56,17 @@ enum Bound<'a> {
 impl CompiledFrame {
     /// Compiles a frame.
     pub(super) fn new(builder: &mut Builder<'_>, frame: &Frame) -> Result<Self> {
-        let mut bound = |bound: &FrameBound| {
+        let mut bound = |bound: &FrameBound| -> Result<_> {
             Ok(match bound {
-                FrameBound::UnboundedPreceding => CompiledBound::UnboundedPreceding,
-                FrameBound::Preceding(offset) => {
-                    CompiledBound::Preceding(builder.expression(offset)?)
-                }
-                FrameBound::CurrentRow => CompiledBound::CurrentRow,
-                FrameBound::Following(offset) => {
-                    CompiledBound::Following(builder.expression(offset)?)
-                }
-                FrameBound::UnboundedFollowing => CompiledBound::UnboundedFollowing,
+                FrameBound::UnboundedPreceding => FrameBound::UnboundedPreceding,
+                FrameBound::Preceding(offset) => FrameBound::Preceding(builder.expression(offset)?),
+                FrameBound::CurrentRow => FrameBound::CurrentRow,
+                FrameBound::Following(offset) => FrameBound::Following(builder.expression(offset)?),
+                FrameBound::UnboundedFollowing => FrameBound::UnboundedFollowing,
             })
         };
-        let (start, end): (Result<_>, Result<_>) = (bound(&frame.start), bound(&frame.end));
-        Ok(Self { unit: frame.unit, start: start?, end: end?, exclusion: frame.exclusion })
+        let (start, end) = (bound(&frame.start)?, bound(&frame.end)?);
+        Ok(Self { unit: frame.unit, start, end, exclusion: frame.exclusion })
     }
 
     /// Evaluates the offsets for a partition.
@@ -97,13 +85,18 @@ impl CompiledFrame {
         })
     }
 
-    fn bound<'a>(&self, bound: &'a CompiledBound, which: &str, env: &Env<'a>) -> Result<Bound<'a>> {
+    fn bound<'a>(
+        &self,
+        bound: &'a FrameBound<Compiled>,
+        which: &str,
+        env: &Env<'a>,
+    ) -> Result<Bound<'a>> {
         let (offset, following) = match bound {
-            CompiledBound::UnboundedPreceding => return Ok(Bound::First),
-            CompiledBound::CurrentRow => return Ok(Bound::Current),
-            CompiledBound::UnboundedFollowing => return Ok(Bound::Last),
-            CompiledBound::Preceding(offset) => (offset, false),
-            CompiledBound::Following(offset) => (offset, true),
+            FrameBound::UnboundedPreceding => return Ok(Bound::First),
+            FrameBound::CurrentRow => return Ok(Bound::Current),
+            FrameBound::UnboundedFollowing => return Ok(Bound::Last),
+            FrameBound::Preceding(offset) => (offset, false),
+            FrameBound::Following(offset) => (offset, true),
         };
         let offset = offset.eval(&[], env)?;
         if offset.is_null() {

@@ -107,13 +107,10 @@ pub(crate) fn build(
     let mut known = BTreeMap::new();
     for (place, call) in calls.iter().enumerate() {
         let name = format!("{:?} {:?}", call.partition, call.order);
-        let number = if let Some(number) = known.get(&name) {
-            *number
-        } else {
-            known.insert(name, windows.len());
+        let number = *known.entry(name).or_insert(windows.len());
+        if number == windows.len() {
             windows.push(SharedWindow::new(builder, call)?);
-            windows.len() - 1
-        };
+        }
         let compiled = Call::new(builder, call)?;
         windows[number].calls.push((place, compiled));
     }
@@ -177,15 +174,9 @@ impl SharedWindow {
         let mut start = 0;
         while start < sorted.len() {
             env.check()?;
-            let same = |place: &usize| {
-                keys.same_key(
-                    &order,
-                    0..self.partition,
-                    index(sorted[start]),
-                    index(sorted[*place]),
-                )
-            };
-            let end = (start + 1..sorted.len()).find(|place| !same(place)).unwrap_or(sorted.len());
+            let first = index(sorted[start]);
+            let same = |row: &&u32| keys.same_key(&order, 0..self.partition, first, index(**row));
+            let end = start + 1 + sorted[start + 1..].iter().take_while(same).count();
             let partition =
                 Partition::new(rows, &sorted[start..end], &keys, &order, self.partition);
             for (place, call) in &self.calls {

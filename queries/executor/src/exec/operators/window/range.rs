@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use jiff::tz::TimeZone;
-use rotabase_values::datetime::{add, add_with_zone, negate};
+use rotabase_values::datetime::{DAY, add, add_with_zone, negate};
 use rotabase_values::error::{Result, SqlError, bail, error};
 use rotabase_values::{Datum, Interval, Numeric};
 
@@ -30,11 +30,6 @@ impl<'a> RangeOffset<'a> {
     /// Validates an evaluated offset, rejecting negative values and NaN.
     pub(super) fn new(value: Cow<'a, Datum>) -> Result<Self> {
         let negative = match &*value {
-            Datum::Int2(value) => *value < 0,
-            Datum::Int4(value) => *value < 0,
-            Datum::Int8(value) => *value < 0,
-            Datum::Float4(value) => *value < 0.0 || value.is_nan(),
-            Datum::Float8(value) => *value < 0.0 || value.is_nan(),
             Datum::Numeric(value) => match &**value {
                 Numeric::Finite { coefficient, .. } => {
                     coefficient.sign() == num_bigint::Sign::Minus
@@ -44,7 +39,8 @@ impl<'a> RangeOffset<'a> {
             Datum::Interval(value) => {
                 compare(&Datum::Interval(*value), &Datum::Interval(Interval::default())).is_lt()
             }
-            _ => false,
+            _ if let Some(float) = float(&value) => float < 0.0 || float.is_nan(),
+            other => other.integer().is_some_and(i64::is_negative),
         };
         if negative {
             bail!(
@@ -118,16 +114,8 @@ impl Limit {
     }
 }
 
-/// The number of microseconds in a day.
-const DAY: i64 = 86_400_000_000;
-
 fn integer(value: &Datum) -> Option<i128> {
-    match value {
-        Datum::Int2(value) => Some(i128::from(*value)),
-        Datum::Int4(value) => Some(i128::from(*value)),
-        Datum::Int8(value) => Some(i128::from(*value)),
-        _ => None,
-    }
+    value.integer().map(i128::from)
 }
 
 /// Converts a key to the scale of [`Limit::Integer`], which is microseconds for dates and times.
