@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::explain::{ExplainOptions, Format, explain};
+use rotabase_queries::exec::explain::{ExplainOptions, explain};
 use rotabase_queries::exec::{Batch, Cancel};
 use rotabase_queries::relation::RelationSchema;
-use rotabase_queries::sql::{self, Bound, Explain, ExplainFormat, no_effect};
+use rotabase_queries::sql::{self, Bound, Explain, no_effect};
 use rotabase_queries::types::Datum;
 
 use super::client::Session;
@@ -140,20 +140,7 @@ fn explain_options(asked: &sql::ExplainOptions, notices: &mut Notices) -> Explai
         }
     }
 
-    ExplainOptions {
-        analyze,
-        verbose,
-        costs,
-        timing,
-        summary,
-        format: match format {
-            ExplainFormat::Text => Format::Text,
-            ExplainFormat::Xml => Format::Xml,
-            ExplainFormat::Json => Format::Json,
-            ExplainFormat::Yaml => Format::Yaml,
-        },
-        ..ExplainOptions::default()
-    }
+    ExplainOptions { analyze, verbose, costs, timing, summary, format, ..ExplainOptions::default() }
 }
 
 /// Returns the plan node name and the target table of an INSERT, UPDATE or DELETE.

@@ -252,10 +252,9 @@ pub(super) struct ArgumentType {
 /// A kind of object that `CREATE` and `DROP` recognise.
 #[derive(Debug)]
 pub(super) struct ObjectKind {
-    /// The keywords that introduce this kind.
-    pub(super) words: &'static [&'static str],
     /// The command tag of `CREATE`.
     pub(super) create: &'static str,
+    /// The command tag of `DROP`, which ends with the keywords that introduce this kind.
     pub(super) drop: &'static str,
     /// The name of this kind in messages.
     pub(super) noun: &'static str,
@@ -279,6 +278,9 @@ pub(super) enum ObjectClass {
 }
 
 impl ParsedStatement {
+    pub(super) fn new(node: Node, source: Source, query_id: i64) -> Self {
+        Self { node, source, database_qualified: Vec::new(), query_id }
+    }
     /// The statement as it was written, without the semicolon.
     pub fn text(&self) -> &str {
         &self.source.text[self.source.range.clone()]

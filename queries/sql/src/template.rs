@@ -110,12 +110,8 @@ impl Template {
         };
         let source =
             Source { positions: Arc::new(Positions::new(&text)), text, range, memory: None };
-        ParsedStatement {
-            node: self.control.clone().map_or(Node::Unparsed(self.tag), Node::Utility),
-            source,
-            database_qualified: Vec::new(),
-            query_id: self.query_id,
-        }
+        let node = self.control.clone().map_or(Node::Unparsed(self.tag), Node::Utility);
+        ParsedStatement::new(node, source, self.query_id)
     }
 
     /// Returns the parameter values for a result of [`Self::statement`]. Returns `None` if a literal is invalid or would

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use rotabase_executor::exec::explain::Format;
 use rotabase_executor::plan::OutputColumn;
 use rotabase_values::PgType;
 
@@ -372,7 +373,7 @@ pub struct GrantRole {
 }
 
 /// The options of `EXPLAIN`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "each flag is an independent option")]
 pub struct ExplainOptions {
     /// `ANALYZE`: whether to execute the statement.
@@ -392,27 +393,16 @@ pub struct ExplainOptions {
     /// `SUMMARY`.
     pub summary: bool,
     /// `FORMAT`.
-    pub format: ExplainFormat,
-}
-
-/// The format of `EXPLAIN`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names match PostgreSQL's")]
-pub enum ExplainFormat {
-    #[default]
-    Text,
-    Xml,
-    Json,
-    Yaml,
+    pub format: Format,
 }
 
 impl ExplainOptions {
     /// Returns the single result column, `QUERY PLAN`.
     pub fn columns(&self) -> Arc<[OutputColumn]> {
         let ty = match self.format {
-            ExplainFormat::Json => PgType::Json,
+            Format::Json => PgType::Json,
             // Rotabase has no `xml` type. `text` has the same output.
-            ExplainFormat::Text | ExplainFormat::Xml | ExplainFormat::Yaml => PgType::Text,
+            Format::Text | Format::Xml | Format::Yaml => PgType::Text,
         };
         Arc::from([OutputColumn::computed("QUERY PLAN", ty)])
     }

@@ -13,7 +13,7 @@ use super::parameters::Parameters;
 use super::privileges::PrivilegeRecorder;
 use super::query::with_queries::WithQueries;
 use super::remarks::RemarkRecorder;
-use super::scope::{Clause, Level, Scopes};
+use super::scope::{Clause, Level, Namespace, Scopes};
 use super::slots::Slots;
 use super::text::StatementText;
 use super::view_literals::ViewLiterals;
@@ -124,6 +124,15 @@ impl<'a> Binder<'a> {
         Err(syntax(format!("{clause} is not allowed")))
     }
 
+    /// Creates a binder for a query that the client did not send, so that errors have no positions.
+    pub(crate) fn without_text(
+        catalog: &'a Catalog,
+        settings: &'a Settings,
+        budget: &'a PlanningBudget,
+    ) -> Self {
+        Self::new(catalog, settings, budget, StatementText::default())
+    }
+
     /// Rejects a plan that is too deep for the optimiser and the executor, which recurse over it. The parser limits the
     /// depth of each SQL text, but the depths of views, `WITH` queries and `FROM` lists add up in the plan.
     pub(crate) fn check_depth(&self, plan: &Plan) -> Result<()> {
@@ -157,6 +166,15 @@ impl<'a> Binder<'a> {
         let bound = bind(self);
         let level = self.scopes.pop();
         Ok((bound?, level))
+    }
+
+    /// Runs `bind` in a new innermost scope that has no columns.
+    pub(crate) fn without_columns<T>(
+        &mut self,
+        clause: Clause,
+        bind: impl FnOnce(&mut Self) -> Result<T>,
+    ) -> Result<T> {
+        Ok(self.with_level(Level::new(Namespace::default(), clause), bind)?.0)
     }
 
     /// Runs `bind` and also returns whether it referred to a level that existed before the call, that is, whether it is

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use rotabase_executor::plan::references::has_subquery;
-use rotabase_executor::plan::{Expr, Plan, PlanNode};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::Target;
 use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
@@ -12,9 +11,11 @@ use sqlparser::ast;
 use super::binder::{Binder, unsupported};
 use super::copy_schedule::ScheduleFormat;
 use super::parameters::Parameters;
+use super::query::row_locking::select_columns;
 use super::query::with_queries::WithContext;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
 use super::temporary_table::bind_temporary_copy;
+use super::write::is_write;
 use super::write::writable::check_insertable;
 use crate::bound::{
     Bound, CopyFilter, CopyFrom, CopySource, CopyTarget, CopyTo, LEG_ROTATIONS_COLUMNS,
@@ -85,32 +86,20 @@ impl Binder<'_> {
                 }
             }
             CopySubject::Node(inner) => {
-                let source = match &**inner {
-                    Node::Query(query) => {
-                        if matches!(
-                            &*query.body,
-                            ast::SetExpr::Insert(_)
-                                | ast::SetExpr::Update(_)
-                                | ast::SetExpr::Delete(_)
-                        ) {
-                            return Err(unsupported("COPY of a data-modifying statement"));
-                        }
+                let (columns, source) = match &**inner {
+                    Node::Query(query) if !is_write(&query.body) => {
                         self.with.expect(WithContext::Copy);
-                        let plan = self.bind_query(query, true)?;
-                        let names: Vec<String> =
-                            plan.columns.iter().map(|column| column.name.clone()).collect();
-                        resolve_force_columns(&mut options, node, &names, "query result")?;
-                        CopySource::Plan(plan)
+                        let plan = self.bind_query(query)?;
+                        (Arc::clone(&plan.columns), CopySource::Plan(plan))
                     }
                     Node::Subscribe(subscribe) => {
                         let subscribe = self.bind_subscribe(subscribe)?;
-                        let names: Vec<String> =
-                            subscribe.columns.iter().map(|column| column.name.clone()).collect();
-                        resolve_force_columns(&mut options, node, &names, "query result")?;
-                        CopySource::Subscribe(subscribe)
+                        (Arc::clone(&subscribe.columns), CopySource::Subscribe(subscribe))
                     }
                     _ => return Err(unsupported("COPY of a data-modifying statement")),
                 };
+                let names: Vec<&str> = columns.iter().map(|column| &*column.name).collect();
+                resolve_force_columns(&mut options, node, &names, "query result")?;
                 Ok(Bound::CopyTo(CopyTo { source, options }))
             }
         }
@@ -139,13 +128,17 @@ impl Binder<'_> {
         }
         let all: &[&str] = match special {
             PseudoTable::Schedule => return self.bind_any_file_copy(node, name, columns, options),
-            PseudoTable::Ssim | PseudoTable::Messages => {
-                let format = if special == PseudoTable::Ssim {
-                    ScheduleFormat::Ssim
-                } else {
-                    ScheduleFormat::Messages
-                };
-                return self.bind_schedule_copy(format, node, name, columns, options);
+            PseudoTable::Ssim => {
+                return self.bind_schedule_copy(ScheduleFormat::Ssim, node, name, columns, options);
+            }
+            PseudoTable::Messages => {
+                return self.bind_schedule_copy(
+                    ScheduleFormat::Messages,
+                    node,
+                    name,
+                    columns,
+                    options,
+                );
             }
             PseudoTable::LegRotations => &LEG_ROTATIONS_COLUMNS,
         };
@@ -172,7 +165,7 @@ impl Binder<'_> {
         if columns.is_empty() {
             places = (0..all.len()).collect();
         }
-        let names: Vec<String> = places.iter().map(|place| all[*place].to_owned()).collect();
+        let names: Vec<&str> = places.iter().map(|place| all[*place]).collect();
         resolve_force_columns(&mut options, node, &names, &name.to_string())?;
         let target = CopyTarget::LegRotations(places);
         Ok(Bound::CopyFrom(CopyFrom { target, named: !columns.is_empty(), filter: None, options }))
@@ -197,28 +190,18 @@ impl Binder<'_> {
         } else {
             self.column_positions(&schema, columns)?
         };
-        let names: Vec<String> =
-            places.iter().map(|place| schema.columns[*place].name.to_string()).collect();
+        let names: Vec<&str> = places.iter().map(|place| &*schema.columns[*place].name).collect();
         resolve_force_columns(&mut options, node, &names, &schema.name)?;
-        let filter = match &node.predicate {
-            Some(predicate) => Some(self.bind_copy_filter(&table, predicate)?),
-            None => None,
-        };
-        if schema.is_temporary() {
-            let row = self.complete_row(&schema, &places)?;
-            let target = CopyTarget::Table { table, columns: places };
-            return bind_temporary_copy(
-                node,
-                CopyFrom { target, named: true, filter, options },
-                row,
-            );
+        let filter =
+            node.predicate.as_ref().map(|it| self.bind_copy_filter(&table, it)).transpose()?;
+        let row = schema.is_temporary().then(|| self.complete_row(&schema, &places)).transpose()?;
+        let target = CopyTarget::Table { table, columns: places };
+        let copy =
+            CopyFrom { target, named: row.is_some() || !columns.is_empty(), filter, options };
+        match row {
+            Some(row) => bind_temporary_copy(node, copy, row),
+            None => Ok(Bound::CopyFrom(copy)),
         }
-        Ok(Bound::CopyFrom(CopyFrom {
-            target: CopyTarget::Table { table, columns: places },
-            named: !columns.is_empty(),
-            filter,
-            options,
-        }))
     }
 
     /// Rejects options that the target table does not support.
@@ -293,14 +276,10 @@ impl Binder<'_> {
         } else {
             self.column_positions(&schema, columns)?
         };
-        let names: Vec<String> =
-            places.iter().map(|place| schema.columns[*place].name.to_string()).collect();
+        let names: Vec<&str> = places.iter().map(|place| &*schema.columns[*place].name).collect();
         resolve_force_columns(&mut options, node, &names, &schema.name)?;
-        let expressions =
-            places.iter().map(|place| Expr::Column(*place, schema.columns[*place].ty)).collect();
-        let output: Vec<_> = places.iter().map(|place| plan.columns[*place].clone()).collect();
-        let node = PlanNode::Project { input: Box::new(plan), expressions };
-        Ok(Bound::CopyTo(CopyTo { source: CopySource::Plan(Plan::new(node, output)), options }))
+        let source = CopySource::Plan(select_columns(plan, places.into_iter()));
+        Ok(Bound::CopyTo(CopyTo { source, options }))
     }
 }
 
@@ -308,7 +287,7 @@ impl Binder<'_> {
 fn resolve_force_columns(
     options: &mut CopyOptions,
     node: &CopyNode,
-    names: &[String],
+    names: &[&str],
     relation: &str,
 ) -> Result<()> {
     let kinds = ["FORCE_QUOTE", "FORCE_NOT_NULL", "FORCE_NULL"];
@@ -318,20 +297,17 @@ fn resolve_force_columns(
             ForceColumns::None => CopyColumns::None,
             ForceColumns::All => CopyColumns::All,
             ForceColumns::Named(idents) => {
-                let mut places = Vec::with_capacity(idents.len());
-                for ident in idents {
-                    let place =
-                        names.iter().position(|name| *name == ident.value).ok_or_else(|| {
-                            let message = if relation == "query result" {
-                                format!("column \"{}\" does not exist", ident.value)
-                            } else {
-                                format!("{kind} column \"{}\" not referenced by COPY", ident.value)
-                            };
-                            SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
-                        })?;
-                    places.push(place);
-                }
-                CopyColumns::Some(places)
+                let place = |ast::Ident { value, .. }: &ast::Ident| {
+                    names.iter().position(|name| name == value).ok_or_else(|| {
+                        let message = if relation == "query result" {
+                            format!("column \"{value}\" does not exist")
+                        } else {
+                            format!("{kind} column \"{value}\" not referenced by COPY")
+                        };
+                        SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
+                    })
+                };
+                CopyColumns::Some(idents.iter().map(place).collect::<Result<_>>()?)
             }
         };
     }

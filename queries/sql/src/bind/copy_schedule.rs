@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_executor::plan::references::{columns, has_subquery};
-use rotabase_executor::plan::{Expr, Plan, PlanNode, SortKey};
+use rotabase_executor::plan::{Expr, Plan, SortKey};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::{Target, legs};
 use rotabase_values::error::{Result, SqlError, error, invalid};
@@ -11,9 +11,11 @@ use sqlparser::ast;
 
 use super::binder::Binder;
 use super::query::from::scan;
+use super::query::row_locking::select_columns;
+use super::query::select::filtered;
+use super::query::sorted;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::bound::{Bound, CopyFrom, CopySource, CopyTarget, CopyTo};
-use crate::catalog::{Entry, PUBLIC};
 use crate::copy_options::{CopyFormat, CopyOptions, MessageCopy};
 use crate::statement::{CopyNode, ForceColumns};
 
@@ -103,12 +105,8 @@ impl Binder<'_> {
         // The older syntax has no `FORMAT`.
         schedule.format =
             schedule.format.or((options.format == CopyFormat::Csv).then(|| "csv".to_owned()));
-        Ok(Bound::CopyFrom(CopyFrom {
-            target: CopyTarget::Schedule(schedule),
-            named: false,
-            filter: None,
-            options,
-        }))
+        let target = CopyTarget::Schedule(schedule);
+        Ok(Bound::CopyFrom(CopyFrom { target, named: false, filter: None, options }))
     }
 
     pub(super) fn bind_schedule_copy(
@@ -139,12 +137,7 @@ impl Binder<'_> {
             };
             return Ok(Bound::CopyFrom(CopyFrom { target, named: false, filter: None, options }));
         }
-        let Some(Entry::Relation(legs)) =
-            self.catalog.find(Some(PUBLIC), "legs", &self.settings.search_path)
-        else {
-            return Err(SqlError::internal("table legs is missing from the catalog"));
-        };
-        let legs = Arc::clone(legs);
+        let legs = self.table(Target::Legs)?;
         let filter =
             node.predicate.as_ref().map(|it| self.bind_leg_filter(&legs, name, it)).transpose()?;
         let source = match format {
@@ -197,15 +190,12 @@ pub fn selects_schedule(condition: &Expr) -> bool {
 /// Plans the matching rows of `legs`, ordered by flight, so that the optimiser can use an index for the condition.
 fn in_flight_order(relation: &Arc<dyn Relation>, predicate: Expr) -> Plan {
     let (all, _) = scan(relation);
-    let mut columns = all.columns.to_vec();
-    let matching = Plan::new(PlanNode::Filter { input: Box::new(all), predicate }, columns.clone());
     let column = |place: usize| Expr::Column(place, relation.schema().columns[place].ty);
-    let key = |place| SortKey { expression: column(place), descending: false, nulls_first: false };
+    let key = |place| SortKey::ascending(column(place));
     let keys = [legs::CARRIER, legs::FLIGHT_NUMBER, legs::SUFFIX].map(key).to_vec();
-    let sorted = Plan::new(PlanNode::Sort { input: Box::new(matching), keys }, columns.clone());
+    let sorted = sorted(filtered(all, predicate), keys);
     // The version costs a lookup and is not part of SSIM, so the id takes its position.
-    let mut expressions: Vec<Expr> = (0..columns.len()).map(column).collect();
-    expressions[legs::VERSION] = column(legs::ID);
-    columns[legs::VERSION] = columns[legs::ID].clone();
-    Plan::new(PlanNode::Project { input: Box::new(sorted), expressions }, columns)
+    let positions =
+        (0..sorted.columns.len()).map(|at| if at == legs::VERSION { legs::ID } else { at });
+    select_columns(sorted, positions)
 }

@@ -9,6 +9,7 @@ use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use sqlparser::ast;
 
 use super::binder::Binder;
+use super::names::dotted_parts;
 use crate::bound::{Bound, Skipped};
 use crate::catalog::{Entry, PG_CATALOG, PUBLIC};
 use crate::pgbench::pgbench_hint;
@@ -72,7 +73,6 @@ impl Binder<'_> {
         cascade: bool,
     ) -> Result<Bound> {
         const VIEW: ObjectKind = ObjectKind {
-            words: &["view"],
             create: "CREATE VIEW",
             drop: "DROP VIEW",
             noun: "view",
@@ -221,8 +221,7 @@ impl Binder<'_> {
 
     /// Splits a name into its optional schema and the object name. A database in front must be the current one.
     pub(super) fn name_parts<'n>(&self, name: &'n ast::ObjectName) -> Result<Name<'n>> {
-        let parts: Vec<&str> =
-            name.0.iter().filter_map(|part| part.as_ident()).map(|it| it.value.as_str()).collect();
+        let parts = dotted_parts(name);
         match parts.as_slice() {
             [name] => Ok((None, name)),
             [schema, name] => Ok((Some(schema), name)),

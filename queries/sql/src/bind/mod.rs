@@ -46,14 +46,14 @@ use rotabase_executor::plan::{Expr, Plan, PlanNode, size};
 use rotabase_values::PgType;
 use rotabase_values::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_values::functions::CoercionContext;
-use scope::{Clause, Level, Namespace};
+use scope::Clause;
 use slots::Slots;
 use sqlparser::ast::{self, SetExpr};
 use text::StatementText;
 
 use super::bound::{
     Bound, BoundQuery, CreateView, DeclareCursor, Delete, Execute, Explain, Insert, Prepare,
-    Returning, Update, WritingWith,
+    Update, WritingWith,
 };
 use super::parse::parse_within;
 use super::shape::Shape;
@@ -151,8 +151,7 @@ pub fn bind_arguments(
     let mut binder =
         Binder::new(catalog, settings, budget, StatementText::of(&arguments.source.positions));
     binder.parameters = Parameters::forbidden();
-    let level = Level::new(Namespace::default(), Clause::Arguments);
-    let bind = |binder: &mut Binder<'_>| {
+    binder.without_columns(Clause::Arguments, |binder| {
         let mut bound = Vec::with_capacity(types.len());
         for (n, (ast, ty)) in arguments.expressions.iter().zip(types).enumerate() {
             let value = binder.bind_expr(ast)?;
@@ -175,8 +174,7 @@ pub fn bind_arguments(
             })?);
         }
         Ok(bound)
-    };
-    Ok(binder.with_level(level, bind)?.0)
+    })
 }
 
 fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bound> {
@@ -202,18 +200,14 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
         Node::LockTable(names) => binder.bind_lock_table(names),
         Node::Call(function) => binder.bind_call_statement(function),
         Node::Definition(definition) => binder.bind_definition(definition),
-        Node::Query(query) => match &*query.body {
-            SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) => {
-                bind_write_with_ctes(binder, query)
-            }
-            _ => {
-                binder.with.expect(WithContext::Top);
-                let plan = binder.bind_query(query, true)?;
-                let locks = binder.locks;
-                let bound = BoundQuery { plan, parameters: Vec::new(), locks, locking: None };
-                with_locking(finish_statement(binder, Bound::Query(bound))?)
-            }
-        },
+        Node::Query(query) if write::is_write(&query.body) => bind_write_with_ctes(binder, query),
+        Node::Query(query) => {
+            binder.with.expect(WithContext::Top);
+            let plan = binder.bind_query(query)?;
+            let locks = binder.locks;
+            let bound = BoundQuery { plan, parameters: Vec::new(), locks, locking: None };
+            with_locking(finish_statement(binder, Bound::Query(bound))?)
+        }
         Node::Insert(insert) => {
             if let Some(skipped) = binder.skipped_insert(insert) {
                 return Ok(Bound::Skipped(skipped));
@@ -272,7 +266,7 @@ fn finish_statement(binder: Binder<'_>, mut bound: Bound) -> Result<Bound> {
 
 fn bind_declare(mut binder: Binder<'_>, declare: &DeclareNode) -> Result<Bound> {
     binder.with.expect(WithContext::Cursor);
-    let plan = binder.bind_query(&declare.query, true)?;
+    let plan = binder.bind_query(&declare.query)?;
     let locks = binder.locks;
     if let Some(lock) = locks {
         check_read_only(declare, lock)?;
@@ -286,21 +280,17 @@ fn bind_declare(mut binder: Binder<'_>, declare: &DeclareNode) -> Result<Bound> 
 
 /// Rejects the locking clause `lock` if the cursor must be read-only.
 fn check_read_only(declare: &DeclareNode, lock: &str) -> Result<()> {
-    let (message, kind) = if declare.hold {
-        (format!("DECLARE CURSOR WITH HOLD ... {lock} is not supported"), "Holdable")
+    let (error, kind) = if declare.hold {
+        (unsupported(format!("DECLARE CURSOR WITH HOLD ... {lock}")), "Holdable")
     } else if declare.scroll == Some(true) {
-        (format!("DECLARE SCROLL CURSOR ... {lock} is not supported"), "Scrollable")
+        (unsupported(format!("DECLARE SCROLL CURSOR ... {lock}")), "Scrollable")
     } else if declare.insensitive {
-        (format!("DECLARE INSENSITIVE CURSOR ... {lock} is not valid"), "Insensitive")
+        let message = format!("DECLARE INSENSITIVE CURSOR ... {lock} is not valid");
+        (SqlError::new(SqlState::INVALID_CURSOR_DEFINITION, message), "Insensitive")
     } else {
         return Ok(());
     };
-    let state = if kind == "Insensitive" {
-        SqlState::INVALID_CURSOR_DEFINITION
-    } else {
-        SqlState::FEATURE_NOT_SUPPORTED
-    };
-    Err(SqlError::new(state, message).with_detail(format!("{kind} cursors must be READ ONLY.")))
+    Err(error.with_detail(format!("{kind} cursors must be READ ONLY.")))
 }
 
 /// Binds an INSERT, UPDATE or DELETE that has a `WITH` clause.
@@ -323,8 +313,7 @@ fn stored_view_name<'n>(binder: &Binder<'_>, node: &'n ViewNode) -> Result<(Stri
         .or_else(|| path.clone().find(|schema| binder.catalog.has_schema(schema)).cloned())
         .ok_or_else(|| error!(INVALID_SCHEMA_NAME, "no schema has been selected to create in"))?;
     if !binder.catalog.has_schema(&schema) {
-        return Err(error!(INVALID_SCHEMA_NAME, "schema \"{schema}\" does not exist")
-            .at(binder.text.at_name(&node.name)));
+        return Err(definition::no_schema(&schema).at(binder.text.at_name(&node.name)));
     }
     if schema != PUBLIC {
         return Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied for schema {schema}")
@@ -343,7 +332,7 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
     };
     binder.with.expect(WithContext::View);
     binder.view.only_describes = true;
-    let plan = binder.bind_query(&node.query, true)?;
+    let plan = binder.bind_query(&node.query)?;
     let mut columns = plan.columns.to_vec();
     if node.columns.len() > columns.len() {
         bail!(SYNTAX_ERROR, "CREATE VIEW specifies more column names than columns");
@@ -375,6 +364,13 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
 }
 
 impl Binder<'_> {
+    /// Completes a query without parameters or locks. Also returns the privileges that it requires.
+    pub(crate) fn finish_query(self, plan: Plan) -> (Bound, RequiredPrivileges) {
+        let bound =
+            Bound::Query(BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None });
+        let required = self.view.privileges.finish(&bound);
+        (bound, required)
+    }
     /// Binds an INSERT, UPDATE or DELETE that can read `ctes`.
     pub(crate) fn bind_write(
         &mut self,
@@ -384,39 +380,24 @@ impl Binder<'_> {
         // Each data-modifying statement is planned with its own copy of the preceding CTEs, so charge the copy to the
         // budget.
         self.budget.charge(ctes.iter().map(|(_, plan)| size::of_plan(plan)).sum())?;
-        let wrap = |source: &mut Plan, returning: &mut Option<Returning>| {
-            if ctes.is_empty() {
-                return;
-            }
-            if let Some(returning) = returning {
-                returning.ctes = ctes.to_vec();
-            }
-            let empty = Plan::new(PlanNode::Values(Vec::new()), Vec::new());
-            let body = std::mem::replace(source, empty);
-            let columns = Arc::clone(&body.columns);
-            let node = PlanNode::With { ctes: ctes.to_vec(), body: Box::new(body) };
-            *source = Plan { node, columns };
+        let mut bound = match body {
+            SetExpr::Insert(ast::Statement::Insert(it)) => Bound::Insert(self.bind_insert(it)?),
+            SetExpr::Update(ast::Statement::Update(it)) => Bound::Update(self.bind_update(it)?),
+            SetExpr::Delete(ast::Statement::Delete(it)) => Bound::Delete(self.bind_delete(it)?),
+            _ => return Err(unsupported("this statement")),
         };
-        match body {
-            SetExpr::Insert(ast::Statement::Insert(insert)) => {
-                let mut bound = self.bind_insert(insert)?;
-                wrap(&mut bound.source, &mut bound.returning);
-                self.check_depth(&bound.source)?;
-                Ok(Bound::Insert(bound))
+        if let Bound::Insert(Insert { source, returning, .. })
+        | Bound::Update(Update { source, returning, .. })
+        | Bound::Delete(Delete { source, returning, .. }) = &mut bound
+        {
+            if !ctes.is_empty() {
+                if let Some(returning) = returning {
+                    returning.ctes = ctes.to_vec();
+                }
+                *source = source.take().wrap(|body| PlanNode::With { ctes: ctes.to_vec(), body });
             }
-            SetExpr::Update(ast::Statement::Update(update)) => {
-                let mut bound = self.bind_update(update)?;
-                wrap(&mut bound.source, &mut bound.returning);
-                self.check_depth(&bound.source)?;
-                Ok(Bound::Update(bound))
-            }
-            SetExpr::Delete(ast::Statement::Delete(delete)) => {
-                let mut bound = self.bind_delete(delete)?;
-                wrap(&mut bound.source, &mut bound.returning);
-                self.check_depth(&bound.source)?;
-                Ok(Bound::Delete(bound))
-            }
-            _ => Err(unsupported("this statement")),
+            self.check_depth(source)?;
         }
+        Ok(bound)
     }
 }

@@ -165,3 +165,8 @@ impl Binder<'_> {
         error
     }
 }
+
+/// Returns the parts of a possibly qualified name.
+pub(crate) fn dotted_parts(name: &ast::ObjectName) -> Vec<&str> {
+    name.0.iter().filter_map(|part| part.as_ident()).map(|it| it.value.as_str()).collect()
+}

@@ -11,7 +11,7 @@ use sqlparser::ast::{self, FunctionArguments};
 use super::binder::Binder;
 use super::expression::call::CallName;
 use super::expression::named_argument;
-use super::scope::{Clause, Level, Namespace};
+use super::scope::Clause;
 use crate::bound::{Bound, CallProcedure};
 use crate::catalog::PROCEDURES;
 use crate::topics::{action_hint, procedures_hint};
@@ -28,9 +28,8 @@ impl Binder<'_> {
         }
         self.requires_units = true;
         let name = self.call_name(&function.name)?;
-        let level = Level::new(Namespace::default(), Clause::Call);
         let bind = |binder: &mut Self| binder.bind_procedure(&name, list);
-        let ((procedure, arguments), _) = self.with_level(level, bind)?;
+        let (procedure, arguments) = self.without_columns(Clause::Call, bind)?;
         if arguments.iter().any(has_subquery) {
             return Err(error!(FEATURE_NOT_SUPPORTED, "cannot use subquery in CALL argument")
                 .with_hint("Query the value first, and pass it as a parameter.")

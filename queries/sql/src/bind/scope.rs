@@ -67,6 +67,12 @@ pub(crate) struct TableName {
     pub(crate) renamed: Vec<String>,
 }
 
+impl TableName {
+    pub(crate) fn new(schema: &str, name: &str) -> Self {
+        Self { schema: schema.into(), name: name.into(), aliased: false, renamed: Vec::new() }
+    }
+}
+
 /// The relations and columns in scope at one level.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Namespace {

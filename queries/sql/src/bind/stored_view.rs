@@ -13,7 +13,6 @@ use rotabase_values::error::{Result, SqlError, bail, error};
 use rotabase_values::typmod::format_type;
 
 use super::binder::Binder;
-use super::text::StatementText;
 use super::view_literals::ViewLiterals;
 use crate::catalog::{Catalog, Entry, PUBLIC, View, quote};
 use crate::view_text::ViewText;
@@ -40,10 +39,10 @@ pub fn resolve_view_query(
     let text = ViewText::parse(query)?;
     let bind = |literals: &mut ViewLiterals| {
         let budget = PlanningBudget::default();
-        let mut binder = Binder::new(catalog, settings, &budget, StatementText::default());
+        let mut binder = Binder::without_text(catalog, settings, &budget);
         binder.view_literals = Some(literals);
         binder.view.only_describes = true;
-        binder.bind_query(&text.query, true).map(drop)
+        binder.bind_query(&text.query).map(drop)
     };
     let mut literals = ViewLiterals::new(settings, now);
     bind(&mut literals)?;
@@ -81,7 +80,7 @@ pub fn view_columns(
     view: &Arc<View>,
 ) -> Result<Arc<[OutputColumn]>> {
     let budget = PlanningBudget::default();
-    let mut binder = Binder::new(catalog, settings, &budget, StatementText::default());
+    let mut binder = Binder::without_text(catalog, settings, &budget);
     binder.view.only_describes = true;
     Ok(Arc::clone(&binder.bind_view(view, None)?.columns))
 }

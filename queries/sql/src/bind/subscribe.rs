@@ -7,15 +7,17 @@ use rotabase_executor::plan::references::{columns, has_subquery, is_repeatable, 
 use rotabase_executor::plan::{Expr, OutputColumn, walk};
 use rotabase_executor::relation::RelationKind;
 use rotabase_executor::subscription::{LEG_CHANGES_COLUMNS, RELATED_COLUMNS, Selection};
-use rotabase_executor::tables::legs;
+use rotabase_executor::tables::{Target, legs};
 use rotabase_values::datetime::DateStyle;
-use rotabase_values::error::{Result, SqlError};
+use rotabase_values::error::Result;
 use rotabase_values::functions::Volatility;
 use rotabase_values::{Datum, PgType, text};
 use sqlparser::ast;
 
 use super::binder::{Binder, unsupported};
 use super::expression::coerce::is_relative;
+use super::names::dotted_parts;
+use super::query::house_rules::output_columns;
 use super::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace};
 use crate::bound::{ENTRIES_COLUMNS, Followed, Subscribe};
 use crate::catalog::{Entry, PUBLIC};
@@ -96,8 +98,7 @@ impl Binder<'_> {
     /// Resolves the relation and binds the `WHERE` condition.
     pub(crate) fn bind_subscribe(&mut self, node: &SubscribeNode) -> Result<Subscribe> {
         self.view.privileges.event_names().require_check();
-        let parts = node.relation.0.iter().filter_map(|part| part.as_ident());
-        let name: Vec<&str> = parts.map(|part| part.value.as_str()).collect();
+        let name = dotted_parts(&node.relation);
         if matches!(name.as_slice(), ["leg_changes"] | [PUBLIC, "leg_changes"]) {
             return self.bind_leg_changes(node);
         }
@@ -153,10 +154,7 @@ impl Binder<'_> {
     }
 
     fn bind_leg_changes(&mut self, node: &SubscribeNode) -> Result<Subscribe> {
-        let found = self.catalog.find(Some(PUBLIC), "legs", &self.settings.search_path);
-        let Some(Entry::Relation(relation)) = found.cloned() else {
-            return Err(SqlError::internal("table legs is missing from the catalog"));
-        };
+        let relation = self.table(Target::Legs)?;
 
         let mut row = NamedRelation { relation: None, ..NamedRelation::of_relation(&relation) };
         for (name, ty) in RELATED_COLUMNS {
@@ -224,8 +222,4 @@ fn reads_session(expr: &Expr) -> bool {
     call.function.volatility == Volatility::Stable
         && !(is_literal || has_time || uses_row(expr))
         && is_repeatable(expr)
-}
-
-fn output_columns(columns: &[(&str, PgType)]) -> Arc<[OutputColumn]> {
-    columns.iter().map(|(name, ty)| OutputColumn::computed(*name, *ty)).collect()
 }

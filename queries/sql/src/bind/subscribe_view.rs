@@ -14,8 +14,7 @@ use super::privileges::RequiredPrivileges;
 use super::query::lock_marker::count_markers;
 use super::query::select::filtered;
 use super::scope::{Clause, Level};
-use super::text::StatementText;
-use crate::bound::{Bound, BoundQuery, Followed, FollowedView, Subscribe};
+use crate::bound::{Bound, Followed, FollowedView, Subscribe};
 use crate::catalog::Catalog;
 use crate::statement::SubscribeNode;
 
@@ -30,13 +29,10 @@ impl FollowedView {
         settings: &Settings,
         budget: &PlanningBudget,
     ) -> Result<(Bound, RequiredPrivileges)> {
-        let mut binder = Binder::new(catalog, settings, budget, StatementText::default());
+        let mut binder = Binder::without_text(catalog, settings, budget);
         binder.parameters = Parameters::forbidden();
         let plan = binder.bind_followed_rows(&self.node)?;
-        let query = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
-        let bound = Bound::Query(query);
-        let required = binder.view.privileges.clone().finish(&bound);
-        Ok((bound, required))
+        Ok(binder.finish_query(plan))
     }
 }
 

@@ -1,9 +1,8 @@
 //! Emulates PostgreSQL's system columns, such as `ctid` and `xmin`, with expressions over a table's ordinary columns.
 
 use rotabase_executor::ctid::CTID;
-use rotabase_executor::plan::{Call, Expr};
+use rotabase_executor::plan::Expr;
 use rotabase_executor::relation::Relation;
-use rotabase_values::functions::ScalarFunction;
 use rotabase_values::{Datum, PgType};
 
 use super::scope::NamedRelation;
@@ -25,7 +24,7 @@ pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr
         "ctid" => {
             let key = key.into_iter().map(at).collect::<Option<_>>()?;
             let table = Expr::Literal(Datum::Oid(oid), PgType::Oid);
-            Some(call(&CTID, vec![table, Expr::Row(key)]))
+            Some(Expr::call(&CTID, vec![table, Expr::Row(key)], CTID.result))
         }
         "xmin" => {
             let columns = relation.schema().columns.iter().enumerate();
@@ -33,7 +32,7 @@ pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr
             // A pinned reference has the table's last column only as its `presence`.
             let written =
                 written.filter_map(|(place, _)| at(place).or_else(|| named.presence.clone()));
-            Some(call(&XMIN, vec![Expr::Row(written.collect())]))
+            Some(Expr::call(&XMIN, vec![Expr::Row(written.collect())], XMIN.result))
         }
         name => {
             let value = Datum::Oid(if name == "tableoid" { oid } else { 0 });
@@ -55,8 +54,4 @@ fn key(relation: &dyn Relation) -> Vec<usize> {
     let schema = relation.schema();
     let primary = schema.indexes.first().filter(|index| index.primary);
     primary.map_or_else(|| (0..schema.columns.len()).collect(), |index| index.columns.clone())
-}
-
-fn call(function: &'static ScalarFunction, arguments: Vec<Expr>) -> Expr {
-    Expr::Call(Call { function, arguments, ty: function.result, position: None })
 }

@@ -14,7 +14,7 @@ use super::binder::Binder;
 use super::definition::no_schema;
 use super::parameters::Parameters;
 use super::query::with_queries::WithContext;
-use super::scope::{Clause, Level, Namespace};
+use super::scope::Clause;
 use crate::bound::{Bound, CopyFrom, WritingWith};
 use crate::catalog::{Entry, SystemColumn, TEMPORARY, real_schema};
 use crate::copy_options::{CopyConflict, ScheduleLoad};
@@ -32,7 +32,7 @@ impl Binder<'_> {
             TableContent::Elements(elements) => (self.bind_table_elements(elements)?, None),
             TableContent::Query { columns: names, query, with_data } => {
                 self.with.expect(WithContext::Top);
-                let plan = self.bind_query(query, true)?;
+                let plan = self.bind_query(query)?;
                 if names.len() > plan.columns.len() {
                     bail!(SYNTAX_ERROR, "too many column names were specified");
                 }
@@ -96,8 +96,7 @@ impl Binder<'_> {
         let (ty, typmod) = self.data_type(&node.ty)?;
         let column = Column { not_null: node.not_null, ..new_column(&node.name, ty, typmod) };
         let Some((default, written)) = &node.default else { return Ok(column) };
-        let level = Level::new(Namespace::default(), Clause::Default);
-        let (value, _) = self.with_level(level, |binder| binder.bind_expr(default))?;
+        let value = self.without_columns(Clause::Default, |binder| binder.bind_expr(default))?;
         if has_subquery(&value) {
             let message = "cannot use subquery in DEFAULT expression";
             return Err(SqlError::unsupported(message).at(self.text.at_expr(default)));

@@ -7,7 +7,6 @@ use rotabase_values::error::{Result, SqlError, error};
 use super::binder::Binder;
 use super::definition::Name;
 use super::stored_view::check_replacement;
-use super::text::StatementText;
 use crate::bound::{Bound, CreateView};
 use crate::catalog::{Catalog, Entry, TEMPORARY, View, quote, real_schema};
 use crate::statement::ViewNode;
@@ -39,8 +38,7 @@ impl Binder<'_> {
             && let Some(entry @ Entry::View(old)) =
                 self.catalog.find(Some(TEMPORARY), &view.name, &[])
         {
-            let mut binder =
-                Binder::new(self.catalog, self.settings, self.budget, StatementText::default());
+            let mut binder = Binder::without_text(self.catalog, self.settings, self.budget);
             binder.view.only_describes = true;
             // A view whose input is gone has no columns to preserve.
             if let Ok(plan) = binder.bind_view(old, None) {

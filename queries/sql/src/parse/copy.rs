@@ -2,10 +2,11 @@
 
 use rotabase_values::Encoding;
 use rotabase_values::error::{Result, SqlError, SqlState, bail, error, invalid};
-use sqlparser::ast::Ident;
+use sqlparser::ast::Expr;
 use sqlparser::tokenizer::Token;
 
 use super::explain::boolean;
+use super::keyword::word_of;
 use super::token_cursor::TokenCursor;
 use super::{parse_expressions, parse_statement};
 use crate::copy_options::{
@@ -54,17 +55,13 @@ pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     }
     let subject = subject(cursor)?;
     raw.is_schedule = matches!(&subject, CopySubject::Table { name, .. } if name.0.len() == 1 && name.0[0].as_ident().is_some_and(|it| it.value == "schedule"));
-    let direction = cursor.take_one_of(&["from", "to"]);
-    let Some(direction) = direction else { return Err(cursor.error()) };
-    let from = direction == "from";
+    let from = cursor.take_one_of(&["from", "to"]).ok_or_else(|| cursor.error())? == "from";
     if from && matches!(subject, CopySubject::Node(_)) {
         return Err(cursor.error());
     }
     endpoint(cursor, from)?;
-    if cursor.take("using") {
+    if cursor.take("using") || cursor.is_word("delimiters") {
         cursor.expect("delimiters")?;
-        raw.delimiter = Some(cursor.string()?);
-    } else if cursor.take("delimiters") {
         raw.delimiter = Some(cursor.string()?);
     }
     cursor.take("with");
@@ -76,17 +73,7 @@ pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
             old_option(cursor, &mut raw)?;
         }
     }
-    let mut predicate = None;
-    if cursor.is_word("where") {
-        cursor.advance();
-        let mut expressions = parse_expressions(cursor)?;
-        predicate = expressions.pop();
-        if predicate.is_none() || !expressions.is_empty() {
-            return Err(cursor.error());
-        }
-    } else {
-        cursor.expect_end()?;
-    }
+    let predicate = where_clause(cursor)?;
     let (mut schedule, has_delimiter) =
         (std::mem::take(&mut raw.schedule), raw.delimiter.is_some());
     let ignored = [
@@ -111,34 +98,19 @@ pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
 fn subject(cursor: &mut TokenCursor<'_>) -> Result<CopySubject> {
     if !cursor.take_token(&Token::LParen) {
         let name = cursor.object_name()?;
-        return Ok(CopySubject::Table { name, columns: columns(cursor)? });
+        return Ok(CopySubject::Table { name, columns: cursor.column_list()? });
     }
     let tokens = cursor.rest();
-    let mut depth = 0_usize;
-    loop {
-        match cursor.peek() {
-            None => return Err(cursor.error()),
-            Some(Token::LParen) => depth += 1,
-            Some(Token::RParen) if depth == 0 => break,
-            Some(Token::RParen) => depth -= 1,
-            Some(_) => {}
-        }
-        cursor.advance();
-    }
+    cursor.list(TokenCursor::list_item)?;
     let inner = &tokens[..tokens.len() - cursor.rest().len()];
     cursor.advance();
     let mut inner_cursor = cursor.over(inner);
-    match inner_cursor.word() {
-        Some("subscribe") => {
-            let node = subscribe(&mut inner_cursor)?;
-            return Ok(CopySubject::Node(Box::new(Node::Subscribe(Box::new(node)))));
-        }
-        Some("select" | "values" | "with" | "table" | "insert" | "update" | "delete") => {}
-        None if inner_cursor.peek() == Some(&Token::LParen) => {}
-        _ if inner.is_empty() => {
-            return Err(cursor.over(&tokens[..1]).error());
-        }
-        _ => return Err(inner_cursor.error()),
+    if inner_cursor.is_word("subscribe") {
+        let node = subscribe(&mut inner_cursor)?;
+        return Ok(CopySubject::Node(Box::new(Node::Subscribe(Box::new(node)))));
+    }
+    if !inner_cursor.starts_query_or_write() {
+        return Err(cursor.over(tokens).error());
     }
     let source = Source {
         memory: None,
@@ -149,13 +121,13 @@ fn subject(cursor: &mut TokenCursor<'_>) -> Result<CopySubject> {
     Ok(CopySubject::Node(Box::new(parse_statement(inner_cursor, &source)?)))
 }
 
-fn columns(cursor: &mut TokenCursor<'_>) -> Result<Vec<Ident>> {
-    if !cursor.take_token(&Token::LParen) {
-        return Ok(Vec::new());
+/// Parses the end of a statement, which may be a `WHERE` clause.
+fn where_clause(cursor: &mut TokenCursor<'_>) -> Result<Option<Expr>> {
+    if !cursor.take("where") {
+        return cursor.expect_end().map(|()| None);
     }
-    let columns = cursor.list(TokenCursor::ident)?;
-    cursor.expect_token(&Token::RParen)?;
-    Ok(columns)
+    let mut expressions = parse_expressions(cursor)?;
+    if expressions.len() == 1 { Ok(expressions.pop()) } else { Err(cursor.error()) }
 }
 
 /// Parses `STDIN` or `STDOUT`. Both mean the client connection, regardless of the direction. Server-side files and
@@ -177,8 +149,7 @@ fn endpoint(cursor: &mut TokenCursor<'_>, from: bool) -> Result<()> {
 /// Parses one option of the parenthesised list.
 fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
     let position = cursor.position();
-    let Some(name) = cursor.word() else { return Err(cursor.error()) };
-    cursor.advance();
+    let name = cursor.expect_word()?;
     let again = match name {
         "format" => format(cursor, raw)?,
         "delimiter" => raw.delimiter.replace(text(cursor, name)?).is_some(),
@@ -343,18 +314,11 @@ fn is_first(
 }
 
 fn header(cursor: &mut TokenCursor<'_>) -> Result<CopyHeader> {
-    let value = match cursor.peek() {
-        Some(Token::Word(word)) => word.value.to_ascii_lowercase(),
-        Some(Token::SingleQuotedString(value)) => value.to_ascii_lowercase(),
-        Some(Token::Number(digits, _)) => digits.clone(),
-        _ => return Ok(CopyHeader::Present),
-    };
-    cursor.advance();
-    match value.as_str() {
-        "match" => Ok(CopyHeader::Match),
-        "true" | "on" | "1" => Ok(CopyHeader::Present),
-        "false" | "off" | "0" => Ok(CopyHeader::None),
-        _ => Err(error!(SYNTAX_ERROR, "header requires a Boolean value or \"match\"")),
+    match super::explain::option_value(cursor).as_deref() {
+        Some("match") => Ok(CopyHeader::Match),
+        None | Some("true" | "on" | "1") => Ok(CopyHeader::Present),
+        Some("false" | "off" | "0") => Ok(CopyHeader::None),
+        Some(_) => Err(error!(SYNTAX_ERROR, "header requires a Boolean value or \"match\"")),
     }
 }
 
@@ -368,10 +332,8 @@ fn force(
     let again = !matches!(raw.force[which], ForceColumns::None);
     raw.force[which] = if which == FORCE_QUOTE && cursor.take_token(&Token::Mul) {
         ForceColumns::All
-    } else if cursor.take_token(&Token::LParen) {
-        let columns = cursor.list(TokenCursor::ident)?;
-        cursor.expect_token(&Token::RParen)?;
-        ForceColumns::Named(columns)
+    } else if cursor.peek() == Some(&Token::LParen) {
+        ForceColumns::Named(cursor.column_list()?)
     } else {
         let message = format!("argument to option \"{name}\" must be a list of column names");
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).at(position));
@@ -382,8 +344,7 @@ fn force(
 /// Parses one option in the legacy syntax from before PostgreSQL 9.0.
 fn old_option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
     let position = cursor.position();
-    let Some(name) = cursor.word() else { return Err(cursor.error()) };
-    cursor.advance();
+    let name = cursor.expect_word()?;
     let string = |cursor: &mut TokenCursor<'_>| {
         cursor.take("as");
         cursor.string()
@@ -451,7 +412,7 @@ fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])
     let delimiter = match raw.delimiter {
         None if csv => b',',
         None => b'\t',
-        Some(text) => one_byte(&text, "COPY delimiter must be a single one-byte character")?,
+        Some(text) => one_byte(&text, "delimiter")?,
     };
     check_delimiter(delimiter, &null, csv)?;
     let header = raw.header.unwrap_or_default();
@@ -524,27 +485,21 @@ fn quoting(
     if !csv && quote.is_some() {
         return Err(SqlError::unsupported("COPY quote available only in CSV mode"));
     }
-    let quote = match quote {
-        Some(text) => one_byte(text, "COPY quote must be a single one-byte character")?,
-        None => b'"',
-    };
+    let quote = quote.map_or(Ok(b'"'), |text| one_byte(text, "quote"))?;
     if csv && quote == delimiter {
         return Err(invalid("COPY delimiter and quote must be different"));
     }
     if !csv && escape.is_some() {
         return Err(SqlError::unsupported("COPY escape available only in CSV mode"));
     }
-    let escape = match escape {
-        Some(text) => one_byte(text, "COPY escape must be a single one-byte character")?,
-        None => quote,
-    };
+    let escape = escape.map_or(Ok(quote), |text| one_byte(text, "escape"))?;
     Ok((quote, escape))
 }
 
-fn one_byte(text: &str, message: &str) -> Result<u8> {
+fn one_byte(text: &str, option: &str) -> Result<u8> {
     match text.as_bytes() {
         [byte] => Ok(*byte),
-        _ => Err(SqlError::unsupported(message)),
+        _ => bail!(FEATURE_NOT_SUPPORTED, "COPY {option} must be a single one-byte character"),
     }
 }
 
@@ -579,20 +534,13 @@ pub(crate) fn subscribe(cursor: &mut TokenCursor<'_>) -> Result<SubscribeNode> {
         after.is_none() && since.is_none() && cursor.take_all(&["with", "snapshot"]);
     let until_current = cursor.take_all(&["until", "current"]);
 
-    let (mut predicate, mut condition_tokens) = (None, Vec::new());
-    if cursor.take("where") {
-        condition_tokens.extend(cursor.rest().iter().map(|it| match &it.token {
-            Token::Word(word) if word.quote_style.is_none() => word.value.clone(),
-            _ => cursor.positions().slice(it.span).to_owned(),
-        }));
-        let mut expressions = parse_expressions(cursor)?;
-        if expressions.len() != 1 {
-            return Err(cursor.error());
-        }
-        predicate = expressions.pop();
-    } else {
-        cursor.expect_end()?;
-    }
+    let condition = cursor
+        .rest()
+        .iter()
+        .skip(1)
+        .map(|it| word_of(it).unwrap_or_else(|| cursor.positions().slice(it.span)).to_owned());
+    let condition_tokens = condition.collect();
+    let predicate = where_clause(cursor)?;
     Ok(SubscribeNode {
         relation,
         after,

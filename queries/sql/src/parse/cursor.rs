@@ -33,15 +33,11 @@ pub(crate) fn declare(cursor: &mut TokenCursor<'_>) -> Result<Node> {
         }
     }
     cursor.expect("cursor")?;
-    let hold = if cursor.take("with") {
+    let clause = cursor.take_one_of(&["with", "without"]);
+    if clause.is_some() {
         cursor.expect("hold")?;
-        true
-    } else {
-        if cursor.take("without") {
-            cursor.expect("hold")?;
-        }
-        false
-    };
+    }
+    let hold = clause == Some("with");
     cursor.expect("for")?;
     let query = parse_query(cursor)?;
     let insensitive = sensitive == Some(false);
@@ -59,8 +55,7 @@ fn once(option: &mut Option<bool>, value: bool, both: &str) -> Result<()> {
 
 /// Parses `FETCH`, `MOVE` or `CLOSE`.
 pub(crate) fn cursor_statement(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
-    let verb = cursor.word().unwrap_or_default();
-    cursor.advance();
+    let verb = cursor.expect_word()?;
     if verb == "close" {
         let name = if cursor.take("all") { None } else { Some(cursor.name()?) };
         cursor.expect_end()?;
@@ -124,33 +119,15 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     let name = cursor.name()?;
     let mut types = Vec::new();
     if cursor.take_token(&Token::LParen) {
-        let mut depth = 0_usize;
-        let mut start = cursor.rest();
-        loop {
-            let taken = start.len() - cursor.rest().len();
-            match cursor.peek() {
-                None => return Err(cursor.error()),
-                Some(Token::LParen) => depth += 1,
-                Some(Token::RParen) if depth > 0 => depth -= 1,
-                Some(end @ (Token::RParen | Token::Comma)) if depth == 0 => {
-                    types.push(parse_type(&cursor.over(&start[..taken]))?);
-                    cursor.advance();
-                    start = cursor.rest();
-                    if *end == Token::RParen {
-                        break;
-                    }
-                    continue;
-                }
-                Some(_) => {}
-            }
-            cursor.advance();
-        }
+        types = cursor.list(|cursor| {
+            let tokens = cursor.list_item()?;
+            parse_type(&cursor.over(tokens))
+        })?;
+        cursor.expect_token(&Token::RParen)?;
     }
     cursor.expect("as")?;
-    match cursor.word() {
-        Some("select" | "values" | "with" | "table" | "insert" | "update" | "delete") => {}
-        None if cursor.peek() == Some(&Token::LParen) => {}
-        _ => return Err(cursor.error()),
+    if !cursor.starts_query_or_write() {
+        return Err(cursor.error());
     }
     let start = cursor.byte();
     let inner = cursor.over(cursor.rest());
@@ -158,16 +135,8 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     let source = Source { range, ..source.clone() };
     let query_id = super::scan::normal_form::query_id(inner.rest());
     let node = parse_statement(inner, &source)?;
-    Ok(Node::Prepare {
-        name,
-        types,
-        statement: Arc::new(ParsedStatement {
-            node,
-            source,
-            database_qualified: Vec::new(),
-            query_id,
-        }),
-    })
+    let statement = Arc::new(ParsedStatement::new(node, source, query_id));
+    Ok(Node::Prepare { name, types, statement })
 }
 
 /// Parses `EXECUTE name [(arguments)]`.

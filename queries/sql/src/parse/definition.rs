@@ -12,13 +12,12 @@ use crate::statement::{
 };
 
 const fn kind(
-    words: &'static [&'static str],
     [create, drop]: [&'static str; 2],
     noun: &'static str,
     class: ObjectClass,
     missing: SqlState,
 ) -> ObjectKind {
-    ObjectKind { words, create, drop, noun, class, missing }
+    ObjectKind { create, drop, noun, class, missing }
 }
 
 /// The kinds of objects in PostgreSQL's `CREATE` and `DROP`. The first match wins, so an entry must precede any entry
@@ -29,92 +28,45 @@ static KINDS: &[ObjectKind] = {
     const OBJECT: SqlState = SqlState::UNDEFINED_OBJECT;
     const FUNCTION: SqlState = SqlState::UNDEFINED_FUNCTION;
     &[
-        kind(&["table"], ["CREATE TABLE", "DROP TABLE"], "table", Relation, TABLE),
-        kind(&["index"], ["CREATE INDEX", "DROP INDEX"], "index", Relation, OBJECT),
-        kind(&["sequence"], ["CREATE SEQUENCE", "DROP SEQUENCE"], "sequence", Relation, TABLE),
+        kind(["CREATE TABLE", "DROP TABLE"], "table", Relation, TABLE),
+        kind(["CREATE INDEX", "DROP INDEX"], "index", Relation, OBJECT),
+        kind(["CREATE SEQUENCE", "DROP SEQUENCE"], "sequence", Relation, TABLE),
         kind(
-            &["materialized", "view"],
             ["CREATE MATERIALIZED VIEW", "DROP MATERIALIZED VIEW"],
             "materialized view",
             Relation,
             TABLE,
         ),
+        kind(["CREATE FOREIGN TABLE", "DROP FOREIGN TABLE"], "foreign table", Relation, OBJECT),
+        kind(["CREATE SCHEMA", "DROP SCHEMA"], "schema", Schema, SqlState::INVALID_SCHEMA_NAME),
+        kind(["CREATE EXTENSION", "DROP EXTENSION"], "extension", Extension, OBJECT),
+        kind(["CREATE TYPE", "DROP TYPE"], "type", Type, OBJECT),
+        kind(["CREATE DOMAIN", "DROP DOMAIN"], "type", Type, OBJECT),
+        kind(["CREATE FUNCTION", "DROP FUNCTION"], "function", Function, FUNCTION),
+        kind(["CREATE PROCEDURE", "DROP PROCEDURE"], "procedure", Function, FUNCTION),
+        kind(["", "DROP ROUTINE"], "routine", Function, FUNCTION),
+        kind(["CREATE TRIGGER", "DROP TRIGGER"], "trigger", OfTable, OBJECT),
+        kind(["CREATE RULE", "DROP RULE"], "rule", OfTable, OBJECT),
+        kind(["CREATE POLICY", "DROP POLICY"], "policy", OfTable, OBJECT),
+        kind(["CREATE EVENT TRIGGER", "DROP EVENT TRIGGER"], "event trigger", Named, OBJECT),
+        kind(["CREATE SERVER", "DROP SERVER"], "server", Named, OBJECT),
         kind(
-            &["foreign", "table"],
-            ["CREATE FOREIGN TABLE", "DROP FOREIGN TABLE"],
-            "foreign table",
-            Relation,
-            OBJECT,
-        ),
-        kind(
-            &["schema"],
-            ["CREATE SCHEMA", "DROP SCHEMA"],
-            "schema",
-            Schema,
-            SqlState::INVALID_SCHEMA_NAME,
-        ),
-        kind(
-            &["extension"],
-            ["CREATE EXTENSION", "DROP EXTENSION"],
-            "extension",
-            Extension,
-            OBJECT,
-        ),
-        kind(&["type"], ["CREATE TYPE", "DROP TYPE"], "type", Type, OBJECT),
-        kind(&["domain"], ["CREATE DOMAIN", "DROP DOMAIN"], "type", Type, OBJECT),
-        kind(&["function"], ["CREATE FUNCTION", "DROP FUNCTION"], "function", Function, FUNCTION),
-        kind(
-            &["procedure"],
-            ["CREATE PROCEDURE", "DROP PROCEDURE"],
-            "procedure",
-            Function,
-            FUNCTION,
-        ),
-        kind(&["routine"], ["", "DROP ROUTINE"], "routine", Function, FUNCTION),
-        kind(&["trigger"], ["CREATE TRIGGER", "DROP TRIGGER"], "trigger", OfTable, OBJECT),
-        kind(&["rule"], ["CREATE RULE", "DROP RULE"], "rule", OfTable, OBJECT),
-        kind(&["policy"], ["CREATE POLICY", "DROP POLICY"], "policy", OfTable, OBJECT),
-        kind(
-            &["event", "trigger"],
-            ["CREATE EVENT TRIGGER", "DROP EVENT TRIGGER"],
-            "event trigger",
-            Named,
-            OBJECT,
-        ),
-        kind(&["server"], ["CREATE SERVER", "DROP SERVER"], "server", Named, OBJECT),
-        kind(
-            &["foreign", "data", "wrapper"],
             ["CREATE FOREIGN DATA WRAPPER", "DROP FOREIGN DATA WRAPPER"],
             "foreign-data wrapper",
             Named,
             OBJECT,
         ),
-        kind(
-            &["publication"],
-            ["CREATE PUBLICATION", "DROP PUBLICATION"],
-            "publication",
-            Named,
-            OBJECT,
-        ),
-        kind(
-            &["subscription"],
-            ["CREATE SUBSCRIPTION", "DROP SUBSCRIPTION"],
-            "subscription",
-            Named,
-            OBJECT,
-        ),
-        kind(
-            &["statistics"],
-            ["CREATE STATISTICS", "DROP STATISTICS"],
-            "statistics object",
-            Named,
-            OBJECT,
-        ),
+        kind(["CREATE PUBLICATION", "DROP PUBLICATION"], "publication", Named, OBJECT),
+        kind(["CREATE SUBSCRIPTION", "DROP SUBSCRIPTION"], "subscription", Named, OBJECT),
+        kind(["CREATE STATISTICS", "DROP STATISTICS"], "statistics object", Named, OBJECT),
     ]
 };
 
 fn take_kind(cursor: &mut TokenCursor<'_>) -> Option<&'static ObjectKind> {
-    KINDS.iter().find(|kind| cursor.take_all(kind.words))
+    KINDS.iter().find(|kind| {
+        let tag = kind.drop.to_ascii_lowercase();
+        cursor.take_all(&tag.split(' ').skip(1).collect::<Vec<_>>())
+    })
 }
 
 /// Parses `CREATE` or `DROP` of a kind in [`KINDS`]. Rejects other kinds without parsing further.
@@ -130,12 +82,8 @@ pub(crate) fn definition(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     }
     let Some(kind) = verb.and_then(|_| take_kind(cursor)) else { return Err(refusal) };
     let what = if is_drop { dropped(cursor, kind)? } else { created(cursor, kind)? };
-    Ok(match what {
-        Some((conditional, definition)) => {
-            Node::Definition(Box::new(DefinitionNode { kind, conditional, definition, refusal }))
-        }
-        None => return Err(refusal),
-    })
+    let Some((conditional, definition)) = what else { return Err(refusal) };
+    Ok(Node::Definition(Box::new(DefinitionNode { kind, conditional, definition, refusal })))
 }
 
 /// Parses the object of a `CREATE`, and returns it with the `IF NOT EXISTS` flag. Returns `None` if the object has no
@@ -216,18 +164,7 @@ fn function(cursor: &mut TokenCursor<'_>) -> Result<DroppedFunction> {
 /// Parses one argument of a function signature and returns its type. Returns `None` for an `OUT` argument.
 fn argument(cursor: &mut TokenCursor<'_>) -> Result<Option<ArgumentType>> {
     let is_out = cursor.is_word("out");
-    let (start, mut depth) = (cursor.rest(), 0_usize);
-    loop {
-        match cursor.peek() {
-            Some(Token::Comma | Token::RParen) if depth == 0 => break,
-            Some(Token::LParen) => depth += 1,
-            Some(Token::RParen) => depth -= 1,
-            Some(_) => {}
-            None => return Err(cursor.error()),
-        }
-        cursor.advance();
-    }
-    let tokens = &start[..start.len() - cursor.rest().len()];
+    let tokens = cursor.list_item()?;
     // The type comes last, after an optional mode and an optional name.
     let types = (0..tokens.len().min(3)).map(|skipped| &tokens[skipped..]);
     let mut types = types.filter_map(|it| Some((it, parse_type(&cursor.over(it)).ok()?)));

@@ -203,11 +203,10 @@ impl Dialect for RotabaseDialect {
                 Some(parser.parse_prefix().map(|count| named(count, WITH_TIES)))
             }
             Token::Word(word) if word.keyword == Keyword::NOT && !converts_not_exists(parser) => {
-                parser.next_token();
-                let operand = parser.parse_subexpr(POSTGRES.prec_value(Precedence::UnaryNot));
-                Some(operand.map(|it| Expr::UnaryOp { op: UnaryOperator::Not, expr: Box::new(it) }))
+                Some(parse_unary(parser, UnaryOperator::Not))
             }
-            Token::Minus | Token::Plus => Some(parse_sign(parser)),
+            Token::Minus => Some(parse_unary(parser, UnaryOperator::Minus)),
+            Token::Plus => Some(parse_unary(parser, UnaryOperator::Plus)),
             Token::Tilde => Some(parse_unary(parser, UnaryOperator::BitwiseNot)),
             Token::AtSign => Some(parse_unary(parser, UnaryOperator::PGAbs)),
             Token::PGSquareRoot => Some(parse_unary(parser, UnaryOperator::PGSquareRoot)),
@@ -355,21 +354,15 @@ fn parse_interval_with_places(parser: &mut Parser) -> Result<Expr, ParserError> 
     Ok(Expr::TypedString(TypedString { data_type, value, uses_odbc_syntax: false }))
 }
 
-/// Parses a unary sign, which binds tighter than `^`, `*` and `AT TIME ZONE`.
-fn parse_sign(parser: &mut Parser) -> Result<Expr, ParserError> {
-    let op = if parser.next_token().token == Token::Minus {
-        UnaryOperator::Minus
-    } else {
-        UnaryOperator::Plus
-    };
-    let expr = Box::new(parser.parse_subexpr(SIGN_PRECEDENCE)?);
-    Ok(Expr::UnaryOp { op, expr })
-}
-
 fn parse_unary(parser: &mut Parser, op: UnaryOperator) -> Result<Expr, ParserError> {
+    let precedence = match op {
+        // A sign binds tighter than `^`, `*` and `AT TIME ZONE`.
+        UnaryOperator::Minus | UnaryOperator::Plus => SIGN_PRECEDENCE,
+        UnaryOperator::Not => POSTGRES.prec_value(Precedence::UnaryNot),
+        _ => OTHER_PRECEDENCE,
+    };
     parser.next_token();
-    let expr = Box::new(parser.parse_subexpr(OTHER_PRECEDENCE)?);
-    Ok(Expr::UnaryOp { op, expr })
+    Ok(Expr::UnaryOp { op, expr: Box::new(parser.parse_subexpr(precedence)?) })
 }
 
 /// Parses an infix operator of the form `OPERATOR(pg_catalog.=)` and its right operand.

@@ -1,28 +1,24 @@
 //! Parses EXPLAIN and its options.
 
+use rotabase_executor::exec::explain::Format;
 use rotabase_values::error::{Result, bail, error, invalid};
 use sqlparser::tokenizer::Token;
 
 use super::parse_statement;
 use super::token_cursor::TokenCursor;
 use crate::statement::{Node, Source};
-use crate::utility::{ExplainFormat, ExplainOptions};
+use crate::utility::ExplainOptions;
 
 /// Parses `EXPLAIN [(options)] statement`.
 pub(crate) fn explain(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     cursor.expect("explain")?;
     let options = options(cursor)?;
     let start = cursor.byte();
-    match cursor.word() {
-        Some(
-            "select" | "values" | "with" | "table" | "insert" | "update" | "delete" | "execute"
-            | "declare",
-        ) => {}
-        None if cursor.peek() == Some(&Token::LParen) => {}
-        Some("create" | "refresh") => {
-            return Err(cursor.unsupported("EXPLAIN of a DDL statement is not supported"));
-        }
-        _ => return Err(cursor.error()),
+    if matches!(cursor.word(), Some("create" | "refresh")) {
+        return Err(cursor.unsupported("EXPLAIN of a DDL statement is not supported"));
+    }
+    if !cursor.starts_query_or_write() && !matches!(cursor.word(), Some("execute" | "declare")) {
+        return Err(cursor.error());
     }
     let mut source = source.clone();
     source.range.start = start;
@@ -31,17 +27,7 @@ pub(crate) fn explain(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
 }
 
 fn options(cursor: &mut TokenCursor<'_>) -> Result<ExplainOptions> {
-    let mut options = ExplainOptions {
-        analyze: false,
-        verbose: false,
-        costs: true,
-        settings: false,
-        buffers: false,
-        wal: false,
-        timing: false,
-        summary: false,
-        format: ExplainFormat::Text,
-    };
+    let mut options = ExplainOptions { costs: true, ..ExplainOptions::default() };
     let (mut timing, mut summary) = (None, None);
     let bracketed = cursor.peek() == Some(&Token::LParen)
         && !matches!(cursor.word_nth(1), Some("select" | "values" | "with" | "table") | None);
@@ -71,11 +57,7 @@ fn option(
     summary: &mut Option<bool>,
 ) -> Result<()> {
     let position = cursor.position();
-    let name = cursor.word().unwrap_or_default();
-    if name.is_empty() {
-        return Err(cursor.error());
-    }
-    cursor.advance();
+    let name = cursor.expect_word()?;
     match name {
         "format" => options.format = format(cursor)?,
         "analyze" | "analyse" => options.analyze = boolean(cursor, "analyze")?,
@@ -93,23 +75,20 @@ fn option(
     Ok(())
 }
 
-fn format(cursor: &mut TokenCursor<'_>) -> Result<ExplainFormat> {
+fn format(cursor: &mut TokenCursor<'_>) -> Result<Format> {
     let position = cursor.position();
     let word = match cursor.word() {
-        Some(word) => {
-            cursor.advance();
-            word.to_owned()
-        }
+        Some(_) => cursor.expect_word()?.to_owned(),
         None if matches!(cursor.peek(), Some(Token::Comma | Token::RParen)) => {
             bail!(SYNTAX_ERROR, "format requires a parameter");
         }
         None => cursor.string()?.to_ascii_lowercase(),
     };
     Ok(match word.as_str() {
-        "text" => ExplainFormat::Text,
-        "xml" => ExplainFormat::Xml,
-        "json" => ExplainFormat::Json,
-        "yaml" => ExplainFormat::Yaml,
+        "text" => Format::Text,
+        "xml" => Format::Xml,
+        "json" => Format::Json,
+        "yaml" => Format::Yaml,
         other => {
             let message = format!("unrecognized value for EXPLAIN option \"format\": \"{other}\"");
             return Err(invalid(message).at(position));
@@ -117,18 +96,23 @@ fn format(cursor: &mut TokenCursor<'_>) -> Result<ExplainFormat> {
     })
 }
 
-/// Parses the value of a boolean option. An omitted value means true.
-pub(crate) fn boolean(cursor: &mut TokenCursor<'_>, option: &str) -> Result<bool> {
-    let value = match cursor.peek() {
-        Some(Token::Word(word)) => word.value.to_ascii_lowercase(),
-        Some(Token::SingleQuotedString(value)) => value.to_ascii_lowercase(),
-        Some(Token::Number(digits, _)) => digits.clone(),
-        _ => return Ok(true),
+/// Consumes the word, string or number after the name of an option, and returns it in lower case.
+pub(super) fn option_value(cursor: &mut TokenCursor<'_>) -> Option<String> {
+    let value = match cursor.peek()? {
+        Token::Word(word) => word.value.to_ascii_lowercase(),
+        Token::SingleQuotedString(value) => value.to_ascii_lowercase(),
+        Token::Number(digits, _) => digits.clone(),
+        _ => return None,
     };
     cursor.advance();
-    match value.as_str() {
-        "true" | "on" | "1" => Ok(true),
-        "false" | "off" | "0" => Ok(false),
-        _ => Err(error!(SYNTAX_ERROR, "{option} requires a Boolean value")),
+    Some(value)
+}
+
+/// Parses the value of a boolean option. An omitted value means true.
+pub(crate) fn boolean(cursor: &mut TokenCursor<'_>, option: &str) -> Result<bool> {
+    match option_value(cursor).as_deref() {
+        None | Some("true" | "on" | "1") => Ok(true),
+        Some("false" | "off" | "0") => Ok(false),
+        Some(_) => Err(error!(SYNTAX_ERROR, "{option} requires a Boolean value")),
     }
 }

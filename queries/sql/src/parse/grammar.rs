@@ -2,10 +2,11 @@
 //! name.
 
 use rotabase_values::error::Result;
-use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
+use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+use super::keyword::word_of;
 use super::position::Positions;
-use super::token_cursor::{syntax_error_at, syntax_error_at_end};
+use super::token_cursor::{syntax_error, syntax_error_at};
 
 /// Checks the tokens of a query or a write. `names` holds the sorted offsets of the keywords that are used as
 /// identifiers.
@@ -14,10 +15,14 @@ pub(crate) fn check(
     names: &[usize],
     positions: &Positions,
 ) -> Result<()> {
-    check_start(tokens, positions)?;
-    let mut before: Option<&Token> = None;
+    match tokens.first().and_then(word_of) {
+        Some("insert") => expect(tokens.get(1), "into", positions)?,
+        Some("delete") => expect(tokens.get(1), "from", positions)?,
+        _ => {}
+    }
+    let mut before: Option<&TokenWithSpan> = None;
     for (place, token) in tokens.iter().enumerate() {
-        let word = word_of(&token.token);
+        let word = word_of(token);
         if names.binary_search(&place).is_ok() {
             before = None;
             continue;
@@ -28,49 +33,29 @@ pub(crate) fn check(
             }
             let within = matches!(before.and_then(word_of), Some("within" | "exclude"));
             if matches!(word, "order" | "group") && !within {
-                match tokens.get(place + 1) {
-                    None => return Err(syntax_error_at_end(positions)),
-                    Some(next) if word_of(&next.token) != Some("by") => {
-                        return Err(syntax_error_at(next, positions));
-                    }
-                    Some(_) => {}
-                }
+                expect(tokens.get(place + 1), "by", positions)?;
             }
         }
         // No operand follows the `UPDATE` of a locking clause.
         let locks =
             word == Some("update") && matches!(before.and_then(word_of), Some("for" | "key"));
-        before = (!locks).then_some(&token.token);
+        before = (!locks).then_some(token);
     }
     Ok(())
 }
 
-/// Checks that `INTO` follows `INSERT` and that `FROM` follows `DELETE`.
-fn check_start(tokens: &[TokenWithSpan], positions: &Positions) -> Result<()> {
-    let wanted = match tokens.first().and_then(|token| word_of(&token.token)) {
-        Some("insert") => "into",
-        Some("delete") => "from",
-        _ => return Ok(()),
-    };
-    match tokens.get(1) {
-        None => Err(syntax_error_at_end(positions)),
-        Some(token) if word_of(&token.token) != Some(wanted) => {
-            Err(syntax_error_at(token, positions))
-        }
-        Some(_) => Ok(()),
-    }
-}
-
-fn word_of(token: &Token) -> Option<&str> {
-    match token {
-        Token::Word(Word { value, quote_style: None, .. }) => Some(value),
-        _ => None,
+/// Fails unless a token is the word `wanted`.
+fn expect(token: Option<&TokenWithSpan>, wanted: &str, positions: &Positions) -> Result<()> {
+    if token.and_then(word_of) == Some(wanted) {
+        Ok(())
+    } else {
+        Err(syntax_error(token, positions))
     }
 }
 
 /// Whether the previous token requires a value, a name or a subquery to follow.
-fn wants_operand(before: Option<&Token>) -> bool {
-    match before {
+fn wants_operand(before: Option<&TokenWithSpan>) -> bool {
+    match before.map(|it| &it.token) {
         Some(
             Token::Comma
             | Token::Plus
@@ -84,13 +69,10 @@ fn wants_operand(before: Option<&Token>) -> bool {
             | Token::GtEq
             | Token::StringConcat,
         ) => true,
-        Some(token) => {
-            matches!(
-                word_of(token),
-                Some("from" | "where" | "join" | "having" | "and" | "or" | "into" | "update")
-            )
-        }
-        None => false,
+        _ => matches!(
+            before.and_then(word_of),
+            Some("from" | "where" | "join" | "having" | "and" | "or" | "into" | "update")
+        ),
     }
 }
 

@@ -47,7 +47,7 @@ use rotabase_values::error::{Result, SqlError};
 use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
-use token_cursor::{TokenCursor, syntax_error_at, syntax_error_at_end};
+use token_cursor::{TokenCursor, syntax_error, syntax_error_at};
 
 use super::statement::{Node, ParsedStatement, Source};
 use crate::utility::Utility;
@@ -113,12 +113,7 @@ pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<ParsedSta
     }
     if statements.is_empty() {
         let source = Source { text, range: 0..0, positions: lexed.positions, memory: None };
-        statements.push(ParsedStatement {
-            node: Node::Empty,
-            source,
-            database_qualified: Vec::new(),
-            query_id: 0,
-        });
+        statements.push(ParsedStatement::new(Node::Empty, source, 0));
     }
     Ok(statements)
 }
@@ -214,10 +209,8 @@ fn prepared(cursor: &TokenCursor<'_>) -> Result<Vec<TokenWithSpan>> {
 
 /// Parses a query.
 pub(crate) fn parse_query(cursor: &TokenCursor<'_>) -> Result<Box<ast::Query>> {
-    match cursor.word() {
-        Some("select" | "values" | "with" | "table") => {}
-        None if cursor.peek() == Some(&Token::LParen) => {}
-        _ => return Err(cursor.error()),
+    if !cursor.starts_query() {
+        return Err(cursor.error());
     }
     let tokens = prepared(cursor)?;
     with_parser(tokens, cursor, |parser: &mut Parser<'_>| parser.parse_query())
@@ -271,21 +264,13 @@ fn parser_error(error: &ParserError, parser: &Parser<'_>, positions: &Arc<Positi
         }
         ParserError::TokenizerError(message) | ParserError::ParserError(message) => message,
     };
-    if let Some((line, column)) = location(message) {
-        let at = |token: &&TokenWithSpan| {
-            token.span.start.line == line && token.span.start.column == column
-        };
-        if let Some(token) = find_token(parser, at) {
-            return syntax_error_at(&token, positions);
-        }
-    }
-    if message.contains("found: EOF") {
-        return syntax_error_at_end(positions);
-    }
-    match parser.peek_token_ref() {
-        TokenWithSpan { token: Token::EOF, .. } => syntax_error_at_end(positions),
-        token => syntax_error_at(token, positions),
-    }
+    // The token at the error's location may already be consumed.
+    let mut tokens = (0..).map(|n| parser.token_at(n)).take_while(|it| it.token != Token::EOF);
+    let located = location(message)
+        .and_then(|at| tokens.find(|it| (it.span.start.line, it.span.start.column) == at));
+    let next = Some(parser.peek_token_ref())
+        .filter(|it| it.token != Token::EOF && !message.contains("found: EOF"));
+    syntax_error(located.or(next), positions)
 }
 
 /// Extracts the line and column from a `sqlparser` message that ends like ` at Line: 1, Column: 8`.
@@ -293,13 +278,4 @@ fn location(message: &str) -> Option<(u64, u64)> {
     let (_, place) = message.rsplit_once(" at Line: ")?;
     let (line, column) = place.split_once(", Column: ")?;
     Some((line.parse().ok()?, column.parse().ok()?))
-}
-
-/// Returns the parser's first token that satisfies `wanted`, including tokens that it has consumed.
-fn find_token(
-    parser: &Parser<'_>,
-    wanted: impl Fn(&&TokenWithSpan) -> bool,
-) -> Option<TokenWithSpan> {
-    let tokens = (0..).map(|n| parser.token_at(n)).take_while(|it| it.token != Token::EOF);
-    tokens.into_iter().find(|token| wanted(token)).cloned()
 }

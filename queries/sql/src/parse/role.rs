@@ -3,6 +3,7 @@
 use rotabase_values::error::{Result, bail, error};
 use sqlparser::tokenizer::Token;
 
+use super::keyword::word_of;
 use super::setting::{default_value, setting_name};
 use super::token_cursor::TokenCursor;
 use crate::utility::{
@@ -12,15 +13,10 @@ use crate::utility::{
 
 /// Parses `CREATE`, `ALTER` or `DROP` of a role, user or group.
 pub(crate) fn role(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
-    let verb = cursor.word().unwrap_or_default();
-    cursor.advance();
-    let noun = cursor.word().unwrap_or_default();
-    cursor.advance();
+    let (verb, noun) = (cursor.expect_word()?, cursor.expect_word()?);
     let utility = match verb {
         "create" => {
-            let position = cursor.position();
-            let name = cursor.name()?;
-            check_name(&name, position)?;
+            let name = new_name(cursor)?;
             let mut options = RoleOptions::default();
             if cursor.is_word("not") {
                 // There is no IF NOT EXISTS for roles.
@@ -44,17 +40,15 @@ pub(crate) fn role(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
 fn alter(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     if cursor.is_word("all") && matches!(cursor.word_nth(1), Some("set" | "reset" | "in")) {
         cursor.advance();
-        return defaults(cursor, None, "ALTER ROLE");
+        return defaults(cursor, None);
     }
     let role = role_name(cursor)?;
     if cursor.take_all(&["rename", "to"]) {
-        let position = cursor.position();
-        let name = cursor.name()?;
-        check_name(&name, position)?;
+        let name = new_name(cursor)?;
         return Ok(Utility::RenameRole { role, name });
     }
     if matches!(cursor.word(), Some("set" | "reset" | "in")) {
-        return defaults(cursor, Some(role), "ALTER ROLE");
+        return defaults(cursor, Some(role));
     }
     if matches!(cursor.word(), Some("add" | "drop")) {
         return Err(cursor
@@ -76,33 +70,29 @@ pub(crate) fn database_defaults(cursor: &mut TokenCursor<'_>) -> Result<Option<U
     }
     cursor.advance();
     cursor.advance();
-    let database = cursor.name()?;
-    let Utility::AlterDefaults { role, change, tag, .. } =
-        defaults(cursor, None, "ALTER DATABASE")?
-    else {
-        return Ok(None);
-    };
+    let (database, change) = (Some(cursor.name()?), defaults_change(cursor)?);
     cursor.expect_end()?;
-    Ok(Some(Utility::AlterDefaults { role, database: Some(database), change, tag }))
+    Ok(Some(Utility::AlterDefaults { role: None, database, change, tag: "ALTER DATABASE" }))
 }
 
 /// Parses an optional `IN DATABASE name`, followed by `SET` or `RESET`.
-fn defaults(
-    cursor: &mut TokenCursor<'_>,
-    role: Option<RoleName>,
-    tag: &'static str,
-) -> Result<Utility> {
+fn defaults(cursor: &mut TokenCursor<'_>, role: Option<RoleName>) -> Result<Utility> {
     let database = if cursor.take_all(&["in", "database"]) { Some(cursor.name()?) } else { None };
-    let change = if cursor.take("reset") {
-        setting_name(cursor)?.map_or(DefaultsChange::ResetAll, DefaultsChange::Reset)
-    } else {
-        cursor.expect("set")?;
-        default_value(cursor)?
-    };
-    Ok(Utility::AlterDefaults { role, database, change, tag })
+    let change = defaults_change(cursor)?;
+    Ok(Utility::AlterDefaults { role, database, change, tag: "ALTER ROLE" })
 }
 
-fn check_name(name: &str, position: Option<usize>) -> Result<()> {
+fn defaults_change(cursor: &mut TokenCursor<'_>) -> Result<DefaultsChange> {
+    if cursor.take("reset") {
+        return Ok(setting_name(cursor)?.map_or(DefaultsChange::ResetAll, DefaultsChange::Reset));
+    }
+    cursor.expect("set")?;
+    default_value(cursor)
+}
+
+/// Parses the name that a role is to get.
+fn new_name(cursor: &mut TokenCursor<'_>) -> Result<String> {
+    let (position, name) = (cursor.position(), cursor.name()?);
     if name == "public" || name == "none" {
         return Err(error!(RESERVED_NAME, "role name \"{name}\" is reserved").at(position));
     }
@@ -110,7 +100,7 @@ fn check_name(name: &str, position: Option<usize>) -> Result<()> {
         return Err(error!(RESERVED_NAME, "role name \"{name}\" is reserved")
             .with_detail("Role names starting with \"pg_\" are reserved."));
     }
-    Ok(())
+    Ok(name)
 }
 
 pub(super) fn role_name(cursor: &mut TokenCursor<'_>) -> Result<RoleName> {
@@ -220,10 +210,7 @@ pub(crate) fn grant(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     }
     let grant_option = !grant && cursor.take_all(&["grant", "option", "for"]);
     let admin_option = !grant && cursor.take_all(&["admin", "option", "for"]);
-    let on = cursor.rest().iter().any(|it| match &it.token {
-        Token::Word(word) => word.quote_style.is_none() && word.value == "on",
-        _ => false,
-    });
+    let on = cursor.rest().iter().any(|it| word_of(it) == Some("on"));
     let utility = if on && !admin_option {
         grant_privileges(cursor, grant, grant_option)?
     } else {
@@ -239,15 +226,12 @@ fn grantees(cursor: &mut TokenCursor<'_>, grant: bool) -> Result<Vec<RoleName>> 
     cursor.list(grantee)
 }
 
-fn granted_by(cursor: &mut TokenCursor<'_>) -> Result<()> {
+/// Parses the clauses that end a `GRANT` or `REVOKE`, and returns whether they include `CASCADE`.
+fn cascade(cursor: &mut TokenCursor<'_>, grant: bool) -> Result<bool> {
     if cursor.is_word("granted") {
         return Err(cursor.unsupported("GRANTED BY is not supported"));
     }
-    Ok(())
-}
-
-fn cascade(cursor: &mut TokenCursor<'_>, grant: bool) -> bool {
-    !grant && cursor.take_one_of(&["cascade", "restrict"]) == Some("cascade")
+    Ok(!grant && cursor.take_one_of(&["cascade", "restrict"]) == Some("cascade"))
 }
 
 fn grant_roles(
@@ -262,8 +246,7 @@ fn grant_roles(
         cursor.expect("option")?;
         admin_option = true;
     }
-    granted_by(cursor)?;
-    let cascade = cascade(cursor, grant);
+    let cascade = cascade(cursor, grant)?;
     Ok(Utility::GrantRole(GrantRole { grant, granted, roles, admin_option, cascade }))
 }
 
@@ -289,8 +272,7 @@ fn grant_privileges(
         cursor.expect("option")?;
         grant_option = true;
     }
-    granted_by(cursor)?;
-    let cascade = cascade(cursor, grant);
+    let cascade = cascade(cursor, grant)?;
     Ok(Utility::Grant(Grant { grant, privileges, objects, roles, grant_option, cascade }))
 }
 

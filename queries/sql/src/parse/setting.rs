@@ -12,18 +12,11 @@ use crate::utility::{DefaultsChange, Discard, Set, Utility};
 
 /// Parses `SET`, `RESET`, `SHOW` or `DISCARD`.
 pub(crate) fn setting(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
-    let verb = cursor.word().unwrap_or_default();
-    cursor.advance();
+    let verb = cursor.expect_word()?;
     let utility = match verb {
         "set" => set(cursor)?,
-        "reset" => match setting_name(cursor)? {
-            None => Utility::ResetAll,
-            Some(name) => Utility::Reset(name),
-        },
-        "show" => match setting_name(cursor)? {
-            None => Utility::ShowAll,
-            Some(name) => Utility::Show(name),
-        },
+        "reset" => setting_name(cursor)?.map_or(Utility::ResetAll, Utility::Reset),
+        "show" => setting_name(cursor)?.map_or(Utility::ShowAll, Utility::Show),
         _ => Utility::Discard(discard(cursor)?),
     };
     cursor.expect_end()?;
@@ -186,10 +179,7 @@ fn time_zone(cursor: &mut TokenCursor<'_>) -> Result<Option<Vec<String>>> {
 }
 
 fn word_or_string(cursor: &mut TokenCursor<'_>) -> Result<String> {
-    if let Ok(string) = cursor.string() {
-        return Ok(string);
-    }
-    cursor.name()
+    cursor.string().or_else(|_| cursor.name())
 }
 
 /// Parses one setting value: a string, a number or a word.
@@ -210,18 +200,14 @@ fn value(cursor: &mut TokenCursor<'_>) -> Result<String> {
         return Ok(number.parse::<i32>().map_or(number, |integer| integer.to_string()));
     }
     match cursor.word() {
-        Some(word @ ("on" | "true" | "false")) => {
-            cursor.advance();
-            Ok(word.to_owned())
-        }
+        Some("on" | "true" | "false") => cursor.expect_word().map(str::to_owned),
         _ => cursor.name(),
     }
 }
 
 /// Parses `LISTEN`, `UNLISTEN` or `NOTIFY`.
 pub(crate) fn notification(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
-    let verb = cursor.word().unwrap_or_default();
-    cursor.advance();
+    let verb = cursor.expect_word()?;
     let utility = match verb {
         "listen" => Utility::Listen(cursor.name()?),
         "unlisten" if cursor.take_token(&Token::Mul) => Utility::Unlisten(None),
@@ -239,8 +225,7 @@ pub(crate) fn notification(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
 
 /// Parses `CHECKPOINT`, `VACUUM` or `ANALYZE`. All are no-ops, regardless of their options.
 pub(crate) fn maintenance(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
-    let verb = cursor.word().unwrap_or_default();
-    cursor.advance();
+    let verb = cursor.expect_word()?;
     if verb == "checkpoint" {
         cursor.expect_end()?;
         return Ok(Utility::Nothing("CHECKPOINT"));
@@ -258,11 +243,7 @@ pub(crate) fn maintenance(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     if !cursor.at_end() {
         cursor.list(|cursor| {
             cursor.qualified_name()?;
-            if cursor.take_token(&Token::LParen) {
-                cursor.list(TokenCursor::name)?;
-                cursor.expect_token(&Token::RParen)?;
-            }
-            Ok(())
+            cursor.column_list()
         })?;
     }
     cursor.expect_end()?;

@@ -7,6 +7,7 @@ use rotabase_values::error::{Result, SqlError, error};
 use sqlparser::ast::{Ident, ObjectName};
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
+use super::keyword::word_of;
 use super::position::Positions;
 
 /// A read position in a statement's tokens.
@@ -79,10 +80,7 @@ impl<'a> TokenCursor<'a> {
 
     /// Like [`Self::word`], but looks `n` tokens ahead.
     pub(crate) fn word_nth(&self, n: usize) -> Option<&'a str> {
-        match self.peek_nth(n) {
-            Some(Token::Word(Word { value, quote_style: None, .. })) => Some(value),
-            _ => None,
-        }
+        self.tokens.get(self.at + n).and_then(word_of)
     }
 
     pub(crate) fn is_word(&self, word: &str) -> bool {
@@ -110,6 +108,13 @@ impl<'a> TokenCursor<'a> {
 
     pub(crate) fn expect(&mut self, word: &str) -> Result<()> {
         if self.take(word) { Ok(()) } else { Err(self.error()) }
+    }
+
+    /// Consumes and returns the next token, which must be an unquoted word.
+    pub(crate) fn expect_word(&mut self) -> Result<&'a str> {
+        let word = self.word().ok_or_else(|| self.error())?;
+        self.at += 1;
+        Ok(word)
     }
 
     pub(crate) fn take_token(&mut self, token: &Token) -> bool {
@@ -189,6 +194,45 @@ impl<'a> TokenCursor<'a> {
         Ok(items)
     }
 
+    /// Parses a list of column names in parentheses. Returns no names if no parenthesis follows.
+    pub(crate) fn column_list(&mut self) -> Result<Vec<Ident>> {
+        if !self.take_token(&Token::LParen) {
+            return Ok(Vec::new());
+        }
+        let columns = self.list(Self::ident)?;
+        self.expect_token(&Token::RParen)?;
+        Ok(columns)
+    }
+
+    /// Consumes the tokens before the next comma or closing parenthesis that is outside further parentheses, and
+    /// returns them.
+    pub(crate) fn list_item(&mut self) -> Result<&'a [TokenWithSpan]> {
+        let (start, mut depth) = (self.at, 0_usize);
+        loop {
+            match self.peek() {
+                None => return Err(self.error()),
+                Some(Token::Comma | Token::RParen) if depth == 0 => {
+                    return Ok(&self.tokens[start..self.at]);
+                }
+                Some(Token::LParen) => depth += 1,
+                Some(Token::RParen) => depth -= 1,
+                Some(_) => {}
+            }
+            self.at += 1;
+        }
+    }
+
+    /// Whether a query starts at the next token.
+    pub(crate) fn starts_query(&self) -> bool {
+        matches!(self.word(), Some("select" | "values" | "with" | "table"))
+            || self.peek() == Some(&Token::LParen)
+    }
+
+    /// Whether a query, an INSERT, an UPDATE or a DELETE starts at the next token.
+    pub(crate) fn starts_query_or_write(&self) -> bool {
+        self.starts_query() || matches!(self.word(), Some("insert" | "update" | "delete"))
+    }
+
     /// Parses a string literal.
     pub(crate) fn string(&mut self) -> Result<String> {
         let value = match self.peek() {
@@ -226,10 +270,7 @@ impl<'a> TokenCursor<'a> {
 
     /// Returns a syntax error at the next token.
     pub(crate) fn error(&self) -> SqlError {
-        match self.tokens.get(self.at) {
-            Some(token) => syntax_error_at(token, self.positions),
-            None => syntax_error_at_end(self.positions),
-        }
+        syntax_error(self.tokens.get(self.at), self.positions)
     }
 
     /// Returns a "feature not supported" error at the next token.
@@ -249,6 +290,11 @@ const RESERVED: [&str; 30] = [
 /// Whether a word is unquoted and reserved, and so cannot be a name.
 fn is_reserved(word: &Word) -> bool {
     word.quote_style.is_none() && RESERVED.contains(&word.value.as_str())
+}
+
+/// Returns the syntax error at a token, or else at the end of the input.
+pub(crate) fn syntax_error(token: Option<&TokenWithSpan>, positions: &Positions) -> SqlError {
+    token.map_or_else(|| syntax_error_at_end(positions), |it| syntax_error_at(it, positions))
 }
 
 /// Returns the error `syntax error at or near "x"`.

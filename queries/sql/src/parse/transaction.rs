@@ -8,8 +8,7 @@ use crate::utility::{BeginWord, Isolation, TransactionModes, Utility};
 
 /// Parses a transaction control statement, including those for savepoints.
 pub(crate) fn transaction(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
-    let verb = cursor.word().unwrap_or_default();
-    cursor.advance();
+    let verb = cursor.expect_word()?;
     let utility = match verb {
         "begin" => {
             work(cursor);

@@ -27,11 +27,7 @@ pub(crate) fn create_view(cursor: &mut TokenCursor<'_>, source: &Source) -> Resu
         return Err(unsupported_statement(&start));
     }
     let name = cursor.object_name()?;
-    let mut columns = Vec::new();
-    if cursor.take_token(&Token::LParen) {
-        columns = cursor.list(TokenCursor::ident)?;
-        cursor.expect_token(&Token::RParen)?;
-    }
+    let columns = cursor.column_list()?;
     if cursor.is_word("with") {
         return Err(cursor.unsupported("view options are not supported"));
     }

@@ -6,7 +6,7 @@ use rotabase_executor::plan::walk::{
 };
 use rotabase_executor::plan::{AggregateCall, Expr, SortKey};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::functions::resolve::signature;
 use rotabase_values::functions::{AggregateFunction, Callee, Functions};
 use sqlparser::ast::{self, DuplicateTreatment, Expr as Ast, FunctionArgumentClause};
@@ -43,7 +43,7 @@ impl Binder<'_> {
         within_group: &[ast::OrderByExpr],
         filter: Option<&Ast>,
     ) -> Result<AggregateCall> {
-        let mut arguments = self.bind_arguments_of(list, name)?;
+        let mut arguments = self.bind_argument_list(&list.args, name)?;
         let mut order_asts: &[ast::OrderByExpr] = &[];
         for clause in &list.clauses {
             match clause {
@@ -61,8 +61,7 @@ impl Binder<'_> {
         }
         let resolved = self.resolve_call(name, &arguments)?;
         let Callee::Aggregate(function) = resolved.callee else {
-            return Err(error!(WRONG_OBJECT_TYPE, "{} is not an aggregate function", name.name)
-                .at(name.position));
+            return Err(name.misuse(format!("{} is not an aggregate function", name.name)));
         };
         Self::check_aggregate_form(name, function, &arguments, within_group, list)?;
         let distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
@@ -78,9 +77,7 @@ impl Binder<'_> {
             }
         } else {
             for key in order_asts {
-                let bound = self.bind_expr(&key.expr)?;
-                let expression = self.unknown_to_text(bound, Some(&key.expr))?;
-                order.push(self.sort_key(expression, key)?);
+                order.push(self.bind_sort_key(key)?);
             }
         }
         if distinct {
@@ -90,20 +87,9 @@ impl Binder<'_> {
                     .map_err(|error| error.at(name.position))?;
             }
         }
-        let filter = match filter {
-            Some(filter) => Some(
-                self.in_clause(Clause::Filter, |binder| binder.bind_boolean(filter, "FILTER"))?,
-            ),
-            None => None,
-        };
-        Ok(AggregateCall {
-            function,
-            arguments: values,
-            distinct,
-            order,
-            filter,
-            ty: resolved.result,
-        })
+        let filter = self.bind_clause(Clause::Filter, filter)?;
+        let ty = resolved.result;
+        Ok(AggregateCall { function, arguments: values, distinct, order, filter, ty })
     }
 
     /// Coerces each direct argument of a hypothetical-set aggregate and its `WITHIN GROUP` column to a common type.
@@ -145,25 +131,19 @@ impl Binder<'_> {
         within_group: &[ast::OrderByExpr],
         list: &ast::FunctionArgumentList,
     ) -> Result<()> {
-        let wrong = |message: String| {
-            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position))
-        };
+        let wrong = |message: String| Err(name.misuse(message));
+        let called = name.name;
         if arguments.values.is_empty() && !arguments.star && !function.ordered_set {
             return wrong(format!(
-                "{}(*) must be used to call a parameterless aggregate function",
-                name.name
+                "{called}(*) must be used to call a parameterless aggregate function"
             ));
         }
         if function.ordered_set && within_group.is_empty() {
-            return wrong(format!(
-                "WITHIN GROUP is required for ordered-set aggregate {}",
-                name.name
-            ));
+            return wrong(format!("WITHIN GROUP is required for ordered-set aggregate {called}"));
         }
         if !function.ordered_set && !within_group.is_empty() {
             return wrong(format!(
-                "{} is not an ordered-set aggregate, so it cannot have WITHIN GROUP",
-                name.name
+                "{called} is not an ordered-set aggregate, so it cannot have WITHIN GROUP"
             ));
         }
         if !within_group.is_empty() && !list.clauses.is_empty() {

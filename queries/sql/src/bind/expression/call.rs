@@ -6,7 +6,7 @@ use std::ops::RangeBounds;
 use rotabase_executor::plan::equality::same_set_call;
 use rotabase_executor::plan::references::{column_at, is_repeatable, uses_row};
 use rotabase_executor::plan::walk::visit;
-use rotabase_executor::plan::{Call, Expr, SetCall};
+use rotabase_executor::plan::{Expr, SetCall};
 use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::resolve::signature;
 use rotabase_values::functions::{
@@ -20,6 +20,7 @@ use sqlparser::ast::{
 
 use super::operands::SharedOperands;
 use crate::bind::binder::{Binder, unsupported};
+use crate::bind::definition::no_schema;
 use crate::bind::scope::{AGGREGATES, Clause, Grouping, SETS};
 use crate::catalog::functions::is_schedule_function;
 use crate::parse::dialect::VARIADIC;
@@ -47,6 +48,13 @@ pub(crate) struct CallName<'e> {
     pub(crate) name: &'e str,
     pub(crate) quoted: bool,
     pub(crate) position: Option<usize>,
+}
+
+impl CallName<'_> {
+    /// Returns the error for a call that does not fit the kind of its function (SQLSTATE 42809).
+    pub(crate) fn misuse(&self, message: String) -> SqlError {
+        SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(self.position)
+    }
 }
 
 impl Binder<'_> {
@@ -138,18 +146,13 @@ impl Binder<'_> {
             "normalize" | "xmlconcat" | "xmlparse" => {
                 return Err(unsupported(name.name.to_ascii_uppercase()).at(name.position));
             }
-            "grouping" => {
-                let arguments = plain()?;
-                self.bind_grouping(&arguments, name.position)?
-            }
+            "grouping" => self.bind_grouping(&plain()?, name.position)?,
             "current_timestamp" | "current_time" | "localtime" | "localtimestamp" => {
                 let arguments = plain()?;
                 let precision = match arguments.as_slice() {
-                    [
-                        Ast::Value(ast::ValueWithSpan {
-                            value: ast::Value::Number(digits, _), ..
-                        }),
-                    ] => digits.parse::<i32>().ok(),
+                    [Ast::Value(it)] if let ast::Value::Number(digits, _) = &it.value => {
+                        digits.parse::<i32>().ok()
+                    }
                     _ => None,
                 };
                 let Some(precision) = precision else {
@@ -205,15 +208,13 @@ impl Binder<'_> {
     }
 
     fn bind_grouping(&mut self, arguments: &[&Ast], position: Option<usize>) -> Result<Expr> {
-        if self.scopes.level().clause == Clause::AggregateArguments {
+        let clause = self.scopes.level().clause;
+        if clause == Clause::AggregateArguments {
             let message = "aggregate function calls cannot be nested";
             return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position));
         }
-        if !self.scopes.level().clause.allows_aggregates() {
-            let message = format!(
-                "grouping operations are not allowed in {}",
-                self.scopes.level().clause.name()
-            );
+        if !clause.allows_aggregates() {
+            let message = format!("grouping operations are not allowed in {}", clause.name());
             return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position));
         }
         if arguments.len() > 31 {
@@ -254,53 +255,32 @@ impl Binder<'_> {
         if is_aggregate(functions, name) && ranked {
             return self.bind_aggregate_call(name, list, function);
         }
+        let not_aggregate = |what: &str| {
+            Err(name.misuse(format!(
+                "{what} specified, but {} is not an aggregate function",
+                name.name
+            )))
+        };
         if function.filter.is_some() {
-            let message =
-                format!("FILTER specified, but {} is not an aggregate function", name.name);
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position));
+            return not_aggregate("FILTER");
         }
         if !function.within_group.is_empty() {
-            let message =
-                format!("WITHIN GROUP specified, but {} is not an aggregate function", name.name);
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position));
+            return not_aggregate("WITHIN GROUP");
         }
         if list.duplicate_treatment == Some(DuplicateTreatment::Distinct) {
-            let message =
-                format!("DISTINCT specified, but {} is not an aggregate function", name.name);
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position));
+            return not_aggregate("DISTINCT");
         }
-        if let Some(clause) = list.clauses.first() {
-            return Err(match clause {
-                FunctionArgumentClause::OrderBy(_) => {
-                    error!(
-                        WRONG_OBJECT_TYPE,
-                        "ORDER BY specified, but {} is not an aggregate function", name.name
-                    )
-                }
-                other => unsupported(format!("{other} in a call")),
-            }
-            .at(name.position));
+        match list.clauses.first() {
+            None => {}
+            Some(FunctionArgumentClause::OrderBy(_)) => return not_aggregate("ORDER BY"),
+            Some(other) => return Err(unsupported(format!("{other} in a call")).at(name.position)),
         }
-        let arguments = self.bind_arguments_of(list, name)?;
-        if arguments.star {
-            self.resolve_call(name, &arguments)?;
-            let message = format!(
-                "{}(*) specified, but {} is not an aggregate function",
-                name.name, name.name
-            );
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position));
-        }
+        let arguments = self.bind_argument_list(&list.args, name)?;
         let resolved = self.resolve_call(name, &arguments)?;
+        if arguments.star {
+            return not_aggregate(&format!("{}(*)", name.name));
+        }
         self.finish_call(name, &resolved, arguments)
-    }
-
-    /// Binds the arguments of a call.
-    pub(crate) fn bind_arguments_of<'e>(
-        &mut self,
-        list: &'e ast::FunctionArgumentList,
-        name: &CallName<'_>,
-    ) -> Result<BoundArguments<'e>> {
-        self.bind_argument_list(&list.args, name)
     }
 
     /// Binds an argument list and moves named arguments to their declared positions.
@@ -332,7 +312,7 @@ impl Binder<'_> {
         let count = list.len();
         let mut names: Vec<String> = Vec::new();
         for (place, argument) in list.iter().enumerate() {
-            match argument {
+            let expr = match argument {
                 FunctionArg::ExprNamed {
                     name: Ast::Identifier(label),
                     arg: FunctionArgExpr::Expr(expr),
@@ -344,8 +324,7 @@ impl Binder<'_> {
                         return Err(syntax(message).at(self.text.at_ident(label)));
                     }
                     names.push(label.value.clone());
-                    arguments.values.push(self.bind_expr(expr)?);
-                    arguments.origins.push(expr);
+                    expr
                 }
                 FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) if !names.is_empty() => {
                     let message = "positional argument cannot follow named argument";
@@ -355,15 +334,12 @@ impl Binder<'_> {
                     if mark.value == VARIADIC && place + 1 == count =>
                 {
                     arguments.variadic = true;
-                    arguments.values.push(self.bind_expr(expr)?);
-                    arguments.origins.push(expr);
+                    expr
                 }
-                FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => {
-                    arguments.values.push(self.bind_expr(expr)?);
-                    arguments.origins.push(expr);
-                }
+                FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => expr,
                 FunctionArg::Unnamed(FunctionArgExpr::Wildcard) if count == 1 => {
                     arguments.star = true;
+                    continue;
                 }
                 FunctionArg::Named { .. } | FunctionArg::ExprNamed { .. } => {
                     return Err(syntax("syntax error in a named argument").at(name.position));
@@ -371,7 +347,9 @@ impl Binder<'_> {
                 FunctionArg::Unnamed(_) => {
                     return Err(syntax("syntax error at or near \"*\"").at(name.position));
                 }
-            }
+            };
+            arguments.values.push(self.bind_expr(expr)?);
+            arguments.origins.push(expr);
         }
         Ok((arguments, names))
     }
@@ -385,18 +363,12 @@ impl Binder<'_> {
         if let Some(schema) = name.schema
             && !self.catalog.has_schema(schema)
         {
-            let message = format!("schema \"{schema}\" does not exist");
-            return Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message).at(name.position));
+            return Err(no_schema(schema).at(name.position));
         }
         let types: Vec<PgType> = arguments.values.iter().map(Expr::ty).collect();
-        resolve_function(
-            self.catalog.functions(),
-            name.schema,
-            name.name,
-            &types,
-            arguments.variadic,
-        )
-        .map_err(|error| self.hint_function(error, name.name).at(name.position))
+        let functions = self.catalog.functions();
+        resolve_function(functions, name.schema, name.name, &types, arguments.variadic)
+            .map_err(|error| self.hint_function(error, name.name).at(name.position))
     }
 
     /// Coerces the arguments to the resolved function's argument types, and appends the extra constant argument that
@@ -438,11 +410,11 @@ impl Binder<'_> {
         arguments: BoundArguments<'_>,
     ) -> Result<Expr> {
         match resolved.callee {
-            Callee::Scalar(function) => {
-                let ty = resolved.result;
-                let arguments = self.convert_arguments(resolved, arguments)?;
-                Ok(Expr::Call(Call { function, arguments, ty, position: None }))
-            }
+            Callee::Scalar(function) => Ok(Expr::call(
+                function,
+                self.convert_arguments(resolved, arguments)?,
+                resolved.result,
+            )),
             Callee::Cast(ty) => {
                 let BoundArguments { mut values, origins, .. } = arguments;
                 let position = name.position;
@@ -475,8 +447,7 @@ impl Binder<'_> {
                 Ok(Expr::Column(SETS + place, ty))
             }
             Callee::Window(_) => {
-                let message = format!("window function {} requires an OVER clause", name.name);
-                Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position))
+                Err(name.misuse(format!("window function {} requires an OVER clause", name.name)))
             }
             // An aggregate reaches this point only if it shares its name with a window function, as `rank` does.
             Callee::Aggregate(_) => {
@@ -509,13 +480,12 @@ impl Binder<'_> {
     /// Binds a call of the scalar function that implements a special syntax, such as `EXTRACT`.
     pub(crate) fn call_scalar(
         &mut self,
-        schema: Option<&str>,
         name: &str,
         values: Vec<Expr>,
         origins: &[&Ast],
         position: Option<usize>,
     ) -> Result<Expr> {
-        let name = CallName { schema, name, quoted: false, position };
+        let name = CallName { schema: Some("pg_catalog"), name, quoted: false, position };
         let arguments =
             BoundArguments { values, origins: origins.to_vec(), variadic: false, star: false };
         let resolved = self.resolve_call(&name, &arguments)?;
@@ -528,26 +498,32 @@ fn plain_arguments<'e>(
     list: &'e ast::FunctionArgumentList,
     name: &CallName<'_>,
 ) -> Result<Vec<&'e Ast>> {
-    if list.duplicate_treatment.is_some() || !list.clauses.is_empty() {
-        return Err(
-            syntax(format!("syntax error in {}", name.name.to_ascii_uppercase())).at(name.position)
-        );
-    }
-    list.args
-        .iter()
-        .map(|argument| match argument {
-            FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Ok(expr),
-            _ => Err(syntax(format!("syntax error in {}", name.name.to_ascii_uppercase()))
-                .at(name.position)),
-        })
-        .collect()
+    let plain = list.duplicate_treatment.is_none() && list.clauses.is_empty();
+    unnamed_arguments(list).filter(|_| plain).ok_or_else(|| {
+        syntax(format!("syntax error in {}", name.name.to_ascii_uppercase())).at(name.position)
+    })
+}
+
+/// Returns the expressions of an argument list, unless it has `*` or a named argument.
+fn unnamed_arguments(list: &ast::FunctionArgumentList) -> Option<Vec<&Ast>> {
+    let each = list.args.iter().map(|argument| match argument {
+        FunctionArg::Unnamed(FunctionArgExpr::Expr(expr)) => Some(expr),
+        _ => None,
+    });
+    each.collect()
+}
+
+/// Splits syntax that `sqlparser` parses as a call, such as `ROW(..)`, into its keyword and its operands.
+pub(crate) fn keyword_call(call: &ast::Function) -> Option<(&ast::Ident, Vec<&Ast>)> {
+    let [ObjectNamePart::Identifier(name)] = call.name.0.as_slice() else { return None };
+    let FunctionArguments::List(list) = &call.args else { return None };
+    Some((name, unnamed_arguments(list)?))
 }
 
 /// Returns the error for calling a procedure as a function (SQLSTATE 42809).
 pub(crate) fn is_procedure(name: &CallName<'_>, types: &[PgType]) -> SqlError {
-    error!(WRONG_OBJECT_TYPE, "{} is a procedure", signature(name.schema, name.name, types))
+    name.misuse(format!("{} is a procedure", signature(name.schema, name.name, types)))
         .with_hint("To call a procedure, use CALL.")
-        .at(name.position)
 }
 
 /// Whether an aggregate function has this name.

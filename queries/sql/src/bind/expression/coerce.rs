@@ -1,6 +1,6 @@
 //! Type coercion: parses untyped literals, infers the types of parameters, and inserts casts for other expressions.
 
-use rotabase_executor::plan::{Call, Expr, size};
+use rotabase_executor::plan::{Expr, size};
 use rotabase_executor::relation::Column;
 use rotabase_values::context::Meter;
 use rotabase_values::datetime::interval;
@@ -112,13 +112,7 @@ impl Binder<'_> {
         construct: &str,
         origin: &ast::Expr,
     ) -> Result<Expr> {
-        let from = expr.ty();
-        let converted =
-            self.try_coerce(expr, PgType::Bool, CoercionContext::Assignment, Some(origin))?;
-        converted.ok_or_else(|| {
-            let message = format!("argument of {construct} must be type boolean, not type {from}");
-            SqlError::new(SqlState::DATATYPE_MISMATCH, message).at(self.text.at_expr(origin))
-        })
+        self.coerce_argument(expr, PgType::Bool, construct, origin)
     }
 
     /// Coerces the argument of a construct to its required type, such as `bigint` for `LIMIT`.
@@ -197,6 +191,13 @@ impl Binder<'_> {
         }
     }
 
+    /// Like [`Self::unknown_to_text`], for a target that is already in its list.
+    pub(crate) fn default_to_text(&mut self, target: &mut Expr) -> Result<()> {
+        let expr = std::mem::replace(target, Expr::Row(Vec::new()));
+        *target = self.unknown_to_text(expr, None)?;
+        Ok(())
+    }
+
     /// Parses an untyped literal as a value of type `to`. A literal that depends on the current time, such as
     /// `'today'`, is validated now but becomes a cast that runs at execution.
     pub(crate) fn read_literal(
@@ -206,11 +207,9 @@ impl Binder<'_> {
         origin: Option<&ast::Expr>,
     ) -> Result<Expr> {
         self.budget.charge_literal(to, literal)?;
-        let at = |error: SqlError, binder: &Self| {
-            error.at(origin.and_then(|it| binder.text.at_expr(it)))
-        };
         if to == PgType::Interval && self.requires_units {
-            interval::require_unit(literal).map_err(|error| at(error, self))?;
+            interval::require_unit(literal)
+                .map_err(|error| error.at(origin.and_then(|it| self.text.at_expr(it))))?;
         }
         let literal = match &mut self.view_literals {
             Some(literals) => literals
@@ -223,7 +222,7 @@ impl Binder<'_> {
             return Ok(Expr::Literal(Datum::text(literal), PgType::Text));
         }
         let value = text::read_metered(to, literal, &context, &mut Meter::new(self.budget))
-            .map_err(|error| at(error, self))?;
+            .map_err(|error| error.at(origin.and_then(|it| self.text.at_expr(it))))?;
         if to == PgType::Jsonb {
             self.budget.charge_bytes(heap_bytes(&value))?;
         }
@@ -275,10 +274,8 @@ impl Binder<'_> {
         let value =
             read(text).map_err(|error| error.at(origin.and_then(|it| self.text.at_expr(it))))?;
         let literal = Expr::Literal(Datum::Interval(value), PgType::Interval);
-        Ok(match length_coercion(PgType::Interval, typmod, CoercionContext::Explicit) {
-            Some(step) => apply_step(literal, step),
-            None => literal,
-        })
+        let step = length_coercion(PgType::Interval, typmod, CoercionContext::Explicit);
+        Ok(step.into_iter().fold(literal, apply_step))
     }
 
     /// Applies an explicit cast, as `CAST` and `::` do. `at` computes the error position.
@@ -303,10 +300,8 @@ impl Binder<'_> {
         let Some(converted) = self.try_coerce(expr, to, CoercionContext::Explicit, origin)? else {
             return Err(error!(CANNOT_COERCE, "cannot cast type {from} to {to}").at(at(self)));
         };
-        Ok(match length_coercion(to, typmod, CoercionContext::Explicit) {
-            Some(step) => apply_step(converted, step),
-            None => converted,
-        })
+        let step = length_coercion(to, typmod, CoercionContext::Explicit);
+        Ok(step.into_iter().fold(converted, apply_step))
     }
 }
 
@@ -346,23 +341,16 @@ pub(crate) fn is_relative(literal: &str, ty: PgType) -> bool {
 fn as_character(expr: Expr) -> Expr {
     static AS_CHARACTER: ScalarFunction =
         f(0, "bpchar", &[PgType::Text], PgType::Bpchar, |_, a| Ok(a[0].clone())).cheap();
-    let call = |expr| Call {
-        function: &AS_CHARACTER,
-        arguments: vec![expr],
-        ty: PgType::Bpchar,
-        position: None,
-    };
     match expr {
         Expr::Literal(..) => retype(expr, PgType::Bpchar),
-        expr => Expr::Call(call(expr)),
+        expr => Expr::call(&AS_CHARACTER, vec![expr], PgType::Bpchar),
     }
 }
 
 /// Wraps an expression in the function call for one step of a cast.
 pub(crate) fn apply_step(expr: Expr, step: CoercionStep) -> Expr {
     let extra = step.extra.into_iter().map(|(value, ty)| Expr::Literal(value, ty));
-    let arguments = std::iter::once(expr).chain(extra).collect();
-    Expr::Call(Call { function: step.function, arguments, ty: step.result, position: None })
+    Expr::call(step.function, std::iter::once(expr).chain(extra).collect(), step.result)
 }
 
 /// Relabels an expression with a binary-compatible type, without converting its value. An expression whose type is

@@ -151,7 +151,7 @@ fn no_such_type(name: &str) -> SqlError {
     error!(UNDEFINED_OBJECT, "type \"{name}\" does not exist")
 }
 
-fn has_zone(zone: TimezoneInfo) -> bool {
+pub(crate) fn has_zone(zone: TimezoneInfo) -> bool {
     matches!(zone, TimezoneInfo::WithTimeZone | TimezoneInfo::Tz)
 }
 

@@ -11,7 +11,7 @@ mod operands;
 mod operator;
 mod predicate;
 pub(crate) mod record;
-mod special;
+pub(crate) mod special;
 mod subquery;
 pub(crate) mod window;
 
@@ -26,6 +26,7 @@ use sqlparser::ast::{
 };
 
 use super::binder::{Binder, unsupported};
+use super::scope::Clause;
 use crate::parse::dialect::{SYMMETRIC, VARIADIC};
 
 impl Binder<'_> {
@@ -86,6 +87,16 @@ impl Binder<'_> {
     pub(crate) fn bind_boolean(&mut self, expr: &Ast, construct: &str) -> Result<Expr> {
         let bound = self.bind_expr(expr)?;
         self.as_boolean(bound, construct, expr)
+    }
+
+    /// Binds the condition of an optional `WHERE`, `HAVING` or `FILTER` clause.
+    pub(crate) fn bind_clause(
+        &mut self,
+        clause: Clause,
+        condition: Option<&Ast>,
+    ) -> Result<Option<Expr>> {
+        let Some(condition) = condition else { return Ok(None) };
+        self.in_clause(clause, |binder| binder.bind_boolean(condition, clause.name())).map(Some)
     }
 
     fn bind_is_bool(
@@ -158,12 +169,10 @@ impl Binder<'_> {
                 return Ok(Expr::Not(Box::new(bound)));
             }
             UnaryOperator::Minus => {
-                if let Ast::Value(ast::ValueWithSpan {
-                    value: ast::Value::Number(digits, _),
-                    span,
-                }) = operand
+                if let Ast::Value(value) = operand
+                    && let ast::Value::Number(digits, _) = &value.value
                 {
-                    return self.bind_number(&format!("-{digits}"), *span);
+                    return self.bind_number(&format!("-{digits}"), value.span);
                 }
                 "-"
             }
@@ -218,11 +227,7 @@ impl Binder<'_> {
         // PostgreSQL considers the type of `ELSE` first.
         let types: Vec<PgType> =
             std::iter::once(last.ty()).chain(results.iter().map(Expr::ty)).collect();
-        let mut all_origins = origins.clone();
-        all_origins.insert(
-            0,
-            otherwise.unwrap_or_else(|| conditions.first().map_or(origins[0], |it| &it.result)),
-        );
+        let all_origins = [&[otherwise.unwrap_or_else(|| origins[0])], &origins[..]].concat();
         let ty = common_type(&types, "CASE")
             .map_err(|error| error.at(self.mismatch_position(&types, &all_origins)))?;
         let mut branches = Vec::with_capacity(tests.len());
@@ -365,12 +370,9 @@ impl Binder<'_> {
                         );
                     }
                     Subscript::Slice { lower_bound, upper_bound, .. } => {
-                        let lower =
-                            lower_bound.as_ref().map(|bound| self.bind_index(bound)).transpose()?;
-                        (
-                            lower,
-                            upper_bound.as_ref().map(|bound| self.bind_index(bound)).transpose()?,
-                        )
+                        let mut bind =
+                            |it: Option<&Ast>| it.map(|it| self.bind_index(it)).transpose();
+                        (bind(lower_bound.as_ref())?, bind(upper_bound.as_ref())?)
                     }
                 });
             }

@@ -4,7 +4,7 @@
 //! is converted into a positional call with all defaults filled in, and then resolved as usual.
 
 use rotabase_executor::plan::Expr;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::registry::Registered;
 use rotabase_values::functions::{Callee, Functions};
 use rotabase_values::{Datum, Interval, PgType};
@@ -184,8 +184,7 @@ pub(crate) fn shown(
 }
 
 fn undefined(call: &CallName<'_>, arguments: &BoundArguments<'_>, names: &[String]) -> SqlError {
-    let message = format!("function {} does not exist", shown(call, arguments, names));
-    SqlError::new(SqlState::UNDEFINED_FUNCTION, message)
+    error!(UNDEFINED_FUNCTION, "function {} does not exist", shown(call, arguments, names))
         .with_hint(
             "No function matches the given name and argument types. \
              You might need to add explicit type casts.",

@@ -1,6 +1,6 @@
 //! Resolves operators to their functions, and expands row comparisons into comparisons of their fields.
 
-use rotabase_executor::plan::{Call, Expr};
+use rotabase_executor::plan::Expr;
 use rotabase_values::PgType;
 use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::{
@@ -83,12 +83,7 @@ impl Binder<'_> {
             .map_err(|error| self.hint_name_columns(error, &left))?;
         let extra = resolved.extra.map(|(value, ty)| Expr::Literal(value, ty));
         let arguments = [left, right].into_iter().chain(extra).collect();
-        Ok(Expr::Call(Call {
-            function: resolved.function,
-            arguments,
-            ty: resolved.result,
-            position: None,
-        }))
+        Ok(Expr::call(resolved.function, arguments, resolved.result))
     }
 
     /// Returns the text position of an infix operator. This tokenises the text again, so call it only for an error.
@@ -121,24 +116,19 @@ impl Binder<'_> {
         let operand = self.coerce(operand, resolved.arguments[0], Some(operand_ast))?;
         let extra = resolved.extra.map(|(value, ty)| Expr::Literal(value, ty));
         let arguments = std::iter::once(operand).chain(extra).collect();
-        Ok(Expr::Call(Call {
-            function: resolved.function,
-            arguments,
-            ty: resolved.result,
-            position: None,
-        }))
+        Ok(Expr::call(resolved.function, arguments, resolved.result))
     }
 
-    /// Resolves the operator `name` for two operands of type `ty`. Returns its function and argument types.
+    /// Resolves the operator `name` for two operands of type `ty`. Returns its function.
     pub(crate) fn comparison_of(
         &self,
         name: &str,
         ty: PgType,
         left_ast: &Ast,
-    ) -> Result<(&'static ScalarFunction, [PgType; 2])> {
+    ) -> Result<&'static ScalarFunction> {
         let resolved = resolve_operator(name, Some(ty), ty)
             .map_err(|error| error.at(self.at_binary(name, left_ast)))?;
-        Ok((resolved.function, [resolved.arguments[0], resolved.arguments[1]]))
+        Ok(resolved.function)
     }
 
     /// Coerces two values to a common type that has an equality operator.
@@ -264,13 +254,7 @@ impl Binder<'_> {
         }
         let origins = [parts(left_ast, 2), parts(right_ast, 2)].concat();
         let arguments = left.into_iter().chain(right).collect();
-        self.call_scalar(
-            Some("pg_catalog"),
-            "overlaps",
-            arguments,
-            &origins,
-            self.text.at_expr(left_ast),
-        )
+        self.call_scalar("overlaps", arguments, &origins, self.text.at_expr(left_ast))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Binds the predicates `IN`, `BETWEEN`, `LIKE`, `SIMILAR TO`, `IS DISTINCT FROM`, `ANY` and `ALL`.
 
-use rotabase_executor::plan::{Expr, SubqueryKind};
+use rotabase_executor::plan::{Expr, Subquery, SubqueryKind};
 use rotabase_values::PgType;
 use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use rotabase_values::functions::{
@@ -8,6 +8,7 @@ use rotabase_values::functions::{
 };
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast, InTarget};
 
+use super::call::keyword_call;
 use super::operands::SharedOperands;
 use super::operator::{is_comparison, operator_name};
 use super::subquery::{check_width, with_outputs};
@@ -60,6 +61,11 @@ impl Binder<'_> {
     fn bind_distinct(&mut self, left_ast: &Ast, right_ast: &Ast, negated: bool) -> Result<Expr> {
         let left = self.bind_expr(left_ast)?;
         let right = self.bind_expr(right_ast)?;
+        let distinct = |left, right| Expr::IsDistinct {
+            left: Box::new(left),
+            right: Box::new(right),
+            negated,
+        };
         if let (Expr::Row(left), Expr::Row(right)) = (&left, &right) {
             if left.len() != right.len() {
                 return Err(syntax("unequal number of entries in row expressions")
@@ -69,11 +75,7 @@ impl Binder<'_> {
             for (left, right) in left.iter().zip(right) {
                 let (left, right) =
                     self.comparable(left.clone(), left_ast, right.clone(), right_ast)?;
-                fields.push(Expr::IsDistinct {
-                    left: Box::new(left),
-                    right: Box::new(right),
-                    negated,
-                });
+                fields.push(distinct(left, right));
             }
             return Ok(match (fields.len(), negated) {
                 (1, _) => fields.remove(0),
@@ -86,15 +88,14 @@ impl Binder<'_> {
         for (null, other) in [(&right, &left), (&left, &right)] {
             if matches!(null, Expr::Literal(rotabase_values::Datum::Null, _)) {
                 if other.ty() == PgType::Record {
-                    let (left, right) = (Box::new(other.clone()), Box::new(null.clone()));
-                    return Ok(Expr::IsDistinct { left, right, negated });
+                    return Ok(distinct(other.clone(), null.clone()));
                 }
                 let other = Box::new(other.clone());
                 return Ok(if negated { Expr::IsNull(other) } else { Expr::IsNotNull(other) });
             }
         }
         let (left, right) = self.comparable(left, left_ast, right, right_ast)?;
-        Ok(Expr::IsDistinct { left: Box::new(left), right: Box::new(right), negated })
+        Ok(distinct(left, right))
     }
 
     fn bind_in_list(&mut self, input_ast: &Ast, list: &[Ast], negated: bool) -> Result<Expr> {
@@ -107,10 +108,7 @@ impl Binder<'_> {
         if let Expr::Row(fields) = input {
             return Ok(negate_if(self.bind_in_rows(fields, input_ast, list)?, negated));
         }
-        let mut items = Vec::with_capacity(list.len());
-        for item in list {
-            items.push(self.bind_expr(item)?);
-        }
+        let mut items = list.iter().map(|it| self.bind_expr(it)).collect::<Result<Vec<_>>>()?;
         if let [_] = items.as_slice() {
             let item = items.remove(0);
             let name = if negated { "<>" } else { "=" };
@@ -146,13 +144,8 @@ impl Binder<'_> {
         for item in list {
             let bound = self.bind_expr(item)?;
             let fields = fields.iter().map(|field| self.reuse_operand(field)).collect();
-            matches.push(self.binary(
-                &BinaryOperator::Eq,
-                Expr::Row(fields),
-                input_ast,
-                bound,
-                item,
-            )?);
+            let row = Expr::Row(fields);
+            matches.push(self.binary(&BinaryOperator::Eq, row, input_ast, bound, item)?);
         }
         Ok(operands.around(if matches.len() == 1 { matches.remove(0) } else { Expr::Or(matches) }))
     }
@@ -232,14 +225,8 @@ impl Binder<'_> {
         let mut pattern = self.bind_expr(pattern_ast)?;
         if let Some(escape_ast) = escape {
             let escape = self.bind_expr(escape_ast)?;
-            let function = Some("pg_catalog");
-            pattern = self.call_scalar(
-                function,
-                "like_escape",
-                vec![pattern, escape],
-                &[pattern_ast, escape_ast],
-                self.text.at_expr(pattern_ast),
-            )?;
+            let (origins, at) = ([pattern_ast, escape_ast], self.text.at_expr(pattern_ast));
+            pattern = self.call_scalar("like_escape", vec![pattern, escape], &origins, at)?;
         }
         self.operator(name, input, input_ast, pattern, pattern_ast)
     }
@@ -259,8 +246,7 @@ impl Binder<'_> {
             origins.push(escape);
         }
         let at = self.text.at_expr(pattern_ast);
-        let pattern =
-            self.call_scalar(Some("pg_catalog"), "similar_to_escape", arguments, &origins, at)?;
+        let pattern = self.call_scalar("similar_to_escape", arguments, &origins, at)?;
         self.operator(if negated { "!~" } else { "~" }, input, input_ast, pattern, pattern_ast)
     }
 
@@ -371,26 +357,14 @@ impl Binder<'_> {
 
         let plan = with_outputs(plan, outputs);
         let kind = SubqueryKind::Quantified { left: converted, operators, all };
-        Ok(Expr::Subquery(Box::new(rotabase_executor::plan::Subquery {
-            plan,
-            kind,
-            correlated,
-            ty: PgType::Bool,
-        })))
+        Ok(Expr::Subquery(Box::new(Subquery { plan, kind, correlated, ty: PgType::Bool })))
     }
 }
 
 /// Returns the array of an `ALL (array)` that `sqlparser` parsed as a function call.
 fn all_argument(pattern: &Ast) -> Option<&Ast> {
     let Ast::Function(function) = pattern else { return None };
-    let [ast::ObjectNamePart::Identifier(name)] = function.name.0.as_slice() else { return None };
-    let ast::FunctionArguments::List(list) = &function.args else { return None };
-    match list.args.as_slice() {
-        [ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(array))]
-            if name.quote_style.is_none() && name.value == "all" =>
-        {
-            Some(array)
-        }
-        _ => None,
-    }
+    let (name, operands) = keyword_call(function)?;
+    let [array] = operands[..] else { return None };
+    (name.quote_style.is_none() && name.value == "all").then_some(array)
 }

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use rotabase_executor::plan::{Call, Expr};
+use rotabase_executor::plan::Expr;
 use rotabase_executor::relation::{Relation, RelationSchema};
 use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::ScalarFunction;
@@ -326,5 +326,5 @@ fn annotate(function: &'static ScalarFunction, value: Expr, fields: &RowFields) 
     }
     let ty = value.ty();
     let arguments = vec![value, Expr::Literal(fields.to_datum(), PgType::Record)];
-    Ok(Expr::Call(Call { function, arguments, ty, position: None }))
+    Ok(Expr::call(function, arguments, ty))
 }

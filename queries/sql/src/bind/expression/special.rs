@@ -9,8 +9,7 @@ use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{self, CeilFloorKind, DateTimeField, Expr as Ast, TrimWhereField};
 
 use crate::bind::binder::{Binder, unsupported};
-
-const CATALOG: Option<&str> = Some("pg_catalog");
+use crate::bind::names::dotted_parts;
 
 impl Binder<'_> {
     /// Binds an expression with special syntax. Rejects all remaining forms as unsupported.
@@ -20,29 +19,19 @@ impl Binder<'_> {
                 let field = Expr::Literal(Datum::text(field_name(field)), PgType::Text);
                 let bound = self.bind_expr(value)?;
                 let arguments = vec![field, bound];
-                self.call_scalar(
-                    CATALOG,
-                    "extract",
-                    arguments,
-                    &[value, value],
-                    self.text.at_expr(value),
-                )
+                self.call_scalar("extract", arguments, &[value, value], self.text.at_expr(value))
             }
             Ast::AtTimeZone { timestamp, time_zone } => {
                 self.bind_call(expr, "timezone", &[time_zone, timestamp])
             }
-            Ast::Ceil { expr: value, field } => match field {
-                CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) => {
-                    self.bind_call(expr, "ceil", &[value])
+            Ast::Ceil { expr: value, field } | Ast::Floor { expr: value, field } => {
+                let name = if matches!(expr, Ast::Ceil { .. }) { "ceil" } else { "floor" };
+                if *field != CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) {
+                    let message = format!("syntax error in {}", name.to_ascii_uppercase());
+                    return Err(syntax(message).at(self.text.at_expr(value)));
                 }
-                _ => Err(syntax("syntax error in CEIL").at(self.text.at_expr(value))),
-            },
-            Ast::Floor { expr: value, field } => match field {
-                CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) => {
-                    self.bind_call(expr, "floor", &[value])
-                }
-                _ => Err(syntax("syntax error in FLOOR").at(self.text.at_expr(value))),
-            },
+                self.bind_call(expr, name, &[value])
+            }
             Ast::Position { expr: needle, r#in } => {
                 self.bind_call(expr, "position", &[r#in, needle])
             }
@@ -53,24 +42,14 @@ impl Binder<'_> {
             }
             Ast::Substring { expr: value, substring_from, substring_for, shorthand, .. } => {
                 let name = if *shorthand { "substr" } else { "substring" };
-                self.bind_substring(
-                    expr,
-                    name,
-                    value,
-                    substring_from.as_deref(),
-                    substring_for.as_deref(),
-                )
+                let (from, length) = (substring_from.as_deref(), substring_for.as_deref());
+                self.bind_substring(expr, name, value, from, length)
             }
             Ast::Trim { trim_where, trim_what, expr: value, trim_characters } => {
-                let name = match trim_where {
-                    None | Some(TrimWhereField::Both) => "btrim",
-                    Some(TrimWhereField::Leading) => "ltrim",
-                    Some(TrimWhereField::Trailing) => "rtrim",
-                };
                 let mut arguments = vec![&**value];
                 arguments.extend(trim_what.as_deref());
                 arguments.extend(trim_characters.iter().flatten());
-                self.bind_call(expr, name, &arguments)
+                self.bind_call(expr, trim_function(*trim_where), &arguments)
             }
             Ast::Collate { expr: value, collation } => self.bind_collate(value, collation),
             Ast::Interval(interval) => self.bind_interval(interval),
@@ -87,11 +66,8 @@ impl Binder<'_> {
 
     /// Binds `arguments` and calls the `pg_catalog` function `name` with them.
     fn bind_call(&mut self, whole: &Ast, name: &str, arguments: &[&Ast]) -> Result<Expr> {
-        let bound = arguments
-            .iter()
-            .map(|argument| self.bind_expr(argument))
-            .collect::<Result<Vec<_>>>()?;
-        self.call_scalar(CATALOG, name, bound, arguments, self.text.at_expr(whole))
+        let bound = arguments.iter().map(|it| self.bind_expr(it)).collect::<Result<_>>()?;
+        self.call_scalar(name, bound, arguments, self.text.at_expr(whole))
     }
 
     /// Binds `SUBSTRING(x FROM a FOR b)`. The start defaults to 1, and a text after `FROM` is a pattern.
@@ -119,18 +95,13 @@ impl Binder<'_> {
             });
             origins.push(length);
         }
-        self.call_scalar(CATALOG, name, arguments, &origins, self.text.at_expr(whole))
+        self.call_scalar(name, arguments, &origins, self.text.at_expr(whole))
     }
 
     /// Binds `COLLATE`. Rotabase compares text bytewise, so it accepts only bytewise collations.
     fn bind_collate(&mut self, value: &Ast, collation: &ast::ObjectName) -> Result<Expr> {
         let bound = self.bind_expr(value)?;
-        let parts: Vec<&str> = collation
-            .0
-            .iter()
-            .filter_map(|part| part.as_ident())
-            .map(|it| it.value.as_str())
-            .collect();
+        let parts = dotted_parts(collation);
         let at = self.text.at_name(collation);
         match parts.as_slice() {
             ["default" | "C" | "POSIX" | "ucs_basic"]
@@ -203,17 +174,23 @@ impl Binder<'_> {
                     "current_schema" => "current_schema",
                     _ => return Ok(None),
                 };
-                return self.call_scalar(CATALOG, function, vec![], &[], at).map(Some);
+                return self.call_scalar(function, vec![], &[], at).map(Some);
             }
         };
-        let now = self.call_scalar(CATALOG, "now", vec![], &[], at)?;
+        let now = self.call_scalar("now", vec![], &[], at)?;
         let value = self.cast(now, (ty, -1), None, |_| at)?;
         let step =
             precision.and_then(|it| length_coercion(ty, it.clamp(0, 6), CoercionContext::Implicit));
-        Ok(Some(match step {
-            Some(step) => super::coerce::apply_step(value, step),
-            None => value,
-        }))
+        Ok(Some(step.into_iter().fold(value, super::coerce::apply_step)))
+    }
+}
+
+/// Returns the function that implements a form of `TRIM`.
+pub(crate) fn trim_function(side: Option<TrimWhereField>) -> &'static str {
+    match side {
+        None | Some(TrimWhereField::Both) => "btrim",
+        Some(TrimWhereField::Leading) => "ltrim",
+        Some(TrimWhereField::Trailing) => "rtrim",
     }
 }
 

@@ -1,10 +1,11 @@
 //! Binds subqueries in expressions: scalar subqueries, `EXISTS` and `ARRAY(..)`.
 
 use std::cmp::Ordering;
+use std::sync::Arc;
 
-use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, Subquery, SubqueryKind};
+use rotabase_executor::plan::{Expr, OutputColumn, Plan, Subquery, SubqueryKind};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, syntax};
+use rotabase_values::error::{Result, error, syntax};
 use sqlparser::ast::{self, Expr as Ast};
 
 use super::operands::SharedOperands;
@@ -14,7 +15,7 @@ use crate::bind::binder::Binder;
 impl Binder<'_> {
     /// Binds the query of a subquery expression. Returns its plan and whether it is correlated.
     pub(crate) fn bind_subplan(&mut self, query: &ast::Query) -> Result<(Plan, bool)> {
-        self.track_correlation(|binder| binder.bind_query(query, true))
+        self.track_correlation(|binder| binder.bind_query(query))
     }
 
     /// Binds a subquery whose result type is known in advance, such as `EXISTS`.
@@ -45,10 +46,8 @@ impl Binder<'_> {
         }
         check_width(&plan, left.len()).map_err(|error| error.at(self.at_binary(name, left_ast)))?;
 
-        let row =
-            Expr::Row(types.iter().enumerate().map(|(at, ty)| Expr::Column(at, *ty)).collect());
-        let node = PlanNode::Project { input: Box::new(plan), expressions: vec![row] };
-        let plan = Plan::new(node, vec![OutputColumn::computed("row", PgType::Record)]);
+        let row = Expr::Row(plan.row());
+        let plan = plan.project(vec![row], [OutputColumn::computed("row", PgType::Record)]);
         let subquery =
             Subquery { plan, kind: SubqueryKind::Scalar, correlated, ty: PgType::Record };
 
@@ -81,12 +80,8 @@ impl Binder<'_> {
         };
         let ty = if column.ty.is_array() { Some(column.ty) } else { column.ty.array() };
         let ty = ty.ok_or_else(|| {
-            let message = format!("could not find array type for data type {}", column.ty);
-            rotabase_values::error::SqlError::new(
-                rotabase_values::error::SqlState::UNDEFINED_OBJECT,
-                message,
-            )
-            .at(self.text.at_expr(whole))
+            error!(UNDEFINED_OBJECT, "could not find array type for data type {}", column.ty)
+                .at(self.text.at_expr(whole))
         })?;
         self.subquery_value(Subquery { plan, kind: SubqueryKind::Array, correlated, ty })
     }
@@ -137,6 +132,6 @@ pub(super) fn with_outputs(plan: Plan, expressions: Vec<Expr>) -> Plan {
             OutputColumn::computed(column.name.clone(), it.ty())
         }
     });
-    let columns = columns.collect();
-    Plan { node: PlanNode::Project { input: Box::new(plan), expressions }, columns }
+    let columns: Arc<[OutputColumn]> = columns.collect();
+    plan.project(expressions, columns)
 }

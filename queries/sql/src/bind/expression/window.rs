@@ -47,7 +47,7 @@ impl Binder<'_> {
         };
         check_form(name, list, function)?;
         let windows_before = self.scopes.level().windows.len();
-        let arguments = self.bind_arguments_of(list, name)?;
+        let arguments = self.bind_argument_list(&list.args, name)?;
         if self.scopes.level().windows.len() > windows_before {
             return Err(windowing("window function calls cannot be nested").at(name.position));
         }
@@ -65,31 +65,21 @@ impl Binder<'_> {
                 format!("{}(*) must be used to call a parameterless aggregate function", name.name);
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position));
         }
-        let filter = match (&function.filter, callee) {
-            (None, _) => None,
-            (Some(filter), WindowCallee::Aggregate(_)) => Some(
-                self.in_clause(Clause::Filter, |binder| binder.bind_boolean(filter, "FILTER"))?,
-            ),
-            (Some(_), WindowCallee::Window(_)) => {
-                let message = "FILTER is not implemented for non-aggregate window functions";
-                return Err(SqlError::unsupported(message).at(name.position));
-            }
-        };
+        if function.filter.is_some() && matches!(callee, WindowCallee::Window(_)) {
+            let message = "FILTER is not implemented for non-aggregate window functions";
+            return Err(SqlError::unsupported(message).at(name.position));
+        }
+        let filter = self.bind_clause(Clause::Filter, function.filter.as_deref())?;
         let arguments = self.convert_arguments(&resolved, arguments)?;
-        let window = self.bind_window(over)?;
-        let Window { partition, order, frame, .. } = window;
-        let call = WindowCall {
-            function: callee,
-            arguments,
-            filter,
-            partition,
-            order,
-            frame,
-            ty: resolved.result,
+        let Window { partition, order, frame, .. } = match over {
+            WindowType::NamedWindow(name) => self.named_window(name)?,
+            WindowType::WindowSpec(spec) => self.bind_window_spec(spec)?,
         };
+        let ty = resolved.result;
+        let call = WindowCall { function: callee, arguments, filter, partition, order, frame, ty };
         let level = self.scopes.level();
         level.windows.push(call);
-        Ok(Expr::Column(WINDOWS + level.windows.len() - 1, resolved.result))
+        Ok(Expr::Column(WINDOWS + level.windows.len() - 1, ty))
     }
 
     fn check_windows_allowed(&mut self, position: Option<usize>) -> Result<()> {
@@ -111,22 +101,9 @@ impl Binder<'_> {
         }
     }
 
-    fn bind_window(&mut self, over: &WindowType) -> Result<Window> {
-        match over {
-            WindowType::NamedWindow(name) => self.named_window(name),
-            WindowType::WindowSpec(spec) => self.bind_window_spec(spec),
-        }
-    }
-
     fn named_window(&mut self, name: &ast::Ident) -> Result<Window> {
-        let found = self
-            .scopes
-            .level()
-            .named_windows
-            .iter()
-            .find(|it| it.name == name.value)
-            .map(|it| it.spec.clone());
-        let Some(spec) = found else {
+        let found = self.scopes.level().named_windows.iter().find(|it| it.name == name.value);
+        let Some(spec) = found.map(|it| it.spec.clone()) else {
             return Err(error!(UNDEFINED_OBJECT, "window \"{}\" does not exist", name.value)
                 .at(self.text.at_ident(name)));
         };
@@ -149,13 +126,7 @@ impl Binder<'_> {
             spec.partition_by.iter().map(bind).collect::<Result<Vec<_>>>()
         })?;
         let order = self.in_clause(Clause::WindowOrder, |binder| {
-            let mut keys = Vec::with_capacity(spec.order_by.len());
-            for key in &spec.order_by {
-                let bound = binder.bind_expr(&key.expr)?;
-                let expression = binder.unknown_to_text(bound, Some(&key.expr))?;
-                keys.push(binder.sort_key(expression, key)?);
-            }
-            Ok(keys)
+            spec.order_by.iter().map(|key| binder.bind_sort_key(key)).collect::<Result<Vec<_>>>()
         })?;
         let (partition, order) = match base {
             None => (partition, order),
@@ -392,12 +363,10 @@ fn window_callee(name: &CallName<'_>, callee: Callee) -> Result<WindowCallee> {
             Err(ordered_set(name).at(name.position))
         }
         Callee::Aggregate(aggregate) => Ok(WindowCallee::Aggregate(aggregate)),
-        Callee::Scalar(_) | Callee::Set(_) | Callee::Cast(_) | Callee::Procedure(_) => {
-            let message = format!(
-                "OVER specified, but {} is not a window function nor an aggregate function",
-                name.name
-            );
-            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position))
-        }
+        Callee::Scalar(_) | Callee::Set(_) | Callee::Cast(_) | Callee::Procedure(_) => Err(error!(
+            WRONG_OBJECT_TYPE,
+            "OVER specified, but {} is not a window function nor an aggregate function", name.name
+        )
+        .at(name.position)),
     }
 }

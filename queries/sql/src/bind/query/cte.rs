@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::{Inlining, OutputColumn, Plan, PlanNode};
 use rotabase_values::PgType;
-use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::error::{Result, SqlError, SqlState, error};
 use sqlparser::ast::{self, Cte, SetExpr, SetOperator, SetQuantifier, With};
 
 use super::recursive_term::check_recursive_term;
@@ -15,6 +15,7 @@ use super::with_queries::{CteState, WithContext};
 use super::{Tail, Untyped};
 use crate::bind::binder::{Binder, QueryColumns, unsupported};
 use crate::bind::scope::NamedRelation;
+use crate::bind::write::is_write;
 use crate::bound::WritingCte;
 
 impl Binder<'_> {
@@ -47,10 +48,7 @@ impl Binder<'_> {
                 return Err(unsupported("FROM after a common table expression")
                     .at(self.text.at_ident(name)));
             }
-            if matches!(
-                &*cte.query.body,
-                SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_)
-            ) {
+            if is_write(&cte.query.body) {
                 self.reject_traversal(cte, traversal)?;
                 place_of_with.check(self.text.at_ident(name))?;
                 self.bind_writing_cte(cte, &plans)?;
@@ -61,7 +59,7 @@ impl Binder<'_> {
                 self.bind_recursive(cte, traversal)?
             } else {
                 self.reject_traversal(cte, traversal)?;
-                self.bind_query(&cte.query, true)?
+                self.bind_query(&cte.query)?
             };
             let fields = std::mem::take(&mut self.last_columns.fields);
             debug_assert_eq!(height, self.scopes.height(), "every level that is pushed is popped");
@@ -129,15 +127,15 @@ impl Binder<'_> {
     /// Binds a CTE of a `WITH RECURSIVE` clause, which may refer to itself.
     fn bind_recursive(&mut self, cte: &Cte, traversal: Traversal<'_>) -> Result<Plan> {
         let query = unparenthesized(&cte.query);
-        let body = match &*query.body {
-            SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } => {
-                Some((left, *set_quantifier, right))
-            }
-            _ => None,
-        };
-        let Some((start, quantifier, step)) = body else {
+        let SetExpr::SetOperation {
+            left: start,
+            op: SetOperator::Union,
+            set_quantifier,
+            right: step,
+        } = &*query.body
+        else {
             let state = CteState::NotAUnion { position: self.text.at_ident(&cte.alias.name) };
-            let plan = self.with_forbidden(cte, state, |binder| binder.bind_query(query, true))?;
+            let plan = self.with_forbidden(cte, state, |binder| binder.bind_query(query))?;
             return self.reject_traversal(cte, traversal).map(|()| plan);
         };
         if query.with.is_some() {
@@ -165,7 +163,7 @@ impl Binder<'_> {
         let step_plan = step_plan?;
         if reads == 0 {
             self.reject_traversal(cte, traversal)?;
-            return self.bind_query(query, true);
+            return self.bind_query(query);
         }
         if reads > 1 {
             let message = format!(
@@ -193,7 +191,7 @@ impl Binder<'_> {
         let step_plan = self.match_step(cte, step_plan, &start_plan, &positions)?;
         let step_plan = self.track_step(&tracking, step_plan)?;
         self.last_columns = QueryColumns { fields, positions };
-        let distinct = !matches!(quantifier, SetQuantifier::All);
+        let distinct = !matches!(set_quantifier, SetQuantifier::All);
         let columns = Arc::clone(&start_plan.columns);
         let (start, step) = (Box::new(start_plan), Box::new(step_plan));
         Ok(Plan { node: PlanNode::RecursiveUnion { cte: number, start, step, distinct }, columns })
@@ -229,13 +227,10 @@ impl Binder<'_> {
             let overall = rotabase_values::functions::common_type(&[wanted.ty, found.ty], "UNION")
                 .map_err(|error| error.at(self.last_columns.position(place)))?;
             if overall != wanted.ty {
-                let message = format!(
-                    "recursive query \"{}\" column {} has type {} in non-recursive term but type {overall} overall",
+                return Err(error!(DATATYPE_MISMATCH, "recursive query \"{}\" column {} has type {} in non-recursive term but type {overall} overall",
                     cte.alias.name.value,
                     place + 1,
-                    wanted.ty
-                );
-                return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
+                    wanted.ty)
                     .with_hint("Cast the output of the non-recursive term to the correct type.")
                     .at(start_positions.get(place).copied().flatten()));
             }
@@ -289,13 +284,12 @@ impl Binder<'_> {
                     format!("recursive query \"{}\" does not have the form {form}", name.value);
                 Err(SqlError::new(SqlState::INVALID_RECURSION, message).at(*position))
             }
-            CteState::InNonRecursiveTerm => {
-                let message = format!(
-                    "recursive reference to query \"{}\" must not appear within its non-recursive term",
-                    name.value
-                );
-                Err(SqlError::new(SqlState::INVALID_RECURSION, message).at(at))
-            }
+            CteState::InNonRecursiveTerm => Err(error!(
+                INVALID_RECURSION,
+                "recursive reference to query \"{}\" must not appear within its non-recursive term",
+                name.value
+            )
+            .at(at)),
         }
     }
 }

@@ -10,6 +10,7 @@ use rotabase_executor::instant::Instant;
 use rotabase_executor::plan::references::remove_lateral_level;
 use rotabase_executor::plan::{Expr, JoinKind, OutputColumn, Plan, PlanNode, ScanAccess};
 use rotabase_executor::relation::Relation;
+use rotabase_executor::tables::Target;
 use rotabase_values::PgType;
 use rotabase_values::error::{Result, SqlError, SqlState, bail, syntax};
 use rotabase_values::functions::row_fields::RowFields;
@@ -20,9 +21,9 @@ use sqlparser::ast::{
 use super::null_extension::mark_presence;
 use crate::bind::binder::{Binder, VIEW_DEPTH_MAX, ViewContext, unsupported};
 use crate::bind::hints::relation_hint;
+use crate::bind::names::dotted_parts;
 use crate::bind::parameters::Parameters;
 use crate::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace, TableName};
-use crate::bind::text::StatementText;
 use crate::catalog::house_rules::is_rule_breaches;
 use crate::catalog::{Entry, PUBLIC, View, is_table};
 use crate::parse::limits::too_complex;
@@ -295,12 +296,7 @@ impl Binder<'_> {
                 let plan = self.bind_view(&view, instant)?;
                 let mut named = NamedRelation::of_plan(view.name.clone(), &plan)
                     .with_fields(&self.last_columns.fields);
-                named.table = Some(TableName {
-                    schema: view.schema.clone(),
-                    name: view.name.clone(),
-                    aliased: false,
-                    renamed: Vec::new(),
-                });
+                named.table = Some(TableName::new(&view.schema, &view.name));
                 self.finish(plan, named, alias)
             }
         }
@@ -320,10 +316,17 @@ impl Binder<'_> {
         Ok(scan(&self.as_of(relation, instant, name)?))
     }
 
+    /// Returns a table of the schedule.
+    pub(crate) fn table(&self, table: Target) -> Result<Arc<dyn Relation>> {
+        match self.catalog.find(Some(PUBLIC), table.table(), &[]) {
+            Some(Entry::Relation(relation)) => Ok(Arc::clone(relation)),
+            _ => bail!(INTERNAL_ERROR, "table {} is missing from the catalog", table.table()),
+        }
+    }
+
     /// Looks up a table or a view.
     pub(crate) fn find_entry(&self, name: &ast::ObjectName) -> Result<Entry> {
-        let parts: Vec<&str> =
-            name.0.iter().filter_map(|part| part.as_ident()).map(|it| it.value.as_str()).collect();
+        let parts = dotted_parts(name);
         let (schema, relation) = match parts.as_slice() {
             [relation] => (None, *relation),
             [schema, relation] => (Some(*schema), *relation),
@@ -368,12 +371,7 @@ impl Binder<'_> {
         // Resolve names in the view's own schema, regardless of the session's search path.
         let mut settings = self.settings.clone();
         settings.search_path = vec![view.schema.clone(), PUBLIC.to_owned()];
-        let mut inner = Binder::new(
-            self.catalog.for_view(view),
-            &settings,
-            self.budget,
-            StatementText::default(),
-        );
+        let mut inner = Binder::without_text(self.catalog.for_view(view), &settings, self.budget);
         inner.parameters = Parameters::forbidden();
         inner.with = self.with.nested_for_view();
         inner.view = ViewContext {
@@ -384,7 +382,7 @@ impl Binder<'_> {
             rules: self.view.rules.clone(),
             only_describes: self.view.only_describes,
         };
-        let mut plan = inner.bind_query(&query, true).map_err(|error| in_view(error, view))?;
+        let mut plan = inner.bind_query(&query).map_err(|error| in_view(error, view))?;
         self.with.resume_numbering(&inner.with);
         self.last_columns = std::mem::take(&mut inner.last_columns);
         if !view.columns.is_empty() {
@@ -412,9 +410,9 @@ impl Binder<'_> {
                 .at(self.text.at_before(query.span().start, "(")));
         };
         let mut plan = if lateral {
-            self.bind_query(query, true)?
+            self.bind_query(query)?
         } else {
-            self.without_lateral(|binder| binder.bind_query(query, true))?
+            self.without_lateral(|binder| binder.bind_query(query))?
         };
         let mut relation = NamedRelation::of_plan(alias.name.value.clone(), &plan)
             .with_fields(&self.last_columns.fields);
@@ -528,15 +526,9 @@ impl NamedRelation {
                 ..NamedColumn::new(&*column.name, place, column.ty)
             }
         });
-        let (schema_name, name) = (schema.schema.to_owned(), schema.name.to_string());
         Self {
-            name: name.clone(),
-            table: Some(TableName {
-                schema: schema_name,
-                name,
-                aliased: false,
-                renamed: Vec::new(),
-            }),
+            name: schema.name.to_string(),
+            table: Some(TableName::new(schema.schema, &schema.name)),
             columns: columns.collect(),
             relation: Some(Arc::clone(relation)),
             scalar: false,

@@ -20,7 +20,7 @@ use super::check_comparable;
 use super::select::{each_window, set_type};
 use super::target::{Target, check_count};
 use crate::bind::binder::{Binder, unsupported};
-use crate::bind::expression::call::has_placeholder;
+use crate::bind::expression::call::{has_placeholder, keyword_call};
 use crate::bind::expression::strip;
 use crate::bind::scope::{AGGREGATES, Clause, Grouping, Namespace, SETS, WINDOWS};
 use crate::parse::clauses::{DISTINCT_SETS, NESTED_SETS};
@@ -167,8 +167,7 @@ impl Binder<'_> {
                         [nested @ (Ast::Rollup(_) | Ast::Cube(_) | Ast::GroupingSets(_))] => {
                             all.extend(self.bind_group_item(nested, targets, groups)?);
                         }
-                        [Ast::Function(call)] if nested_set(call).is_some() => {
-                            let nested = nested_set(call).unwrap_or(Ast::Rollup(Vec::new()));
+                        [Ast::Function(call)] if let Some(nested) = nested_set(call) => {
                             all.extend(self.bind_group_item(&nested, targets, groups)?);
                         }
                         plain => all.push(self.bind_group_set(plain, targets, groups)?),
@@ -228,10 +227,7 @@ impl Binder<'_> {
             None => self.named_target(item, targets, "GROUP BY")?,
         };
         let bound = if let Some(place) = target {
-            if targets[place].expr.ty() == PgType::Unknown {
-                let undecided = std::mem::replace(&mut targets[place].expr, Expr::Row(Vec::new()));
-                targets[place].expr = self.unknown_to_text(undecided, None)?;
-            }
+            self.default_to_text(&mut targets[place].expr)?;
             self.budget.charge(1)?;
             self.reuse_operand(&targets[place].expr)
         } else {
@@ -278,10 +274,7 @@ pub(crate) fn expand_grouped_set_calls(
         return Err(unsupported("nested set-returning functions in GROUP BY"));
     }
     let width = plan.columns.len();
-    let mut items: Vec<ProjectSetItem> = Vec::with_capacity(width + run.len());
-    for (place, column) in plan.columns.iter().enumerate() {
-        items.push(ProjectSetItem::Expr(Expr::Column(place, column.ty)));
-    }
+    let mut items: Vec<_> = plan.row().into_iter().map(ProjectSetItem::Expr).collect();
     let mut columns = plan.columns.to_vec();
     for place in &run {
         let call = &sets[*place];
@@ -392,11 +385,9 @@ impl GroupRewrite<'_> {
     /// Adds the used columns that are functionally dependent on a grouped primary key as further keys. The primary key
     /// must be in every grouping set.
     fn add_dependent(&mut self) {
-        let is_group = |groups: &Groups, column: usize| {
-            let found = groups
-                .expressions
-                .iter()
-                .position(|it| matches!(it, Expr::Column(place, _) if *place == column));
+        let is_group = |column: usize| {
+            let groups = &self.groups;
+            let found = groups.expressions.iter().position(|it| it.column() == Some(column));
             found.is_some_and(|found| groups.sets.iter().all(|set| set.contains(&found)))
         };
         let mut dependent = Vec::new();
@@ -405,15 +396,8 @@ impl GroupRewrite<'_> {
             let Some(key) = relation.schema().indexes.iter().find(|index| index.primary) else {
                 continue;
             };
-            let place = |column: usize| match named.columns.get(column).map(|it| &it.expr) {
-                Some(Expr::Column(place, _)) => Some(*place),
-                _ => None,
-            };
-            let grouped = key
-                .columns
-                .iter()
-                .all(|it| place(*it).is_some_and(|it| is_group(&self.groups, it)));
-            if grouped {
+            let place = |column: usize| named.columns.get(column)?.expr.column();
+            if key.columns.iter().all(|it| place(*it).is_some_and(is_group)) {
                 dependent.extend(named.columns.iter().map(|column| column.expr.clone()));
             }
         }
@@ -477,9 +461,7 @@ impl GroupRewrite<'_> {
                 _ => {}
             }
             let found = match column {
-                Some(column) => self
-                    .groups
-                    .find_typed(expr.ty(), |it| matches!(it, Expr::Column(it, _) if *it == column)),
+                Some(column) => self.groups.find_typed(expr.ty(), |it| it.column() == Some(column)),
                 None if level == 0 && !matches!(expr, Expr::Literal(..) | Expr::Parameter(..)) => {
                     self.groups.find_typed(expr.ty(), |group| same(group, expr))
                 }
@@ -539,16 +521,12 @@ impl GroupRewrite<'_> {
 /// Recognises a `ROLLUP`, `CUBE` or `GROUPING SETS` nested in `GROUPING SETS`, which `sqlparser` parses as a function
 /// call.
 fn nested_set(call: &ast::Function) -> Option<Ast> {
-    let [ast::ObjectNamePart::Identifier(name)] = call.name.0.as_slice() else { return None };
-    let ast::FunctionArguments::List(list) = &call.args else { return None };
-    let part = |argument: &ast::FunctionArg| match argument {
-        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(Ast::Tuple(parts))) => {
-            Some(parts.clone())
-        }
-        ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(part)) => Some(vec![part.clone()]),
-        _ => None,
+    let (name, operands) = keyword_call(call)?;
+    let part = |operand: &Ast| match operand {
+        Ast::Tuple(parts) => parts.clone(),
+        part => vec![part.clone()],
     };
-    let parts = list.args.iter().map(part).collect::<Option<Vec<_>>>()?;
+    let parts = operands.into_iter().map(part).collect();
     match (name.quote_style, name.value.as_str()) {
         (None, "rollup") => Some(Ast::Rollup(parts)),
         (None, "cube") => Some(Ast::Cube(parts)),

@@ -24,9 +24,8 @@ use sqlparser::ast::{self, FunctionArg, TableAlias};
 use super::from::{FromItem, scan};
 use crate::bind::binder::{Binder, unsupported};
 use crate::bind::privileges::RequiredPrivileges;
-use crate::bind::scope::{Clause, Level, NamedRelation, Namespace};
-use crate::bind::text::StatementText;
-use crate::bound::{Bound, BoundQuery};
+use crate::bind::scope::{Clause, NamedRelation};
+use crate::bound::Bound;
 use crate::catalog::functions::registered::MAX_DELAY_DEFAULT;
 use crate::catalog::house_rules::{BREACH_COLUMNS, BREACHES_OF, PREFIX};
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC, View};
@@ -52,13 +51,10 @@ pub fn bind_closures(
     view: &Arc<View>,
     budget: &PlanningBudget,
 ) -> Result<(Bound, RequiredPrivileges)> {
-    let mut binder = Binder::new(catalog, settings, budget, StatementText::default());
+    let mut binder = Binder::without_text(catalog, settings, budget);
     let plan = binder.bind_closure_records(view)?;
 
-    let query =
-        Bound::Query(BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None });
-    let privileges = binder.view.privileges.clone().finish(&query);
-    Ok((query, privileges))
+    Ok(binder.finish_query(plan))
 }
 
 /// Returns the privileges that reading a house rule requires, or the reason why the view is unusable as a rule.
@@ -68,7 +64,7 @@ pub fn check_house_rule(
     view: &Arc<View>,
     budget: &PlanningBudget,
 ) -> Result<RequiredPrivileges> {
-    let mut binder = Binder::new(catalog, settings, budget, StatementText::default());
+    let mut binder = Binder::without_text(catalog, settings, budget);
     binder.bind_rule(view, None)?;
     Ok(binder.view.privileges.clone().finish(&Bound::Empty))
 }
@@ -96,14 +92,13 @@ impl Binder<'_> {
             let plan = self.bind_rule(view, instant).map_err(|error| name_rule(error, rule))?;
             self.view.privileges.note_rules_read();
 
-            let input = Box::new(enclose(plan, rule, self.with.take_number()));
+            let input = enclose(plan, rule, self.with.take_number());
             let expressions = vec![
                 Expr::Literal(Datum::text(rule), PgType::Text),
                 Expr::Column(0, PgType::Uuid),
                 Expr::Column(1, PgType::Text),
             ];
-            let node = PlanNode::Project { input, expressions };
-            branches.push(Plan { node, columns: Arc::clone(&columns) });
+            branches.push(input.project(expressions, Arc::clone(&columns)));
         }
         Ok((union_all(branches, &columns), named))
     }
@@ -169,12 +164,9 @@ impl Binder<'_> {
     /// Returns the plan for the rows of `planning_closures`, each as one record.
     fn bind_closure_records(&mut self, view: &Arc<View>) -> Result<Plan> {
         let plan = self.bind_restricted(view, None)?;
-        let input =
-            Box::new(self.select_columns(view, plan, CLOSURE_COLUMNS, CLOSURE_COLUMNS_HINT)?);
-
-        let fields = CLOSURE_COLUMNS.iter().enumerate().map(|(at, (_, ty))| Expr::Column(at, *ty));
-        let node = PlanNode::Project { input, expressions: vec![Expr::Row(fields.collect())] };
-        Ok(Plan::new(node, output_columns(&[("closure", PgType::Record)])))
+        let plan = self.select_columns(view, plan, CLOSURE_COLUMNS, CLOSURE_COLUMNS_HINT)?;
+        let record = Expr::Row(plan.row());
+        Ok(plan.project(vec![record], output_columns(&[("closure", PgType::Record)])))
     }
 
     /// Fails with 0A000 if a house rule is being expanded.
@@ -192,15 +184,14 @@ impl Binder<'_> {
 
         // The argument selects the plan, so a template must not replace it with a slot.
         let slots = self.slots.take();
-        let level = Level::new(Namespace::default(), Clause::FromFunction);
-        let bound = self.with_level(level, |binder| {
+        let bound = self.without_columns(Clause::FromFunction, |binder| {
             let arguments = binder.bind_argument_list(arguments, &call)?;
             binder.resolve_call(&call, &arguments)?;
             Ok(arguments.values)
         });
         self.slots = slots;
 
-        let (values, _) = bound?;
+        let values = bound?;
         let [Expr::Literal(Datum::Text(rule), _)] = values.as_slice() else {
             return Err(SqlError::unsupported("argument of breaches_of must be a string literal")
                 .with_hint("Select from rule_breaches with a condition on its column rule.")
@@ -264,14 +255,11 @@ impl Binder<'_> {
                     .with_hint(hint)
             })?);
         }
-        Ok(Plan::new(
-            PlanNode::Project { input: Box::new(plan), expressions },
-            output_columns(columns),
-        ))
+        Ok(plan.project(expressions, output_columns(columns)))
     }
 }
 
-fn output_columns(columns: &[(&str, PgType)]) -> Vec<OutputColumn> {
+pub(crate) fn output_columns(columns: &[(&str, PgType)]) -> Arc<[OutputColumn]> {
     columns.iter().map(|(name, ty)| OutputColumn::computed(*name, *ty)).collect()
 }
 

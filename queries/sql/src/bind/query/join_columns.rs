@@ -1,7 +1,7 @@
 //! Binds `JOIN .. USING` and `NATURAL JOIN`, which merge the columns that have the same name on both sides.
 
 use rotabase_executor::plan::{Expr, JoinKind};
-use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::error::{Result, error};
 use rotabase_values::functions::common_type;
 use sqlparser::ast;
 
@@ -22,13 +22,11 @@ impl Binder<'_> {
         let (mut merged, mut equal) = (Vec::new(), Vec::new());
         for (place, name) in names.iter().enumerate() {
             if names[..place].iter().any(|other| other.value == name.value) {
-                let message = format!(
-                    "column name \"{}\" appears more than once in USING clause",
-                    name.value
-                );
-                return Err(
-                    SqlError::new(SqlState::DUPLICATE_COLUMN, message).at(self.text.at_ident(name))
-                );
+                return Err(error!(
+                    DUPLICATE_COLUMN,
+                    "column name \"{}\" appears more than once in USING clause", name.value
+                )
+                .at(self.text.at_ident(name)));
             }
             let left_column = only_column(&left, name, "left")?;
             let right_column = only_column(&right, name, "right")?;
@@ -80,17 +78,7 @@ impl Binder<'_> {
         let source = if matches!(kind, JoinKind::Right) { right } else { left };
         let (typmod, origin) =
             if kind == JoinKind::Full { (-1, (0, 0)) } else { (source.typmod, source.origin) };
-        Ok((
-            NamedColumn {
-                name: name.value.clone(),
-                expr: value,
-                typmod,
-                origin,
-                fields: source.fields,
-                in_star: true,
-            },
-            condition,
-        ))
+        Ok((NamedColumn { expr: value, typmod, origin, in_star: true, ..source }, condition))
     }
 }
 

@@ -10,14 +10,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_executor::plan::references::{ctes_read, outer_references};
-use rotabase_executor::plan::{Call, Expr, JoinKind, Plan, PlanNode, lineage, walk};
+use rotabase_executor::plan::{Expr, JoinKind, Plan, PlanNode, lineage, walk};
 use rotabase_executor::tables::Target;
 use rotabase_values::error::{Result, SqlError};
 use rotabase_values::functions::ScalarFunction;
 use rotabase_values::functions::define::f;
 use rotabase_values::{Datum, PgType};
 
-use super::row_locking::{LockWait, LockedTable, RowLocking, select_columns, take};
+use super::row_locking::{LockWait, LockedTable, RowLocking, select_columns};
+use super::select::filtered;
 use crate::bound::{Bound, BoundQuery, CopySource};
 
 /// The function of a marker. It is not in the catalog. Its arguments are constants: the marker's number, and for each
@@ -41,9 +42,7 @@ pub struct LockingQueryId(usize);
 /// appended keys.
 pub(super) fn mark(locking: RowLocking, number: usize) -> Plan {
     let RowLocking { plan, visible, tables } = locking;
-    let columns = Arc::clone(&plan.columns);
-    let node = PlanNode::Filter { input: Box::new(plan), predicate: marker_call(number, tables) };
-    select_columns(Plan { node, columns }, 0..visible)
+    select_columns(filtered(plan, marker_call(number, tables)), 0..visible)
 }
 
 /// Applies the `NOWAIT` or `SKIP LOCKED` of an enclosing query to `plan`, if it is a marker. The marked query runs first,
@@ -68,8 +67,7 @@ fn marker_call(number: usize, tables: Vec<LockedTable>) -> Expr {
     let constant = |number: usize| {
         Expr::Literal(Datum::Int8(i64::try_from(number).unwrap_or(i64::MAX)), PgType::Int8)
     };
-    let arguments = numbers.into_iter().map(constant).collect();
-    Expr::Call(Call { function: &LOCK_ROWS, arguments, ty: PgType::Bool, position: None })
+    Expr::call(&LOCK_ROWS, numbers.into_iter().map(constant).collect(), PgType::Bool)
 }
 
 /// A marker, decoded.
@@ -115,8 +113,7 @@ impl<'p> Marker<'p> {
         ctes.reverse();
         let mut plan = self.input.clone();
         if !ctes.is_empty() {
-            let columns = Arc::clone(&plan.columns);
-            plan = Plan { node: PlanNode::With { ctes, body: Box::new(plan) }, columns };
+            plan = plan.wrap(|body| PlanNode::With { ctes, body });
         }
         if !read.is_subset(&ctes_defined(&plan)) || !outer_references(&plan).is_empty() {
             return Err(dependent_query());
@@ -202,7 +199,7 @@ fn remove_markers(plan: &mut Plan) {
         if Marker::of(plan).is_some()
             && let PlanNode::Filter { input, .. } = &mut plan.node
         {
-            *plan = take(input);
+            *plan = input.take();
         }
     });
 }

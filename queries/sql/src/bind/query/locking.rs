@@ -10,7 +10,6 @@ use sqlparser::ast::{self, LockClause, LockType, SetExpr, TableFactor, TableWith
 use super::lock_marker::{dependent_query, mark};
 use super::row_locking::{LockedItems, RowLocking, append_keys};
 use crate::bind::binder::Binder;
-use crate::catalog::{Entry, PUBLIC};
 
 impl Binder<'_> {
     /// Checks the locking clauses of a query that is bound to `plan`, and marks the plan if it locks rows.
@@ -34,11 +33,7 @@ impl Binder<'_> {
             return Err(dependent_query());
         }
         for table in &tables {
-            let entry = self.catalog.find(Some(PUBLIC), table.target.table(), &[]);
-            let Some(Entry::Relation(relation)) = entry else {
-                return Err(SqlError::internal("a locked table is not in the catalog"));
-            };
-            self.view.privileges.lock(relation);
+            self.view.privileges.lock(&self.table(table.target)?);
         }
         Ok(mark(RowLocking { plan, visible, tables }, self.with.take_number()))
     }

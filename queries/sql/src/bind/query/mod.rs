@@ -21,8 +21,6 @@ mod table_function;
 pub(crate) mod target;
 pub(crate) mod with_queries;
 
-use std::sync::Arc;
-
 use rotabase_executor::plan::references::uses_row;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SortKey};
 use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
@@ -94,10 +92,9 @@ impl Tail<'_> {
 }
 
 impl Binder<'_> {
-    /// Binds a query. With `decide_types`, output columns of type `unknown` become `text`.
-    pub(crate) fn bind_query(&mut self, query: &ast::Query, decide_types: bool) -> Result<Plan> {
-        let untyped = if decide_types { Untyped::Text } else { Untyped::Kept };
-        self.bind_query_typing(query, untyped)
+    /// Binds a query. Its output columns of type `unknown` become `text`.
+    pub(crate) fn bind_query(&mut self, query: &ast::Query) -> Result<Plan> {
+        self.bind_query_typing(query, Untyped::Text)
     }
 
     /// Binds a query and types its `unknown` output columns as `untyped` specifies.
@@ -155,9 +152,7 @@ impl Binder<'_> {
         let ctes = self.bind_with(with, place)?;
         let body = self.bind_body(body, &tail);
         self.with.truncate_scope(height);
-        let body = self.bind_locks(query, body?)?;
-        let columns = Arc::clone(&body.columns);
-        Ok(Plan { node: PlanNode::With { ctes, body: Box::new(body) }, columns })
+        Ok(self.bind_locks(query, body?)?.wrap(|body| PlanNode::With { ctes, body }))
     }
 
     fn tail_of<'q>(&self, query: &'q ast::Query) -> Result<Tail<'q>> {
@@ -242,9 +237,8 @@ impl Binder<'_> {
     /// values.
     fn bind_values(&mut self, values: &ast::Values, decide_types: bool) -> Result<Plan> {
         let rows: Vec<&[Ast]> = values.rows.iter().map(|row| row.content.as_slice()).collect();
-        let level = Level::new(Namespace::default(), Clause::Values);
-        let ((mut bound, fields), _) =
-            self.with_level(level, |binder| binder.bind_value_rows(&rows))?;
+        let (mut bound, fields) =
+            self.without_columns(Clause::Values, |binder| binder.bind_value_rows(&rows))?;
         let width = fields.len();
         // An entry has no expression of its own if the row contains `x.*`.
         let origin = |row: usize, place: usize| rows[row].get(place);
@@ -309,8 +303,7 @@ impl Binder<'_> {
         if !keys.is_empty() {
             plan = sorted(plan, keys.clone());
         }
-        let level = Level::new(Namespace::default(), Clause::Limit);
-        let (limits, _) = self.with_level(level, |binder| binder.bind_limits(tail))?;
+        let limits = self.without_columns(Clause::Limit, |binder| binder.bind_limits(tail))?;
         self.last_columns = described;
         Ok(limits.of(plan, keys))
     }
@@ -380,6 +373,13 @@ impl Binder<'_> {
         Err(syntax(format!("non-integer constant in {clause}")).at(at))
     }
 
+    /// Binds a sort key of an aggregate or a window, which cannot refer to the select list.
+    pub(crate) fn bind_sort_key(&mut self, key: &OrderByExpr) -> Result<SortKey> {
+        let bound = self.bind_expr(&key.expr)?;
+        let expression = self.unknown_to_text(bound, Some(&key.expr))?;
+        self.sort_key(expression, key)
+    }
+
     /// Builds a sort key with the direction and null ordering of `key`.
     pub(crate) fn sort_key(&mut self, expression: Expr, key: &OrderByExpr) -> Result<SortKey> {
         if key.with_fill.is_some() {
@@ -406,11 +406,8 @@ impl Binder<'_> {
         };
         check_comparable(expression.ty(), "ordering")
             .map_err(|error| error.at(self.text.at_expr(&key.expr)))?;
-        Ok(SortKey {
-            expression,
-            descending,
-            nulls_first: key.options.nulls_first.unwrap_or(descending),
-        })
+        let nulls_first = key.options.nulls_first.unwrap_or(descending);
+        Ok(SortKey { expression, descending, nulls_first })
     }
 
     /// Binds `LIMIT`, `OFFSET` and `FETCH`, which must not refer to columns of the innermost scope.
@@ -467,15 +464,13 @@ impl Limits {
             return plan;
         }
         let ties = with_ties.then_some(keys);
-        let columns = Arc::clone(&plan.columns);
-        Plan { node: PlanNode::Limit { input: Box::new(plan), limit, offset, ties }, columns }
+        plan.wrap(|input| PlanNode::Limit { input, limit, offset, ties })
     }
 }
 
 /// Adds a `Sort` node above `plan`.
 pub(crate) fn sorted(plan: Plan, keys: Vec<SortKey>) -> Plan {
-    let columns = Arc::clone(&plan.columns);
-    Plan { node: PlanNode::Sort { input: Box::new(plan), keys }, columns }
+    plan.wrap(|input| PlanNode::Sort { input, keys })
 }
 
 fn order_keys(order: Option<&OrderBy>) -> Result<&[OrderByExpr]> {

@@ -3,8 +3,6 @@
 //! As in PostgreSQL, volatile and set-returning calls run after `ORDER BY` and `DISTINCT ON`, unless they are keys. They
 //! then run in the sorted order, and only for the rows that are returned.
 
-use std::sync::Arc;
-
 use rotabase_executor::plan::references::is_repeatable;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SortKey};
 
@@ -19,7 +17,8 @@ pub(super) fn postpones_targets(targets: &[Target], on: &[usize], order: &[SortK
         return false;
     }
     let returns_set = |target: &Target| has_placeholder(&target.expr, SETS..);
-    let keys: Vec<usize> = order.iter().filter_map(target_of).chain(on.iter().copied()).collect();
+    let keys: Vec<usize> =
+        order.iter().filter_map(|key| key.expression.column()).chain(on.iter().copied()).collect();
     let is_postponed = |(place, target): (usize, &Target)| {
         (!on.is_empty() && returns_set(target))
             || (!is_repeatable(&target.expr) && !keys.contains(&place))
@@ -35,20 +34,14 @@ pub(super) fn first_rows(
     on: &[usize],
     mut order: Vec<SortKey>,
 ) -> (Plan, Vec<SortKey>) {
-    let columns = Arc::clone(&plan.columns);
-    let column = |place: usize| Expr::Column(place, columns[place].ty);
+    let column = |place: &usize| Expr::Column(*place, plan.columns[*place].ty);
     for place in on {
-        if !order.iter().any(|key| target_of(key) == Some(*place)) {
-            order.push(SortKey {
-                expression: column(*place),
-                descending: false,
-                nulls_first: false,
-            });
+        if !order.iter().any(|key| key.expression.column() == Some(*place)) {
+            order.push(SortKey::ascending(column(place)));
         }
     }
-    let on = Some(on.iter().map(|place| column(*place)).collect());
-    let input = Box::new(sorted(plan, order.clone()));
-    (Plan { node: PlanNode::Distinct { input, on }, columns }, order)
+    let on = Some(on.iter().map(column).collect());
+    (sorted(plan, order.clone()).wrap(|input| PlanNode::Distinct { input, on }), order)
 }
 
 /// Applies `ORDER BY` and `DISTINCT ON`, if `on` is not empty, before the select list is computed. The keys are appended
@@ -60,29 +53,21 @@ pub(super) fn ordered_input_rows(
     order: &[SortKey],
 ) -> Plan {
     let mut columns: Vec<OutputColumn> = plan.columns.to_vec();
-    let mut expressions: Vec<Expr> =
-        columns.iter().enumerate().map(|(place, it)| Expr::Column(place, it.ty)).collect();
+    let mut expressions = plan.row();
     let mut moved = vec![0; targets.len()];
     for (place, target) in targets.iter_mut().enumerate() {
-        if on.contains(&place) || order.iter().any(|key| target_of(key) == Some(place)) {
+        if on.contains(&place) || order.iter().any(|key| key.expression.column() == Some(place)) {
             moved[place] = columns.len();
             columns.push(target.column());
             let column = Expr::Column(moved[place], target.expr.ty());
             expressions.push(std::mem::replace(&mut target.expr, column));
         }
     }
-    let keyed = Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, columns);
+    let keyed = plan.project(expressions, columns);
     let on: Vec<usize> = on.iter().map(|place| moved[*place]).collect();
     let key = |key: &SortKey| {
-        Some(SortKey { expression: targets[target_of(key)?].expr.clone(), ..key.clone() })
+        Some(SortKey { expression: targets[key.expression.column()?].expr.clone(), ..key.clone() })
     };
     let order = order.iter().filter_map(key).collect();
     if on.is_empty() { sorted(keyed, order) } else { first_rows(keyed, &on, order).0 }
-}
-
-fn target_of(key: &SortKey) -> Option<usize> {
-    match key.expression {
-        Expr::Column(place, _) => Some(place),
-        _ => None,
-    }
 }

@@ -4,7 +4,6 @@
 //! subqueries in `FROM`. Read-only relations, CTEs and past snapshots have no rows to lock.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use rotabase_engine::schedule::{AggregateId, FlightId, FlightNumber, RotationId};
 use rotabase_executor::plan::references::renumber;
@@ -17,7 +16,7 @@ use sqlparser::ast::{
 };
 
 use super::lock_marker::restrict_waits;
-use crate::catalog::PUBLIC;
+use super::select::filtered;
 
 /// The action for a row that another transaction has locked. If several clauses apply to a table, the greatest counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -184,20 +183,14 @@ fn exclude_keys(plan: &mut Plan, column: usize, keys: &[Datum]) {
     let is_free = Expr::InList { input: key(), items, negated: true };
     // Keep the null-extended rows of an outer join.
     let predicate = Expr::Or(vec![Expr::IsNull(key()), is_free]);
-    let columns = Arc::clone(&plan.columns);
-    *plan = Plan { node: PlanNode::Filter { input: Box::new(take(plan)), predicate }, columns };
-}
-
-/// Moves a plan out of a reference and leaves an empty plan in its place.
-pub(super) fn take(plan: &mut Plan) -> Plan {
-    std::mem::replace(plan, Plan::new(PlanNode::Values(Vec::new()), Vec::new()))
+    *plan = filtered(plan.take(), predicate);
 }
 
 /// Returns a projection of `input` onto the columns at `positions`.
-pub(super) fn select_columns(input: Plan, positions: impl Iterator<Item = usize>) -> Plan {
+pub(crate) fn select_columns(input: Plan, positions: impl Iterator<Item = usize>) -> Plan {
     let column = |at: usize| (Expr::Column(at, input.columns[at].ty), input.columns[at].clone());
     let (expressions, columns): (Vec<Expr>, Vec<OutputColumn>) = positions.map(column).unzip();
-    Plan::new(PlanNode::Project { input: Box::new(input), expressions }, columns)
+    input.project(expressions, columns)
 }
 
 /// The `FROM` items that the locking clauses apply to, as a tree with the same shape as the plan's joins.
@@ -285,9 +278,7 @@ impl LockedItems {
 /// Returns the table if `plan` scans its current rows, as opposed to a past snapshot.
 fn scanned_table(plan: &Plan) -> Option<Target> {
     let PlanNode::Scan { relation, .. } = &plan.node else { return None };
-    let schema = relation.schema();
-    Target::of_table(&schema.name)
-        .filter(|_| schema.schema == PUBLIC && relation.instant().is_none())
+    Target::of_relation(relation.schema()).filter(|_| relation.instant().is_none())
 }
 
 /// Appends the keys of the locked tables to the rows of a plan. The existing columns keep their positions. `clause` names
@@ -308,7 +299,7 @@ pub(super) fn append_keys(
         let position = |key: &&str| target.columns().iter().position(|column| column == key);
         let positions =
             (0..width).chain(target.definition().lock_columns.iter().filter_map(position));
-        *plan = select_columns(take(plan), positions);
+        *plan = select_columns(plan.take(), positions);
         return Ok(vec![LockedTable { target, shared: *shared, wait: *wait, first: width }]);
     }
     match &mut plan.node {
@@ -364,7 +355,7 @@ fn append_join_keys(
     let right_end = right_start + right_width;
     let original = (0..left_width).chain(right_start..right_end);
     let appended = (left_width..right_start).chain(right_end..plan.columns.len());
-    *plan = select_columns(take(plan), original.chain(appended));
+    *plan = select_columns(plan.take(), original.chain(appended));
     Ok(tables)
 }
 

@@ -3,8 +3,6 @@
 //! Both clauses add columns to the CTE. The recursive term is extended to return the previous row's values of these
 //! columns after its own columns, and a projection computes the next values from them.
 
-use std::sync::Arc;
-
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode};
 use rotabase_values::error::{Result, SqlError, bail, syntax};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
@@ -15,7 +13,7 @@ use super::check_comparable;
 use super::select::filtered;
 use crate::bind::binder::Binder;
 use crate::bind::expression::record::plain_field;
-use crate::bind::scope::{Clause, Level, Namespace};
+use crate::bind::scope::Clause;
 use crate::parse::clauses::{BREADTH_FIRST, CYCLE};
 use crate::parse::rewrite::MARK;
 
@@ -148,8 +146,8 @@ impl Binder<'_> {
                 syntax("the mark values of CYCLE must be constants").at(self.text.at_expr(other))
             );
         }
-        let level = Level::new(Namespace::default(), Clause::Values);
-        let (marks, _) = self.with_level(level, |binder| binder.bind_row(origins.clone()))?;
+        let marks =
+            self.without_columns(Clause::Values, |binder| binder.bind_row(origins.clone()))?;
         let (marks, ty) = self.unify(marks, "CYCLE", &origins)?;
         check_comparable(ty, "equality")?;
         marks.try_into().map_err(|_| malformed())
@@ -160,7 +158,7 @@ impl Binder<'_> {
         if tracking.added.is_empty() {
             return Ok(start);
         }
-        let mut expressions = plain_columns(&start.columns);
+        let mut expressions = start.row();
         if let Some(Search { keys, breadth_first }) = &tracking.search {
             let depth = Expr::Literal(Datum::Int8(0), PgType::Int8);
             expressions.push(if *breadth_first { ranked(depth, keys) } else { one_step(keys) });
@@ -169,7 +167,7 @@ impl Binder<'_> {
             expressions.extend([open.clone(), one_step(keys)]);
         }
         let columns: Vec<_> = start.columns.iter().chain(&tracking.added).cloned().collect();
-        Ok(Plan::new(PlanNode::Project { input: Box::new(start), expressions }, columns))
+        Ok(start.project(expressions, columns))
     }
 
     /// Replaces the previous row's values of the added columns by the next ones. A row that closed a cycle has no
@@ -179,7 +177,7 @@ impl Binder<'_> {
             return Ok(step);
         }
         let origin = Ast::Value(ast::Value::Null.into());
-        let mut expressions = plain_columns(&step.columns);
+        let mut expressions = step.row();
         let previous = expressions.split_off(expressions.len() - tracking.added.len());
         if let (Some(Search { keys, breadth_first }), [sequence, ..]) =
             (&tracking.search, previous.as_slice())
@@ -196,29 +194,17 @@ impl Binder<'_> {
         if let (Some(Cycle { keys, closed, open }), [.., mark, path]) =
             (&tracking.cycle, previous.as_slice())
         {
-            step = filtered(
-                step,
-                self.operator("<>", mark.clone(), &origin, closed.clone(), &origin)?,
-            );
-            let (operator, _) = self.comparison_of("=", PgType::Record, &origin)?;
+            let is_open = self.operator("<>", mark.clone(), &origin, closed.clone(), &origin)?;
+            step = filtered(step, is_open);
+            let operator = self.comparison_of("=", PgType::Record, &origin)?;
             let (left, array) = (Box::new(Expr::Row(keys.clone())), Box::new(path.clone()));
             let branches =
                 vec![(Expr::Quantified { left, operator, array, all: false }, closed.clone())];
-            expressions.push(Expr::Case {
-                branches,
-                otherwise: Box::new(open.clone()),
-                ty: mark.ty(),
-            });
-            expressions.push(self.operator(
-                "||",
-                path.clone(),
-                &origin,
-                one_step(keys),
-                &origin,
-            )?);
+            let mark = Expr::Case { branches, otherwise: Box::new(open.clone()), ty: mark.ty() };
+            let path = self.operator("||", path.clone(), &origin, one_step(keys), &origin)?;
+            expressions.extend([mark, path]);
         }
-        let columns = Arc::clone(&step.columns);
-        Ok(Plan { node: PlanNode::Project { input: Box::new(step), expressions }, columns })
+        Ok(step.wrap(|input| PlanNode::Project { input, expressions }))
     }
 }
 
@@ -289,10 +275,6 @@ fn reference_name<'q>(item: &'q ast::TableWithJoins, query: &Ident) -> Option<&'
         }
         _ => None,
     })
-}
-
-fn plain_columns(columns: &[OutputColumn]) -> Vec<Expr> {
-    columns.iter().enumerate().map(|(place, column)| Expr::Column(place, column.ty)).collect()
 }
 
 /// Builds `ARRAY[ROW(keys)]`, a path that consists of one row.

@@ -4,8 +4,6 @@
 //! numbers ([`crate::bind::scope`]). When such a node is added, its placeholders are replaced with the columns
 //! that it outputs.
 
-use std::sync::Arc;
-
 use rotabase_executor::plan::references::{column_at, set_column};
 use rotabase_executor::plan::walk::{descend, transform, window_expressions_mut};
 use rotabase_executor::plan::{
@@ -98,18 +96,8 @@ impl Binder<'_> {
     fn bind_parts(&mut self, select: &Select, tail: &Tail<'_>) -> Result<SelectClauses> {
         let mut targets = self.bind_targets(&select.projection)?;
         let visible = targets.len();
-        let filter = match &select.selection {
-            Some(filter) => {
-                Some(self.in_clause(Clause::Where, |binder| binder.bind_boolean(filter, "WHERE"))?)
-            }
-            None => None,
-        };
-        let having = match &select.having {
-            Some(having) => Some(
-                self.in_clause(Clause::Having, |binder| binder.bind_boolean(having, "HAVING"))?,
-            ),
-            None => None,
-        };
+        let filter = self.bind_clause(Clause::Where, select.selection.as_ref())?;
+        let having = self.bind_clause(Clause::Having, select.having.as_ref())?;
         let mut order = Vec::with_capacity(tail.order.len());
         for key in tail.order {
             let place = self.in_clause(Clause::OrderBy, |binder| {
@@ -158,16 +146,9 @@ impl Binder<'_> {
             Some(place) => Some(place),
             None => self.named_target(key, targets, clause)?,
         };
-        let place = if let Some(place) = found {
-            place
-        } else {
-            self.equal_or_hidden_target(key, targets)?
-        };
+        let place = found.map_or_else(|| self.equal_or_hidden_target(key, targets), Ok)?;
         check_count(targets.len())?;
-        if targets[place].expr.ty() == PgType::Unknown {
-            let undecided = std::mem::replace(&mut targets[place].expr, Expr::Row(Vec::new()));
-            targets[place].expr = self.unknown_to_text(undecided, None)?;
-        }
+        self.default_to_text(&mut targets[place].expr)?;
         Ok(place)
     }
 
@@ -320,10 +301,8 @@ impl Binder<'_> {
         let columns: Vec<OutputColumn> = targets.iter().map(Target::column).collect();
         let positions: Vec<Option<usize>> =
             targets[..visible].iter().map(|target| target.position).collect();
-        let mut fields = Vec::with_capacity(visible);
-        for target in &mut targets[..visible] {
-            fields.push(std::mem::take(&mut target.fields));
-        }
+        let fields =
+            targets[..visible].iter_mut().map(|it| std::mem::take(&mut it.fields)).collect();
         let on = match &distinct {
             DistinctMode::None => Some(&[][..]),
             DistinctMode::On(on) => Some(on.as_slice()),
@@ -363,7 +342,7 @@ fn apply_distinct_order_limit(
         DistinctMode::None => {}
         DistinctMode::Rows => {
             debug_assert!(plan.columns.len() == visible, "SELECT DISTINCT has no hidden targets");
-            plan = distinct_rows(plan);
+            plan = plan.wrap(|input| PlanNode::Distinct { input, on: None });
         }
         DistinctMode::On(places) => {
             let (plan, order) = first_rows(plan, &places, order);
@@ -383,13 +362,7 @@ fn distinct_on_mismatch(at: Option<usize>) -> SqlError {
 
 /// Adds a `Filter` node above `plan`.
 pub(crate) fn filtered(plan: Plan, predicate: Expr) -> Plan {
-    let columns = Arc::clone(&plan.columns);
-    Plan { node: PlanNode::Filter { input: Box::new(plan), predicate }, columns }
-}
-
-fn distinct_rows(plan: Plan) -> Plan {
-    let columns = Arc::clone(&plan.columns);
-    Plan { node: PlanNode::Distinct { input: Box::new(plan), on: None }, columns }
+    plan.wrap(|input| PlanNode::Filter { input, predicate })
 }
 
 /// Replaces the `count` placeholder columns that start at `from` with the real columns that start at `to`.
@@ -413,10 +386,8 @@ fn windowed(
     for target in targets {
         replace_calls(&mut target.expr, WINDOWS, width, count);
     }
-    for set in sets {
-        for argument in &mut set.arguments {
-            replace_calls(argument, WINDOWS, width, count);
-        }
+    for argument in sets.iter_mut().flat_map(|set| &mut set.arguments) {
+        replace_calls(argument, WINDOWS, width, count);
     }
     let added = windows.iter().map(|call| OutputColumn::computed(name_of(call), call.ty));
     let columns: Vec<OutputColumn> = plan.columns.iter().cloned().chain(added).collect();
@@ -439,18 +410,12 @@ fn projected(
     mut sets: Vec<SetCall>,
 ) -> Plan {
     let whole = |expr: &Expr| matches!(expr, Expr::Column(place, _) if *place >= SETS);
-    let nested = sets
-        .iter()
-        .any(|set| set.arguments.iter().any(|argument| has_placeholder(argument, SETS..)));
+    let nested = sets.iter().flat_map(|set| &set.arguments).any(|it| has_placeholder(it, SETS..));
     let direct = !nested
         && targets
             .iter()
             .all(|target| whole(&target.expr) || !has_placeholder(&target.expr, SETS..));
-    if sets.is_empty() {
-        let expressions = targets.into_iter().map(|target| target.expr).collect();
-        return Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, columns);
-    }
-    if direct {
+    if direct && !sets.is_empty() {
         let items = targets.into_iter().map(|target| match target.expr {
             Expr::Column(place, _) if place >= SETS => {
                 ProjectSetItem::Set(sets[place - SETS].clone())
@@ -464,10 +429,7 @@ fn projected(
     let mut done = vec![false; sets.len()];
     while let Some(round) = next_round(&sets, &done) {
         let width = plan.columns.len();
-        let rows = plan.columns.iter().enumerate();
-        let mut items: Vec<ProjectSetItem> = rows
-            .map(|(place, column)| ProjectSetItem::Expr(Expr::Column(place, column.ty)))
-            .collect();
+        let mut items: Vec<_> = plan.row().into_iter().map(ProjectSetItem::Expr).collect();
         let mut output = plan.columns.to_vec();
         for (nth, place) in round.iter().enumerate() {
             items.push(ProjectSetItem::Set(sets[*place].clone()));
@@ -483,8 +445,7 @@ fn projected(
         }
         plan = Plan::new(PlanNode::ProjectSet { input: Box::new(plan), items }, output);
     }
-    let expressions = targets.into_iter().map(|target| target.expr).collect();
-    Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, columns)
+    plan.project(targets.into_iter().map(|target| target.expr).collect(), columns)
 }
 
 /// The type of a set-returning call's values.

@@ -10,7 +10,8 @@ use rotabase_values::error::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, DataType, Expr as Ast, TableVersion, TimezoneInfo};
 
 use crate::bind::binder::{Binder, unsupported};
-use crate::bind::scope::{Clause, Level, Namespace};
+use crate::bind::expression::data_type::has_zone;
+use crate::bind::scope::Clause;
 
 impl Binder<'_> {
     /// Binds the clause's expression, which must not contain columns or subqueries.
@@ -25,13 +26,12 @@ impl Binder<'_> {
         self.refuse_in_rule("FOR SYSTEM_TIME AS OF")?;
         let instant = with_time_zone(instant);
         let position = self.text.at_expr(&instant).or_else(|| self.text.at_name(name));
-        let level = Level::new(Namespace::default(), Clause::SystemTime);
         let bind = |binder: &mut Self| {
             let bound = binder.bind_expr(&instant)?;
             binder.coerce_argument(bound, PgType::TimestampTz, Clause::SystemTime.name(), &instant)
         };
-        let ((expression, _), outer) = self
-            .track_correlation(|binder| binder.with_level(level, bind))
+        let (expression, outer) = self
+            .track_correlation(|binder| binder.without_columns(Clause::SystemTime, bind))
             .map_err(|error| error.at(position))?;
         if outer {
             let message = "argument of FOR SYSTEM_TIME AS OF must not contain variables";
@@ -79,25 +79,18 @@ impl Binder<'_> {
 /// `timestamp` silently drops a time zone in the literal, which would select the wrong point in time. Without a zone,
 /// both types mean the session's time zone.
 fn with_time_zone(instant: &Ast) -> Ast {
-    let with_zone = |data_type: &DataType| match data_type {
-        DataType::Timestamp(precision, TimezoneInfo::None | TimezoneInfo::WithoutTimeZone) => {
-            Some(DataType::Timestamp(*precision, TimezoneInfo::WithTimeZone))
+    let add_zone = |data_type: &mut DataType| {
+        if let DataType::Timestamp(_, zone) = data_type
+            && !has_zone(*zone)
+        {
+            *zone = TimezoneInfo::WithTimeZone;
         }
-        _ => None,
     };
     let mut instant = instant.clone();
     match &mut instant {
         Ast::Nested(inner) => **inner = with_time_zone(inner),
-        Ast::TypedString(typed) => {
-            if let Some(zoned) = with_zone(&typed.data_type) {
-                typed.data_type = zoned;
-            }
-        }
-        Ast::Cast { expr, data_type, .. } if matches!(**expr, Ast::Value(_)) => {
-            if let Some(zoned) = with_zone(data_type) {
-                *data_type = zoned;
-            }
-        }
+        Ast::TypedString(typed) => add_zone(&mut typed.data_type),
+        Ast::Cast { expr, data_type, .. } if matches!(**expr, Ast::Value(_)) => add_zone(data_type),
         Ast::BinaryOp { left, .. } => **left = with_time_zone(left),
         _ => {}
     }

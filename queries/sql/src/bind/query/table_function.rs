@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_executor::plan::{Call, Expr, OutputColumn, Plan, PlanNode, ScanAccess, SetCall};
+use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, ScanAccess, SetCall};
 use rotabase_executor::relation::Relation;
 use rotabase_values::error::{Result, SqlError, SqlState, syntax};
 use rotabase_values::functions::row_fields::{RowField, RowFields};
@@ -15,7 +15,7 @@ use sqlparser::ast::{
 use super::from::{FromItem, is_rows_from, scan};
 use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::call::{BoundArguments, CallName, is_procedure};
-use crate::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace};
+use crate::bind::scope::{Clause, NamedColumn, NamedRelation};
 use crate::catalog::functions::registered::{FERRY_TIME, SUGGEST_FIXES};
 
 /// A bound function call in `FROM`.
@@ -82,12 +82,8 @@ impl Binder<'_> {
                 return self.finish_relation_call(&relation, &arguments, ordinality, alias);
             }
             if !definition.is_empty() {
-                return self.finish_table_function(
-                    items,
-                    false,
-                    call.name,
-                    untyped(alias).as_ref(),
-                );
+                let alias = untyped(alias);
+                return self.finish_table_function(items, false, call.name, alias.as_ref());
             }
         }
         self.finish_table_function(items, ordinality, &default_name.unwrap_or_default(), alias)
@@ -159,13 +155,11 @@ impl Binder<'_> {
                 .with_hint("Call it in a subquery.")
                 .at(name.position));
         }
-        let level = Level::new(Namespace::default(), Clause::FromFunction);
-        let bind = |binder: &mut Self| {
+        self.without_columns(Clause::FromFunction, |binder| {
             let arguments = binder.bind_argument_list(arguments, name)?;
             let resolved = binder.resolve_call(name, &arguments)?;
             binder.table_item(name, &resolved, arguments, definition)
-        };
-        Ok(self.with_level(level, bind)?.0)
+        })
     }
 
     fn table_item(
@@ -224,12 +218,7 @@ impl Binder<'_> {
             }
             Callee::Scalar(function) => {
                 let arguments = self.convert_arguments(resolved, arguments)?;
-                Ok(TableCall::Value(Expr::Call(Call {
-                    function,
-                    arguments,
-                    ty: resolved.result,
-                    position: None,
-                })))
+                Ok(TableCall::Value(Expr::call(function, arguments, resolved.result)))
             }
             Callee::Cast(_) => Err(unsupported("a cast in FROM").at(name.position)),
             Callee::Aggregate(_) => {
@@ -237,8 +226,7 @@ impl Binder<'_> {
                 Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(name.position))
             }
             Callee::Window(_) => {
-                let message = format!("window function {} requires an OVER clause", name.name);
-                Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).at(name.position))
+                Err(name.misuse(format!("window function {} requires an OVER clause", name.name)))
             }
             Callee::Procedure(_) => Err(is_procedure(name, &resolved.arguments)),
         }
@@ -348,7 +336,7 @@ fn projected(input: Plan, named: &mut [NamedColumn]) -> Plan {
         expressions.push(std::mem::replace(&mut column.expr, Expr::Column(place, ty)));
         columns.push(OutputColumn::computed(column.name.clone(), ty));
     }
-    Plan::new(PlanNode::Project { input: Box::new(input), expressions }, columns)
+    input.project(expressions, columns)
 }
 
 /// Returns a copy of an alias without the types of its column definitions.
@@ -399,11 +387,8 @@ fn record_columns(
 /// Encodes a column definition list as three array arguments: names, types and type modifiers.
 fn definition_literals(definition: &[ColumnDefinition]) -> [Expr; 3] {
     let literal = |ty: PgType, value: &dyn Fn(&ColumnDefinition) -> Datum| {
-        let array = ArrayValue {
-            element: ty.element().unwrap_or(ty),
-            dimensions: vec![(definition.len(), 1)],
-            elements: definition.iter().map(value).collect(),
-        };
+        let elements = definition.iter().map(value).collect();
+        let array = ArrayValue::list(ty.element().unwrap_or(ty), elements);
         Expr::Literal(Datum::Array(array.into()), ty)
     };
     [

@@ -8,8 +8,9 @@ use rotabase_values::functions::row_fields::{RowField, RowFields};
 use sqlparser::ast::{self, Expr as Ast, SelectItem, SetExpr, WildcardAdditionalOptions};
 
 use crate::bind::binder::{Binder, unsupported};
-use crate::bind::expression::data_type::type_column_name;
+use crate::bind::expression::data_type::{has_zone, type_column_name};
 use crate::bind::expression::record::{is_star, unannotated};
+use crate::bind::expression::special::trim_function;
 use crate::bind::expression::strip;
 use crate::bind::scope::NamedColumn;
 use crate::parse::rewrite::{MARK, NOTHING};
@@ -114,16 +115,8 @@ impl Binder<'_> {
             _ => {}
         }
         let fields = self.record_fields(&expr);
-        Ok(Target {
-            expr,
-            name,
-            typmod,
-            origin,
-            fields,
-            hidden: false,
-            uses: start..end,
-            position: self.text.at_expr(ast),
-        })
+        let position = self.text.at_expr(ast);
+        Ok(Target { expr, name, typmod, origin, fields, hidden: false, uses: start..end, position })
     }
 
     /// Expands `*`.
@@ -286,11 +279,7 @@ fn own_name(expr: &Ast) -> Option<String> {
         Ast::Overlay { .. } => "overlay",
         Ast::Substring { shorthand: true, .. } => "substr",
         Ast::Substring { shorthand: false, .. } => "substring",
-        Ast::Trim { trim_where, .. } => match trim_where {
-            None | Some(ast::TrimWhereField::Both) => "btrim",
-            Some(ast::TrimWhereField::Leading) => "ltrim",
-            Some(ast::TrimWhereField::Trailing) => "rtrim",
-        },
+        Ast::Trim { trim_where, .. } => trim_function(*trim_where),
         Ast::BinaryOp { op: ast::BinaryOperator::Overlaps, .. } => "overlaps",
         _ => return None,
     };
@@ -330,15 +319,12 @@ fn query_column_name(query: &ast::Query) -> Option<String> {
 
 /// Returns the `pg_type` name that PostgreSQL's grammar maps a type to, such as `int4` for `integer`.
 fn type_name(data_type: &ast::DataType) -> String {
-    use ast::DataType as D;
+    use ast::{ArrayElemTypeDef as Element, DataType as D};
     let ty = match data_type {
-        D::Array(element) => match element {
-            ast::ArrayElemTypeDef::SquareBracket(element, _)
-            | ast::ArrayElemTypeDef::Qualified(element, _) => {
-                return type_name(element);
-            }
-            _ => return "array".to_owned(),
-        },
+        D::Array(Element::SquareBracket(element, _) | Element::Qualified(element, _)) => {
+            return type_name(element);
+        }
+        D::Array(_) => return "array".to_owned(),
         D::Custom(name, _) => {
             let Some(ident) = name.0.last().and_then(|part| part.as_ident()) else {
                 return name.to_string();
@@ -356,14 +342,10 @@ fn type_name(data_type: &ast::DataType) -> String {
         D::Int(_) | D::Integer(_) | D::Int4(_) => PgType::Int4,
         D::BigInt(_) | D::Int8(_) => PgType::Int8,
         D::Bool | D::Boolean => PgType::Bool,
-        D::Time(_, zone) => match zone {
-            ast::TimezoneInfo::WithTimeZone | ast::TimezoneInfo::Tz => PgType::TimeTz,
-            _ => PgType::Time,
-        },
-        D::Timestamp(_, zone) => match zone {
-            ast::TimezoneInfo::WithTimeZone | ast::TimezoneInfo::Tz => PgType::TimestampTz,
-            _ => PgType::Timestamp,
-        },
+        D::Time(_, zone) if has_zone(*zone) => PgType::TimeTz,
+        D::Time(..) => PgType::Time,
+        D::Timestamp(_, zone) if has_zone(*zone) => PgType::TimestampTz,
+        D::Timestamp(..) => PgType::Timestamp,
         D::Interval { .. } => PgType::Interval,
         other => return other.to_string().to_ascii_lowercase(),
     };

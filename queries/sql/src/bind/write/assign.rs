@@ -1,8 +1,6 @@
 //! Binds the `SET` assignments of `UPDATE` and `ON CONFLICT DO UPDATE`.
 
-use std::sync::Arc;
-
-use rotabase_executor::plan::{Expr, Plan, PlanNode, Subquery, SubqueryKind};
+use rotabase_executor::plan::{Expr, Subquery, SubqueryKind};
 use rotabase_executor::relation::RelationSchema;
 use rotabase_values::error::{Result, SqlError, syntax};
 use sqlparser::ast::{self, Assignment, AssignmentTarget, Expr as Ast, ObjectNamePart, Spanned};
@@ -10,13 +8,12 @@ use sqlparser::ast::{self, Assignment, AssignmentTarget, Expr as Ast, ObjectName
 use super::insert::is_default;
 use super::writable::{is_maintained, with_typmod};
 use crate::bind::binder::{Binder, unsupported};
+use crate::bind::expression::call::keyword_call;
 use crate::bind::expression::strip;
+use crate::bind::query::row_locking::select_columns;
 
-/// The right-hand side of an assignment.
-enum Value {
-    Expr(Expr),
-    Default,
-}
+/// The right-hand side of an assignment, or `None` for `DEFAULT`.
+type Value = Option<Expr>;
 
 /// Column positions with their new values.
 type Assigned = Vec<(usize, Expr)>;
@@ -31,13 +28,8 @@ impl Binder<'_> {
     ) -> Result<(Assigned, Vec<usize>)> {
         let (mut assigned, mut defaulted) = (Vec::new(), Vec::new());
         for (place, value) in self.bind_assignments(assignments, schema)? {
-            let value = match value {
-                Value::Expr(expr) => expr,
-                Value::Default => {
-                    defaulted.push(place);
-                    self.default_value(schema, place)?
-                }
-            };
+            defaulted.extend(value.is_none().then_some(place));
+            let value = value.map_or_else(|| self.default_value(schema, place), Ok)?;
             assigned.push((place, with_typmod(value, &schema.columns[place])));
         }
         Ok((assigned, defaulted))
@@ -78,7 +70,7 @@ impl Binder<'_> {
             };
             for ((place, _), value) in columns.into_iter().zip(values) {
                 // Setting a generated column to `DEFAULT` is a no-op.
-                if matches!(value, Value::Default) && is_maintained(schema, place) {
+                if value.is_none() && is_maintained(schema, place) {
                     continue;
                 }
                 bound.push((place, value));
@@ -114,11 +106,11 @@ impl Binder<'_> {
         (place, _): &(usize, ast::Ident),
     ) -> Result<Value> {
         if is_default(value) {
-            return Ok(Value::Default);
+            return Ok(None);
         }
         let column = &schema.columns[*place];
         let bound = self.bind_expr(value)?;
-        Ok(Value::Expr(self.assign(bound, column, Some(value))?))
+        Ok(Some(self.assign(bound, column, Some(value))?))
     }
 
     /// Binds a multi-column assignment: `(a, b) = (x, y)`, `= ROW(x, y)` or `= (SELECT ..)`.
@@ -169,17 +161,12 @@ impl Binder<'_> {
         let mut values = Vec::with_capacity(columns.len());
         for (n, (place, _)) in columns.iter().enumerate() {
             self.budget.charge(rotabase_executor::plan::size::of_plan(&plan))?;
-            let output = plan.columns[n].clone();
-            let ty = output.ty;
-            let node = PlanNode::Project {
-                input: Box::new(plan.clone()),
-                expressions: vec![Expr::Column(n, ty)],
-            };
-            let plan = Plan { node, columns: Arc::from([output]) };
+            let ty = plan.columns[n].ty;
+            let plan = select_columns(plan.clone(), std::iter::once(n));
             let subquery = Subquery { plan, kind: SubqueryKind::Scalar, correlated, ty };
             let column = &schema.columns[*place];
             let bound = Expr::Subquery(Box::new(subquery));
-            values.push(Value::Expr(self.assign(bound, column, Some(value))?));
+            values.push(Some(self.assign(bound, column, Some(value))?));
         }
         Ok(values)
     }
@@ -187,14 +174,6 @@ impl Binder<'_> {
 
 /// Returns the arguments if the call is `ROW(..)`.
 fn row_fields(function: &ast::Function) -> Option<Vec<&Ast>> {
-    let [ObjectNamePart::Identifier(name)] = function.name.0.as_slice() else { return None };
-    let ast::FunctionArguments::List(list) = &function.args else { return None };
-    if name.value != "row" || name.quote_style.is_some() {
-        return None;
-    }
-    let field = |argument| match argument {
-        &ast::FunctionArg::Unnamed(ast::FunctionArgExpr::Expr(ref expr)) => Some(expr),
-        _ => None,
-    };
-    list.args.iter().map(field).collect()
+    let (name, fields) = keyword_call(function)?;
+    (name.value == "row" && name.quote_style.is_none()).then_some(fields)
 }

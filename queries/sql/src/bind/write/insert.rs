@@ -5,7 +5,6 @@ use std::sync::Arc;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode};
 use rotabase_executor::relation::RelationSchema;
 use rotabase_executor::tables::Target;
-use rotabase_values::PgType;
 use rotabase_values::error::{Result, SqlError, SqlState, error, syntax};
 use sqlparser::ast::{
     self, ConflictTarget, Expr as Ast, OnConflictAction, OnInsert, SelectItem, SetExpr, Spanned,
@@ -13,10 +12,10 @@ use sqlparser::ast::{
 };
 
 use super::conditions::Overwrite;
-use super::writable::target;
 use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::strip;
 use crate::bind::hints::target_column_hint;
+use crate::bind::names::dotted_parts;
 use crate::bind::query::Untyped;
 use crate::bind::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::bound::{ConflictAction, Insert, OnConflict, Returning, Skipped};
@@ -100,13 +99,9 @@ impl Binder<'_> {
         schema: &RelationSchema,
     ) -> Result<InsertSource> {
         let expressions = self.complete_row(schema, &rows.columns)?;
-        let output: Vec<_> = schema
-            .declared_columns()
-            .iter()
-            .map(|it| OutputColumn::computed(&*it.name, it.ty))
-            .collect();
-        let node = PlanNode::Project { input: Box::new(rows.source), expressions };
-        Ok(InsertSource::new((0..output.len()).collect(), Plan::new(node, output)))
+        let columns: Vec<usize> = (0..expressions.len()).collect();
+        let source = rows.source.project(expressions, output_columns(schema, &columns));
+        Ok(InsertSource::new(columns, source))
     }
 
     /// Binds the source of an INSERT and coerces its rows to the types of the target columns.
@@ -175,8 +170,7 @@ impl Binder<'_> {
             let left_out = kept.iter().filter(|n| is_default(&row[**n]));
             defaulted.extend(left_out.map(|n| (number, places[*n])));
         }
-        let level = Level::new(Namespace::default(), Clause::Values);
-        let (bound, _) = self.with_level(level, |binder| {
+        let bound = self.without_columns(Clause::Values, |binder| {
             let mut bound = Vec::with_capacity(rows.len());
             for row in rows {
                 let mut values = Vec::with_capacity(kept.len());
@@ -195,13 +189,7 @@ impl Binder<'_> {
             Ok(bound)
         })?;
         let columns: Vec<usize> = kept.into_iter().map(|n| places[n]).collect();
-        let output: Vec<OutputColumn> = columns
-            .iter()
-            .map(|place| {
-                OutputColumn::computed(&*schema.columns[*place].name, schema.columns[*place].ty)
-            })
-            .collect();
-        let source = Plan::new(PlanNode::Values(bound), output);
+        let source = Plan::new(PlanNode::Values(bound), output_columns(schema, &columns));
         Ok(InsertSource { columns, source, defaulted })
     }
 
@@ -218,25 +206,20 @@ impl Binder<'_> {
             let at = given.position(n);
             binder.assign(expr, column, None).map_err(|error| error.at(at))
         };
-        let output: Vec<OutputColumn> = places
-            .iter()
-            .map(|place| {
-                OutputColumn::computed(&*schema.columns[*place].name, schema.columns[*place].ty)
-            })
-            .collect();
+        let output = output_columns(schema, places);
         if let PlanNode::Project { expressions, .. } = &mut plan.node {
             for (n, expr) in expressions.iter_mut().enumerate() {
                 let value = std::mem::replace(expr, Expr::Row(Vec::new()));
                 *expr = assign(self, value, n)?;
             }
-            plan.columns = Arc::from(output);
+            plan.columns = output;
             return Ok(plan);
         }
         let mut expressions = Vec::with_capacity(places.len());
         for (n, column) in plan.columns.iter().enumerate() {
             expressions.push(assign(self, Expr::Column(n, column.ty), n)?);
         }
-        Ok(Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, output))
+        Ok(plan.project(expressions, output))
     }
 
     fn bind_on_conflict(
@@ -245,10 +228,8 @@ impl Binder<'_> {
         schema: &RelationSchema,
         named: &NamedRelation,
     ) -> Result<OnConflict> {
-        let index = match &conflict.conflict_target {
-            None => None,
-            Some(target) => Some(self.conflict_index(target, schema)?),
-        };
+        let target = conflict.conflict_target.as_ref();
+        let index = target.map(|it| self.conflict_index(it, schema)).transpose()?;
         let update = match &conflict.action {
             OnConflictAction::DoNothing => {
                 return Ok(OnConflict { index, action: ConflictAction::Nothing });
@@ -274,13 +255,7 @@ impl Binder<'_> {
         let level = Level::new(rows, Clause::UpdateSet);
         let (action, _) = self.with_level(level, |binder| {
             let (assignments, defaulted) = binder.bind_all_assigned(&update.assignments, schema)?;
-            let condition =
-                match &update.selection {
-                    Some(condition) => Some(binder.in_clause(Clause::Where, |binder| {
-                        binder.bind_boolean(condition, "WHERE")
-                    })?),
-                    None => None,
-                };
+            let condition = binder.bind_clause(Clause::Where, update.selection.as_ref())?;
             let overwrite = Overwrite::of(schema, Some(&assignments), condition.as_ref());
             Ok(ConflictAction::Update { assignments, defaulted, condition, overwrite })
         })?;
@@ -309,33 +284,21 @@ impl Binder<'_> {
                     columns.iter().all(|it| places.contains(it))
                         && places.iter().all(|it| columns.contains(it))
                 };
-                schema
-                    .indexes
-                    .iter()
-                    .position(|index| index.unique && same(&index.columns))
-                    .ok_or_else(|| {
-                        let message = "there is no unique or exclusion constraint matching the \
-                                       ON CONFLICT specification";
-                        let hint = conflict_key_hint(schema);
-                        SqlError {
-                            hint,
-                            ..SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
-                        }
-                    })
+                let found = schema.indexes.iter().position(|it| it.unique && same(&it.columns));
+                found.ok_or_else(|| {
+    let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
+    let error = SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message);
+    SqlError { hint: conflict_key_hint(schema), ..error }
+})
             }
             ConflictTarget::OnConstraint(name) => {
-                let wanted =
-                    name.0.last().and_then(|part| part.as_ident()).map(|it| it.value.as_str());
-                let found = schema
-                    .indexes
-                    .iter()
-                    .position(|index| index.unique && Some(index.name) == wanted);
+                let wanted = dotted_parts(name).pop().unwrap_or_default();
+                let found = schema.indexes.iter().position(|it| it.unique && it.name == wanted);
                 found.ok_or_else(|| {
+                    let table = &schema.name;
                     error!(
                         UNDEFINED_OBJECT,
-                        "constraint \"{}\" for table \"{}\" does not exist",
-                        wanted.unwrap_or_default(),
-                        schema.name
+                        "constraint \"{wanted}\" for table \"{table}\" does not exist"
                     )
                 })
             }
@@ -352,15 +315,18 @@ impl Binder<'_> {
         let level = Level::new(names, Clause::Returning);
         let (mut targets, _) = self.with_level(level, |binder| binder.bind_targets(items))?;
         for target in &mut targets {
-            if target.expr.ty() == PgType::Unknown {
-                let undecided = std::mem::replace(&mut target.expr, Expr::Row(Vec::new()));
-                target.expr = self.unknown_to_text(undecided, None)?;
-            }
+            self.default_to_text(&mut target.expr)?;
         }
         let columns = targets.iter().map(crate::bind::query::target::Target::column).collect();
         let expressions = targets.into_iter().map(|target| target.expr).collect();
         Ok(Some(Returning { expressions, columns, ctes: Vec::new() }))
     }
+}
+
+/// Describes the table columns at `places` as the output of an INSERT's source.
+fn output_columns(schema: &RelationSchema, places: &[usize]) -> Arc<[OutputColumn]> {
+    let columns = places.iter().map(|place| &schema.columns[*place]);
+    columns.map(|column| OutputColumn::computed(&*column.name, column.ty)).collect()
 }
 
 /// Whether a value is the word `DEFAULT`.
@@ -429,7 +395,10 @@ fn check_insert(insert: &ast::Insert) -> Result<()> {
 fn with_column_order(error: SqlError, query: &ast::Query, schema: &RelationSchema) -> SqlError {
     let is_misfit = error.state.0.starts_with("22")
         || [SqlState::DATATYPE_MISMATCH, SqlState::SYNTAX_ERROR].contains(&error.state);
-    if !is_misfit || !matches!(*query.body, SetExpr::Values(_)) || target(schema).is_none() {
+    if !is_misfit
+        || !matches!(*query.body, SetExpr::Values(_))
+        || Target::of_relation(schema).is_none()
+    {
         return error;
     }
 
@@ -444,7 +413,7 @@ fn with_column_order(error: SqlError, query: &ast::Query, schema: &RelationSchem
 
 /// Returns the hint for an `ON CONFLICT` target that is no key of a table of the schedule.
 fn conflict_key_hint(schema: &RelationSchema) -> Option<String> {
-    let table = target(schema)?;
+    let table = Target::of_relation(schema)?;
     let key = schema.indexes.iter().find(|index| index.primary)?;
     let columns: Vec<&str> = key.columns.iter().map(|at| &*schema.columns[*at].name).collect();
 

@@ -8,9 +8,7 @@ use rotabase_executor::plan::{Expr, JoinKind, OutputColumn, Plan, PlanNode, Sort
 use rotabase_executor::relation::{Relation, RelationSchema};
 use rotabase_values::PgType;
 use rotabase_values::error::{Result, syntax};
-use sqlparser::ast::{
-    self, Expr as Ast, FromTable, TableFactor, TableWithJoins, UpdateTableFromKind,
-};
+use sqlparser::ast::{self, FromTable, TableFactor, TableWithJoins, UpdateTableFromKind};
 
 use super::conditions::{Overwrite, equality, reads_derived_columns};
 use crate::bind::binder::{Binder, unsupported};
@@ -69,7 +67,7 @@ impl Binder<'_> {
         let level = Level::new(names, Clause::UpdateSet);
         let ((assigned, defaulted, predicate), level) = self.with_level(level, |binder| {
             let (assigned, defaulted) = binder.bind_all_assigned(assignments, &schema)?;
-            Ok((assigned, defaulted, binder.bind_condition(selection.as_ref())?))
+            Ok((assigned, defaulted, binder.bind_clause(Clause::Where, selection.as_ref())?))
         })?;
         let overwrite = Overwrite::of(&schema, Some(&assigned), predicate.as_ref());
         let (columns, values): (_, Vec<Expr>) = assigned.into_iter().unzip();
@@ -123,7 +121,7 @@ impl Binder<'_> {
         let TargetRows { plan, names, joined } = victims;
         let level = Level::new(names, Clause::Where);
         let (predicate, level) =
-            self.with_level(level, |binder| binder.bind_condition(selection.as_ref()))?;
+            self.with_level(level, |binder| binder.bind_clause(Clause::Where, selection.as_ref()))?;
         let overwrite = Overwrite::of(&schema, None, predicate.as_ref());
         let reads_derived = reads_derived_columns(&schema, predicate.iter());
         let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
@@ -139,11 +137,6 @@ impl Binder<'_> {
             returning,
             parameters: Vec::new(),
         })
-    }
-
-    fn bind_condition(&mut self, condition: Option<&Ast>) -> Result<Option<Expr>> {
-        let Some(condition) = condition else { return Ok(None) };
-        self.in_clause(Clause::Where, |binder| binder.bind_boolean(condition, "WHERE")).map(Some)
     }
 
     /// Binds the target table and joins it with the relations in `others`.
@@ -266,24 +259,17 @@ fn deduplicate_targets(plan: Plan, schema: &RelationSchema, joined: bool) -> Pla
     };
     let columns: Vec<Expr> =
         key.columns.iter().map(|place| Expr::Column(*place, schema.columns[*place].ty)).collect();
-    let keys = columns.iter().cloned();
-    let keys = keys
-        .map(|expression| SortKey { expression, descending: false, nulls_first: false })
-        .collect();
-    let output = Arc::clone(&plan.columns);
-    let input = Box::new(sorted(plan, keys));
-    Plan { node: PlanNode::Distinct { input, on: Some(columns) }, columns: output }
+    let keys = columns.iter().cloned().map(SortKey::ascending).collect();
+    sorted(plan, keys).wrap(|input| PlanNode::Distinct { input, on: Some(columns) })
 }
 
 /// Adds a projection that appends the new column values to each row.
 fn with_values(plan: Plan, values: Vec<Expr>) -> Plan {
-    let rows = plan.columns.iter().enumerate();
-    let mut expressions: Vec<Expr> =
-        rows.map(|(place, column)| Expr::Column(place, column.ty)).collect();
+    let mut expressions = plan.row();
     let mut columns = plan.columns.to_vec();
     for value in values {
         columns.push(OutputColumn::computed("?column?", value.ty()));
         expressions.push(value);
     }
-    Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, columns)
+    plan.project(expressions, columns)
 }

@@ -13,8 +13,8 @@ use sqlparser::ast;
 use crate::bind::binder::Binder;
 use crate::bind::expression::coerce::apply_step;
 use crate::bind::hints::{read_only_hint, target_column_hint};
-use crate::bind::scope::{Clause, Level, Namespace};
-use crate::catalog::{Entry, PG_CATALOG, PUBLIC};
+use crate::bind::scope::Clause;
+use crate::catalog::{Entry, PG_CATALOG};
 use crate::dump;
 use crate::parse::parse_expressions;
 use crate::parse::token_cursor::TokenCursor;
@@ -53,17 +53,15 @@ impl Binder<'_> {
         schema: &RelationSchema,
         ident: &ast::Ident,
     ) -> Result<usize> {
-        schema.declared_columns().iter().position(|column| column.name == ident.value).ok_or_else(
-            || {
-                let message = format!(
-                    "column \"{}\" of relation \"{}\" does not exist",
-                    ident.value, schema.name
-                );
-                let hint = target_column_hint(schema, &ident.value);
-                SqlError { hint, ..SqlError::new(SqlState::UNDEFINED_COLUMN, message) }
-                    .at(self.text.at_ident(ident))
-            },
-        )
+        let (name, table) = (&ident.value, &schema.name);
+        schema.declared_columns().iter().position(|it| it.name == *name).ok_or_else(|| {
+            let error = error!(
+                UNDEFINED_COLUMN,
+                "column \"{name}\" of relation \"{table}\" does not exist"
+            );
+            SqlError { hint: target_column_hint(schema, name), ..error }
+                .at(self.text.at_ident(ident))
+        })
     }
 
     /// Resolves a target column list to positions. Rejects duplicates.
@@ -117,13 +115,12 @@ impl Binder<'_> {
             parse_expressions(&TokenCursor::new(&lexed.tokens, &lexed.positions, self.budget))?;
         let Some(ast) = parsed.first() else { return Ok(Expr::Literal(Datum::Null, column.ty)) };
         let text = std::mem::take(&mut self.text);
-        let level = Level::new(Namespace::default(), Clause::Default);
-        let bound = self.with_level(level, |binder| {
+        let bound = self.without_columns(Clause::Default, |binder| {
             let bound = binder.bind_expr(ast)?;
             binder.assign(bound, column, None)
         });
         self.text = text;
-        Ok(bound?.0)
+        bound
     }
 }
 
@@ -141,13 +138,9 @@ fn cannot_write(verb: &str, name: &str) -> SqlError {
         .with_hint(read_only_hint(name))
 }
 
-pub(super) fn target(schema: &RelationSchema) -> Option<Target> {
-    (schema.schema == PUBLIC).then(|| Target::of_table(&schema.name)).flatten()
-}
-
 /// Whether a column is generated, so that statements cannot assign it.
 pub(super) fn is_maintained(schema: &RelationSchema, place: usize) -> bool {
-    target(schema).is_some_and(|target| !target.insertable(place))
+    Target::of_relation(schema).is_some_and(|target| !target.insertable(place))
 }
 
 /// Rejects a generated column as the target of an inserted value.

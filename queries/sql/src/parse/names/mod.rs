@@ -14,7 +14,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 use super::keyword::{is_keyword, is_name, word_of};
 use super::position::Positions;
-use super::token_cursor::{syntax_error_at, syntax_error_at_end};
+use super::token_cursor::syntax_error;
 
 /// Returns the ascending offsets of the keywords that are used as identifiers. Ordinary identifiers need no quoting and
 /// are omitted.
@@ -240,10 +240,7 @@ impl<'a> NameScanner<'a> {
 
     /// Returns a syntax error at the current token.
     fn error(&self) -> SqlError {
-        match self.tokens.get(self.at) {
-            Some(token) => syntax_error_at(token, self.positions),
-            None => syntax_error_at_end(self.positions),
-        }
+        syntax_error(self.tokens.get(self.at), self.positions)
     }
 
     /// Returns the initial state for the bracket that opens at the current token.
