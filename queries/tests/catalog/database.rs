@@ -182,6 +182,14 @@ impl Database {
         Self { settings, ..self.clone() }
     }
 
+    /// Returns a copy with other roles, grants and sessions.
+    pub(crate) fn with_state(&self, state: Arc<dyn SystemState>) -> Self {
+        let system = System::new(state);
+        system.publish(Arc::clone(&self.catalog));
+        let settings = Settings { objects: Arc::new(system), ..self.settings.clone() };
+        Self { settings, ..self.clone() }
+    }
+
     /// Returns a copy with another `application_name`.
     pub(crate) fn as_application(&self, name: &str) -> Self {
         let settings = Settings { application_name: name.to_owned(), ..self.settings.clone() };

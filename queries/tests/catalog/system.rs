@@ -1,5 +1,8 @@
 //! Tests of the `reg*` types, privilege functions, settings and runtime views.
 
+use std::sync::Arc;
+
+use rotabase_queries::catalog::{RoleRow, SystemState};
 use rotabase_queries::error::SqlState;
 use rotabase_queries::exec::RequestedSetting;
 
@@ -52,6 +55,29 @@ fn set_config_queues_its_change_for_the_session() {
     let error = database.query("SELECT current_setting('nothing')").unwrap_err();
     assert_eq!(error.state, SqlState::UNDEFINED_OBJECT);
     assert_eq!(database.rows("SELECT current_setting('nothing', true) IS NULL"), ["t"]);
+}
+
+/// The role `planner` is a member of the group `crew`, with the admin option.
+#[derive(Debug)]
+struct Membership;
+
+impl SystemState for Membership {
+    fn roles(&self) -> Vec<RoleRow> {
+        let role = |name: &str| RoleRow { name: name.to_owned(), ..RoleRow::default() };
+        let member_of = vec![("crew".to_owned(), true)];
+        vec![role("crew"), RoleRow { login: true, member_of, ..role("planner") }]
+    }
+}
+
+#[test]
+fn role_views_show_groups_and_memberships() {
+    let database = Database::new().with_state(Arc::new(Membership)).of("planner");
+    assert_eq!(database.rows("SELECT groname, cardinality(grolist) FROM pg_group"), ["crew|1"]);
+    for view in ["applicable_roles", "administrable_role_authorizations"] {
+        let query =
+            format!("SELECT grantee, role_name, is_grantable FROM information_schema.{view}");
+        assert_eq!(database.rows(&query), ["planner|crew|YES"], "{view}");
+    }
 }
 
 #[test]
