@@ -23,10 +23,6 @@ pub(crate) mod formats;
 mod schedule_file;
 mod storing;
 
-use rotabase_queries::error::Result;
-use rotabase_queries::exec::Evaluator;
-use rotabase_queries::types::Datum;
-
 pub(crate) use commands::chunk::CarrierPeriod;
 pub(crate) use commands::leg_warnings::{LegList, SuspiciousLegs};
 pub(crate) use commands::sink::CommandSink;
@@ -34,10 +30,3 @@ pub(crate) use commands::unregistered_airports::MaintenanceAirports;
 pub(crate) use copy_in::{CopyIn, complete_copy, copy_from, finish_copy};
 pub(crate) use export::output::copy_to;
 pub(crate) use storing::parts::CompleteCopy;
-
-/// Whether the WHERE clause of a COPY is true for `row`.
-fn holds(condition: &Evaluator, row: &[Datum]) -> Result<bool> {
-    let mut result = Vec::with_capacity(1);
-    condition.evaluate(row, &mut result)?;
-    Ok(matches!(result.first(), Some(Datum::Bool(true))))
-}

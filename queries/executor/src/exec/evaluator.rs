@@ -47,6 +47,13 @@ impl Evaluator {
         self.scope(|| eval_all(&self.expressions, row, &Env::new(&self.statement), out))
     }
 
+    /// Returns whether the first expression, which is a condition, is true for `row`.
+    pub fn holds(&self, row: &[Datum]) -> Result<bool> {
+        let mut result = Vec::with_capacity(1);
+        self.evaluate(row, &mut result)?;
+        Ok(matches!(result.first(), Some(Datum::Bool(true))))
+    }
+
     /// Runs `work`, which evaluates the expressions, without blocking other sessions. One scope for many rows is cheaper
     /// than one for each.
     pub fn scope(&self, mut work: impl FnMut() -> Result<()>) -> Result<()> {

@@ -18,7 +18,6 @@ use crate::context::notices::TypedNotice;
 use crate::node::running;
 use crate::statement::copy::commands::chunk::Chunk;
 use crate::statement::copy::commands::sink::CommandSink;
-use crate::statement::copy::holds;
 use crate::statement::read::exec_context;
 use crate::transaction::{StatementContext, WriteMode, newest_snapshot};
 
@@ -124,7 +123,7 @@ impl CopyConverter {
             .zip(defaults)
             .map(|(value, default)| value.clone().unwrap_or_else(|| default.clone()))
             .collect();
-        holds(predicate, &whole)
+        predicate.holds(&whole)
     }
 
     /// Generates a version 7 UUID.

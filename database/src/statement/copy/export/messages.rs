@@ -33,7 +33,6 @@ use crate::node::roles::Privilege;
 use crate::node::running;
 use crate::node::sqlstate::date;
 use crate::statement::copy::formats::spool::Spool;
-use crate::statement::copy::holds;
 use crate::statement::published::{Published, PublishedAttributes, parse_defaults};
 use crate::statement::read::{PastReads, reading, snapshot_as_of, wait_until_current};
 use crate::statement::ssim_merge::missing_zones;
@@ -300,7 +299,7 @@ impl MessageExport {
         let Some(filter) = &self.filter else { return Ok(true) };
         let mut values = legs::leg_row(&row.leg, row.owner.rotation());
         values[legs::VERSION] = Datum::Int8(snapshot.version(&row.owner.aggregate())?.to_i64());
-        holds(filter, &values)
+        filter.holds(&values)
     }
 }
 

@@ -23,7 +23,6 @@ use rotabase_ssim::SsimWriter;
 
 use crate::context::notice_cause::NoticeCause;
 use crate::context::notices::TypedNotice;
-use crate::statement::copy::holds;
 
 /// The number of legs scanned at a time.
 const SCAN_ROWS: usize = 4096;
@@ -67,7 +66,7 @@ impl SelectedDates {
     fn add_legs(&mut self, exec: &ExecContext, condition: &Evaluator, ids: &[LegId]) -> Result<()> {
         exec.eval.cancel.check()?;
         for row in exec.snapshot.legs(ids)?.into_iter().flatten() {
-            let is_selected = holds(condition, &legs::leg_row(&row.leg, row.rotation()))?;
+            let is_selected = condition.holds(&legs::leg_row(&row.leg, row.rotation()))?;
             if !is_selected && self.spare_ferry(exec, &row.leg)? {
                 continue;
             }
@@ -151,7 +150,7 @@ pub(super) fn declare_periods(
         let stopped = || exec.eval.cancel.check().is_err();
         let ids = dated.as_ref().map(|it| &it.ids);
         exec.snapshot.visit_former_values::<SqlError>(ids, &stopped, &mut |leg| {
-            if condition.as_ref().map_or(Ok(true), |it| holds(it, &legs::leg_row(leg, None)))? {
+            if condition.as_ref().map_or(Ok(true), |it| it.holds(&legs::leg_row(leg, None)))? {
                 writer.cover_cancelled(leg);
             }
             Ok(())
@@ -183,7 +182,7 @@ fn omit_days(
     for flight in flights {
         exec.eval.cancel.check()?;
         for row in exec.snapshot.legs_of_flight(flight)? {
-            if !holds(condition, &legs::leg_row(&row.leg, None))? {
+            if !condition.holds(&legs::leg_row(&row.leg, None))? {
                 writer.omit(flight.carrier, row.leg.designator.day_of_origin);
             }
         }
@@ -288,7 +287,7 @@ fn add_all_dates(
             for (column, value) in columns.iter().zip(values) {
                 row[*column].clone_from(value);
             }
-            let is_selected = holds(condition, &row)?;
+            let is_selected = condition.holds(&row)?;
             if let (Datum::Text(service), Datum::Uuid(id)) = (&row[service_type], &row[legs::ID])
                 && !is_selected
                 && &**service == "P"
