@@ -21,7 +21,7 @@ use crate::log_reader::LogReader;
 pub(crate) enum Deletions {
     /// A leg of the file is still stored, or the carrier has a survivor on the file's dates.
     Stay,
-    /// All legs of the carrier were deleted. Other parts of its schedule may have been loaded again since.
+    /// All legs of the carrier, or of the file's periods, were deleted. Other parts may have been loaded again since.
     End,
     /// Either can be meant, so the legs are a conflict.
     AreInDoubt,
@@ -57,11 +57,29 @@ pub(crate) fn deletions(
         }
     }
 
+    let has_deletions = is_uncommitted || deleted_at.is_some();
+    if has_deletions && coverage.partial_sheet.is_none() && is_cleared(snapshot, carrier, coverage)?
+    {
+        return Ok(Deletions::End);
+    }
+
     match deleted_at {
         _ if is_uncommitted => Ok(Deletions::AreInDoubt),
         Some(at) => by_survivors(snapshot, &log, (carrier, coverage), at),
         None => Ok(Deletions::Stay),
     }
+}
+
+/// Returns whether the carrier has no leg in the periods that a file states.
+fn is_cleared(snapshot: &Snapshot, carrier: Carrier, coverage: &Coverage) -> Result<bool> {
+    for flight in snapshot.flights_of_carrier(carrier)? {
+        let rows = snapshot.legs_of_flight(flight)?;
+        let mut dates = flight_dates(rows.iter().map(|row| &row.leg)).into_iter();
+        if dates.any(|date| coverage.has_date(date)) {
+            return Ok(false);
+        }
+    }
+    Ok(!coverage.periods.is_empty())
 }
 
 /// Judges a deletion that was committed at `deleted_at` by the stored legs of the carrier.
