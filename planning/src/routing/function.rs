@@ -36,8 +36,8 @@ pub fn read_fixes(
         kind,
         leg: LegId(*leg),
         max_delay: i64::try_from(span(*max_delay)).unwrap_or(i64::MAX),
-        // The binder replaces null with the lowest value.
-        not_before: (*not_before != i64::MIN).then_some(UtcTime(*not_before)),
+        // The binder replaces null with `infinity`.
+        not_before: (*not_before != i64::MAX).then_some(UtcTime(*not_before)),
         now: UtcTime(context.eval.transaction_time),
         closures: Closure::parse_all(&closures.elements)?,
     };

@@ -20,9 +20,7 @@ use rotabase_values::{Datum, compare};
 
 use super::rows::{past_states, read_row, subject_of};
 use super::{AppliedEntry, exported_rows};
-use crate::undo::cancelled;
 use crate::undo::fields::Tolerance;
-use crate::undo::state::State;
 
 /// The values of one column of an imported row.
 struct Column<'r> {
