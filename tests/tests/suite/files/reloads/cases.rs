@@ -231,7 +231,7 @@ async fn legs_that_return_to_an_empty_period_are_listed() {
     let it = Fixture::new(&[("FRA-MUC", 1410)]).await;
     it.planner((FIRST + 2, FIRST + 2), Action::Cancel).await;
 
-    assert_eq!(it.load_periods(&[(FIRST + 1, FIRST + 1)], "").await, 1);
+    assert_eq!(it.load_periods(&[(FIRST + 1, FIRST + 1)], "(ACCEPT 'RB1')").await, 1);
     assert_eq!(it.database.overruled().await.len(), 1);
     it.assert_as_timetable().await;
 }
@@ -277,6 +277,21 @@ async fn a_leg_that_a_review_keeps_outlasts_the_same_file() {
 }
 
 #[tokio::test]
+async fn dropped_changes_follow_the_plans_import_of_the_same_file() {
+    let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    it.carrier((FIRST, FIRST), Action::Cancel);
+    it.carrier((FIRST + 1, FIRST + 1), Action::Delay(10));
+    it.carrier(FIVE_DAYS, Action::Add(flight(1, "FRA-MUC", (FIRST + 5) * DAY)));
+    it.database.run(IN_SCENARIO).await;
+    it.load("(REPLACE)").await;
+    assert_eq!(it.drop_entries("relation = 'legs'").await, 3);
+
+    it.load("(REPLACE)").await;
+    it.database.run(MERGE).await;
+    it.assert_as_timetable().await;
+}
+
+#[tokio::test]
 async fn edits_that_revert_a_shared_import_survive_the_merge() {
     for editor in [IN_SCENARIO, IN_PLAN] {
         let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
@@ -309,7 +324,7 @@ async fn a_cancelled_flight_conflicts_with_a_further_leg() {
     it.load("(REPLACE)").await;
     it.database.client.refused(MERGE, "55000").await;
 
-    assert_eq!(it.drop_entries("conflict IS NOT NULL").await, 1);
+    assert_eq!(it.drop_entries("conflict IS NOT NULL").await, 2);
     it.database.run(MERGE).await;
     it.assert_as_timetable().await;
 }
@@ -346,7 +361,10 @@ async fn a_retiming_across_local_midnight_keeps_each_leg() {
 async fn a_flight_that_regains_its_first_leg_keeps_the_second() {
     let it = Fixture::new(&[("JFK-ORD-FRA", 1380)]).await;
     it.planner((FIRST, FIRST), Action::DropFirstLeg).await;
-    it.database.load(&it.database.export("(TIME_MODE utc)").await, "(REPLACE)").await;
+    // An export is filed only if it changes a leg.
+    let export = it.database.export("(TIME_MODE utc)").await;
+    it.planner((FIRST + 3, FIRST + 3), Action::ChangeType("319")).await;
+    it.database.load(&export, "(REPLACE, OVERWRITE)").await;
 
     it.load_periods(&[(FIRST, FIRST)], "(REPLACE)").await;
     it.assert_as_timetable().await;
