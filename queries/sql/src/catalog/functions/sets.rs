@@ -77,20 +77,8 @@ fn acl(a: &[Datum]) -> Result<RowIterator> {
         let role = |name: &str| Datum::Oid(if name.is_empty() { 0 } else { role_oid(name) });
         for (place, letter) in letters.char_indices().filter(|(_, letter)| *letter != '*') {
             let grantable = letters[place + 1..].starts_with('*');
-            let privilege = match letter {
-                'a' => "INSERT",
-                'r' => "SELECT",
-                'w' => "UPDATE",
-                'd' => "DELETE",
-                'D' => "TRUNCATE",
-                'x' => "REFERENCES",
-                't' => "TRIGGER",
-                'U' => "USAGE",
-                'C' => "CREATE",
-                'X' => "EXECUTE",
-                'c' => "CONNECT",
-                _ => "TEMPORARY",
-            };
+            let known = acl_items::PRIVILEGES.iter().find(|it| char::from(it.0) == letter);
+            let privilege = known.map_or("TEMPORARY", |it| it.1);
             found.push(Ok(vec![
                 role(&grantor),
                 role(&grantee),
