@@ -10,55 +10,57 @@ use super::{Callee, FunctionTable, Procedure, ScalarFunction};
 use crate::PgType;
 
 /// This crate's function tables. A crate that adds functions builds its [`Functions`] from these and its own tables.
-pub static TABLES: &[&FunctionTable] = &[
-    &super::boolean::TABLE,
-    &super::compare::TABLE,
-    &super::integers::TABLE,
-    &super::floats::TABLE,
-    &super::numerics::TABLE,
-    &super::strings::TABLE,
-    &super::string_casts::TABLE,
-    &super::string_any::TABLE,
-    &super::bytes::TABLE,
-    &super::hashes::TABLE,
-    &super::like::TABLE,
-    &super::regexp::TABLE,
-    &super::datetime::arithmetic::TABLE,
-    &super::datetime::convert::TABLE,
-    &super::datetime::make::TABLE,
-    &super::datetime::part::TABLE,
-    &super::datetime::trunc::TABLE,
-    &super::datetime::zone::TABLE,
-    &super::to_char::DATES,
-    &super::to_char::MOMENTS,
-    &super::to_char::NUMBERS,
-    &super::arrays::build::TABLE,
-    &super::arrays::search::TABLE,
-    &super::arrays::shape::TABLE,
-    &super::arrays::strings::TABLE,
-    &super::json::access::TABLE,
-    &super::json::build::TABLE,
-    &super::json::modify::TABLE,
-    &super::json::contain::TABLE,
-    &super::json::expand::TABLE,
-    &super::json::path::TABLE,
-    &super::json::path::OPERATORS,
-    &super::json::record::TABLE,
-    &super::sets::elements::TABLE,
-    &super::sets::series::TABLE,
-    &super::aggregates::SUMS,
-    &super::aggregates::MIN_MAX,
-    &super::aggregates::LOGIC,
-    &super::aggregates::COLLECTIONS,
-    &super::aggregates::VARIANCES,
-    &super::aggregates::REGRESSIONS,
-    &super::aggregates::ORDERED,
-    &super::network::TABLE,
-    &super::lsn::TABLE,
-    &super::system::TABLE,
-    &super::unistr::TABLE,
-    &super::windows::TABLE,
-];
+pub static TABLES: LazyLock<Vec<&FunctionTable>> = LazyLock::new(|| {
+    vec![
+        &super::boolean::TABLE,
+        &*super::compare::TABLE,
+        &super::integers::TABLE,
+        &super::floats::TABLE,
+        &super::numerics::TABLE,
+        &super::strings::TABLE,
+        &super::string_casts::TABLE,
+        &super::string_any::TABLE,
+        &super::bytes::TABLE,
+        &super::hashes::TABLE,
+        &super::like::TABLE,
+        &super::regexp::TABLE,
+        &super::datetime::arithmetic::TABLE,
+        &super::datetime::convert::TABLE,
+        &super::datetime::make::TABLE,
+        &super::datetime::part::TABLE,
+        &super::datetime::trunc::TABLE,
+        &super::datetime::zone::TABLE,
+        &super::to_char::DATES,
+        &super::to_char::MOMENTS,
+        &super::to_char::NUMBERS,
+        &super::arrays::build::TABLE,
+        &super::arrays::search::TABLE,
+        &super::arrays::shape::TABLE,
+        &super::arrays::strings::TABLE,
+        &super::json::access::TABLE,
+        &super::json::build::TABLE,
+        &super::json::modify::TABLE,
+        &super::json::contain::TABLE,
+        &super::json::expand::TABLE,
+        &super::json::path::TABLE,
+        &super::json::path::OPERATORS,
+        &super::json::record::TABLE,
+        &super::sets::elements::TABLE,
+        &super::sets::series::TABLE,
+        &super::aggregates::SUMS,
+        &super::aggregates::MIN_MAX,
+        &super::aggregates::LOGIC,
+        &super::aggregates::COLLECTIONS,
+        &super::aggregates::VARIANCES,
+        &super::aggregates::REGRESSIONS,
+        &super::aggregates::ORDERED,
+        &super::network::TABLE,
+        &super::lsn::TABLE,
+        &super::system::TABLE,
+        &super::unistr::TABLE,
+        &super::windows::TABLE,
+    ]
+});
 
 /// A function and its schema.
 #[derive(Clone, Copy, Debug)]
@@ -168,7 +170,7 @@ static CONVENTIONS: LazyLock<OperatorsAndCasts> = LazyLock::new(|| {
 
 fn operators_with(functions: &Functions) -> FxHashMap<&'static str, Vec<RegisteredOperator>> {
     let mut found: FxHashMap<&'static str, Vec<RegisteredOperator>> = FxHashMap::default();
-    for operator in operators::ROWS {
+    for &operator in &*operators::ROWS {
         if let Some(function) = functions.scalar(operator.function, &operator.arguments()) {
             found.entry(operator.name).or_default().push(RegisteredOperator { operator, function });
         }
@@ -178,7 +180,7 @@ fn operators_with(functions: &Functions) -> FxHashMap<&'static str, Vec<Register
 
 fn casts_with(functions: &Functions) -> FxHashMap<(PgType, PgType), RegisteredCast> {
     let mut found = FxHashMap::default();
-    for cast in casts::ROWS {
+    for cast in &*casts::ROWS {
         let function = match cast.method {
             casts::Method::Function(name) => match casts::function_arguments(cast)
                 .iter()
@@ -202,7 +204,7 @@ pub fn operators_named(name: &str) -> &'static [RegisteredOperator] {
 
 /// Returns all implemented operators, for `pg_operator`.
 pub fn operators() -> impl Iterator<Item = RegisteredOperator> {
-    operators::ROWS.iter().filter_map(|row| {
+    operators::ROWS.iter().filter_map(|&row| {
         operators_named(row.name).iter().find(|it| std::ptr::eq(it.operator, row)).copied()
     })
 }

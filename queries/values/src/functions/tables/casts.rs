@@ -1,5 +1,7 @@
 //! The rows of `pg_cast`: the declared casts and the contexts in which they apply. Other casts go through text.
 
+use std::sync::LazyLock;
+
 use self::Context::{Assignment, Explicit, Implicit};
 use self::Method::{Binary, Function, InOut};
 use crate::PgType::{self, *};
@@ -28,7 +30,7 @@ pub enum Method {
 }
 
 /// A row of `pg_cast`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Cast {
     /// The cast's OID.
     pub oid: u32,
@@ -65,8 +67,43 @@ pub(crate) fn function_arguments(cast: &Cast) -> Vec<Vec<PgType>> {
 }
 
 /// All rows, sorted by OID.
+pub static ROWS: LazyLock<Vec<Cast>> = LazyLock::new(|| {
+    let mut rows = OTHER_ROWS.to_vec();
+    rows.extend(REG_TYPES.into_iter().flat_map(|(ty, first_oid)| integer_casts(ty, first_oid)));
+    rows.sort_by_key(|row| row.oid);
+    rows
+});
+
+/// The `reg*` types, each with the first OID of its [`integer_casts`].
+const REG_TYPES: [(PgType, u32); 11] = [
+    (Regproc, 10042),
+    (Regprocedure, 10051),
+    (Regoper, 10058),
+    (Regoperator, 10067),
+    (Regclass, 10074),
+    (Regcollation, 10081),
+    (Regtype, 10088),
+    (Regconfig, 10095),
+    (Regdictionary, 10102),
+    (Regrole, 10111),
+    (Regnamespace, 10118),
+];
+
+/// Returns the casts between a `reg*` type and `oid` or the integer types.
+fn integer_casts(ty: PgType, first_oid: u32) -> [Cast; 7] {
+    [
+        cast(first_oid, Oid, ty, Implicit, Binary),
+        cast(first_oid + 1, ty, Oid, Implicit, Binary),
+        cast(first_oid + 2, Int8, ty, Implicit, Function("oid")),
+        cast(first_oid + 3, Int2, ty, Implicit, Function("int4")),
+        cast(first_oid + 4, Int4, ty, Implicit, Binary),
+        cast(first_oid + 5, ty, Int8, Assignment, Function("int8")),
+        cast(first_oid + 6, ty, Int4, Assignment, Binary),
+    ]
+}
+
 #[rustfmt::skip]
-pub static ROWS: &[Cast] = &[
+static OTHER_ROWS: &[Cast] = &[
     cast(10000, Int8, Int2, Assignment, Function("int2")),
     cast(10001, Int8, Int4, Assignment, Function("int4")),
     cast(10002, Int8, Float4, Implicit, Function("float4")),
@@ -105,89 +142,12 @@ pub static ROWS: &[Cast] = &[
     cast(10039, Int4, Oid, Implicit, Binary),
     cast(10040, Oid, Int8, Assignment, Function("int8")),
     cast(10041, Oid, Int4, Assignment, Binary),
-    cast(10042, Oid, Regproc, Implicit, Binary),
-    cast(10043, Regproc, Oid, Implicit, Binary),
-    cast(10044, Int8, Regproc, Implicit, Function("oid")),
-    cast(10045, Int2, Regproc, Implicit, Function("int4")),
-    cast(10046, Int4, Regproc, Implicit, Binary),
-    cast(10047, Regproc, Int8, Assignment, Function("int8")),
-    cast(10048, Regproc, Int4, Assignment, Binary),
     cast(10049, Regproc, Regprocedure, Implicit, Binary),
     cast(10050, Regprocedure, Regproc, Implicit, Binary),
-    cast(10051, Oid, Regprocedure, Implicit, Binary),
-    cast(10052, Regprocedure, Oid, Implicit, Binary),
-    cast(10053, Int8, Regprocedure, Implicit, Function("oid")),
-    cast(10054, Int2, Regprocedure, Implicit, Function("int4")),
-    cast(10055, Int4, Regprocedure, Implicit, Binary),
-    cast(10056, Regprocedure, Int8, Assignment, Function("int8")),
-    cast(10057, Regprocedure, Int4, Assignment, Binary),
-    cast(10058, Oid, Regoper, Implicit, Binary),
-    cast(10059, Regoper, Oid, Implicit, Binary),
-    cast(10060, Int8, Regoper, Implicit, Function("oid")),
-    cast(10061, Int2, Regoper, Implicit, Function("int4")),
-    cast(10062, Int4, Regoper, Implicit, Binary),
-    cast(10063, Regoper, Int8, Assignment, Function("int8")),
-    cast(10064, Regoper, Int4, Assignment, Binary),
     cast(10065, Regoper, Regoperator, Implicit, Binary),
     cast(10066, Regoperator, Regoper, Implicit, Binary),
-    cast(10067, Oid, Regoperator, Implicit, Binary),
-    cast(10068, Regoperator, Oid, Implicit, Binary),
-    cast(10069, Int8, Regoperator, Implicit, Function("oid")),
-    cast(10070, Int2, Regoperator, Implicit, Function("int4")),
-    cast(10071, Int4, Regoperator, Implicit, Binary),
-    cast(10072, Regoperator, Int8, Assignment, Function("int8")),
-    cast(10073, Regoperator, Int4, Assignment, Binary),
-    cast(10074, Oid, Regclass, Implicit, Binary),
-    cast(10075, Regclass, Oid, Implicit, Binary),
-    cast(10076, Int8, Regclass, Implicit, Function("oid")),
-    cast(10077, Int2, Regclass, Implicit, Function("int4")),
-    cast(10078, Int4, Regclass, Implicit, Binary),
-    cast(10079, Regclass, Int8, Assignment, Function("int8")),
-    cast(10080, Regclass, Int4, Assignment, Binary),
-    cast(10081, Oid, Regcollation, Implicit, Binary),
-    cast(10082, Regcollation, Oid, Implicit, Binary),
-    cast(10083, Int8, Regcollation, Implicit, Function("oid")),
-    cast(10084, Int2, Regcollation, Implicit, Function("int4")),
-    cast(10085, Int4, Regcollation, Implicit, Binary),
-    cast(10086, Regcollation, Int8, Assignment, Function("int8")),
-    cast(10087, Regcollation, Int4, Assignment, Binary),
-    cast(10088, Oid, Regtype, Implicit, Binary),
-    cast(10089, Regtype, Oid, Implicit, Binary),
-    cast(10090, Int8, Regtype, Implicit, Function("oid")),
-    cast(10091, Int2, Regtype, Implicit, Function("int4")),
-    cast(10092, Int4, Regtype, Implicit, Binary),
-    cast(10093, Regtype, Int8, Assignment, Function("int8")),
-    cast(10094, Regtype, Int4, Assignment, Binary),
-    cast(10095, Oid, Regconfig, Implicit, Binary),
-    cast(10096, Regconfig, Oid, Implicit, Binary),
-    cast(10097, Int8, Regconfig, Implicit, Function("oid")),
-    cast(10098, Int2, Regconfig, Implicit, Function("int4")),
-    cast(10099, Int4, Regconfig, Implicit, Binary),
-    cast(10100, Regconfig, Int8, Assignment, Function("int8")),
-    cast(10101, Regconfig, Int4, Assignment, Binary),
-    cast(10102, Oid, Regdictionary, Implicit, Binary),
-    cast(10103, Regdictionary, Oid, Implicit, Binary),
-    cast(10104, Int8, Regdictionary, Implicit, Function("oid")),
-    cast(10105, Int2, Regdictionary, Implicit, Function("int4")),
-    cast(10106, Int4, Regdictionary, Implicit, Binary),
-    cast(10107, Regdictionary, Int8, Assignment, Function("int8")),
-    cast(10108, Regdictionary, Int4, Assignment, Binary),
     cast(10109, Text, Regclass, Implicit, Function("regclass")),
     cast(10110, Varchar, Regclass, Implicit, Function("regclass")),
-    cast(10111, Oid, Regrole, Implicit, Binary),
-    cast(10112, Regrole, Oid, Implicit, Binary),
-    cast(10113, Int8, Regrole, Implicit, Function("oid")),
-    cast(10114, Int2, Regrole, Implicit, Function("int4")),
-    cast(10115, Int4, Regrole, Implicit, Binary),
-    cast(10116, Regrole, Int8, Assignment, Function("int8")),
-    cast(10117, Regrole, Int4, Assignment, Binary),
-    cast(10118, Oid, Regnamespace, Implicit, Binary),
-    cast(10119, Regnamespace, Oid, Implicit, Binary),
-    cast(10120, Int8, Regnamespace, Implicit, Function("oid")),
-    cast(10121, Int2, Regnamespace, Implicit, Function("int4")),
-    cast(10122, Int4, Regnamespace, Implicit, Binary),
-    cast(10123, Regnamespace, Int8, Assignment, Function("int8")),
-    cast(10124, Regnamespace, Int4, Assignment, Binary),
     cast(10125, Text, Bpchar, Implicit, Binary),
     cast(10126, Text, Varchar, Implicit, Binary),
     cast(10127, Bpchar, Text, Implicit, Function("text")),
