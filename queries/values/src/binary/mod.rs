@@ -11,6 +11,8 @@ pub mod recode;
 use super::text::{bytes, tid_lsn};
 use super::{Datum, Interval, PgType, json, jsonpath, network};
 use crate::context::Meter;
+use crate::datetime::arithmetic::{is_finite, is_finite_date};
+use crate::datetime::{DATE_RANGE, TIMESTAMP_RANGE};
 use crate::error::{Result, SqlError, SqlState, bail, error};
 use reader::Reader;
 
@@ -102,19 +104,17 @@ fn read_value(ty: PgType, reader: &mut Reader<'_>, meter: &mut Meter<'_>) -> Res
 impl Datum {
     /// Returns the value, or an error if it is outside the range of its date or time type.
     fn in_range(self, ty: PgType) -> Result<Self> {
-        const DATE: std::ops::Range<i32> = -2_451_545..2_145_031_949;
-        const TIMESTAMP: std::ops::Range<i64> = -211_813_488_000_000_000..9_223_371_331_200_000_000;
         const TIME: std::ops::RangeInclusive<i64> = 0..=86_400_000_000;
         const ZONE: std::ops::RangeInclusive<i32> = -57_599..=57_599;
         let fits = match &self {
-            Self::Date(it) => DATE.contains(it) || *it == i32::MIN || *it == i32::MAX,
+            Self::Date(it) => DATE_RANGE.contains(&i64::from(*it)) || !is_finite_date(*it),
             Self::Time(it) => TIME.contains(it),
             Self::TimeTz(time, zone) if TIME.contains(time) && !ZONE.contains(zone) => {
                 bail!(INVALID_TIME_ZONE_DISPLACEMENT_VALUE, "time zone displacement out of range");
             }
             Self::TimeTz(time, _) => TIME.contains(time),
             Self::Timestamp(it) | Self::TimestampTz(it) => {
-                TIMESTAMP.contains(it) || *it == i64::MIN || *it == i64::MAX
+                TIMESTAMP_RANGE.contains(it) || !is_finite(*it)
             }
             _ => true,
         };

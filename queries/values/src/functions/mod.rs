@@ -54,7 +54,6 @@ pub use function::{
     Accumulator, AggregateFunction, CompareFn, FunctionTable, OperandOrder, Procedure,
     ScalarFunction, SetFunction, Volatility, WindowFunction, WindowKind,
 };
-#[allow(unused_imports)]
 pub(crate) use io::apply;
 pub use registry::Functions;
 pub use resolve::{

@@ -118,20 +118,8 @@ fn rank(value: &Jsonb) -> u8 {
 pub fn compare(left: &Jsonb, right: &Jsonb) -> Ordering {
     let scalar = |it: &Jsonb| !matches!(it, Jsonb::Array(_) | Jsonb::Object(_));
     match (left, right) {
-        (Jsonb::Array(items), other) if scalar(other) => {
-            if items.is_empty() {
-                Ordering::Less
-            } else {
-                Ordering::Greater
-            }
-        }
-        (other, Jsonb::Array(items)) if scalar(other) => {
-            if items.is_empty() {
-                Ordering::Greater
-            } else {
-                Ordering::Less
-            }
-        }
+        (Jsonb::Array(items), other) if items.is_empty() && scalar(other) => Ordering::Less,
+        (other, Jsonb::Array(items)) if items.is_empty() && scalar(other) => Ordering::Greater,
         _ => compare_inner(left, right),
     }
 }

@@ -124,6 +124,16 @@ impl Parser<'_, '_> {
         found
     }
 
+    fn expect_word(&mut self, word: &str) -> Result<()> {
+        if self.take_word(word) { Ok(()) } else { Err(self.unexpected()) }
+    }
+
+    fn expect_text(&mut self) -> Result<String> {
+        let Some(Token::Text(text)) = self.peek().cloned() else { return Err(self.unexpected()) };
+        self.at += 1;
+        Ok(text)
+    }
+
     /// Peeks at the next token and returns it if it is a binary operator.
     fn operator(&self) -> Option<Binary> {
         let Some(Token::Sign(sign)) = self.peek() else { return None };
@@ -207,9 +217,7 @@ impl Parser<'_, '_> {
 
     /// Parses the rest of a predicate after `starts`.
     fn starts_with(&mut self, left: Tree) -> Result<Tree> {
-        if !self.take_word("with") {
-            return Err(self.unexpected());
-        }
+        self.expect_word("with")?;
         let initial = match self.peek().cloned() {
             Some(Token::Text(text)) => Node::Text(text),
             Some(Token::Variable(name)) => Node::Variable(name),
@@ -221,18 +229,8 @@ impl Parser<'_, '_> {
 
     /// Parses the rest of a predicate after `like_regex`.
     fn like_regex(&mut self, left: Tree) -> Result<Tree> {
-        let Some(Token::Text(pattern)) = self.peek().cloned() else {
-            return Err(self.unexpected());
-        };
-        self.at += 1;
-        let mut flags = String::new();
-        if self.take_word("flag") {
-            let Some(Token::Text(text)) = self.peek().cloned() else {
-                return Err(self.unexpected());
-            };
-            self.at += 1;
-            flags = text;
-        }
+        let pattern = self.expect_text()?;
+        let flags = if self.take_word("flag") { self.expect_text()? } else { String::new() };
 
         self.meter.check()?;
         let options = options(&flags)?;
@@ -317,9 +315,7 @@ impl Parser<'_, '_> {
     /// Parses `is unknown` or the accessors after an operand, such as `.key`, `[0]`, `?(..)` and `.size()`.
     fn suffixes(&mut self, head: Tree) -> Result<Tree> {
         if is_predicate(&head.node) && self.take_word("is") {
-            if !self.take_word("unknown") {
-                return Err(self.unexpected());
-            }
+            self.expect_word("unknown")?;
             return head.wrap(Node::IsUnknown);
         }
 

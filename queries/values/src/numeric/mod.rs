@@ -204,16 +204,12 @@ pub fn hash(value: &Numeric, state: &mut impl std::hash::Hasher) {
 /// Parses a `numeric` from text.
 pub fn read(text: &str) -> Result<Numeric> {
     let word = trim(text);
-    let special = match word.to_ascii_lowercase().as_str() {
-        "nan" => Some(Numeric::NaN),
-        "inf" | "+inf" | "infinity" | "+infinity" => Some(Numeric::Infinity),
-        "-inf" | "-infinity" => Some(Numeric::NegativeInfinity),
-        _ => None,
-    };
-    if let Some(special) = special {
-        return Ok(special);
+    match word.to_ascii_lowercase().as_str() {
+        "nan" => Ok(Numeric::NaN),
+        "inf" | "+inf" | "infinity" | "+infinity" => Ok(Numeric::Infinity),
+        "-inf" | "-infinity" => Ok(Numeric::NegativeInfinity),
+        _ => parse(word).ok_or_else(|| invalid_syntax(PgType::Numeric, text))?,
     }
-    parse(word).ok_or_else(|| invalid_syntax(PgType::Numeric, text))?
 }
 
 /// Parses a trimmed, finite number. Returns `None` on invalid syntax and an error on overflow.
@@ -224,30 +220,18 @@ fn parse(word: &str) -> Option<Result<Numeric>> {
         [b'+', ..] => (false, &word[1..]),
         _ => (false, word),
     };
-    let (mantissa, exponent) = match unsigned.find(['e', 'E']) {
-        Some(place) => (&unsigned[..place], Some(&unsigned[place + 1..])),
-        None => (unsigned, None),
-    };
+    let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
     let digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
     if whole.len() + fraction.len() == 0 || !digits(whole) || !digits(fraction) {
         return None;
     }
-    let exponent: i64 = match exponent {
-        None => 0,
-        Some(text) => {
-            let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
-            if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-                return None;
-            }
-            text.parse::<i64>().unwrap_or(if text.starts_with('-') {
-                i64::MIN / 2
-            } else {
-                i64::MAX / 2
-            })
-        }
-    };
-    Some(assemble(negative, whole, fraction, exponent))
+    let magnitude = exponent.strip_prefix(['-', '+']).unwrap_or(exponent);
+    if magnitude.is_empty() || !digits(magnitude) {
+        return None;
+    }
+    let Ok(exponent) = exponent.parse::<i32>() else { return Some(Err(overflow())) };
+    Some(assemble(negative, whole, fraction, exponent.into()))
 }
 
 fn assemble(negative: bool, whole: &str, fraction: &str, exponent: i64) -> Result<Numeric> {
@@ -260,15 +244,11 @@ fn assemble(negative: bool, whole: &str, fraction: &str, exponent: i64) -> Resul
     }
 
     let short = whole.len() + fraction.len() <= 18;
-    let joined = || -> BigInt {
-        let text = [whole, fraction].concat();
-        BigInt::parse_bytes(text.as_bytes(), 10).unwrap_or_default()
-    };
     let mut coefficient = if short {
         let digits = whole.bytes().chain(fraction.bytes());
         BigInt::from(digits.fold(0_i64, |value, digit| value * 10 + i64::from(digit - b'0')))
     } else {
-        joined()
+        BigInt::parse_bytes([whole, fraction].concat().as_bytes(), 10).unwrap_or_default()
     };
     if negative {
         coefficient = -coefficient;
