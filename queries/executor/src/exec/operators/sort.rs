@@ -73,7 +73,7 @@ impl Sorter {
         let Some(mut runs) = self.runs.take() else {
             return Ok(Sorted::Memory { rows: self.buffer.sorted(order)?, next: 0 });
         };
-        runs.finish(order, env)?;
+        runs.finish(env)?;
         Ok(Sorted::Disk(runs))
     }
 

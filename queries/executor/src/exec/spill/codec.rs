@@ -1,7 +1,7 @@
 //! The binary encoding of values in spill files. Only the writing process reads these files, so the format can change
 //! freely.
 
-use std::io::{ErrorKind, Read};
+use std::io::Read;
 use std::sync::Arc;
 
 use num_bigint::BigInt;
@@ -13,7 +13,7 @@ use uuid::Uuid;
 use crate::exec::spill::failed;
 
 /// Appends the encoding of a value to `out`.
-pub(super) fn write(value: &Datum, out: &mut Vec<u8>) -> Result<()> {
+pub(super) fn write(value: &Datum, out: &mut Vec<u8>) {
     match value {
         Datum::Null => out.push(0),
         Datum::Bool(value) => out.extend([1, u8::from(*value)]),
@@ -50,17 +50,16 @@ pub(super) fn write(value: &Datum, out: &mut Vec<u8>) -> Result<()> {
             value.write(&mut text);
             counted(20, &text, out);
         }
-        Datum::Array(value) => array(value, out)?,
+        Datum::Array(value) => array(value, out),
         Datum::Record(fields) => {
             out.push(22);
             length(fields.len(), out);
             for (ty, value) in fields.iter() {
                 out.extend(ty.oid().to_le_bytes());
-                write(value, out)?;
+                write(value, out);
             }
         }
     }
-    Ok(())
 }
 
 fn fixed(tag: u8, bytes: &[u8], out: &mut Vec<u8>) {
@@ -93,7 +92,7 @@ fn numeric(value: &Numeric, out: &mut Vec<u8>) {
     }
 }
 
-fn array(value: &ArrayValue, out: &mut Vec<u8>) -> Result<()> {
+fn array(value: &ArrayValue, out: &mut Vec<u8>) {
     out.push(21);
     out.extend(value.element.oid().to_le_bytes());
     length(value.dimensions.len(), out);
@@ -102,25 +101,23 @@ fn array(value: &ArrayValue, out: &mut Vec<u8>) -> Result<()> {
         out.extend(lower.to_le_bytes());
     }
     length(value.elements.len(), out);
-    value.elements.iter().try_for_each(|element| write(element, out))
+    value.elements.iter().for_each(|element| write(element, out));
 }
 
-/// Decodes the next value, or returns `None` at the end of the file.
-pub(super) fn read(input: &mut impl Read) -> Result<Option<Datum>> {
-    let mut tag = [0];
-    match input.read_exact(&mut tag) {
-        Ok(()) => {}
-        Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(None),
-        Err(error) => return Err(failed(&error)),
+/// Decodes `count` values, and appends them to `out`.
+pub(super) fn read(input: &mut impl Read, count: usize, out: &mut Vec<Datum>) -> Result<()> {
+    let mut reader = Reader { input };
+    for _ in 0..count {
+        out.push(reader.next()?);
     }
-    value(tag[0], &mut Reader { input: &mut *input }).map(Some)
+    Ok(())
 }
 
-struct Reader<'a> {
-    input: &'a mut dyn Read,
+struct Reader<'a, R> {
+    input: &'a mut R,
 }
 
-impl Reader<'_> {
+impl<R: Read> Reader<'_, R> {
     fn take<const N: usize>(&mut self) -> Result<[u8; N]> {
         let mut bytes = [0; N];
         self.input.read_exact(&mut bytes).map_err(|error| failed(&error))?;
@@ -151,7 +148,7 @@ impl Reader<'_> {
     }
 }
 
-fn value(tag: u8, from: &mut Reader<'_>) -> Result<Datum> {
+fn value(tag: u8, from: &mut Reader<'_, impl Read>) -> Result<Datum> {
     Ok(match tag {
         0 => Datum::Null,
         1 => Datum::Bool(from.take::<1>()? != [0]),
@@ -188,7 +185,7 @@ fn value(tag: u8, from: &mut Reader<'_>) -> Result<Datum> {
     })
 }
 
-fn read_numeric(from: &mut Reader<'_>) -> Result<Numeric> {
+fn read_numeric(from: &mut Reader<'_, impl Read>) -> Result<Numeric> {
     Ok(match from.take::<1>()?[0] {
         0 => Numeric::NaN,
         1 => Numeric::Infinity,
@@ -200,7 +197,7 @@ fn read_numeric(from: &mut Reader<'_>) -> Result<Numeric> {
     })
 }
 
-fn read_array(from: &mut Reader<'_>) -> Result<ArrayValue> {
+fn read_array(from: &mut Reader<'_, impl Read>) -> Result<ArrayValue> {
     let element = from.ty()?;
     let count = from.length()?;
     let dimensions = (0..count).map(|_| Ok((from.length()?, i32::from_le_bytes(from.take()?))));

@@ -7,10 +7,9 @@ mod codec;
 mod rows;
 
 use std::fs::File;
-use std::io::{BufReader, BufWriter, Seek, SeekFrom, Write};
 
 use rotabase_projection::column::index;
-use rotabase_projection::memory::{DiskShare, SPILLING_BYTES_MIN};
+use rotabase_projection::memory::SPILLING_BYTES_MIN;
 use rotabase_projection::memory_pool::PoolShare;
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlError};
@@ -28,28 +27,25 @@ const BUFFER_BYTES: usize = 256 << 10;
 
 /// The sorted runs of an external sort, one temporary file each.
 pub(crate) struct Runs {
-    share: DiskShare,
     /// The memory of the runs' buffers.
     buffers: PoolShare,
     width: usize,
-    written: Vec<File>,
-    reading: Vec<Run>,
+    runs: Vec<Run>,
 }
 
-/// A run being merged, with its next row and that row's sort key.
+/// A sorted file. Each row starts with its sort key.
 struct Run {
-    input: BufReader<File>,
-    key: Vec<Datum>,
+    input: RowReader,
+    /// The next row, once the merge has started.
     row: Vec<Datum>,
-    ended: bool,
+    has_row: bool,
 }
 
 impl Runs {
     /// Creates an empty set of runs for rows of `width` columns.
     pub(crate) fn new(width: usize, env: &Env<'_>) -> Self {
-        let share = env.statement.disk_share();
         let buffers = PoolShare::new(&env.statement.context.resources.memory_pool);
-        Self { share, buffers, width, written: Vec::new(), reading: Vec::new() }
+        Self { buffers, width, runs: Vec::new() }
     }
 
     /// Writes the rows of `buffer` in the order `rows` as a new run, and clears the buffer.
@@ -60,37 +56,25 @@ impl Runs {
         order: &RowOrder,
         env: &Env<'_>,
     ) -> Result<()> {
-        let mut output = BufWriter::with_capacity(BUFFER_BYTES, temporary_file(env)?);
-        let mut bytes = Vec::new();
-        for (number, row) in rows.iter().enumerate() {
+        let mut file = RowFile::with_buffer(BUFFER_BYTES, env)?;
+        let keys = order.directions().len();
+        for (number, row) in rows.iter().copied().map(index).enumerate() {
             if number % crate::exec::BATCH_ROWS == 0 {
                 env.check()?;
             }
-            bytes.clear();
-            for key in 0..order.directions().len() {
-                codec::write(buffer.key(order, index(*row), key), &mut bytes)?;
-            }
-            for value in buffer.row(index(*row)) {
-                codec::write(value, &mut bytes)?;
-            }
-            self.share.grow(bytes.len())?;
-            output.write_all(&bytes).map_err(|error| failed(&error))?;
+            file.push((0..keys).map(|key| buffer.key(order, row, key)).chain(buffer.row(row)))?;
         }
-        let file = output.into_inner().map_err(|error| failed(error.error()))?;
-        self.written.push(file);
+        let input = file.into_reader(keys + self.width)?;
+        self.runs.push(Run { input, row: Vec::new(), has_row: false });
         buffer.clear();
         self.buffers.grow(BUFFER_BYTES)
     }
 
-    /// Rewinds all runs and starts merging them.
-    pub(crate) fn finish(&mut self, order: &RowOrder, env: &Env<'_>) -> Result<()> {
-        for mut file in std::mem::take(&mut self.written) {
+    /// Starts merging the runs.
+    pub(crate) fn finish(&mut self, env: &Env<'_>) -> Result<()> {
+        for run in &mut self.runs {
             env.check()?;
-            file.seek(SeekFrom::Start(0)).map_err(|error| failed(&error))?;
-            let input = BufReader::with_capacity(BUFFER_BYTES, file);
-            let mut run = Run { input, key: Vec::new(), row: Vec::new(), ended: false };
-            run.advance(order.directions().len(), self.width)?;
-            self.reading.push(run);
+            run.has_row = run.input.next_row(&mut run.row)?;
         }
         Ok(())
     }
@@ -98,30 +82,13 @@ impl Runs {
     /// Appends the next row in sort order to `out`. Returns `false` at the end.
     pub(crate) fn next_row(&mut self, order: &RowOrder, out: &mut Vec<Datum>) -> Result<bool> {
         // On a tie, `min_by` picks the earlier run, which keeps the sort stable.
-        let next = self.reading.iter_mut().filter(|run| !run.ended);
-        let Some(run) =
-            next.min_by(|left, right| compare_rows(order.directions(), &left.key, &right.key))
-        else {
-            return Ok(false);
-        };
-        out.append(&mut run.row);
-        run.advance(order.directions().len(), self.width)?;
+        let runs = self.runs.iter_mut().filter(|run| run.has_row);
+        let next = runs.min_by(|a, b| compare_rows(order.directions(), &a.row, &b.row));
+        let Some(run) = next else { return Ok(false) };
+        out.extend(run.row.drain(order.directions().len()..));
+        run.row.clear();
+        run.has_row = run.input.next_row(&mut run.row)?;
         Ok(true)
-    }
-}
-
-impl Run {
-    fn advance(&mut self, keys: usize, width: usize) -> Result<()> {
-        self.key.clear();
-        self.row.clear();
-        for place in 0..keys + width {
-            let Some(value) = codec::read(&mut self.input)? else {
-                self.ended = true;
-                return Ok(());
-            };
-            if place < keys { self.key.push(value) } else { self.row.push(value) }
-        }
-        Ok(())
     }
 }
 

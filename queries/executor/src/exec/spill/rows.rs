@@ -46,15 +46,20 @@ pub(crate) struct RowReader {
 impl RowFile {
     /// Creates an empty temporary file.
     pub(crate) fn create(env: &Env<'_>) -> Result<Self> {
-        let output = BufWriter::with_capacity(BUFFER_BYTES, temporary_file(env)?);
+        Self::with_buffer(BUFFER_BYTES, env)
+    }
+
+    /// Like [`RowFile::create`], with an I/O buffer of the given size for writing and then for reading.
+    pub(super) fn with_buffer(bytes: usize, env: &Env<'_>) -> Result<Self> {
+        let output = BufWriter::with_capacity(bytes, temporary_file(env)?);
         Ok(Self { output, bytes: Vec::new(), rows: 0, share: env.statement.disk_share() })
     }
 
     /// Appends a row.
-    pub(crate) fn push(&mut self, row: &[Datum]) -> Result<()> {
+    pub(crate) fn push<'r>(&mut self, row: impl IntoIterator<Item = &'r Datum>) -> Result<()> {
         self.bytes.clear();
         for value in row {
-            codec::write(value, &mut self.bytes)?;
+            codec::write(value, &mut self.bytes);
         }
         self.share.grow(self.bytes.len())?;
         self.rows += 1;
@@ -63,9 +68,10 @@ impl RowFile {
 
     /// Flushes the file and returns a reader positioned at its start.
     pub(crate) fn into_reader(self, width: usize) -> Result<RowReader> {
+        let buffer_bytes = self.output.capacity();
         let mut file = self.output.into_inner().map_err(|error| failed(error.error()))?;
         file.seek(SeekFrom::Start(0)).map_err(|error| failed(&error))?;
-        let input = BufReader::with_capacity(BUFFER_BYTES, file);
+        let input = BufReader::with_capacity(buffer_bytes, file);
         Ok(RowReader { input, rows: self.rows, width, _share: self.share })
     }
 }
@@ -76,16 +82,20 @@ impl RowReader {
         env.check()?;
         let (mut rows, mut bytes) = (0, 0);
         let mut values = Vec::new();
-        while self.rows > 0 && rows < BATCH_ROWS && bytes < BATCH_BYTES_MAX {
-            for _ in 0..self.width {
-                let value = codec::read(&mut self.input)?.unwrap_or_default();
-                bytes += heap_bytes(&value);
-                values.push(value);
-            }
+        while rows < BATCH_ROWS && bytes < BATCH_BYTES_MAX && self.next_row(&mut values)? {
+            bytes += values[rows * self.width..].iter().map(heap_bytes).sum::<usize>();
             rows += 1;
-            self.rows -= 1;
         }
         Ok((rows > 0).then_some(Batch { width: self.width, rows, values }))
+    }
+
+    /// Appends the next row to `out`. Returns `false` at the end of the file.
+    pub(super) fn next_row(&mut self, out: &mut Vec<Datum>) -> Result<bool> {
+        if self.rows == 0 {
+            return Ok(false);
+        }
+        self.rows -= 1;
+        codec::read(&mut self.input, self.width, out).map(|()| true)
     }
 }
 
@@ -199,7 +209,7 @@ impl Stored {
     fn push(&mut self, batch: &Batch) -> Result<()> {
         let mut bytes = Vec::new();
         for value in &batch.values {
-            codec::write(value, &mut bytes)?;
+            codec::write(value, &mut bytes);
         }
         self.share.grow(bytes.len())?;
         self.file.seek(SeekFrom::Start(self.end)).map_err(|error| failed(&error))?;
@@ -214,9 +224,7 @@ impl Stored {
         self.file.seek(SeekFrom::Start(start)).map_err(|error| failed(&error))?;
         let mut input = BufReader::with_capacity(BUFFER_BYTES, &self.file);
         let mut values = Vec::with_capacity(rows * width);
-        for _ in 0..rows * width {
-            values.push(codec::read(&mut input)?.unwrap_or_default());
-        }
+        codec::read(&mut input, rows * width, &mut values)?;
         Ok(Some(Batch { width, rows, values }))
     }
 }
