@@ -40,13 +40,9 @@ impl Cursor {
     /// Returns whether a plan may be passed to [`Cursor::run_briefly`]: it is shallow, has no side effects, and reads
     /// only [stored relations](crate::relation::Relation::is_stored).
     pub fn can_run_briefly(plan: &Plan) -> bool {
-        let mut is_stored = true;
-        walk::each_plan(plan, &mut |plan| {
-            if let PlanNode::Scan { relation, .. } = &plan.node {
-                is_stored &= relation.is_stored();
-            }
-        });
-        is_stored
+        let is_computed =
+            |it: &PlanNode| matches!(it, PlanNode::Scan { relation, .. } if !relation.is_stored());
+        !walk::any_node(plan, is_computed)
             && references::is_repeatable_plan(plan)
             && !size::is_deeper_than(plan, BRIEF_DEPTH_MAX)
     }
@@ -67,16 +63,8 @@ impl Cursor {
         result.filter(|_| !statement.worker.is_exceeded())
     }
 
-    /// Like [`Cursor::open`], but records each operator's rows, loops and time for `EXPLAIN ANALYZE`.
-    pub(crate) fn open_analyzed(
-        plan: Arc<Plan>,
-        context: ExecContext,
-        analysis: &mut Analysis,
-    ) -> Result<Self> {
-        Self::open_with(plan, ExecState::new(context), Some(analysis))
-    }
-
-    fn open_with(
+    /// Builds the operators. With `analysis`, they record their rows, loops and time for `EXPLAIN ANALYZE`.
+    pub(super) fn open_with(
         plan: Arc<Plan>,
         statement: Arc<ExecState>,
         analysis: Option<&mut Analysis>,

@@ -8,7 +8,7 @@ use crate::plan::{Expr, Plan, PlanNode, ScanAccess};
 use rotabase_values::float_casts::from_count;
 
 /// The estimated cost and output size of a plan node.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Estimate {
     /// The cost before the first row is returned.
     pub(super) startup: f64,
@@ -51,8 +51,7 @@ fn width(plan: &Plan) -> u32 {
 
 /// Returns the startup cost and total cost of a node.
 fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
-    let none = Estimate { startup: 0.0, total: 0.0, rows: 0.0, width: 0 };
-    let first = inputs.first().copied().unwrap_or(none);
+    let [first, second] = [0, 1].map(|at| inputs.get(at).copied().unwrap_or_default());
     match &plan.node {
         PlanNode::Scan { relation, access, filter, .. } => {
             let filters = conditions(filter.as_ref());
@@ -83,10 +82,7 @@ fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
             let filters = conditions(Some(predicate));
             (first.startup, first.total + first.rows * filters * OPERATOR)
         }
-        PlanNode::Join { on, lateral, .. } => {
-            let second = inputs.get(1).copied().unwrap_or(none);
-            join(first, second, rows, on.as_ref(), *lateral)
-        }
+        PlanNode::Join { on, lateral, .. } => join(first, second, rows, on.as_ref(), *lateral),
         PlanNode::Aggregate { .. } | PlanNode::Distinct { .. } => {
             let start = first.total + first.rows * OPERATOR;
             (start, start + rows * ROW)
@@ -110,14 +106,13 @@ fn costs(plan: &Plan, rows: f64, inputs: &[Estimate]) -> (f64, f64) {
             }
         }
         PlanNode::With { .. } => {
-            let body = inputs.last().copied().unwrap_or(none);
+            let body = inputs.last().copied().unwrap_or_default();
             let before: f64 = inputs.iter().rev().skip(1).map(|input| input.total).sum();
             (body.startup + before, body.total + before)
         }
         PlanNode::CteScan { .. } => (0.0, rows * 2.0 * ROW),
         PlanNode::RecursiveUnion { .. } => {
-            let step = inputs.get(1).copied().unwrap_or(none);
-            (first.startup, first.total + RECURSION_ROUNDS * step.total + rows * ROW)
+            (first.startup, first.total + RECURSION_ROUNDS * second.total + rows * ROW)
         }
         PlanNode::FunctionScan { .. } => (0.0, rows * ROW),
     }

@@ -75,7 +75,13 @@ pub(super) fn expression(expr: &Expr, names: &Names<'_>) -> String {
             format!("{}({})", if *greatest { "GREATEST" } else { "LEAST" }, list(inputs))
         }
         Expr::Array { elements, .. } => format!("ARRAY[{}]", list(elements)),
-        Expr::Subscript { .. } | Expr::Slice { .. } => subscripted(expr, names),
+        Expr::Subscript { array, indexes, .. } => {
+            indexes.iter().fold(show(array), |text, index| format!("{text}[{}]", show(index)))
+        }
+        Expr::Slice { array, bounds, .. } => bounds.iter().fold(show(array), |text, range| {
+            let [lower, upper] = [&range.0, &range.1].map(|it| it.as_ref().map_or_default(show));
+            format!("{text}[{lower}:{upper}]")
+        }),
         Expr::Row(fields) => format!("ROW({})", list(fields)),
         Expr::Field { record, field, .. } => format!("({}).f{}", show(record), field + 1),
         Expr::Quantified { left, operator, array, all } => {
@@ -128,26 +134,6 @@ pub(super) fn window_call(call: &WindowCall, names: &Names<'_>) -> String {
 /// Renders a call of a set-returning function.
 pub(super) fn set_call(call: &SetCall, names: &Names<'_>) -> String {
     format!("{}({})", call.function.name, expressions(&call.arguments, names))
-}
-
-fn subscripted(expr: &Expr, names: &Names<'_>) -> String {
-    let show = |expr: &Expr| expression(expr, names);
-    match expr {
-        Expr::Subscript { array, indexes, .. } => {
-            let indexes: Vec<String> =
-                indexes.iter().map(|index| format!("[{}]", show(index))).collect();
-            format!("{}{}", show(array), indexes.concat())
-        }
-        Expr::Slice { array, bounds, .. } => {
-            let bound = |bound: &Option<Expr>| bound.as_ref().map_or_default(show);
-            let bounds: Vec<String> = bounds
-                .iter()
-                .map(|(lower, upper)| format!("[{}:{}]", bound(lower), bound(upper)))
-                .collect();
-            format!("{}{}", show(array), bounds.concat())
-        }
-        other => show(other),
-    }
 }
 
 fn subquery_kind(kind: &SubqueryKind, names: &Names<'_>) -> String {

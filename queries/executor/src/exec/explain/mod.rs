@@ -22,6 +22,7 @@ pub(crate) use analysis::{Analysis, Counters};
 use rotabase_values::error::Result;
 use tree::ExplainNode;
 
+use crate::exec::environment::ExecState;
 use crate::exec::{Cursor, ExecContext};
 use crate::plan::Plan;
 use crate::relation::RelationSchema;
@@ -77,7 +78,8 @@ impl Measured {
     /// Opens an instrumented cursor, and returns it with the statistics that it will update.
     pub fn open(plan: Arc<Plan>, context: ExecContext) -> Result<(Cursor, Self)> {
         let mut analysis = Analysis::default();
-        let cursor = Cursor::open_analyzed(Arc::clone(&plan), context, &mut analysis)?;
+        let statement = ExecState::new(context);
+        let cursor = Cursor::open_with(Arc::clone(&plan), statement, Some(&mut analysis))?;
         Ok((cursor, Self { plan, analysis }))
     }
 

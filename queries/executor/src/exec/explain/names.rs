@@ -9,7 +9,7 @@ use rotabase_values::Datum;
 
 use super::expression::{aggregate_call, expression, set_call, window_call};
 use crate::names::quote;
-use crate::plan::{Expr, Plan, PlanNode, ProjectSetItem, ScanAccess, walk};
+use crate::plan::{Expr, Plan, PlanNode, ProjectSetItem, ScanAccess, references, walk};
 
 /// The longest expression, in bytes, that is shown in place of the column that it computes. A longer one is shown as
 /// `column1` and so on; otherwise the text would double with each subquery that uses a column twice.
@@ -86,7 +86,7 @@ pub(super) struct NameContext<'a> {
 /// The display names of a row's columns, together with those of its outer rows.
 #[derive(Debug)]
 pub(super) struct Names<'a> {
-    columns: Vec<String>,
+    pub(super) columns: Vec<String>,
     around: NameContext<'a>,
 }
 
@@ -125,8 +125,8 @@ impl<'a> Names<'a> {
             PlanNode::Sort { input, .. }
             | PlanNode::Limit { input, .. }
             | PlanNode::Distinct { input, .. }
-            | PlanNode::With { body: input, .. } => return Self::of(input, around),
-            PlanNode::SetOperation { left: input, .. }
+            | PlanNode::With { body: input, .. }
+            | PlanNode::SetOperation { left: input, .. }
             | PlanNode::RecursiveUnion { start: input, .. } => return Self::of(input, around),
             PlanNode::Join { left, right, .. } => {
                 let mut names = Self::of(left, around).and(Self::of(right, around));
@@ -198,14 +198,6 @@ impl<'a> Names<'a> {
         self
     }
 
-    pub(super) fn columns(&self) -> &[String] {
-        &self.columns
-    }
-
-    pub(super) fn into_columns(self) -> Vec<String> {
-        self.columns
-    }
-
     /// Returns the display name of a column.
     pub(super) fn get(&self, column: usize) -> String {
         let name = self.columns.get(column).filter(|name| name.len() <= INLINED_BYTES_MAX);
@@ -237,10 +229,7 @@ fn absorbs_projection(plan: &Plan) -> bool {
 
 /// Returns whether an output column is a plain column reference or a constant, which needs no parentheses.
 fn is_plain(plan: &Plan, column: usize) -> bool {
-    let plain = |expr: Option<&Expr>| {
-        use Expr::{Column, Literal, Outer, Parameter};
-        matches!(expr, Some(Column(..) | Outer { .. } | Literal(..) | Parameter(..)))
-    };
+    let plain = |expr: Option<&Expr>| expr.is_some_and(references::is_leaf);
     match &plan.node {
         PlanNode::Filter { input, .. } => is_plain(input, column),
         PlanNode::Project { input, expressions } => match expressions.get(column) {

@@ -18,7 +18,7 @@ pub(super) enum PropertyValue {
 }
 
 /// The title, attributes and properties that `EXPLAIN` shows for a node.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct NodeDescription {
     /// The title in the text format, such as `Hash Left Join` or `Index Scan using legs_pkey on legs`.
     pub(super) title: String,
@@ -49,14 +49,7 @@ impl NodeDescription {
     }
 
     fn titled(title: String, node_type: &str) -> Self {
-        Self {
-            title,
-            node_type: node_type.to_owned(),
-            attributes: Vec::new(),
-            properties: Vec::new(),
-            joins: false,
-            appends: false,
-        }
+        Self { title, node_type: node_type.to_owned(), ..Self::default() }
     }
 
     fn with(mut self, attribute: &'static str, value: &str) -> Self {
@@ -110,13 +103,13 @@ pub(super) fn node(plan: &Plan, around: NameContext<'_>) -> NodeDescription {
         PlanNode::Sort { input, keys } => NodeDescription::plain("Sort")
             .with_list("Sort Key", sort_keys(keys, &Names::of(input, around))),
         PlanNode::Limit { .. } => NodeDescription::plain("Limit"),
-        PlanNode::Distinct { input, on: None } => hashed(Names::of(input, around).columns()),
+        PlanNode::Distinct { input, on: None } => hashed(Names::of(input, around).columns),
         PlanNode::Distinct { .. } => NodeDescription::plain("Unique"),
         PlanNode::SetOperation { kind: SetOperationKind::Union, all: true, .. } => {
             NodeDescription { appends: true, ..NodeDescription::plain("Append") }
         }
         PlanNode::SetOperation { kind: SetOperationKind::Union, left, .. } => {
-            NodeDescription { appends: true, ..hashed(Names::of(left, around).columns()) }
+            NodeDescription { appends: true, ..hashed(Names::of(left, around).columns) }
         }
         PlanNode::SetOperation { kind, all, .. } => {
             let kind = if *kind == SetOperationKind::Except { "Except" } else { "Intersect" };
@@ -154,10 +147,9 @@ fn function_scan(calls: &[SetCall], around: NameContext<'_>) -> NodeDescription 
     shape.with_property("Function Call", calls.join(", "))
 }
 
-fn hashed(keys: &[String]) -> NodeDescription {
-    NodeDescription { node_type: "Aggregate".to_owned(), ..NodeDescription::plain("HashAggregate") }
-        .with("Strategy", "Hashed")
-        .with_list("Group Key", keys.to_vec())
+fn hashed(keys: Vec<String>) -> NodeDescription {
+    let shape = NodeDescription::titled("HashAggregate".to_owned(), "Aggregate");
+    shape.with("Strategy", "Hashed").with_list("Group Key", keys)
 }
 
 fn scan(
@@ -204,15 +196,11 @@ fn without_index_condition(
     shape: &NodeDescription,
     names: &Names<'_>,
 ) -> Option<Expr> {
-    let condition =
-        shape.properties.iter().find_map(|(name, property_value)| match property_value {
-            PropertyValue::Text(property_value) if *name == INDEX_CONDITION => Some(property_value),
-            _ => None,
-        });
     let mut conjuncts = walk::conjuncts(filter.clone());
-    conjuncts.retain(|it| {
-        condition.is_none_or(|property_value| !property_value.contains(&expression(it, names)))
-    });
+    let condition = shape.properties.iter().find(|(name, _)| *name == INDEX_CONDITION);
+    if let Some((_, PropertyValue::Text(shown))) = condition {
+        conjuncts.retain(|it| !shown.contains(&expression(it, names)));
+    }
     walk::conjunction(conjuncts)
 }
 
@@ -325,8 +313,7 @@ fn aggregate(names: &Names<'_>, group: &[Expr], grouping_sets: &[Vec<usize>]) ->
         ("HashAggregate", "Hashed")
     };
     let mut shape =
-        NodeDescription { node_type: "Aggregate".to_owned(), ..NodeDescription::plain(title) }
-            .with("Strategy", strategy);
+        NodeDescription::titled(title.to_owned(), "Aggregate").with("Strategy", strategy);
     shape.properties.extend(grouping_sets.iter().map(|set| {
         let name =
             if grouping_sets.len() > 1 && !set.is_empty() { "Hash Key" } else { "Group Key" };

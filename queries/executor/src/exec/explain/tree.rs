@@ -7,7 +7,7 @@ use rotabase_values::datetime::TIMESTAMP_INFINITY;
 use rotabase_values::{Datum, PgType, text};
 
 use super::ExplainOptions;
-use super::analysis::{Analysis, Counters, milliseconds};
+use super::analysis::{Analysis, milliseconds};
 use super::cost::Estimate;
 use super::expression::expression;
 use super::names::{Aliases, NameContext, Names};
@@ -17,7 +17,7 @@ use crate::plan::{Plan, PlanNode, Subquery, SubqueryKind, references, walk};
 use crate::relation::Relation;
 
 /// A node of the `EXPLAIN` output, with its children.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct ExplainNode {
     pub(super) shape: NodeDescription,
     /// The heading of a child that is not a regular input, such as `SubPlan 1` or `CTE x`.
@@ -34,7 +34,7 @@ pub(super) struct ExplainNode {
 }
 
 /// The runtime statistics of a node.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Actual {
     pub(super) loops: u64,
     pub(super) rows: u64,
@@ -76,28 +76,13 @@ impl ExplainNode {
         let Some((command, table)) = &options.command else { return rows };
         Self {
             shape: NodeDescription::command(command, table, options.verbose),
-            label: None,
-            output: None,
             estimate: Estimate { rows: 0.0, width: 0, ..rows.estimate },
             actual: run.map(|(_, microseconds)| {
                 let all = milliseconds(microseconds);
                 Actual { loops: 1, rows: 0, milliseconds: options.timing.then_some((all, all)) }
             }),
-            removed: None,
             children: vec![rows],
-        }
-    }
-
-    /// A placeholder for a subtree that was skipped because the statement was cancelled.
-    fn cancelled() -> Self {
-        Self {
-            shape: NodeDescription::plain("Cancelled"),
-            label: None,
-            output: None,
-            estimate: Estimate { startup: 0.0, total: 0.0, rows: 0.0, width: 0 },
-            actual: None,
-            removed: None,
-            children: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -112,20 +97,13 @@ impl ExplainNode {
     }
 }
 
-impl Actual {
-    fn new(counters: Option<&Counters>, options: &ExplainOptions) -> Self {
-        let Some(counters) = counters else {
-            return Self { loops: 0, rows: 0, milliseconds: None };
-        };
-        let milliseconds = options.timing.then(|| counters.milliseconds_per_loop());
-        Self { loops: counters.loops(), rows: counters.rows_per_loop(), milliseconds }
-    }
-}
-
 impl Describer<'_> {
     fn describe(&mut self, plan: &Plan) -> ExplainNode {
         if self.is_cancelled() {
-            return ExplainNode::cancelled();
+            return ExplainNode {
+                shape: NodeDescription::plain("Cancelled"),
+                ..ExplainNode::default()
+            };
         }
         let mut described = match &plan.node {
             PlanNode::With { ctes, body } => self.with(plan, ctes, body),
@@ -144,9 +122,9 @@ impl Describer<'_> {
             return described;
         }
         if self.options.verbose {
-            described.output = Some(Names::computed(plan, self.around()).into_columns());
+            described.output = Some(Names::computed(plan, self.around()).columns);
         }
-        let row = Names::input_of(plan, self.around()).into_columns();
+        let row = Names::input_of(plan, self.around()).columns;
         walk::expressions(&plan.node, &mut |expr| {
             walk::visit_subqueries(expr, &mut |subquery| {
                 let child = self.subquery(subquery, &row);
@@ -170,9 +148,7 @@ impl Describer<'_> {
     fn own(&mut self, plan: &Plan) -> ExplainNode {
         let mut children = Vec::new();
         let lateral_row = match &plan.node {
-            PlanNode::Join { left, lateral: true, .. } => {
-                Names::of(left, self.around()).into_columns()
-            }
+            PlanNode::Join { left, lateral: true, .. } => Names::of(left, self.around()).columns,
             _ => Vec::new(),
         };
         walk::inputs(&plan.node, &mut |input, depth| {
@@ -195,15 +171,8 @@ impl Describer<'_> {
         {
             children.push(hash(hashed));
         }
-        ExplainNode {
-            shape,
-            label: None,
-            output: None,
-            estimate: Estimate::of(plan, &estimates),
-            actual: self.actual(plan),
-            removed: None,
-            children,
-        }
+        let (estimate, actual) = (Estimate::of(plan, &estimates), self.actual(plan));
+        ExplainNode { shape, estimate, actual, children, ..ExplainNode::default() }
     }
 
     /// Describes the filter or projection `plan` by merging it into the node of its `input`. That node gets the
@@ -270,8 +239,11 @@ impl Describer<'_> {
     }
 
     fn actual(&self, plan: &Plan) -> Option<Actual> {
-        let analysis = self.analysis?;
-        Some(Actual::new(analysis.find(plan), self.options))
+        Some(self.analysis?.find(plan).map_or_default(|counters| Actual {
+            loops: counters.loops(),
+            rows: counters.rows_per_loop(),
+            milliseconds: self.options.timing.then(|| counters.milliseconds_per_loop()),
+        }))
     }
 
     /// Describes how an executed scan has searched the packed copy of its table, if it has.
@@ -319,14 +291,13 @@ impl Describer<'_> {
 fn hash(input: ExplainNode) -> ExplainNode {
     ExplainNode {
         shape: NodeDescription::plain("Hash"),
-        label: None,
         output: input.output.clone(),
         estimate: Estimate { startup: input.estimate.total, ..input.estimate },
         actual: input.actual.map(|actual| Actual {
             milliseconds: actual.milliseconds.map(|(_, all)| (all, all)),
             ..actual
         }),
-        removed: None,
         children: vec![input],
+        ..ExplainNode::default()
     }
 }
