@@ -223,8 +223,8 @@ fn only_a_long_list_of_legs_becomes_one_scan() {
     let key = |leg| AccessPath::Index {
         index: 1,
         prefix: vec![Datum::Uuid(leg_id(leg).0)],
-        lower: Bound::Open,
-        upper: Bound::Open,
+        lower: Bound::Unbounded,
+        upper: Bound::Unbounded,
         backward: false,
     };
 

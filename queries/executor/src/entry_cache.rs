@@ -63,18 +63,9 @@ impl EntryCache {
         index: LogIndex,
         read: &dyn Fn() -> Result<Option<CommittedEntry>>,
     ) -> Result<Option<CommittedEntry>> {
-        self.0.as_ref().map_or_else(read, |entries| entries.lock().get(shard, index, read))
-    }
-}
-
-impl Entries {
-    fn get(
-        &mut self,
-        shard: ShardId,
-        index: LogIndex,
-        read: &dyn Fn() -> Result<Option<CommittedEntry>>,
-    ) -> Result<Option<CommittedEntry>> {
-        if let Some(kept) = self.kept.get(&(shard, index)) {
+        let Some(entries) = &self.0 else { return read() };
+        let entries = &mut *entries.lock();
+        if let Some(kept) = entries.kept.get(&(shard, index)) {
             return Ok(Some(kept.clone()));
         }
         let found = read()?;
@@ -87,15 +78,15 @@ impl Entries {
         let sample =
             (0..events.len()).step_by(step).map(|it| events.at(it).payload.len() + EVENT_BYTES);
         let bytes = sample.sum::<usize>() * step;
-        if self.memory.is_none() && self.bytes > UNBUDGETED_BYTES_MAX {
-            *self = Self::default();
+        if entries.memory.is_none() && entries.bytes > UNBUDGETED_BYTES_MAX {
+            *entries = Entries::default();
         }
-        if self.memory.as_mut().is_none_or(|memory| {
-            self.bytes + bytes <= memory.budget_bytes() / BUDGET_DIVISOR
+        if entries.memory.as_mut().is_none_or(|memory| {
+            entries.bytes + bytes <= memory.budget_bytes() / BUDGET_DIVISOR
                 && memory.try_grow_spillable(bytes)
         }) {
-            self.bytes += bytes;
-            self.kept.insert((shard, index), large.clone());
+            entries.bytes += bytes;
+            entries.kept.insert((shard, index), large.clone());
         }
         Ok(found)
     }

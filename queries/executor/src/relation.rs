@@ -211,15 +211,7 @@ impl RelationSchema {
 }
 
 /// One end of an index range.
-#[derive(Clone, Debug)]
-pub enum Bound {
-    /// No bound.
-    Open,
-    /// An inclusive bound.
-    Included(Datum),
-    /// An exclusive bound.
-    Excluded(Datum),
-}
+pub type Bound = std::ops::Bound<Datum>;
 
 /// The access path of a scan, with its key expressions already evaluated.
 #[derive(Clone, Debug)]
@@ -240,6 +232,14 @@ pub enum AccessPath {
         /// Whether to scan in descending order.
         backward: bool,
     },
+}
+
+impl AccessPath {
+    /// Selects the rows whose leading columns in `index` equal `prefix`, in ascending order.
+    pub fn with_prefix(index: usize, prefix: Vec<Datum>) -> Self {
+        let (lower, upper) = (Bound::Unbounded, Bound::Unbounded);
+        Self::Index { index, prefix, lower, upper, backward: false }
+    }
 }
 
 /// The condition of a scan.

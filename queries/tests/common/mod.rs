@@ -156,12 +156,12 @@ impl Relation for MemoryRelation {
             }
             if let Some(column) = index.columns.get(prefix.len()).copied() {
                 rows.retain(|row| match lower {
-                    Bound::Open => true,
+                    Bound::Unbounded => true,
                     Bound::Included(value) => order(column, row, value).is_ge(),
                     Bound::Excluded(value) => order(column, row, value).is_gt(),
                 });
                 rows.retain(|row| match upper {
-                    Bound::Open => true,
+                    Bound::Unbounded => true,
                     Bound::Included(value) => order(column, row, value).is_le(),
                     Bound::Excluded(value) => order(column, row, value).is_lt(),
                 });

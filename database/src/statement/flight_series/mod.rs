@@ -97,7 +97,7 @@ impl Relation for FlightSeriesRelation {
             ),
             cancel: exec.eval.cancel.clone(),
             columns: columns.to_vec(),
-            flights: FlightCursor::new(&[], &Bound::Open, &Bound::Open, false)?,
+            flights: FlightCursor::new(&[], &Bound::Unbounded, &Bound::Unbounded, false)?,
             flight_number: None,
             series_numbers: (ops::Bound::Unbounded, ops::Bound::Unbounded),
             backward: false,
@@ -144,7 +144,7 @@ fn int4(value: &Datum) -> Result<i32> {
 
 fn int4_bound(bound: &Bound) -> Result<ops::Bound<i32>> {
     Ok(match bound {
-        Bound::Open => ops::Bound::Unbounded,
+        Bound::Unbounded => ops::Bound::Unbounded,
         Bound::Included(value) => ops::Bound::Included(int4(value)?),
         Bound::Excluded(value) => ops::Bound::Excluded(int4(value)?),
     })

@@ -54,7 +54,9 @@ impl Relation for LegDetailsRelation {
             AccessPath::Index { prefix, .. } => prefix.first(),
         };
         let (flights, leg) = match key {
-            None => (Some(FlightCursor::new(&[], &Bound::Open, &Bound::Open, false)?), None),
+            None => {
+                (Some(FlightCursor::new(&[], &Bound::Unbounded, &Bound::Unbounded, false)?), None)
+            }
             Some(Datum::Uuid(id)) => (None, snapshot.leg(LegId(*id))?),
             Some(other) => return Err(SqlError::internal(format!("{other:?} is not a leg id"))),
         };

@@ -276,13 +276,7 @@ pub(super) fn find_row(
     let key = &row[..target.key_columns()];
     let table = context.database.shared().relation(target.table())?;
     let columns: Vec<usize> = (0..target.columns().len()).collect();
-    let by_key = relation::AccessPath::Index {
-        index: 0,
-        prefix: key.to_vec(),
-        lower: relation::Bound::Open,
-        upper: relation::Bound::Open,
-        backward: false,
-    };
+    let by_key = relation::AccessPath::with_prefix(0, key.to_vec());
     let mut row = Vec::new();
     table.scan(exec, &by_key, &columns)?.next(1, &mut row)?;
     if row.is_empty() {

@@ -9,10 +9,9 @@ use rotabase_values::error::{Result, SqlError};
 use crate::exec::environment::ExecState;
 use crate::exec::explain::{Analysis, Counters};
 use crate::exec::expression::{
-    Compiled, Host, SubqueryValue, comparable, compile, subquery, too_complex,
+    Compiled, Host, NESTING_MAX, SubqueryValue, comparable, compile, subquery, too_complex,
 };
 use crate::exec::key::Direction;
-use crate::exec::nesting::NESTING_MAX;
 use crate::exec::operators::{BoxOperator, SharedOperator, cte, measure};
 use crate::plan::{Expr, Plan, SortKey, Subquery, SubqueryKind, references, size, walk};
 
@@ -285,11 +284,7 @@ impl Host for Builder<'_> {
             }
         };
         self.depth = before;
-        let dependencies = subquery::Dependencies {
-            references: references::outer_references(&it.plan).into_iter().collect(),
-            repeatable: references::is_repeatable_plan(&it.plan),
-            recursive: self.reads_working_table(&it.plan),
-        };
-        Ok(SubqueryValue::new(kind, operator, dependencies, &self.statement))
+        let recursive = self.reads_working_table(&it.plan);
+        Ok(SubqueryValue::new(kind, operator, &it.plan, recursive, &self.statement))
     }
 }

@@ -75,11 +75,6 @@ impl Condition {
         })
     }
 
-    /// Returns the relation that the condition applies to.
-    pub(crate) fn tracked(&self) -> Tracked {
-        self.tracked
-    }
-
     /// Adds an index range to the condition. A full scan, or a range beyond [`ACCESSES_MAX`], widens the condition to
     /// the whole relation.
     pub(crate) fn add(&self, access: &AccessPath) {

@@ -137,9 +137,27 @@ impl Batch {
         bytes_of(&self.values)
     }
 
+    /// Returns the row with the given number.
+    #[inline]
+    pub(crate) fn row(&self, number: usize) -> &[Datum] {
+        &self.values[number * self.width..(number + 1) * self.width]
+    }
+
     /// Iterates over the rows as slices.
-    pub fn iter(&self) -> impl Iterator<Item = &[Datum]> {
-        (0..self.rows).map(|row| &self.values[row * self.width..(row + 1) * self.width])
+    pub fn iter(&self) -> impl Iterator<Item = &[Datum]> + Clone {
+        (0..self.rows).map(|number| self.row(number))
+    }
+
+    /// Keeps the first `rows` rows, which must exist.
+    pub(crate) fn truncate(&mut self, rows: usize) {
+        self.values.truncate(rows * self.width);
+        self.rows = rows;
+    }
+
+    /// Appends the rows of a batch of the same width.
+    pub(crate) fn append(&mut self, mut other: Self) {
+        self.values.append(&mut other.values);
+        self.rows += other.rows;
     }
 
     /// Splits the batch into one vector per row.

@@ -14,7 +14,7 @@ use crate::exec::calls::Placement;
 use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, eval_all};
 use crate::exec::operators::limit;
-use crate::exec::operators::scan::{CompiledAccess, Source};
+use crate::exec::operators::scan::Source;
 use crate::exec::search::{DirectRead, DirectSearch};
 use crate::exec::{BATCH_BYTES_MAX, Batch, ExecContext};
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess, Subquery, references, size, walk};
@@ -54,57 +54,47 @@ pub fn direct(plan: &Plan) -> Option<DirectPlan> {
         return None;
     }
     let width = plan.columns.len();
-    let mut host = DirectHost;
     let mut node = &plan.node;
     let (mut limit, mut offset) = (None, None);
     let mut projections = Vec::new();
-    loop {
+    let optional = |expr: Option<&Expr>| expr.map(compiled).transpose().ok();
+    let list = |items: &Vec<Expr>| items.iter().map(compiled).collect::<Result<Vec<_>>>().ok();
+    let rows = loop {
         match node {
             PlanNode::Limit { input, limit: some_limit, offset: some_offset, ties: None }
                 if limit.is_none() && offset.is_none() =>
             {
-                limit =
-                    some_limit.as_ref().map(|expr| compiled(expr, &mut host)).transpose().ok()?;
-                offset =
-                    some_offset.as_ref().map(|expr| compiled(expr, &mut host)).transpose().ok()?;
+                limit = optional(some_limit.as_ref())?;
+                offset = optional(some_offset.as_ref())?;
                 node = &input.node;
             }
             PlanNode::Project { input, expressions } => {
-                let expressions = expressions.iter().map(|expr| compiled(expr, &mut host));
-                projections.push(expressions.collect::<Result<_>>().ok()?);
+                projections.push(list(expressions)?);
                 node = &input.node;
             }
             PlanNode::Scan { filter: Some(filter), .. } if filter.is_never_true() => {
-                let rows = DirectRows::Literal(Vec::new());
-                return Some(DirectPlan { rows, projections, limit, offset, width });
+                break DirectRows::Literal(Vec::new());
             }
             PlanNode::Scan { relation, access, filter, .. } => {
                 if matches!(access, ScanAccess::Full) || relation.is_expensive() {
                     return None;
                 }
-                let source = Source::compile(node, &mut |expr| compiled(expr, &mut host)).ok()?;
-                let compile = &mut |expr: &Expr| compiled(expr, &mut DirectHost);
+                let source = Box::new(Source::compile(node, &mut compiled).ok()?);
                 let search = match access {
                     ScanAccess::Count => None,
-                    _ if source.is_key() => None,
-                    _ => DirectSearch::compile(&source, filter.as_ref(), compile).ok()?,
+                    _ if source.is_key => None,
+                    _ => DirectSearch::compile(&source, filter.as_ref(), &mut compiled).ok()?,
                 };
-                let filter =
-                    filter.as_ref().map(|expr| compiled(expr, &mut host)).transpose().ok()?;
-                projections.reverse();
-                let rows = DirectRows::Read { source: Box::new(source), filter, search };
-                return Some(DirectPlan { rows, projections, limit, offset, width });
+                break DirectRows::Read { source, filter: optional(filter.as_ref())?, search };
             }
             PlanNode::Values(rows) if rows.len() <= DIRECT_ROWS_MAX => {
-                let row =
-                    |row: &Vec<Expr>| row.iter().map(|it| compiled(it, &mut DirectHost)).collect();
-                let rows = DirectRows::Literal(rows.iter().map(row).collect::<Result<_>>().ok()?);
-                projections.reverse();
-                return Some(DirectPlan { rows, projections, limit, offset, width });
+                break DirectRows::Literal(rows.iter().map(list).collect::<Option<_>>()?);
             }
             _ => return None,
         }
-    }
+    };
+    projections.reverse();
+    Some(DirectPlan { rows, projections, limit, offset, width })
 }
 
 /// The compilation host for direct plans. It has no statement and rejects subqueries.
@@ -120,11 +110,11 @@ impl Host for DirectHost {
     }
 }
 
-fn compiled(expr: &Expr, host: &mut DirectHost) -> Result<Compiled> {
+fn compiled(expr: &Expr) -> Result<Compiled> {
     if depth(expr) > DIRECT_NESTING_MAX {
         return Err(SqlError::internal("too deep for the direct path"));
     }
-    compile(expr, host, 0)
+    compile(expr, &mut DirectHost, 0)
 }
 
 fn depth(expr: &Expr) -> usize {
@@ -135,7 +125,7 @@ fn depth(expr: &Expr) -> usize {
 
 /// Looks up the row with the source's key and appends it to `out`. Returns whether the row exists.
 fn find(source: &Source, env: &Env<'_>, out: &mut Vec<Datum>) -> Result<bool> {
-    let CompiledAccess::Index { index, prefix, .. } = &source.access else { return Ok(false) };
+    let ScanAccess::Index { index, prefix, .. } = &source.access else { return Ok(false) };
     let mut key: SmallVec<Datum, 2> = SmallVec::new();
     for expression in prefix {
         let value = expression.eval(&[], env)?.into_owned();
@@ -166,8 +156,7 @@ impl DirectPlan {
 
     fn run_in(&self, env: &Env<'_>, batch: &mut Batch) -> Result<bool> {
         batch.width = self.width;
-        batch.rows = 0;
-        batch.values.clear();
+        batch.truncate(0);
         let (limit, offset) = limit::counts(self.limit.as_ref(), self.offset.as_ref(), env)?;
         if limit == Some(0) {
             return Ok(true);
@@ -193,7 +182,7 @@ impl DirectPlan {
             }
             // Only a cursor records the predicates of a SERIALIZABLE transaction.
             DirectRows::Read { .. } if env.keeps_conditions() => Ok(false),
-            DirectRows::Read { source, .. } if matches!(source.access, CompiledAccess::Count) => {
+            DirectRows::Read { source, .. } if matches!(source.access, ScanAccess::Count) => {
                 // Bail out if the relation maintains no count. Counting would need a full scan, which would block the
                 // thread that times the statement.
                 let Some(count) = source.relation.count(&env.statement.context)? else {
@@ -327,8 +316,7 @@ impl DirectPlan {
                     }
                 }
                 if rows_read > DIRECT_ROWS_MAX || (more && rows_read == DIRECT_ROWS_MAX) {
-                    batch.rows = 0;
-                    batch.values.clear();
+                    batch.truncate(0);
                     return Ok(false);
                 }
                 if !more {
@@ -346,8 +334,7 @@ impl DirectPlan {
         let last = &batch.values[batch.values.len() - self.width..];
         *room = room.saturating_sub(last.iter().map(heap_bytes).sum());
         if *room == 0 {
-            batch.rows = 0;
-            batch.values.clear();
+            batch.truncate(0);
         }
         *room > 0
     }

@@ -168,6 +168,14 @@ impl<'a> Env<'a> {
         self.statement.context.reads.as_ref().is_some_and(|reads| reads.keeps_conditions())
     }
 
+    /// Returns the result of `work`, and its duration in microseconds.
+    pub(crate) fn timed<T>(&self, work: impl FnOnce() -> T) -> (T, i64) {
+        let clock = &self.statement.context.resources.clock;
+        let start = clock.now_microseconds();
+        let result = work();
+        (result, clock.now_microseconds().saturating_sub(start))
+    }
+
     /// Fails once the statement has been cancelled.
     pub(crate) fn check(&self) -> Result<()> {
         self.statement.context.eval.cancel.check()

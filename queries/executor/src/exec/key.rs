@@ -70,8 +70,8 @@ pub(crate) fn equal_typed(types: &[PgType], left: &[Datum], right: &[Datum]) -> 
 /// The ordering of a sort key: ascending or descending, with nulls first or last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Direction {
-    descending: bool,
-    nulls_first: bool,
+    pub(crate) descending: bool,
+    pub(crate) nulls_first: bool,
 }
 
 impl Direction {
@@ -81,22 +81,6 @@ impl Direction {
     /// Returns the ordering of a sort key.
     pub(crate) fn of(key: &SortKey) -> Self {
         Self { descending: key.descending, nulls_first: key.nulls_first }
-    }
-
-    /// Creates an ordering from its two flags.
-    #[cfg(test)]
-    pub(crate) fn of_parts(descending: bool, nulls_first: bool) -> Self {
-        Self { descending, nulls_first }
-    }
-
-    /// Whether large values come first.
-    pub(crate) fn descending(self) -> bool {
-        self.descending
-    }
-
-    /// Whether nulls come first.
-    pub(crate) fn nulls_first(self) -> bool {
-        self.nulls_first
     }
 
     /// Compares two values in this ordering.
@@ -124,7 +108,7 @@ impl Direction {
     }
 }
 
-/// Compares two rows of key values.
+/// Compares two rows by their leading values, one for each direction.
 #[inline]
 pub(crate) fn compare_rows(directions: &[Direction], left: &[Datum], right: &[Datum]) -> Ordering {
     for ((direction, left), right) in directions.iter().zip(left).zip(right) {

@@ -41,7 +41,6 @@ mod key;
 mod key_lookup;
 mod large_values;
 mod matched_versions;
-mod nesting;
 mod operators;
 mod position;
 mod read_ahead;

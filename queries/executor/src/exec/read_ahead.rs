@@ -44,11 +44,9 @@ impl ReadAhead {
             };
 
             bytes += batch.bytes();
-            if let Some(all) = &mut rows {
-                all.rows += batch.rows;
-                all.values.extend(batch.values);
-            } else {
-                rows = Some(batch);
+            match &mut rows {
+                Some(all) => all.append(batch),
+                None => rows = Some(batch),
             }
 
             if rows.as_ref().is_some_and(|all| all.rows >= BATCH_ROWS)

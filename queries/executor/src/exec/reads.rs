@@ -329,7 +329,15 @@ impl Reads {
     /// Records that a lookup found no leg with this id. Beyond [`READ_AGGREGATES_MAX`] such lookups, all rotations and
     /// flights count as read instead.
     pub fn note_absent_leg(&self, id: LegId) {
-        self.set.lock().note_absent_leg(id);
+        let mut set = self.set.lock();
+        if set.absent_legs.len() >= READ_AGGREGATES_MAX {
+            set.absent_legs.clear();
+            set.read_whole(AggregateKind::Rotation);
+            set.read_whole(AggregateKind::Flight);
+        }
+        if !(set.reads_whole(AggregateKind::Rotation) && set.reads_whole(AggregateKind::Flight)) {
+            set.absent_legs.insert(id);
+        }
     }
 
     /// Records that `legs` was read other than by leg id or rotation id.
@@ -377,9 +385,7 @@ impl Reads {
 
     /// Returns a copy of the current read set.
     pub fn get(&self) -> ReadSet {
-        let mut set = self.set.lock();
-        set.sort_legs();
-        set.clone()
+        self.with_set(ReadSet::clone)
     }
 
     /// Forgets the earlier reads of the `returned` columns in some `rows` of a table, because the client has read them
@@ -425,12 +431,12 @@ impl Reads {
     /// Returns the airplanes on which the assignments and maintenance periods of `rows` were read, if they were never read
     /// on their present one.
     pub fn former_airplanes(&self, rows: &RowKeys) -> Vec<(AggregateId, LegId)> {
-        let mut set = self.set.lock();
-        set.sort_legs();
-        let is_unread = |(id, child): &(AggregateId, LegId)| {
-            set.of(id).is_none_or(|read| !read.legs.contains_key(child))
-        };
-        set.on_any_airplane(rows.children_of_airplanes().filter(is_unread))
+        self.with_set(|set| {
+            let is_unread = |(id, child): &(AggregateId, LegId)| {
+                set.of(id).is_none_or(|read| !read.legs.contains_key(child))
+            };
+            set.on_any_airplane(rows.children_of_airplanes().filter(is_unread))
+        })
     }
 
     /// Calls `visit` with the set.
@@ -532,17 +538,6 @@ impl ReadSet {
     /// Returns whether some read can only be validated by examining all concurrent changes.
     pub fn has_coarse_reads(&self) -> bool {
         self.everything || self.beyond_versions || self.has_overflowed()
-    }
-
-    fn note_absent_leg(&mut self, id: LegId) {
-        if self.absent_legs.len() >= READ_AGGREGATES_MAX {
-            self.absent_legs.clear();
-            self.read_whole(AggregateKind::Rotation);
-            self.read_whole(AggregateKind::Flight);
-        }
-        if !(self.reads_whole(AggregateKind::Rotation) && self.reads_whole(AggregateKind::Flight)) {
-            self.absent_legs.insert(id);
-        }
     }
 
     fn sort_legs(&mut self) {

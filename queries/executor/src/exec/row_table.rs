@@ -129,6 +129,12 @@ impl RowTable {
         self.place(hash, row).map(|number| Some((number, true)))
     }
 
+    /// Calls [`RowTable::try_insert`] if the caller can spill, and otherwise [`RowTable::insert`].
+    #[inline]
+    pub(crate) fn admit(&mut self, row: &[Datum], spills: bool) -> Result<Option<(usize, bool)>> {
+        if spills { self.try_insert(row) } else { self.insert(row).map(Some) }
+    }
+
     /// Removes all rows and releases their reservation.
     pub(crate) fn clear(&mut self) {
         self.values.clear();

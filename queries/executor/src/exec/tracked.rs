@@ -465,13 +465,10 @@ fn note_legs_of(id: &Datum, snapshot: &Snapshot, reads: &Reads) -> Result<()> {
     Ok(())
 }
 
-/// Returns the primary key of an aggregate's own row in the table `tracked`, if it has one there.
+/// Returns the primary key of an aggregate's own row in `airports` or `rotations`, if `tracked` is that table.
 pub(crate) fn key_of(tracked: Tracked, id: &AggregateId) -> Option<Datum> {
     match (tracked, id) {
         (Tracked::Airports, AggregateId::Airport(code)) => Some(Datum::text(code.as_str())),
-        (Tracked::Airplanes, AggregateId::Airplane(registration)) => {
-            Some(Datum::text(registration.as_str()))
-        }
         (Tracked::Rotations, AggregateId::Rotation(id)) => Some(Datum::Uuid(id.0)),
         _ => None,
     }

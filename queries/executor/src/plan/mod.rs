@@ -405,9 +405,10 @@ pub enum Inlining {
     Always,
 }
 
-/// The access path of a scan. Key values are expressions over parameters and enclosing rows.
+/// The access path of a scan. Key values are expressions over parameters and enclosing rows. The executor replaces
+/// each `Value` with its compiled form.
 #[derive(Clone, Debug)]
-pub enum ScanAccess {
+pub enum ScanAccess<Value = Expr> {
     /// All rows.
     Full,
     /// An index range, as in [`crate::relation::AccessPath::Index`]. A null key value matches no row.
@@ -415,11 +416,11 @@ pub enum ScanAccess {
         /// The position in the relation's list of indexes.
         index: usize,
         /// The values of the leading index columns.
-        prefix: Vec<Expr>,
+        prefix: Vec<Value>,
         /// Lower bound of the next column, and whether it is included.
-        lower: Option<(Expr, bool)>,
+        lower: Option<(Value, bool)>,
         /// Upper bound of the next column, and whether it is included.
-        upper: Option<(Expr, bool)>,
+        upper: Option<(Value, bool)>,
         /// Whether to scan in descending order.
         backward: bool,
         /// Whether the range may cover most rows. The executor may then fall back to a full scan, so the scan's filter
@@ -431,11 +432,11 @@ pub enum ScanAccess {
         /// The position in the relation's list of indexes.
         index: usize,
         /// An array of the column's type.
-        keys: Box<Expr>,
+        keys: Box<Value>,
         /// Lower bound of the second column, and whether it is included.
-        lower: Option<(Expr, bool)>,
+        lower: Option<(Value, bool)>,
         /// Upper bound of the second column, and whether it is included.
-        upper: Option<(Expr, bool)>,
+        upper: Option<(Value, bool)>,
         /// Whether the keys may match most rows, as for `broad` in [`ScanAccess::Index`].
         broad: bool,
     },

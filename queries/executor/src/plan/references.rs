@@ -7,7 +7,8 @@ use rotabase_values::PgType;
 use rotabase_values::functions::Volatility;
 
 use super::walk::{
-    any_expression, any_node, each_plan, transform, transform_plan, visit, visit_plan,
+    any_at_level, any_expression, any_in_plan, any_node, each_plan, transform, transform_plan,
+    visit, visit_plan,
 };
 use super::{Expr, Plan, PlanNode, ScanAccess};
 
@@ -30,9 +31,7 @@ pub fn columns(expr: &Expr) -> BTreeSet<usize> {
 
 /// Whether an expression refers to any input column.
 pub fn uses_row(expr: &Expr) -> bool {
-    let mut uses = false;
-    visit(expr, 0, &mut |expr, level| uses |= column_at(expr, level).is_some());
-    uses
+    any_at_level(expr, |it, level| column_at(it, level).is_some())
 }
 
 /// Adds the input columns that an expression refers to to `columns`.
@@ -62,9 +61,7 @@ pub fn is_repeatable(expr: &Expr) -> bool {
 
 /// Whether a plan calls no volatile function, so that it always yields the same rows for the same enclosing rows.
 pub(crate) fn is_repeatable_plan(plan: &Plan) -> bool {
-    let mut repeatable = true;
-    visit_plan(plan, 0, &mut |expr, _| repeatable &= !is_volatile_call(expr));
-    repeatable
+    !any_in_plan(plan, is_volatile_call)
 }
 
 /// Whether a plan reads a relation whose first row can take long to compute.
@@ -80,11 +77,7 @@ pub(crate) fn is_key_lookup(plan: &Plan) -> bool {
 
 /// Whether a plan calls a function that can wait, for example for a lock.
 pub fn may_wait(plan: &Plan) -> bool {
-    let mut waits = false;
-    visit_plan(plan, 0, &mut |expr, _| {
-        waits |= matches!(expr, Expr::Call(it) if it.function.waits);
-    });
-    waits
+    any_in_plan(plan, |expr| matches!(expr, Expr::Call(it) if it.function.waits))
 }
 
 fn is_volatile_call(expr: &Expr) -> bool {
@@ -160,10 +153,10 @@ pub(crate) fn shift_out_references(expr: &mut Expr) {
 
 /// Maps the input column numbers of an expression through `f`.
 pub fn renumber(expr: &mut Expr, f: &dyn Fn(usize) -> usize) {
-    transform(expr, 0, &mut |expr, level| match expr {
-        Expr::Column(column, _) if level == 0 => *column = f(*column),
-        Expr::Outer { depth, column, .. } if level > 0 && *depth == level => *column = f(*column),
-        _ => {}
+    transform(expr, 0, &mut |expr, level| {
+        if let Some((column, _)) = column_at(expr, level) {
+            set_column(expr, f(column));
+        }
     });
 }
 
@@ -202,11 +195,17 @@ pub(crate) fn add_levels(plan: &mut Plan, levels: usize) {
 
 /// Whether an expression refers to the row of the immediately enclosing query.
 pub(crate) fn uses_enclosing_row(expr: &Expr) -> bool {
-    let mut found = false;
-    visit(expr, 0, &mut |expr, level| {
-        found |= matches!(expr, Expr::Outer { depth, .. } if *depth == level + 1);
-    });
-    found
+    any_at_level(expr, |it, level| matches!(it, Expr::Outer { depth, .. } if *depth == level + 1))
+}
+
+/// Whether an expression refers to the row of any enclosing query.
+pub(crate) fn is_correlated(expr: &Expr) -> bool {
+    any_at_level(expr, |it, level| matches!(it, Expr::Outer { depth, .. } if *depth > level))
+}
+
+/// Whether a second operator for an expression adds little work, because none of its subqueries has another.
+pub(crate) fn is_shallow(expr: &Expr) -> bool {
+    !any_at_level(expr, |it, level| level > 0 && matches!(it, Expr::Subquery(_)))
 }
 
 /// Sets the column number of an input or outer column reference.
@@ -219,9 +218,14 @@ pub fn set_column(expr: &mut Expr, to: usize) {
 /// Returns whether an expression depends only on its row and the statement, so that any thread can evaluate it at any
 /// time.
 pub(crate) fn is_row_local(expr: &Expr) -> bool {
-    let mut own = is_repeatable(expr);
-    visit(expr, 0, &mut |expr, _| {
-        own &= !matches!(expr, Expr::Outer { .. } | Expr::Subquery(_));
-    });
-    own
+    !any_expression(expr, needs_context)
+}
+
+/// Whether all expressions of a plan are [row-local](is_row_local), so that it can be compiled and run at any time.
+pub(crate) fn is_self_contained(plan: &Plan) -> bool {
+    !any_in_plan(plan, needs_context)
+}
+
+fn needs_context(expr: &Expr) -> bool {
+    matches!(expr, Expr::Outer { .. } | Expr::Subquery(_)) || is_volatile_call(expr)
 }

@@ -279,8 +279,20 @@ pub fn any_node(plan: &Plan, test: impl Fn(&PlanNode) -> bool) -> bool {
 
 /// Returns whether `test` holds for an expression that [`visit`] visits.
 pub fn any_expression(expr: &Expr, test: impl Fn(&Expr) -> bool) -> bool {
+    any_at_level(expr, |it, _| test(it))
+}
+
+/// Like [`any_expression`], but `test` also receives the level.
+pub(crate) fn any_at_level(expr: &Expr, test: impl Fn(&Expr, usize) -> bool) -> bool {
     let mut found = false;
-    visit(expr, 0, &mut |it, _| found = found || test(it));
+    visit(expr, 0, &mut |it, level| found = found || test(it, level));
+    found
+}
+
+/// Returns whether `test` holds for an expression that [`visit_plan`] visits.
+pub(crate) fn any_in_plan(plan: &Plan, test: impl Fn(&Expr) -> bool) -> bool {
+    let mut found = false;
+    visit_plan(plan, 0, &mut |it, _| found = found || test(it));
     found
 }
 

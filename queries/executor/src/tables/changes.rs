@@ -267,12 +267,12 @@ pub(super) fn times_within(
         return Ok(at(time)..after(time));
     }
     let from = match lower {
-        Bound::Open => Timestamp::default(),
+        Bound::Unbounded => Timestamp::default(),
         Bound::Included(value) => at(time(value)?),
         Bound::Excluded(value) => after(time(value)?),
     };
     let to = match upper {
-        Bound::Open => after(i64::MAX),
+        Bound::Unbounded => after(i64::MAX),
         Bound::Included(value) => after(time(value)?),
         Bound::Excluded(value) => at(time(value)?),
     };

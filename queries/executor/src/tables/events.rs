@@ -348,7 +348,7 @@ pub(super) fn number(value: &Datum) -> Result<i64> {
 
 pub(super) fn lowest(lower: &Bound) -> Result<i64> {
     Ok(match lower {
-        Bound::Open => 0,
+        Bound::Unbounded => 0,
         Bound::Included(bound) => number(bound)?,
         Bound::Excluded(bound) => number(bound)?.saturating_add(1),
     })
@@ -356,7 +356,7 @@ pub(super) fn lowest(lower: &Bound) -> Result<i64> {
 
 pub(super) fn highest(upper: &Bound) -> Result<i64> {
     Ok(match upper {
-        Bound::Open => i64::MAX,
+        Bound::Unbounded => i64::MAX,
         Bound::Included(bound) => number(bound)?,
         Bound::Excluded(bound) => number(bound)?.saturating_sub(1),
     })

@@ -94,7 +94,7 @@ impl Selection {
 
 fn id_bound(bound: &Bound) -> Result<ops::Bound<Uuid>> {
     match bound {
-        Bound::Open => Ok(ops::Bound::Unbounded),
+        Bound::Unbounded => Ok(ops::Bound::Unbounded),
         Bound::Included(Datum::Uuid(id)) => Ok(ops::Bound::Included(*id)),
         Bound::Excluded(Datum::Uuid(id)) => Ok(ops::Bound::Excluded(*id)),
         other => Err(SqlError::internal(format!("{other:?} is not a valid transaction bound"))),

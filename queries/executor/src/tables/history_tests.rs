@@ -47,8 +47,8 @@ fn child_key(event: &Datum, state: &Datum) -> Option<String> {
 }
 
 fn one_subject(id: Datum, backward: bool) -> AccessPath {
-    let prefix = vec![id];
-    AccessPath::Index { index: 0, prefix, lower: Bound::Open, upper: Bound::Open, backward }
+    let (prefix, lower, upper) = (vec![id], Bound::Unbounded, Bound::Unbounded);
+    AccessPath::Index { index: 0, prefix, lower, upper, backward }
 }
 
 proptest! {
@@ -57,7 +57,7 @@ proptest! {
     #[test]
     fn scan_by_time_has_the_rows_of_a_full_scan(actions in actions(20..120), backward: bool) {
         let (_directory, _feed, snapshot) = super::tests::snapshot(&actions, 100);
-        let (lower, upper) = (Bound::Open, Bound::Open);
+        let (lower, upper) = (Bound::Unbounded, Bound::Unbounded);
         let by_time = AccessPath::Index { index: 1, prefix: Vec::new(), lower, upper, backward };
 
         for kind in [Kind::Leg, Kind::Rotation, Kind::Airplane, Kind::Airport] {
@@ -101,8 +101,8 @@ proptest! {
             let everything = |backward| AccessPath::Index {
                 index: 0,
                 prefix: Vec::new(),
-                lower: Bound::Open,
-                upper: Bound::Open,
+                lower: Bound::Unbounded,
+                upper: Bound::Unbounded,
                 backward,
             };
             for id in last.keys() {

@@ -180,12 +180,12 @@ fn is_within(kind: &str, prefix: &[Datum], lower: &Bound, upper: &Bound) -> bool
     };
     prefix.first().is_none_or(|value| is(value, Ordering::is_eq))
         && match lower {
-            Bound::Open => true,
+            Bound::Unbounded => true,
             Bound::Included(value) => is(value, Ordering::is_ge),
             Bound::Excluded(value) => is(value, Ordering::is_gt),
         }
         && match upper {
-            Bound::Open => true,
+            Bound::Unbounded => true,
             Bound::Included(value) => is(value, Ordering::is_le),
             Bound::Excluded(value) => is(value, Ordering::is_lt),
         }

@@ -145,7 +145,7 @@ fn sorted(rows: &[Vec<Datum>]) -> Vec<Vec<Sortable>> {
 
 fn bound(kind: u8, value: &Datum) -> Bound {
     match kind % 3 {
-        0 => Bound::Open,
+        0 => Bound::Unbounded,
         1 => Bound::Included(value.clone()),
         _ => Bound::Excluded(value.clone()),
     }
@@ -153,7 +153,7 @@ fn bound(kind: u8, value: &Datum) -> Bound {
 
 fn above(value: &Datum, bound: &Bound) -> bool {
     match bound {
-        Bound::Open => true,
+        Bound::Unbounded => true,
         Bound::Included(bound) => sortable(value) >= sortable(bound),
         Bound::Excluded(bound) => sortable(value) > sortable(bound),
     }
@@ -161,7 +161,7 @@ fn above(value: &Datum, bound: &Bound) -> bool {
 
 fn below(value: &Datum, bound: &Bound) -> bool {
     match bound {
-        Bound::Open => true,
+        Bound::Unbounded => true,
         Bound::Included(bound) => sortable(value) <= sortable(bound),
         Bound::Excluded(bound) => sortable(value) < sortable(bound),
     }
@@ -202,8 +202,8 @@ proptest! {
                     };
                     let (fixed, next) = index.columns.split_at(given.min(index.columns.len()));
                     let prefix: Vec<Datum> = fixed.iter().map(|column| low[*column].clone()).collect();
-                    let lower = next.first().map_or(Bound::Open, |column| bound(*lower, &low[*column]));
-                    let upper = next.first().map_or(Bound::Open, |column| bound(*upper, &high[*column]));
+                    let lower = next.first().map_or(Bound::Unbounded, |column| bound(*lower, &low[*column]));
+                    let upper = next.first().map_or(Bound::Unbounded, |column| bound(*upper, &high[*column]));
                     let mut expected = all.clone();
                     expected.retain(|row| {
                         index.columns.iter().all(|column| !row[*column].is_null())
@@ -286,13 +286,7 @@ fn violations_have_readable_details() {
     let (_directory, _feed, snapshot) = snapshot(&planned(), 10);
     let estimates = Arc::new(Estimates::default());
     let relation = ScheduleViolationsRelation::of(&estimates);
-    let of_rotation = AccessPath::Index {
-        index: 0,
-        prefix: vec![Datum::Uuid(rotation(0).0)],
-        lower: Bound::Open,
-        upper: Bound::Open,
-        backward: false,
-    };
+    let of_rotation = AccessPath::with_prefix(0, vec![Datum::Uuid(rotation(0).0)]);
     let details = |access: &AccessPath| -> Vec<String> {
         let rows = rows(&relation, &snapshot, access, &[0, 4], 1);
         rows.iter()
@@ -359,13 +353,13 @@ fn events_relation_ends_at_the_snapshot() {
         index: 0,
         prefix,
         lower,
-        upper: Bound::Open,
+        upper: Bound::Unbounded,
         backward,
     };
     let one = rows(
         &relation,
         &snapshot,
-        &access(vec![shard.clone(), position.clone()], Bound::Open, false),
+        &access(vec![shard.clone(), position.clone()], Bound::Unbounded, false),
         &columns,
         3,
     );

@@ -149,7 +149,7 @@ impl Table {
         };
         let start = order.partition_point(|row| match at(*row) {
             Ordering::Equal => match lower {
-                Bound::Open => false,
+                Bound::Unbounded => false,
                 Bound::Included(value) => against(*row, value).is_lt(),
                 Bound::Excluded(value) => against(*row, value).is_le(),
             },
@@ -157,7 +157,7 @@ impl Table {
         });
         let end = order.partition_point(|row| match at(*row) {
             Ordering::Equal => match upper {
-                Bound::Open => true,
+                Bound::Unbounded => true,
                 Bound::Included(value) => against(*row, value).is_le(),
                 Bound::Excluded(value) => against(*row, value).is_lt(),
             },

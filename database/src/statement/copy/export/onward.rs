@@ -176,7 +176,8 @@ impl<'s> OnwardCheck<'s> {
             let mut timetable = Timetable::default();
             let number = Datum::Int4(i32::from(flight.number.get()));
             let prefix = [Datum::text(flight.carrier.as_str()), number];
-            let mut flights = FlightCursor::new(&prefix, &Bound::Open, &Bound::Open, false)?;
+            let mut flights =
+                FlightCursor::new(&prefix, &Bound::Unbounded, &Bound::Unbounded, false)?;
             while let Some(suffixed) = flights.advance(self.snapshot)? {
                 let rows = self.snapshot.legs_of_flight(suffixed)?;
                 timetable.stored.extend(rows.iter().map(|row| row.leg));

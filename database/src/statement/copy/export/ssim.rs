@@ -9,7 +9,7 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{AggregateKind, Cursor, ExecContext};
 use rotabase_queries::plan::{Expr, Plan};
-use rotabase_queries::relation::{self, Bound, Relation};
+use rotabase_queries::relation::{self, Relation};
 use rotabase_queries::sql::CopyOptions;
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
@@ -102,13 +102,7 @@ fn each_batch(
     let index =
         schema.indexes.iter().position(|index| index.columns.first() == Some(&legs::CARRIER));
     let index = index.ok_or_else(|| SqlError::internal("legs have an index by designator"))?;
-    let access_path = relation::AccessPath::Index {
-        index,
-        prefix: Vec::new(),
-        lower: Bound::Open,
-        upper: Bound::Open,
-        backward: false,
-    };
+    let access_path = relation::AccessPath::with_prefix(index, Vec::new());
     // Scan all columns in table order, except the version, which costs a lookup and is not part of SSIM.
     let mut columns: Vec<usize> = (0..schema.columns.len()).collect();
     columns[legs::VERSION] = legs::ID;

@@ -15,7 +15,7 @@ impl Flow {
             return Ok(None);
         }
         match &plan.node {
-            PlanNode::Scan { .. } => scan::stage(builder, plan),
+            PlanNode::Scan { .. } => scan::stage(builder, plan, false),
             // The row-based operator does not read the input of a false filter.
             PlanNode::Filter { input, predicate } if !predicate.is_never_true() => {
                 let Some(input) = Self::input(builder, input)? else { return Ok(None) };

@@ -1,19 +1,18 @@
 //! The columnar filter stage, which removes rows from a chunk's selection vector.
 
 use std::cmp::Ordering;
-use std::collections::VecDeque;
 use std::sync::Arc;
 
-use rotabase_projection::column::{Column, Piece, Values, code, index};
+use rotabase_projection::column::{Column, Values, code, index};
 use rotabase_values::Datum;
 use rotabase_values::error::Result;
 
 use super::computed::Determinants;
-use super::flow::{Chunk, Source, Stage};
+use super::flow::{self, Source, Stage, wrap_source};
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
+use crate::exec::expression::Compiled;
 use crate::exec::expression::comparison::Comparison;
-use crate::exec::expression::{Compiled, CompiledComparison};
 use crate::plan::{Expr, references, walk};
 
 /// A conjunction of predicates, in evaluation order.
@@ -103,9 +102,7 @@ impl Filter {
     /// Returns whether a constant predicate rejects every row.
     pub(super) fn keeps_nothing(&self) -> bool {
         self.conditions.iter().any(|condition| match condition {
-            Condition::Rows { predicate: Compiled::Constant(constant), .. } => {
-                !matches!(constant, Datum::Bool(true))
-            }
+            Condition::Rows { predicate, .. } => predicate.is_never_true(),
             _ => false,
         })
     }
@@ -123,81 +120,47 @@ impl Filter {
 
 /// A stage that applies a [`Filter`] to its input.
 pub(super) struct Filtered {
-    input: Box<dyn Stage>,
-    filter: Arc<Filter>,
-    /// For each column, whether the filter references it.
-    looked_at: Vec<bool>,
-}
-
-struct FilteredSource {
-    input: Arc<dyn Source>,
-    filter: Arc<Filter>,
-}
-
-impl Filtered {
-    /// Creates a stage that filters an input of `width` columns.
-    pub(super) fn new(input: Box<dyn Stage>, filter: Filter, width: usize) -> Self {
-        let looked_at = super::flow::wanted(filter.columns(), width);
-        Self { input, filter: Arc::new(filter), looked_at }
-    }
+    pub(super) input: Box<dyn Stage>,
+    pub(super) filter: Arc<Filter>,
 }
 
 impl Stage for Filtered {
     fn narrow(&mut self, wanted: &[bool]) {
-        let both = wanted.iter().zip(&self.looked_at).map(|(left, right)| *left || *right);
-        self.input.narrow(&both.collect::<Vec<_>>());
+        let output = (0..wanted.len()).filter(|column| wanted[*column]);
+        self.input.narrow(&flow::wanted(output.chain(self.filter.columns()), self.filter.width));
     }
 
     fn open(&mut self, ordered: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
         let Some(input) = self.input.open(ordered, env)? else { return Ok(None) };
-        Ok(Some(Arc::new(FilteredSource { input, filter: Arc::clone(&self.filter) })))
-    }
-}
-
-impl Source for FilteredSource {
-    fn pieces(&self) -> VecDeque<Piece> {
-        self.input.pieces()
-    }
-
-    fn read(&self, piece: Piece, env: &Env<'_>) -> Result<(Chunk, Option<Piece>)> {
-        let (mut chunk, left) = self.input.read(piece, env)?;
-        self.filter.retain(&chunk.columns, &mut chunk.rows, env)?;
-        Ok((chunk, left))
-    }
-
-    fn rows(&self) -> u64 {
-        self.input.rows()
+        let filter = Arc::clone(&self.filter);
+        Ok(Some(wrap_source(input, move |input, piece, env| {
+            let (mut chunk, left) = input.read(piece, env)?;
+            filter.retain(&chunk.columns, &mut chunk.rows, env)?;
+            Ok((chunk, left))
+        })))
     }
 }
 
 impl Condition {
     fn new(predicate: Compiled, columns: Vec<usize>) -> Self {
-        match predicate {
-            Compiled::IsNull { input, negated } if let Some(column) = input.column() => {
-                Self::Null { column, negated }
-            }
-            Compiled::Compare(it) => Self::comparison(*it, columns),
-            predicate => Self::Rows { predicate, columns },
+        if let Compiled::IsNull { ref input, negated } = predicate
+            && let Some(column) = input.column()
+        {
+            return Self::Null { column, negated };
         }
-    }
-
-    fn comparison(it: CompiledComparison, columns: Vec<usize>) -> Self {
-        let (comparison, left, right) = it.into_parts();
-        match (left, right) {
-            (Compiled::Column(left), Compiled::Column(right)) => {
+        let Compiled::Compare(it) = &predicate else { return Self::Rows { predicate, columns } };
+        let comparison = it.comparison;
+        match (&it.left, &it.right) {
+            (&Compiled::Column(left), &Compiled::Column(right)) => {
                 Self::Columns { left, right, comparison }
             }
-            (Compiled::Column(column), Compiled::Constant(value)) if !value.is_null() => {
-                Self::Value { column, comparison, value }
+            (&Compiled::Column(column), Compiled::Constant(value)) if !value.is_null() => {
+                Self::Value { column, comparison, value: value.clone() }
             }
-            (Compiled::Constant(value), Compiled::Column(column)) if !value.is_null() => {
-                Self::Value { column, comparison: comparison.commuted(), value }
+            (Compiled::Constant(value), &Compiled::Column(column)) if !value.is_null() => {
+                Self::Value { column, comparison: comparison.commuted(), value: value.clone() }
             }
-            (left, right) => {
-                let predicate =
-                    Compiled::Compare(Box::new(CompiledComparison::new(comparison, left, right)));
-                Self::Rows { predicate, columns }
-            }
+            _ => Self::Rows { predicate, columns },
         }
     }
 
@@ -216,7 +179,6 @@ impl Condition {
                     None => rows.clear(),
                     Some(nulls) => rows.retain(|row| nulls[index(*row)] != *negated),
                 }
-                Ok(())
             }
             Self::Columns { left, right, comparison } => {
                 let (left, right) = (&of[*left], &of[*right]);
@@ -228,7 +190,6 @@ impl Condition {
                         !left.is_null() && !right.is_null() && comparison.holds(order)
                     });
                 }
-                Ok(())
             }
             Self::Value { column, comparison, value } => {
                 let column = &of[*column];
@@ -238,29 +199,24 @@ impl Condition {
                         !left.is_null() && comparison.holds(crate::exec::key::compare(&left, value))
                     });
                 }
-                Ok(())
             }
             Self::Rows { predicate, columns } => {
                 let mut values = vec![Datum::Null; width];
-                let mut failed = Ok(());
-                rows.retain(|row| {
-                    if failed.is_err() {
-                        return false;
-                    }
+                let mut kept = 0;
+                for at in 0..rows.len() {
+                    let row = rows[at];
                     for column in columns {
-                        values[*column] = of[*column].datum(index(*row));
+                        values[*column] = of[*column].datum(index(row));
                     }
-                    predicate.test(&values, env).map_or_else(
-                        |error| {
-                            failed = Err(error);
-                            false
-                        },
-                        |holds| holds == Some(true),
-                    )
-                });
-                failed
+                    if predicate.test(&values, env)? == Some(true) {
+                        rows[kept] = row;
+                        kept += 1;
+                    }
+                }
+                rows.truncate(kept);
             }
         }
+        Ok(())
     }
 }
 
@@ -295,10 +251,7 @@ fn compare_value(
     rows: &mut Vec<u32>,
 ) -> bool {
     match (&column.values, value) {
-        (Values::Int4(values), Datum::Date(value)) => {
-            retain(rows, comparison, |row| values[row].cmp(value));
-        }
-        (Values::Int4(values), Datum::Int4(value)) => {
+        (Values::Int4(values), Datum::Int4(value) | Datum::Date(value)) => {
             retain(rows, comparison, |row| values[row].cmp(value));
         }
         (Values::Int8(values), Datum::Int8(value) | Datum::TimestampTz(value)) => {

@@ -48,6 +48,36 @@ pub(super) trait Source: Send + Sync {
     fn rows(&self) -> u64;
 }
 
+/// Returns a source that has the pieces of `input`, and reads each through `read`.
+pub(super) fn wrap_source<F>(input: Arc<dyn Source>, read: F) -> Arc<dyn Source>
+where
+    F: Fn(&dyn Source, Piece, &Env<'_>) -> Result<(Chunk, Option<Piece>)> + Send + Sync + 'static,
+{
+    Arc::new(WrappedSource { input, read })
+}
+
+struct WrappedSource<F> {
+    input: Arc<dyn Source>,
+    read: F,
+}
+
+impl<F> Source for WrappedSource<F>
+where
+    F: Fn(&dyn Source, Piece, &Env<'_>) -> Result<(Chunk, Option<Piece>)> + Send + Sync,
+{
+    fn pieces(&self) -> VecDeque<Piece> {
+        self.input.pieces()
+    }
+
+    fn read(&self, piece: Piece, env: &Env<'_>) -> Result<(Chunk, Option<Piece>)> {
+        (self.read)(&*self.input, piece, env)
+    }
+
+    fn rows(&self) -> u64 {
+        self.input.rows()
+    }
+}
+
 /// A compiled step of a flow. Opening it yields a [`Source`].
 pub(super) trait Stage: Send {
     /// Specifies which output columns are used, so that the stage can skip the others.
@@ -87,18 +117,17 @@ impl Flow {
         builder: &mut Builder<'_>,
         condition: Option<&Expr>,
     ) -> Result<Option<Self>> {
-        let Self { columns, stage } = self;
-        let Some(filter) = Filter::compile(builder, condition, columns.len())? else {
+        let Some(filter) = Filter::compile(builder, condition, self.columns.len())? else {
             return Ok(None);
         };
-        Ok(Some(Self { stage: Box::new(Filtered::new(stage, filter, columns.len())), columns }))
+        let stage = Box::new(Filtered { input: self.stage, filter: Arc::new(filter) });
+        Ok(Some(Self { stage, ..self }))
     }
 
     /// Adds a projection stage. Returns `None` if an expression is not a plain column reference.
     pub(super) fn projected(self, expressions: &[Expr]) -> Option<Self> {
         let of = expressions.iter().map(Expr::column).collect::<Option<Vec<_>>>()?;
-        let columns = of.iter().map(|column| self.columns.get(*column).copied());
-        let columns = columns.collect::<Option<Vec<_>>>()?;
+        let columns = of.iter().map(|at| self.columns.get(*at).copied()).collect::<Option<_>>()?;
         let width = self.columns.len();
         Some(Self { columns, stage: Box::new(Projected { input: self.stage, of, width }) })
     }
@@ -128,11 +157,6 @@ struct Projected {
     width: usize,
 }
 
-struct ProjectedSource {
-    input: Arc<dyn Source>,
-    of: Vec<usize>,
-}
-
 impl Stage for Projected {
     fn narrow(&mut self, columns: &[bool]) {
         let of = self.of.iter().zip(columns).filter(|(_, wanted)| **wanted);
@@ -141,23 +165,12 @@ impl Stage for Projected {
 
     fn open(&mut self, ordered: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
         let Some(input) = self.input.open(ordered, env)? else { return Ok(None) };
-        Ok(Some(Arc::new(ProjectedSource { input, of: self.of.clone() })))
-    }
-}
-
-impl Source for ProjectedSource {
-    fn pieces(&self) -> VecDeque<Piece> {
-        self.input.pieces()
-    }
-
-    fn read(&self, piece: Piece, env: &Env<'_>) -> Result<(Chunk, Option<Piece>)> {
-        let (mut chunk, left) = self.input.read(piece, env)?;
-        chunk.columns = self.of.iter().map(|column| Arc::clone(&chunk.columns[*column])).collect();
-        Ok((chunk, left))
-    }
-
-    fn rows(&self) -> u64 {
-        self.input.rows()
+        let of = self.of.clone();
+        Ok(Some(wrap_source(input, move |input, piece, env| {
+            let (mut chunk, left) = input.read(piece, env)?;
+            chunk.columns = of.iter().map(|column| Arc::clone(&chunk.columns[*column])).collect();
+            Ok((chunk, left))
+        })))
     }
 }
 
@@ -167,41 +180,20 @@ struct Counting {
     counters: Arc<Counters>,
 }
 
-struct Counted {
-    input: Arc<dyn Source>,
-    counters: Arc<Counters>,
-}
-
 impl Stage for Counting {
     fn narrow(&mut self, wanted: &[bool]) {
         self.input.narrow(wanted);
     }
 
     fn open(&mut self, ordered: bool, env: &Env<'_>) -> Result<Option<Arc<dyn Source>>> {
-        let clock = &env.statement.context.resources.clock;
-        let start = clock.now_microseconds();
-        let Some(input) = self.input.open(ordered, env)? else { return Ok(None) };
-        self.counters.record(true, 0, clock.now_microseconds().saturating_sub(start));
-        Ok(Some(Arc::new(Counted { input, counters: Arc::clone(&self.counters) })))
-    }
-}
-
-impl Source for Counted {
-    fn pieces(&self) -> VecDeque<Piece> {
-        self.input.pieces()
-    }
-
-    fn read(&self, piece: Piece, env: &Env<'_>) -> Result<(Chunk, Option<Piece>)> {
-        let clock = &env.statement.context.resources.clock;
-        let start = clock.now_microseconds();
-        let read = self.input.read(piece, env)?;
-        let took = clock.now_microseconds().saturating_sub(start);
-        self.counters.record(false, read.0.rows.len(), took);
-        Ok(read)
-    }
-
-    fn rows(&self) -> u64 {
-        self.input.rows()
+        let (input, took) = env.timed(|| self.input.open(ordered, env));
+        let Some(input) = input? else { return Ok(None) };
+        self.counters.record(true, 0, took);
+        let counters = Arc::clone(&self.counters);
+        Ok(Some(wrap_source(input, move |input, piece, env| {
+            let (read, took) = env.timed(|| input.read(piece, env));
+            read.inspect(|(chunk, _)| counters.record(false, chunk.rows.len(), took))
+        })))
     }
 }
 

@@ -35,16 +35,7 @@ impl KeyShape {
         let mut placed = Vec::with_capacity(columns.len());
         for (column, FlowColumn { kind, .. }) in columns {
             placed.push((*column, *kind, halves));
-            halves += match kind {
-                ColumnKind::Bool
-                | ColumnKind::Int4
-                | ColumnKind::Date
-                | ColumnKind::Code
-                | ColumnKind::Dictionary => 1,
-                ColumnKind::Int8 | ColumnKind::TimestampTz => 2,
-                ColumnKind::Uuid => 4,
-                ColumnKind::Any => return None,
-            };
+            halves += key_bytes(*kind)? / 4;
         }
         let nulls = columns.iter().any(|(_, column)| column.nullable).then_some(halves);
         halves += usize::from(nulls.is_some());
@@ -107,6 +98,17 @@ impl KeyShape {
                 .cloned()
                 .unwrap_or_default(),
         }
+    }
+}
+
+/// Returns the bytes that a value takes in a key, or `None` if the kind has no fixed width.
+pub(super) fn key_bytes(kind: ColumnKind) -> Option<usize> {
+    use ColumnKind::{Any, Bool, Code, Date, Dictionary, Int4, Int8, TimestampTz};
+    match kind {
+        Bool | Int4 | Date | Code | Dictionary => Some(4),
+        Int8 | TimestampTz => Some(8),
+        ColumnKind::Uuid => Some(16),
+        Any => None,
     }
 }
 

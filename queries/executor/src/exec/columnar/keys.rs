@@ -6,6 +6,7 @@ use std::ops::Range;
 use rotabase_projection::column::{Column, ColumnKind, Values};
 
 use super::flow::FlowColumn;
+use super::groups::key_bytes;
 use crate::plan::{Expr, SortKey};
 
 /// The maximum key length in bytes.
@@ -38,12 +39,8 @@ impl KeyColumn {
     ) -> Option<Self> {
         let Expr::Column(column, _) = expression else { return None };
         let FlowColumn { kind, nullable } = *columns.get(*column)?;
-        let bytes = match kind {
-            ColumnKind::Bool | ColumnKind::Int4 | ColumnKind::Date | ColumnKind::Code => 4,
-            ColumnKind::Int8 | ColumnKind::TimestampTz => 8,
-            ColumnKind::Uuid => 16,
-            ColumnKind::Dictionary | ColumnKind::Any => return None,
-        };
+        // The numbers of a dictionary are not in the order of its values.
+        let bytes = key_bytes(kind).filter(|_| kind != ColumnKind::Dictionary)?;
         Some(Self {
             column: *column,
             bytes,
@@ -54,7 +51,7 @@ impl KeyColumn {
     }
 
     /// Returns the number of bytes that the column occupies in the key.
-    pub(super) fn width(&self) -> usize {
+    fn width(&self) -> usize {
         self.bytes + usize::from(self.nullable)
     }
 

@@ -186,17 +186,10 @@ impl Partitions {
 
     /// Returns the rank of each partition in partition key order.
     fn ranks(&self, keys: &[KeyColumn], columns: &[Arc<Column>]) -> Vec<u32> {
-        let first: Vec<Column> =
-            columns
-                .iter()
-                .map(|column| {
-                    if column.is_empty() {
-                        Column::clone(column)
-                    } else {
-                        column.select(&self.first)
-                    }
-                })
-                .collect();
+        let first_rows = |column: &Arc<Column>| {
+            if column.is_empty() { Column::clone(column) } else { column.select(&self.first) }
+        };
+        let first: Vec<Column> = columns.iter().map(first_rows).collect();
         let columns: Vec<&Column> = first.iter().collect();
         let mut entries = keys::entries::<KEY_WORDS_MAX>(keys, &columns, 0..self.first.len());
         entries.sort_unstable();

@@ -21,16 +21,10 @@ use crate::plan::{Plan, PlanNode};
 /// The maximum number of pieces that one flow reads ahead. Together with the piece size, it bounds memory usage.
 const AHEAD_MAX: usize = 8;
 
-/// Converts the output of a flow to batches of rows.
-struct FlowRows {
-    flow: Flow,
-    statement: Arc<ExecState>,
-    open: Option<OpenFlow>,
-}
-
 /// The result of reading a piece: a batch of rows and the piece's unread remainder.
 type Read = Result<(Batch, Option<Piece>)>;
 
+/// Converts the output of a flow to batches of rows.
 struct OpenFlow {
     source: Arc<dyn Source>,
     width: usize,
@@ -44,17 +38,17 @@ struct OpenFlow {
 
 /// An operator that runs a plan on columns if possible, and otherwise uses the row-based operator.
 struct ColumnarOperator {
-    rows: FlowRows,
+    flow: Flow,
+    statement: Arc<ExecState>,
     otherwise: BoxOperator,
     /// Whether the row-based operator is faster when only a few rows are requested, as for an unfiltered scan.
     few_by_rows: bool,
     state: ExecutionMode,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ExecutionMode {
     Start,
-    Columns,
+    Columns(OpenFlow),
     Rows,
 }
 
@@ -78,7 +72,8 @@ pub(crate) fn columnar_operator(
     };
     let operator: BoxOperator = match flow {
         Some(flow) => Box::new(ColumnarOperator {
-            rows: FlowRows { flow, statement: Arc::clone(builder.statement()), open: None },
+            flow,
+            statement: Arc::clone(builder.statement()),
             otherwise: by_rows,
             few_by_rows,
             state: ExecutionMode::Start,
@@ -90,25 +85,25 @@ pub(crate) fn columnar_operator(
 
 impl Operator for ColumnarOperator {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        if self.state == ExecutionMode::Start {
+        if matches!(self.state, ExecutionMode::Start) {
             let few = self.few_by_rows && env.rows < BATCH_ROWS;
-            let columns = !few && self.rows.open(&env)?;
-            self.state = if columns { ExecutionMode::Columns } else { ExecutionMode::Rows };
-            if !columns {
+            if !few && let Some(source) = self.flow.stage.open(true, &env)? {
+                self.state = ExecutionMode::Columns(OpenFlow::new(source, self.flow.columns.len()));
+            } else {
                 // The failed attempt may have consumed inputs that both operators share.
                 self.otherwise.rewind();
+                self.state = ExecutionMode::Rows;
             }
         }
-        match self.state {
-            ExecutionMode::Columns => self.rows.next(&env),
+        match &mut self.state {
+            ExecutionMode::Columns(open) => open.next(&self.statement, &env),
             _ => self.otherwise.next(env),
         }
     }
 
     fn rewind(&mut self) {
-        self.rows.rewind();
-        self.otherwise.rewind();
         self.state = ExecutionMode::Start;
+        self.otherwise.rewind();
     }
 
     fn bound(&mut self, rows: usize) {
@@ -120,30 +115,24 @@ impl Operator for ColumnarOperator {
     }
 }
 
-impl FlowRows {
-    /// Opens the flow. Returns `false` if it cannot run on columns.
-    fn open(&mut self, env: &Env<'_>) -> Result<bool> {
-        let Some(source) = self.flow.stage.open(true, env)? else { return Ok(false) };
+impl OpenFlow {
+    fn new(source: Arc<dyn Source>, width: usize) -> Self {
         let (pool, pieces) = (readers_for(source.rows()), source.pieces());
-        let width = self.flow.columns.len();
-        self.open =
-            Some(OpenFlow { source, width, pool, pieces, reading: VecDeque::new(), ahead: 1 });
-        Ok(true)
+        Self { source, width, pool, pieces, reading: VecDeque::new(), ahead: 1 }
     }
 
     /// Returns the next non-empty batch, or `None` at the end.
-    fn next(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
-        let Some(open) = &mut self.open else { return Ok(None) };
+    fn next(&mut self, statement: &Arc<ExecState>, env: &Env<'_>) -> Result<Option<Batch>> {
         loop {
             env.check()?;
-            let (batch, left) = match open.pool {
+            let (batch, left) = match self.pool {
                 None => {
-                    let Some(piece) = open.pieces.pop_front() else { return Ok(None) };
-                    read(&*open.source, open.width, piece, &self.statement)?
+                    let Some(piece) = self.pieces.pop_front() else { return Ok(None) };
+                    read(&*self.source, self.width, piece, statement)?
                 }
                 Some(pool) => {
-                    open.read_ahead(pool, &self.statement);
-                    let Some(first) = open.reading.pop_front() else { return Ok(None) };
+                    self.read_ahead(pool, statement);
+                    let Some(first) = self.reading.pop_front() else { return Ok(None) };
                     // The channel closes without a result only if the reader thread panicked.
                     first
                         .recv()
@@ -151,7 +140,7 @@ impl FlowRows {
                 }
             };
             if let Some(left) = left {
-                open.pieces.push_front(left);
+                self.pieces.push_front(left);
             }
             if batch.rows > 0 {
                 return Ok(Some(batch));
@@ -159,13 +148,6 @@ impl FlowRows {
         }
     }
 
-    /// Closes the flow and discards the rows that were read ahead.
-    fn rewind(&mut self) {
-        self.open = None;
-    }
-}
-
-impl OpenFlow {
     fn read_ahead(&mut self, pool: &ThreadPool, statement: &Arc<ExecState>) {
         while self.reading.len() < self.ahead
             && let Some(piece) = self.pieces.pop_front()

@@ -4,6 +4,7 @@
 //! ([`super::partitions`]), and each output chunk is gathered from the materialised columns on demand.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 use rotabase_projection::column::{Column, ColumnKind, NO_ROW, Piece, Values, index};
@@ -18,7 +19,7 @@ use super::keys::KeyColumn;
 use super::partitions::{Order, Ordered};
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
-use crate::plan::{Expr, Plan, WindowCall, WindowCallee};
+use crate::plan::{Expr, Plan, WindowCall};
 
 /// A supported window function call.
 #[derive(Clone, Copy, Debug)]
@@ -96,8 +97,7 @@ fn order(calls: &[WindowCall], columns: &[FlowColumn]) -> Option<Order> {
 
 impl Neighbour {
     fn of(call: &WindowCall) -> Option<Self> {
-        let WindowCallee::Window(function) = call.function else { return None };
-        match (function.kind, &*call.arguments) {
+        match (call.function.kind()?, &*call.arguments) {
             _ if call.filter.is_some() => None,
             (WindowKind::Lag, [Expr::Column(column, _)]) => Some(Self::Before(*column)),
             (WindowKind::Lead, [Expr::Column(column, _)]) => Some(Self::After(*column)),
@@ -217,41 +217,34 @@ impl MaterialisedColumns {
 }
 
 impl WindowSource {
-    /// For each sorted position in `places`, returns the input row number of the next row in the same partition if
-    /// `after` is set, and otherwise that of the previous row. Returns [`NO_ROW`] where the partition has no such row.
-    fn neighbours(&self, places: std::ops::Range<usize>, after: bool) -> Vec<u32> {
-        let (rows, starts) = (&self.ordered.rows, &self.ordered.starts);
-        let bound = |at: usize| starts.partition_point(|start| index(*start) <= at);
+    /// Returns each sorted position in `places` with the positions of its partition.
+    fn partitions(&self, places: Range<usize>) -> impl Iterator<Item = (usize, Range<usize>)> {
+        let Ordered { rows, starts } = &self.ordered;
         // The index in `starts` of the next partition.
-        let mut next = bound(places.start);
-        let mut neighbours = Vec::with_capacity(places.len());
-        for at in places {
+        let mut next = starts.partition_point(|start| index(*start) <= places.start);
+        places.map(move |at| {
             while starts.get(next).is_some_and(|start| index(*start) <= at) {
                 next += 1;
             }
-            let (from, to) = (starts[next - 1], starts.get(next));
-            let to = to.map_or(rows.len(), |to| index(*to));
-            let neighbour = if after {
-                (at + 1 < to).then(|| rows[at + 1])
-            } else {
-                (at > index(from)).then(|| rows[at - 1])
-            };
-            neighbours.push(neighbour.unwrap_or(NO_ROW));
-        }
-        neighbours
+            (at, index(starts[next - 1])..starts.get(next).map_or(rows.len(), |end| index(*end)))
+        })
+    }
+
+    /// For each sorted position in `places`, returns the input row number of the next row in the same partition if
+    /// `after` is set, and otherwise that of the previous row. Returns [`NO_ROW`] where the partition has no such row.
+    fn neighbours(&self, places: Range<usize>, after: bool) -> Vec<u32> {
+        let neighbour = |(at, partition): (usize, Range<usize>)| match after {
+            true if at + 1 < partition.end => self.ordered.rows[at + 1],
+            false if at > partition.start => self.ordered.rows[at - 1],
+            _ => NO_ROW,
+        };
+        self.partitions(places).map(neighbour).collect()
     }
 
     /// Returns the `row_number` of each sorted position in `places`.
-    fn numbers(&self, places: std::ops::Range<usize>) -> Column {
-        let starts = &self.ordered.starts;
-        let mut next = starts.partition_point(|start| index(*start) <= places.start);
-        let mut values = Vec::with_capacity(places.len());
-        for at in places {
-            while starts.get(next).is_some_and(|start| index(*start) <= at) {
-                next += 1;
-            }
-            values.push(i64::try_from(at + 1 - index(starts[next - 1])).unwrap_or(i64::MAX));
-        }
+    fn numbers(&self, places: Range<usize>) -> Column {
+        let numbers = self.partitions(places).map(|(at, partition)| at + 1 - partition.start);
+        let values = numbers.map(|it| i64::try_from(it).unwrap_or(i64::MAX)).collect();
         Column { kind: ColumnKind::Int8, values: Values::Int8(values), nulls: None }
     }
 }

@@ -136,12 +136,12 @@ impl Condition {
             return true;
         };
         let above = match lower {
-            Bound::Open => true,
+            Bound::Unbounded => true,
             Bound::Included(bound) => compare(next, bound).is_ge(),
             Bound::Excluded(bound) => compare(next, bound).is_gt(),
         };
         let below = match upper {
-            Bound::Open => true,
+            Bound::Unbounded => true,
             Bound::Included(bound) => compare(next, bound).is_le(),
             Bound::Excluded(bound) => compare(next, bound).is_lt(),
         };
@@ -276,13 +276,7 @@ fn conflict_in_changes(
     let mut rows: Vec<ChangedRow> = Vec::with_capacity(changes.transactions.len());
     for (transaction, aggregate) in &changes.transactions {
         cancel.check()?;
-        let by_id = AccessPath::Index {
-            index: 0,
-            prefix: vec![Datum::Uuid(*transaction)],
-            lower: Bound::Open,
-            upper: Bound::Open,
-            backward: false,
-        };
+        let by_id = AccessPath::with_prefix(0, vec![Datum::Uuid(*transaction)]);
         let mut row = Vec::with_capacity(all.len());
         first.relation.scan(&context, &by_id, &all)?.next(1, &mut row)?;
         rows.push((*aggregate, None, (!row.is_empty()).then_some(row)));
@@ -323,9 +317,7 @@ impl Condition {
         });
         Ok(touched.map(|(id, ..)| *id))
     }
-}
 
-impl Condition {
     /// Returns the aggregates that the transaction itself changed, and those that share derived columns with them. A
     /// concurrent change to one of them produces combined values that neither snapshot shows.
     fn aggregates_related_to_own_changes(
@@ -336,8 +328,7 @@ impl Condition {
         if self.tracked == Tracked::Rotations {
             return Ok(beside);
         }
-        let own: Vec<AggregateId> = beside.iter().copied().collect();
-        for id in own {
+        for &id in judged.own.keys() {
             let airplanes = match id {
                 AggregateId::Airplane(registration) => BTreeSet::from([registration]),
                 AggregateId::Rotation(rotation) => judged.airplanes(rotation)?,
@@ -432,13 +423,7 @@ fn legs_of(condition: &Condition, id: &AggregateId, snapshot: &Snapshot) -> Resu
         }
     };
     let context = ExecContext { snapshot: snapshot.clone(), ..condition.context.clone() };
-    let access = AccessPath::Index {
-        index: LEGS_BY_FLIGHT,
-        prefix: flight_key(flight),
-        lower: Bound::Open,
-        upper: Bound::Open,
-        backward: false,
-    };
+    let access = AccessPath::with_prefix(LEGS_BY_FLIGHT, flight_key(flight));
     let mut scan = condition.relation.scan(&context, &access, &[0])?;
     let mut legs = Vec::new();
     while scan.next(ROWS_PER_BATCH, &mut legs)? {}

@@ -15,9 +15,12 @@ use crate::exec::expression::{
     Compiled, CompiledCall, CompiledComparison, CompiledQuantified, CompiledSet, SubqueryValue,
     missing_parameter,
 };
-use crate::exec::nesting::NESTING_MAX;
 use crate::exec::row_table::RowTable;
 use crate::plan::{Call, Expr, Subquery};
+
+/// The maximum nesting depth of plans and expressions. Deeper nesting fails with 54001. The value keeps unoptimised
+/// builds within [`crate::exec::EXEC_STACK_BYTES`].
+pub(crate) const NESTING_MAX: usize = 1500;
 
 /// The minimum length at which a list of constants is turned into a hash set.
 const SET_ITEMS_MIN: usize = 8;
@@ -226,11 +229,9 @@ fn array(elements: &[Expr], ty: PgType, host: &mut dyn Host, depth: usize) -> Re
     let nested = elements.first().is_some_and(|first| first.ty().element().is_some());
     let element =
         ty.element().ok_or_else(|| SqlError::internal(format!("{ty:?} is not an array type")))?;
-    let compiled = Compiled::Array { elements: all(elements, host, depth)?, element, nested };
-    let Compiled::Array { elements, .. } = &compiled else {
-        unreachable!("constructed as an array above")
-    };
+    let elements = all(elements, host, depth)?;
     let foldable = elements.iter().all(|element| element.constant().is_some());
+    let compiled = Compiled::Array { elements, element, nested };
     Ok(if foldable { fold(compiled, host) } else { compiled })
 }
 

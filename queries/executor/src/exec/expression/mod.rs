@@ -15,7 +15,7 @@ pub(crate) mod subquery;
 use std::borrow::Cow;
 
 use comparison::Comparison;
-pub(crate) use compile::{Host, comparable, compile, too_complex};
+pub(crate) use compile::{Host, NESTING_MAX, comparable, compile, too_complex};
 use repeated_array::RepeatedArray;
 use rotabase_values::error::{Result, SqlError, error};
 use rotabase_values::functions::{CompareFn, ScalarFunction};
@@ -115,9 +115,9 @@ pub(crate) struct CompiledCall {
 /// A comparison in the default order of the operands' type, evaluated without a function call.
 #[derive(Debug)]
 pub(crate) struct CompiledComparison {
-    comparison: Comparison,
-    left: Compiled,
-    right: Compiled,
+    pub(crate) comparison: Comparison,
+    pub(crate) left: Compiled,
+    pub(crate) right: Compiled,
 }
 
 /// `left op ANY/ALL (array)`.
@@ -219,10 +219,7 @@ impl Compiled {
             Self::And(inputs) => junction(inputs, false, row, env),
             Self::Or(inputs) => junction(inputs, true, row, env),
             Self::Not(input) => Ok(input.test(row, env)?.map(|value| !value)),
-            Self::IsNull { input, negated } => {
-                let value = input.eval(row, env)?;
-                Ok(Some(if *negated { is_wholly_not_null(&value) } else { is_wholly_null(&value) }))
-            }
+            Self::IsNull { input, negated } => Ok(Some(is_null(&*input.eval(row, env)?, *negated))),
             Self::IsBool { input, value, negated } => {
                 Ok(Some((input.test(row, env)? == Some(*value)) != *negated))
             }
@@ -247,6 +244,11 @@ impl Compiled {
             Self::Constant(value) => Some(value),
             _ => None,
         }
+    }
+
+    /// Returns whether a condition is the constant false or null.
+    pub(crate) fn is_never_true(&self) -> bool {
+        self.constant().is_some_and(|value| !matches!(value, Datum::Bool(true)))
     }
 
     /// Returns the column number if the expression is a plain column reference.
@@ -300,15 +302,6 @@ impl CompiledCall {
 }
 
 impl CompiledComparison {
-    pub(crate) fn new(comparison: Comparison, left: Compiled, right: Compiled) -> Self {
-        Self { comparison, left, right }
-    }
-
-    /// Returns the operator and the left and right operands.
-    pub(crate) fn into_parts(self) -> (Comparison, Compiled, Compiled) {
-        (self.comparison, self.left, self.right)
-    }
-
     #[inline]
     fn test(&self, row: &[Datum], env: &Env<'_>) -> Result<Option<bool>> {
         if let (Some(left), Some(right)) = (self.left.leaf(row), self.right.leaf(row)) {
@@ -328,8 +321,10 @@ impl CompiledQuantified {
         let array = self.array.eval(row, env)?;
         let Datum::Array(array) = &*array else { return Ok(None) };
         let left = self.left.eval(row, env)?;
-        if let Some(found) = self.repeated.as_ref().and_then(|it| it.contains(array, &left, env)) {
-            return Ok(found.to_bool().map(|found| found != self.all));
+        match self.repeated.as_ref().and_then(|it| it.contains(array, &left, env)) {
+            Some(Datum::Bool(found)) => return Ok(Some(found != self.all)),
+            Some(_) => return Ok(None),
+            None => {}
         }
         check_before_list(&array.elements, env)?;
         let mut unknown = false;
@@ -457,19 +452,11 @@ fn extreme<'a>(
     Ok(best.unwrap_or(Cow::Owned(Datum::Null)))
 }
 
-/// Evaluates `IS NULL`. For a record, it is true if all fields are null.
-fn is_wholly_null(value: &Datum) -> bool {
+/// Evaluates `IS [NOT] NULL`. For a record, the test must hold for every field.
+fn is_null(value: &Datum, negated: bool) -> bool {
     match value {
-        Datum::Record(fields) => fields.iter().all(|(_, field)| field.is_null()),
-        _ => value.is_null(),
-    }
-}
-
-/// Evaluates `IS NOT NULL`. For a record, it is true if no field is null.
-fn is_wholly_not_null(value: &Datum) -> bool {
-    match value {
-        Datum::Record(fields) => fields.iter().all(|(_, field)| !field.is_null()),
-        _ => !value.is_null(),
+        Datum::Record(fields) => fields.iter().all(|(_, field)| field.is_null() != negated),
+        _ => value.is_null() != negated,
     }
 }
 

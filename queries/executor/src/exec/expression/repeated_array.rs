@@ -27,39 +27,20 @@ struct LastArray {
     set: Option<RowTable>,
 }
 
-/// The result of a search in an array.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Membership {
-    Present,
-    Absent,
-    /// The value is null, or it is absent and the array contains a null.
-    Unknown,
-}
-
-impl Membership {
-    /// Returns the value of `= ANY`, with `None` for null.
-    pub(super) fn to_bool(self) -> Option<bool> {
-        match self {
-            Self::Present => Some(true),
-            Self::Absent => Some(false),
-            Self::Unknown => None,
-        }
-    }
-}
-
 impl RepeatedArray {
-    /// Looks up `value` in the hash set of `array`. Returns `None` if the caller must search the array itself.
+    /// Evaluates `value = ANY (array)` with the hash set of `array`. The result is a boolean or null. Returns `None` if
+    /// the caller must search the array itself.
     pub(super) fn contains(
         &self,
         array: &Arc<ArrayValue>,
         value: &Datum,
         env: &Env<'_>,
-    ) -> Option<Membership> {
+    ) -> Option<Datum> {
         if array.elements.len() < ELEMENTS_MIN {
             return None;
         }
         if value.is_null() {
-            return Some(Membership::Unknown);
+            return Some(Datum::Null);
         }
         let mut last = self.0.lock();
         last.take_if(|last| !Arc::ptr_eq(&last.array, array));
@@ -73,9 +54,9 @@ impl RepeatedArray {
         }
         let set = last.set.as_ref()?;
         Some(match (set.find(std::slice::from_ref(value)), set.find(&[Datum::Null])) {
-            (Some(_), _) => Membership::Present,
-            (None, Some(_)) => Membership::Unknown,
-            (None, None) => Membership::Absent,
+            (Some(_), _) => Datum::Bool(true),
+            (None, Some(_)) => Datum::Null,
+            (None, None) => Datum::Bool(false),
         })
     }
 }

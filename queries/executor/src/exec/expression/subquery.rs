@@ -24,6 +24,8 @@ use crate::exec::expression::{Compiled, apply_operator};
 use crate::exec::key::{compare, equal};
 use crate::exec::operators::BoxOperator;
 use crate::exec::row_table::RowTable;
+use crate::plan::Plan;
+use crate::plan::references::{is_repeatable_plan, outer_references};
 
 /// The maximum number of memoised results. The cache is cleared when it is full.
 const MEMO_ENTRIES_MAX: usize = 65_536;
@@ -119,22 +121,16 @@ impl RowSet {
     }
 }
 
-/// The properties of a subquery's plan that determine whether and how long its results can be cached.
-pub(crate) struct Dependencies {
-    pub(crate) references: Box<[(usize, usize)]>,
-    pub(crate) repeatable: bool,
-    pub(crate) recursive: bool,
-}
-
 impl SubqueryValue {
     /// Creates a subquery expression with an empty cache.
     pub(crate) fn new(
         kind: Kind,
         operator: BoxOperator,
-        dependencies: Dependencies,
+        plan: &Plan,
+        recursive: bool,
         statement: &ExecState,
     ) -> Self {
-        let Dependencies { references, repeatable, recursive } = dependencies;
+        let references: Box<[_]> = outer_references(plan).into_iter().collect();
         let state = SubqueryState {
             operator,
             of_round: None,
@@ -147,7 +143,7 @@ impl SubqueryValue {
         Self {
             kind,
             references,
-            repeatable,
+            repeatable: is_repeatable_plan(plan),
             recursive,
             constant: OnceLock::new(),
             state: Mutex::new(state),

@@ -54,8 +54,7 @@ impl Materialised {
             return Ok(());
         };
         let fits = reserve(&mut self.memory, &batch, env)?;
-        self.batches.push(batch, fits, env)?;
-        Ok(())
+        self.batches.push(batch, fits, env)
     }
 }
 

@@ -20,7 +20,6 @@ use crate::plan::{Expr, OutputColumn, Plan};
 struct Distinct {
     input: BoxOperator,
     seen: RowTable,
-    width: usize,
     /// The spilled partition being read in place of the input.
     part: Option<SpillPartition>,
     /// The rows spilled from the current input or partition.
@@ -56,27 +55,19 @@ pub(super) fn over(
     columns: &[OutputColumn],
     statement: &ExecState,
 ) -> BoxOperator {
-    let width = columns.len();
     let seen = RowTable::of_types(columns.iter().map(|it| it.ty), statement);
-    Box::new(Distinct { input, seen, width, part: None, aside: None, waiting: Vec::new() })
+    Box::new(Distinct { input, seen, part: None, aside: None, waiting: Vec::new() })
 }
 
 impl Distinct {
-    fn depth(&self) -> usize {
-        self.part.as_ref().map_or(0, |part| part.depth)
-    }
-
     /// Records a row as seen and returns whether it should be output now. Returns `false` for a duplicate, and for a
     /// row that is spilled to be examined later.
     fn is_new(&mut self, row: &[Datum], env: &Env<'_>) -> Result<bool> {
-        let depth = self.depth();
-        if !can_spill(env, depth) {
-            return Ok(self.seen.insert(row)?.1);
-        }
-        if let Some((_, new)) = self.seen.try_insert(row)? {
+        let depth = self.part.as_ref().map_or(0, |part| part.depth);
+        if let Some((_, new)) = self.seen.admit(row, can_spill(env, depth))? {
             return Ok(new);
         }
-        let aside = self.aside.get_or_insert_with(|| SpillPartitioner::new(self.width, depth));
+        let aside = self.aside.get_or_insert_with(|| SpillPartitioner::new(row.len(), depth));
         aside.push(self.seen.hash(row), row, env)?;
         Ok(false)
     }

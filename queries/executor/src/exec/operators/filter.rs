@@ -26,9 +26,7 @@ pub(crate) fn build(
 
 impl Operator for Filter {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        if let Some(constant) = self.predicate.constant()
-            && !matches!(constant, rotabase_values::Datum::Bool(true))
-        {
+        if self.predicate.is_never_true() {
             return Ok(None);
         }
         while let Some(mut batch) = self.input.next(env)? {
@@ -51,7 +49,7 @@ pub(crate) fn retain(batch: &mut Batch, predicate: &Compiled, env: &Env<'_>) -> 
     let width = batch.width;
     let mut kept = 0;
     for row in 0..batch.rows {
-        if predicate.test(&batch.values[row * width..(row + 1) * width], env)? != Some(true) {
+        if predicate.test(batch.row(row), env)? != Some(true) {
             continue;
         }
         if kept < row {
@@ -61,7 +59,6 @@ pub(crate) fn retain(batch: &mut Batch, predicate: &Compiled, env: &Env<'_>) -> 
         }
         kept += 1;
     }
-    batch.values.truncate(kept * width);
-    batch.rows = kept;
+    batch.truncate(kept);
     Ok(())
 }

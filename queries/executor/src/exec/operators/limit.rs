@@ -121,13 +121,7 @@ impl Progress {
         {
             let key = |row: usize| {
                 let mut key = Vec::with_capacity(ties.len());
-                eval_all(
-                    ties,
-                    &batch.values[row * batch.width..(row + 1) * batch.width],
-                    env,
-                    &mut key,
-                )
-                .map(|()| key)
+                eval_all(ties, batch.row(row), env, &mut key).map(|()| key)
             };
             if kept > 0 {
                 self.last = Some(key(kept - 1)?);
@@ -143,8 +137,7 @@ impl Progress {
                 self.tied += 1;
             }
         }
-        batch.values.truncate(kept * batch.width);
-        batch.rows = kept;
+        batch.truncate(kept);
         Ok(())
     }
 }

@@ -25,11 +25,9 @@ impl Measure {
 
 impl Operator for Measure {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        let clock = &env.statement.context.resources.clock;
-        let start = clock.now_microseconds();
-        let result = self.input.next(env);
+        let (result, took) = env.timed(|| self.input.next(env));
         let rows = result.as_ref().ok().and_then(Option::as_ref).map_or(0, |batch| batch.rows);
-        self.counters.record(!self.begun, rows, clock.now_microseconds().saturating_sub(start));
+        self.counters.record(!self.begun, rows, took);
         self.counters.record_rows_read(env.statement.rows_read());
         self.begun = true;
         result

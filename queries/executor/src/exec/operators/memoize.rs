@@ -75,10 +75,8 @@ pub(crate) fn by_outer_rows(
     operator: BoxOperator,
     needs_one_row: bool,
 ) -> BoxOperator {
-    let mut reads_table = false;
-    walk::each_plan(plan, &mut |plan| {
-        reads_table |= matches!(plan.node, PlanNode::Scan { .. } | PlanNode::CteScan { .. });
-    });
+    let reads_table =
+        walk::any_node(plan, |it| matches!(it, PlanNode::Scan { .. } | PlanNode::CteScan { .. }));
     if !reads_table || !references::is_repeatable_plan(plan) || builder.reads_working_table(plan) {
         return operator;
     }

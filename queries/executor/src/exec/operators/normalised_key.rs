@@ -103,13 +103,13 @@ impl KeyBytes {
         let start = self.used;
         if value.is_null() {
             // Null placement is independent of the sort direction.
-            return self.push(&[if direction.nulls_first() { 0 } else { 2 }]);
+            return self.push(&[if direction.nulls_first { 0 } else { 2 }]);
         }
         if !self.push(&[1]) {
             return false;
         }
         let whole = self.push_value(value);
-        if direction.descending() {
+        if direction.descending {
             for byte in &mut self.bytes[start + 1..self.used] {
                 *byte = !*byte;
             }
@@ -185,7 +185,7 @@ mod tests {
 
     fn direction() -> impl Strategy<Value = Direction> {
         (any::<bool>(), any::<bool>())
-            .prop_map(|(descending, nulls_first)| Direction::of_parts(descending, nulls_first))
+            .prop_map(|(descending, nulls_first)| Direction { descending, nulls_first })
     }
 
     proptest! {

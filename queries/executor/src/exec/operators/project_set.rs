@@ -167,7 +167,7 @@ impl Operator for ProjectSet {
                 self.batch = None;
                 continue;
             }
-            let row = &batch.values[self.row * batch.width..(self.row + 1) * batch.width];
+            let row = batch.row(self.row);
             let running = match &mut self.running {
                 Some(running) => running,
                 None => self.running.insert(start(&self.items, row, &env)?),

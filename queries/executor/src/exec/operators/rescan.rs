@@ -16,12 +16,13 @@ use crate::exec::builder::{Build, Builder};
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::exec::operators::filter::retain;
-use crate::exec::operators::join::condition::{JoinCondition, Search, is_correlated, may_repeat};
+use crate::exec::operators::join::condition::{JoinCondition, Search, may_repeat};
 use crate::exec::operators::join::table::{JoinTable, Keep};
 use crate::exec::operators::{BoxOperator, Operator, Output, memoize};
 use crate::exec::tracked::Tracked;
 use crate::exec::{BATCH_ROWS, Batch};
 use crate::optimize::histories;
+use crate::plan::references::is_correlated;
 use crate::plan::{Expr, Plan, PlanNode, references, walk};
 use crate::relation::Relation;
 

@@ -32,10 +32,9 @@ struct HashSetOperation {
     right_read: bool,
     /// The distinct right rows.
     rows: RowTable,
-    /// For each distinct right row, the number of its occurrences that are still unmatched. Only used with `ALL`.
+    /// For each distinct right row, the number of its occurrences that are still unmatched. Without `ALL`, the first
+    /// match uses them all.
     counts: Vec<usize>,
-    /// For each distinct right row, whether it was already returned. Only used by `INTERSECT` without `ALL`.
-    given: Vec<bool>,
     /// The left rows without a match that have already been returned. Only used by `EXCEPT` without `ALL`.
     unmatched: RowTable,
     depth: usize,
@@ -80,7 +79,6 @@ pub(crate) fn build(
         right_read: false,
         rows: RowTable::of_types(columns.iter().map(|it| it.ty), builder.statement()),
         counts: Vec::new(),
-        given: Vec::new(),
         unmatched: RowTable::of_types(columns.iter().map(|it| it.ty), builder.statement()),
         depth: 0,
         waiting: Vec::new(),
@@ -157,15 +155,12 @@ impl HashSetOperation {
         while let Some(batch) = self.right.next(env)? {
             env.check()?;
             for row in batch.iter() {
-                let placed =
-                    if spills { self.rows.try_insert(row)? } else { Some(self.rows.insert(row)?) };
-                let Some((number, new)) = placed else {
+                let Some((number, new)) = self.rows.admit(row, spills)? else {
                     self.right.spill_row(row, self.rows.hash(row), self.depth, env)?;
                     continue;
                 };
                 if new {
                     self.counts.push(0);
-                    self.given.push(false);
                 }
                 self.counts[number] += 1;
             }
@@ -182,7 +177,7 @@ impl HashSetOperation {
                 self.counts[number] -= usize::from(matched);
                 return Ok(matched == self.intersects);
             }
-            return Ok(self.intersects && !std::mem::replace(&mut self.given[number], true));
+            return Ok(self.intersects && std::mem::take(&mut self.counts[number]) > 0);
         }
         if self.right.aside.is_some() {
             self.left.spill_row(row, self.rows.hash(row), self.depth, env)?;
@@ -191,10 +186,7 @@ impl HashSetOperation {
         if self.intersects || self.all {
             return Ok(!self.intersects);
         }
-        if !can_spill(env, self.depth) {
-            return Ok(self.unmatched.insert(row)?.1);
-        }
-        if let Some((_, new)) = self.unmatched.try_insert(row)? {
+        if let Some((_, new)) = self.unmatched.admit(row, can_spill(env, self.depth))? {
             return Ok(new);
         }
         self.left.spill_row(row, self.rows.hash(row), self.depth, env)?;
@@ -226,7 +218,6 @@ impl HashSetOperation {
         self.right_read = false;
         self.rows.clear();
         self.counts.clear();
-        self.given.clear();
         self.unmatched.clear();
     }
 }

@@ -179,7 +179,7 @@ impl Search {
         ];
         for (bound, included, excluded) in bounds {
             let test = match bound {
-                Bound::Open => continue,
+                Bound::Unbounded => continue,
                 Bound::Included(value) => compared(included, value)?,
                 Bound::Excluded(value) => compared(excluded, value)?,
             };

@@ -8,9 +8,9 @@ use rotabase_values::error::Result;
 
 use super::legs::LegReader;
 use super::request::{Demand, Search, ViewSource};
+use crate::exec::Batch;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
-use crate::exec::{BATCH_ROWS, Batch};
 use crate::relation::AccessPath;
 use crate::tables::changed_columns::ColumnSet;
 
@@ -108,13 +108,5 @@ impl SearchRows {
             reader.append(&self.rows, columns, &mut values)?;
         }
         Ok(Batch { width: columns.len(), rows: self.rows.len(), values })
-    }
-}
-
-impl Demand {
-    /// Returns the demand of a parent operator that has declared `bound` and requests `env.rows` rows.
-    pub(crate) fn of_operator(bound: Option<usize>, is_ordered: bool, env: &Env<'_>) -> Self {
-        let wanted = bound.or((env.rows < BATCH_ROWS).then_some(env.rows));
-        Self { wanted, is_ordered, is_brief: false }
     }
 }

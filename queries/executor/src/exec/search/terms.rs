@@ -49,15 +49,6 @@ pub(crate) fn recognise<'e>(
     Scope { column, operands: &[], depth: 0 }.terms(condition)
 }
 
-/// Returns whether a second operator for an expression adds little work, because none of its subqueries has another.
-pub(crate) fn is_shallow(expr: &Expr) -> bool {
-    let mut shallow = true;
-    walk::visit(expr, 0, &mut |expr, level| {
-        shallow &= level == 0 || !matches!(expr, Expr::Subquery(_));
-    });
-    shallow
-}
-
 impl<'e> Scope<'e, '_> {
     fn terms(self, condition: &'e Expr) -> Option<Vec<Term<&'e Expr>>> {
         let inner = Self { depth: self.depth + 1, ..self };
@@ -147,12 +138,10 @@ impl<'e> Scope<'e, '_> {
     /// Returns an expression if it has one value for the whole scan and can be evaluated outside the condition.
     fn value(self, expr: &'e Expr) -> Option<&'e Expr> {
         let expr = self.resolve(expr);
-        let mut has_operand = false;
-        if !self.operands.is_empty() {
-            walk::visit(expr, 0, &mut |it, _| has_operand |= matches!(it, Expr::Operand(..)));
-        }
+        let has_operand = !self.operands.is_empty()
+            && walk::any_expression(expr, |it| matches!(it, Expr::Operand(..)));
         let is_fixed = !references::uses_row(expr) && references::is_repeatable(expr);
-        (is_fixed && !has_operand && is_shallow(expr)).then_some(expr)
+        (is_fixed && !has_operand && references::is_shallow(expr)).then_some(expr)
     }
 }
 

@@ -164,10 +164,8 @@ impl ChangeReader {
                 continue;
             }
             let transaction = Transaction::of_run(&run, self.log.feed(), snapshot)?;
-            check_undelivered(
-                history_source(&self.log, snapshot),
-                transaction.events.as_deref().unwrap_or_default(),
-            )?;
+            let known = transaction.events.as_deref().unwrap_or_default();
+            check_undelivered(history_source(&self.log, snapshot), known)?;
             let length = transaction.events.as_ref().map_or(CHUNK_EVENTS_MAX, Vec::len);
             events += length.max(run.ordinals.len()) + transaction.subjects.len() * SUBJECT_EVENTS;
             self.window.push_back(transaction.into());
@@ -256,10 +254,8 @@ impl ChangeReader {
         for place in places.iter().rev() {
             self.period.first = self.period.first.min(place.timestamp);
             let transaction = Transaction::at(*place, self.log.feed(), snapshot)?;
-            check_undelivered(
-                history_source(&self.log, snapshot),
-                transaction.events.as_deref().unwrap_or_default(),
-            )?;
+            let known = transaction.events.as_deref().unwrap_or_default();
+            check_undelivered(history_source(&self.log, snapshot), known)?;
             self.window.push_front(transaction.into());
         }
         Ok(())

@@ -129,9 +129,7 @@ impl RowWriter {
         row.push(array(PgType::Text, registrations));
         row.push(tested.filed_seats.map_or(Datum::Null, Datum::Int4));
 
-        let mut result = Vec::with_capacity(1);
-        condition.evaluate(&row, &mut result)?;
-        Ok(matches!(result.first(), Some(Datum::Bool(true))).then_some(tested))
+        Ok(condition.holds(&row)?.then_some(tested))
     }
 
     /// Formats a token with public positions.

@@ -55,7 +55,7 @@ pub(in crate::tables) fn range(
     let Range { mut from, mut to } = Range::prefix(key.clone());
     let Some(part) = parts.get(prefix.len()) else { return Ok(Some(Range { from, to })) };
     match lower {
-        Bound::Open => {}
+        Bound::Unbounded => {}
         Bound::Included(value) => match part.place(key.clone(), value)? {
             (at, Ordering::Equal) => from = at,
             (at, Ordering::Less | Ordering::Greater) => match at.successor() {
@@ -69,7 +69,7 @@ pub(in crate::tables) fn range(
         },
     }
     match upper {
-        Bound::Open => {}
+        Bound::Unbounded => {}
         Bound::Included(value) => to = part.place(key, value)?.0.successor(),
         Bound::Excluded(value) => match part.place(key, value)? {
             (at, Ordering::Equal) => to = Some(at),
@@ -118,12 +118,12 @@ mod tests {
             other => panic!("{other:?} is not text"),
         };
         let above = match lower {
-            Bound::Open => true,
+            Bound::Unbounded => true,
             Bound::Included(bound) => *value >= *text(bound),
             Bound::Excluded(bound) => *value > *text(bound),
         };
         let below = match upper {
-            Bound::Open => true,
+            Bound::Unbounded => true,
             Bound::Included(bound) => *value <= *text(bound),
             Bound::Excluded(bound) => *value < *text(bound),
         };
@@ -132,7 +132,7 @@ mod tests {
 
     fn bound(kind: u8, text: &str) -> Bound {
         match kind {
-            0 => Bound::Open,
+            0 => Bound::Unbounded,
             1 => Bound::Included(Datum::text(text)),
             _ => Bound::Excluded(Datum::text(text)),
         }
@@ -153,7 +153,7 @@ mod tests {
                     _ => Key::table(7).code(code, 3).int8(-1),
                 };
                 let (prefix, lower, upper) = match &prefix {
-                    Some(text) => (vec![Datum::text(text)], Bound::Open, Bound::Open),
+                    Some(text) => (vec![Datum::text(text)], Bound::Unbounded, Bound::Unbounded),
                     None => (Vec::new(), lower.clone(), upper.clone()),
                 };
                 let range = range(Key::table(7), &[part, KeyPart::Time], &prefix, &lower, &upper).unwrap();

@@ -211,7 +211,7 @@ fn is_whole_table(access: &AccessPath) -> bool {
     match access {
         AccessPath::Full => true,
         AccessPath::Index { index, prefix, lower, upper, backward } => {
-            let is_open = matches!((lower, upper), (Bound::Open, Bound::Open));
+            let is_open = matches!((lower, upper), (Bound::Unbounded, Bound::Unbounded));
             *index == 0 && prefix.is_empty() && is_open && !backward
         }
     }

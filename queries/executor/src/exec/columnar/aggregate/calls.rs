@@ -22,7 +22,7 @@ pub(super) struct ColumnarAggregate {
     pub(super) method: Method,
     /// The `ORDER BY` keys, followed by the arguments.
     inputs: Vec<ColumnExpression>,
-    filter: Option<Filter>,
+    filter: Filter,
     pub(super) result: FlowColumn,
 }
 
@@ -71,13 +71,8 @@ impl ColumnarAggregate {
         let inputs = call.order.iter().map(|key| &key.expression).chain(&call.arguments);
         let inputs = inputs.map(|input| ColumnExpression::compile(builder, input, columns));
         let Some(inputs) = inputs.collect::<Result<Option<Vec<_>>>>()? else { return Ok(None) };
-        let mut filter = None;
-        if let Some(condition) = &call.filter {
-            filter = Filter::compile(builder, Some(condition), columns.len())?;
-            if filter.is_none() {
-                return Ok(None);
-            }
-        }
+        let filter = Filter::compile(builder, call.filter.as_ref(), columns.len())?;
+        let Some(filter) = filter else { return Ok(None) };
         let method = Method::of(builder, call, inputs.first().map(|it| it.result().kind))?;
         let kind = match method {
             Method::Integer(IntegerOp::Min(kind) | IntegerOp::Max(kind)) => kind,
@@ -89,8 +84,7 @@ impl ColumnarAggregate {
 
     /// Returns the columns that the call references.
     pub(super) fn columns(&self) -> impl Iterator<Item = usize> + '_ {
-        let filter = self.filter.iter().flat_map(Filter::columns);
-        self.inputs.iter().flat_map(ColumnExpression::inputs).chain(filter)
+        self.inputs.iter().flat_map(ColumnExpression::inputs).chain(self.filter.columns())
     }
 
     /// Returns whether the argument must be dictionary-encoded.
@@ -108,9 +102,9 @@ impl ColumnarAggregate {
         env: &Env<'_>,
     ) -> Result<Option<CallInput>> {
         let (mut kept, mut positions) = (Vec::new(), None);
-        if let Some(filter) = &self.filter {
+        if !self.filter.is_empty() {
             kept.clone_from(&chunk.rows);
-            filter.retain(&chunk.columns, &mut kept, env)?;
+            self.filter.retain(&chunk.columns, &mut kept, env)?;
             let mut left = kept.iter().peekable();
             let rows = chunk.rows.iter().enumerate();
             let passed = rows.filter(|(_, row)| left.next_if_eq(row).is_some());
@@ -171,14 +165,11 @@ impl Method {
 impl IntegerOp {
     fn of(call: &AggregateCall, input: Option<ColumnKind>) -> Option<Self> {
         use ColumnKind::{Code, Date, Int4, Int8, TimestampTz};
+        let is_ordered = matches!(input, Some(Int4 | Int8 | Date | TimestampTz | Code));
         match (call.function.name, input) {
             ("count", _) => Some(Self::Count),
-            ("min", Some(kind @ (Int4 | Int8 | Date | TimestampTz | Code))) => {
-                Some(Self::Min(kind))
-            }
-            ("max", Some(kind @ (Int4 | Int8 | Date | TimestampTz | Code))) => {
-                Some(Self::Max(kind))
-            }
+            ("min", Some(kind)) if is_ordered => Some(Self::Min(kind)),
+            ("max", Some(kind)) if is_ordered => Some(Self::Max(kind)),
             ("sum", Some(Int4)) if call.ty == PgType::Int8 => Some(Self::Sum),
             ("avg", Some(Int4)) if call.ty == PgType::Numeric => Some(Self::Average),
             _ => None,

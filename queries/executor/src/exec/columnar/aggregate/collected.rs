@@ -135,13 +135,13 @@ impl Collected {
         let mut entries: Vec<(i64, RowAddress)> = Vec::with_capacity(rows.len());
         for row in rows {
             let position = match self.datum(*row, 0) {
-                Datum::Null if direction.nulls_first() => i64::MIN,
+                Datum::Null if direction.nulls_first => i64::MIN,
                 Datum::Null => i64::MAX,
                 Datum::Numeric(_) | Datum::Text(_) | Datum::Uuid(_) => return None,
                 value => match Scale::Exact.position(&value, &zone)? {
                     // Nulls and all intervals beyond 64 bits share these positions.
                     i64::MIN | i64::MAX => return None,
-                    position if direction.descending() => !position,
+                    position if direction.descending => !position,
                     position => position,
                 },
             };

@@ -10,8 +10,7 @@ use crate::exec::builder::{Builder, DeferredBuilder};
 use crate::exec::columnar::filter::Filter;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
-use crate::exec::search::terms::is_shallow;
-use crate::plan::references::is_row_local;
+use crate::plan::references::{is_row_local, is_shallow};
 use crate::plan::{Expr, Subquery, SubqueryKind, references, walk};
 
 /// A filter that is compiled once the results of its subqueries are known.

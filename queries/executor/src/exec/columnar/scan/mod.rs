@@ -13,15 +13,6 @@ use crate::exec::builder::Builder;
 use crate::plan::references::is_row_local;
 use crate::plan::{Plan, PlanNode, ScanAccess};
 
-/// Returns the representation of a type in a packed table.
-fn kind(ty: PgType) -> Option<ColumnKind> {
-    match ty {
-        PgType::Text => Some(ColumnKind::Code),
-        PgType::Bool => Some(ColumnKind::Bool),
-        _ => fixed(ty),
-    }
-}
-
 /// Returns the column kind for a fixed-width type, or `None` for other types.
 pub(super) fn fixed(ty: PgType) -> Option<ColumnKind> {
     Some(match ty {
@@ -34,19 +25,15 @@ pub(super) fn fixed(ty: PgType) -> Option<ColumnKind> {
     })
 }
 
-/// Compiles a scan node into a flow for another stage, if its table is packed.
-pub(super) fn stage(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Flow>> {
-    flow(builder, plan, false)
-}
-
-/// Like [`stage`], for a scan whose parent reads rows. Its flow only adds parallelism, so only full scans get one.
+/// Compiles a scan whose parent reads rows. Its flow only adds parallelism, so only full scans get one.
 pub(super) fn root(builder: &mut Builder<'_>, plan: &Plan) -> Result<Option<Flow>> {
     let is_whole = matches!(&plan.node, PlanNode::Scan { access, filter, .. }
         if access.may_be_whole() && filter.as_ref().is_none_or(is_row_local));
-    if is_whole && builder.allows_columnar(plan) { flow(builder, plan, true) } else { Ok(None) }
+    if is_whole && builder.allows_columnar(plan) { stage(builder, plan, true) } else { Ok(None) }
 }
 
-fn flow(builder: &mut Builder<'_>, plan: &Plan, is_root: bool) -> Result<Option<Flow>> {
+/// Compiles a scan node into a flow, if its table is packed. `is_root` is true if the parent reads rows.
+pub(super) fn stage(builder: &mut Builder<'_>, plan: &Plan, is_root: bool) -> Result<Option<Flow>> {
     let Some(columns) = flow_columns(plan) else { return Ok(None) };
     let scan = PackedScan::compile(builder, plan, &columns, is_root)?;
     Ok(scan.map(|scan| Flow { columns, stage: Box::new(scan) }))
@@ -60,7 +47,12 @@ fn flow_columns(plan: &Plan) -> Option<Vec<FlowColumn>> {
     }
     let column = |column: &usize| {
         let column = relation.schema().columns.get(*column)?;
-        Some(FlowColumn { kind: kind(column.ty)?, nullable: !column.not_null })
+        let kind = match column.ty {
+            PgType::Text => ColumnKind::Code,
+            PgType::Bool => ColumnKind::Bool,
+            ty => fixed(ty)?,
+        };
+        Some(FlowColumn { kind, nullable: !column.not_null })
     };
     columns.iter().map(column).collect()
 }

@@ -98,7 +98,7 @@ impl PackedScan {
         };
         let mut has_subquery = false;
         walk::expressions(&plan.node, &mut |expr| has_subquery |= references::has_subquery(expr));
-        if has_subquery && (is_root || searches_by_subquery(&plan.node, columns)) {
+        if has_subquery && (is_root || searches_by_subquery(&plan.node, columns, filter.as_ref())) {
             return Ok(None);
         }
         let (filter, compile) = (filter.as_ref(), &mut |expr: &Expr| builder.expression(expr));
@@ -242,11 +242,7 @@ impl Stage for PackedScan {
 
 /// Returns whether a subquery may supply a value for the index range or the search of a scan of `columns`. It would run
 /// a second time if the search then found too few rows for a flow.
-fn searches_by_subquery(scan: &PlanNode, columns: &[usize]) -> bool {
-    let filter = match scan {
-        PlanNode::Scan { filter, .. } => filter.as_ref(),
-        _ => None,
-    };
+fn searches_by_subquery(scan: &PlanNode, columns: &[usize], filter: Option<&Expr>) -> bool {
     let is_searched = |conjunct: &Expr| {
         references::has_subquery(conjunct)
             && recognise(conjunct, &|position| Search::column(columns, position)).is_some()

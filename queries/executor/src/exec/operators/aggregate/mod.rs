@@ -131,8 +131,7 @@ impl GroupingSet {
             }
             memory.take(bytes)?;
         }
-        let placed = if spills { self.keys.try_insert(key)? } else { Some(self.keys.insert(key)?) };
-        let Some((number, _)) = placed else { return Ok(None) };
+        let Some((number, _)) = self.keys.admit(key, spills)? else { return Ok(None) };
         self.states.extend(calls.iter().map(CompiledAggregate::state));
         Ok(Some(number))
     }

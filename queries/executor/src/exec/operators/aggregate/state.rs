@@ -268,11 +268,11 @@ impl CompiledAggregate {
         // All values of a key have one type, so no time zone affects their order.
         let zone = TimeZone::UTC;
         let positioned = |(number, row): (usize, &[Datum])| match &row[0] {
-            Datum::Null => Some((if first.nulls_first() { i64::MIN } else { i64::MAX }, number)),
+            Datum::Null => Some((if first.nulls_first { i64::MIN } else { i64::MAX }, number)),
             _ if self.sorted_types[0] == PgType::Bpchar => None,
             value => {
                 let position = Scale::Exact.position(value, &zone)?;
-                Some((if first.descending() { !position } else { position }, number))
+                Some((if first.descending { !position } else { position }, number))
             }
         };
         let entries: Option<Vec<_>> = values.chunks(width).enumerate().map(positioned).collect();

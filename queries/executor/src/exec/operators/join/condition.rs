@@ -61,15 +61,15 @@ pub(crate) struct RangeKey {
 
 /// The condition `right comparison left + offset`, or `right comparison left - offset` if `subtracts` is set.
 #[derive(Debug)]
-pub(crate) struct RangeBound {
+pub(crate) struct RangeBound<Value = Expr> {
     pub(crate) comparison: Comparison,
-    pub(crate) left: Expr,
-    pub(crate) offset: Option<Expr>,
+    pub(crate) left: Value,
+    pub(crate) offset: Option<Value>,
     pub(crate) subtracts: bool,
     /// Whether the positions on the key's scale decide the conjunct.
     pub(crate) exact: bool,
     /// The position of the conjunct in its list.
-    conjunct: usize,
+    pub(super) conjunct: usize,
 }
 
 /// Defines which expressions belong to which side.
@@ -312,7 +312,7 @@ impl Sides {
     fn is_right(self, expr: &Expr) -> bool {
         match self {
             Self::Join(width) => references::columns(expr).first().is_some_and(|it| *it >= width),
-            Self::Correlation => references::uses_row(expr) && !is_correlated(expr),
+            Self::Correlation => references::uses_row(expr) && !references::is_correlated(expr),
         }
     }
 
@@ -326,21 +326,8 @@ impl Sides {
     }
 }
 
-/// Whether an expression refers to the row of an enclosing query.
-pub(crate) fn is_correlated(expr: &Expr) -> bool {
-    let mut found = false;
-    walk::visit(expr, 0, &mut |expr, level| {
-        found |= matches!(expr, Expr::Outer { depth, .. } if *depth > level);
-    });
-    found
-}
-
 /// Whether a predicate may be compiled and evaluated twice. With nested subqueries, the work would double at each
 /// level.
 pub(crate) fn may_repeat(predicate: &Expr) -> bool {
-    let mut is_nested = false;
-    walk::visit(predicate, 0, &mut |expr, level| {
-        is_nested |= level > 0 && matches!(expr, Expr::Subquery(_));
-    });
-    !is_nested && references::is_repeatable(predicate)
+    references::is_shallow(predicate) && references::is_repeatable(predicate)
 }

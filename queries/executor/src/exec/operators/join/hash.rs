@@ -14,7 +14,7 @@ use rotabase_values::error::Result;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::joined_reads::CarriedKeys;
-use crate::exec::operators::join::condition::{JoinCondition, Search, is_correlated};
+use crate::exec::operators::join::condition::{JoinCondition, Search};
 use crate::exec::operators::join::input::Input;
 use crate::exec::operators::join::pair::Layout;
 use crate::exec::operators::join::runtime_filter::{RuntimeFilter, SMALL_SIDE_ROWS_MAX};
@@ -196,7 +196,7 @@ impl Strategy {
 /// Whether the keys over the right row have the same values in each run.
 fn has_invariant_keys(search: &Search) -> bool {
     let mut keys = search.right_keys.iter().chain(search.ranges.iter().map(|key| &key.right));
-    !keys.any(is_correlated)
+    !keys.any(references::is_correlated)
 }
 
 /// Whether a plan is a union whose branches a parameter can switch off, so that it can be far smaller than estimated.

@@ -47,9 +47,7 @@ impl Input {
 
     /// Returns the rows that have been read ahead.
     pub(super) fn rows_ahead(&self) -> impl Iterator<Item = &[Datum]> + Clone {
-        self.ahead.iter().flat_map(|batch| {
-            (0..batch.rows).map(move |row| &batch.values[row * batch.width..][..batch.width])
-        })
+        self.ahead.iter().flat_map(Batch::iter)
     }
 
     /// Whether the input is a scan that accepts a runtime filter.

@@ -11,7 +11,7 @@ use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::exec::expression::comparison::Comparison;
 use crate::exec::operators::join::buckets::{Limits, RowKeys};
-use crate::exec::operators::join::condition::RangeKey;
+use crate::exec::operators::join::condition::{RangeBound, RangeKey};
 use crate::exec::position::{Scale, clamp, distance};
 
 /// The compiled range keys of a search. There may be none.
@@ -22,18 +22,9 @@ pub(crate) struct Ranges(Vec<Key>);
 struct Key {
     right: Compiled,
     scale: Scale,
-    bounds: Vec<Bound>,
+    bounds: Vec<RangeBound<Compiled>>,
     /// Whether positions are complemented, which turns the upper bound of a second key into a lower bound.
     is_reversed: bool,
-}
-
-#[derive(Debug)]
-struct Bound {
-    comparison: Comparison,
-    left: Compiled,
-    offset: Option<Compiled>,
-    subtracts: bool,
-    exact: bool,
 }
 
 impl Ranges {
@@ -43,12 +34,13 @@ impl Ranges {
         for (number, key) in keys.iter().enumerate() {
             let mut bounds = Vec::with_capacity(key.bounds.len());
             for bound in &key.bounds {
-                bounds.push(Bound {
+                bounds.push(RangeBound {
                     comparison: bound.comparison,
                     left: builder.expression(&bound.left)?,
                     offset: builder.optional(bound.offset.as_ref())?,
                     subtracts: bound.subtracts,
                     exact: bound.exact,
+                    conjunct: bound.conjunct,
                 });
             }
             let is_reversed = number > 0 && bounds.iter().all(|it| it.comparison.has_upper_limit());

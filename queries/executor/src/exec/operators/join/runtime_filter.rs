@@ -17,6 +17,7 @@ use crate::exec::key::compare;
 use crate::exec::operators::BoxOperator;
 use crate::exec::operators::measure::Measure;
 use crate::optimize::histories;
+use crate::plan::references::is_self_contained;
 use crate::plan::{Call, Expr, Plan, PlanNode, ScanAccess, references, walk};
 
 /// The maximum number of rows from which a runtime filter is derived.
@@ -117,20 +118,6 @@ impl RuntimeFilter {
         others: impl Iterator<Item = &'r [Datum]> + Clone,
         env: &Env<'_>,
     ) -> Result<Option<BoxOperator>> {
-        let Some(plan) = self.plan(others, env)? else { return Ok(None) };
-        let operator = self.builder.builder().operator(&plan)?;
-        Ok(Some(match &self.counters {
-            Some(counters) => Box::new(Measure::new(operator, Arc::clone(counters))),
-            None => operator,
-        }))
-    }
-
-    /// Like [`RuntimeFilter::operator`], but returns the plan.
-    pub(crate) fn plan<'r>(
-        &self,
-        others: impl Iterator<Item = &'r [Datum]> + Clone,
-        env: &Env<'_>,
-    ) -> Result<Option<Plan>> {
         let mut conjuncts = Vec::new();
         for term in &self.terms {
             let value = self.builder.builder().expression(&term.value)?;
@@ -153,7 +140,11 @@ impl RuntimeFilter {
             *filter = walk::conjunction(conjuncts);
         }
         histories::look_up_keys(scan);
-        Ok(Some(plan))
+        let operator = self.builder.builder().operator(&plan)?;
+        Ok(Some(match &self.counters {
+            Some(counters) => Box::new(Measure::new(operator, Arc::clone(counters))),
+            None => operator,
+        }))
     }
 }
 
@@ -193,13 +184,4 @@ impl Term {
         let call = Expr::call(resolved.function, arguments, PgType::Bool);
         (resolved.arguments == types && resolved.extra.is_none()).then_some(call)
     }
-}
-
-/// Whether a plan has no subquery, outer reference or volatile call, so that it can be compiled and run at any time.
-fn is_self_contained(plan: &Plan) -> bool {
-    let mut contained = references::is_repeatable_plan(plan);
-    walk::visit_plan(plan, 0, &mut |expr, _| {
-        contained &= !matches!(expr, Expr::Outer { .. } | Expr::Subquery(_));
-    });
-    contained
 }

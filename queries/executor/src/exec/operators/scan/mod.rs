@@ -84,9 +84,9 @@ pub(crate) struct Source {
     columns_read: ColumnSet,
     recording: Recording,
     has_filter: bool,
-    pub(crate) access: CompiledAccess,
+    pub(crate) access: ScanAccess<Compiled>,
     /// Whether `access` specifies a complete unique key.
-    is_key: bool,
+    pub(crate) is_key: bool,
     /// The [`day_bounds`] of the filter.
     days: [Option<Box<Compiled>>; 2],
 }
@@ -100,26 +100,6 @@ enum Recording {
     Rotations,
     /// Nothing, because [a join records the rows](crate::exec::joined_reads).
     Nothing,
-}
-
-/// An access path with compiled key and bound expressions.
-#[derive(Debug)]
-pub(crate) enum CompiledAccess {
-    Full,
-    Index {
-        index: usize,
-        prefix: Vec<Compiled>,
-        lower: Option<(Compiled, bool)>,
-        upper: Option<(Compiled, bool)>,
-        backward: bool,
-    },
-    IndexAny {
-        index: usize,
-        keys: Compiled,
-        lower: Option<(Compiled, bool)>,
-        upper: Option<(Compiled, bool)>,
-    },
-    Count,
 }
 
 enum Progress {
@@ -165,7 +145,7 @@ impl ReadPredicate {
         }
         let Some(condition) = &self.condition else { return Ok(()) };
         condition.add(access);
-        if !condition.tracked().note_version(access, &source.columns, snapshot, reads)? {
+        if !condition.tracked.note_version(access, &source.columns, snapshot, reads)? {
             reads.note_beyond_versions();
         }
         Ok(())
@@ -184,22 +164,24 @@ impl Source {
         let is_selective = filter.is_some() || !matches!(access, ScanAccess::Full);
 
         let access = match access {
-            ScanAccess::Full => CompiledAccess::Full,
-            ScanAccess::Count => CompiledAccess::Count,
-            ScanAccess::Index { index, prefix, lower, upper, backward, .. } => {
-                CompiledAccess::Index {
+            ScanAccess::Full => ScanAccess::Full,
+            ScanAccess::Count => ScanAccess::Count,
+            ScanAccess::Index { index, prefix, lower, upper, backward, broad } => {
+                ScanAccess::Index {
                     index: *index,
                     prefix: prefix.iter().map(&mut *compile).collect::<Result<_>>()?,
                     lower: compile_bound(lower.as_ref(), compile)?,
                     upper: compile_bound(upper.as_ref(), compile)?,
                     backward: *backward,
+                    broad: *broad,
                 }
             }
-            ScanAccess::IndexAny { index, keys, lower, upper, .. } => CompiledAccess::IndexAny {
+            ScanAccess::IndexAny { index, keys, lower, upper, broad } => ScanAccess::IndexAny {
                 index: *index,
-                keys: compile(keys)?,
+                keys: Box::new(compile(keys)?),
                 lower: compile_bound(lower.as_ref(), compile)?,
                 upper: compile_bound(upper.as_ref(), compile)?,
+                broad: *broad,
             },
         };
         let [first, last] = day_bounds(scan).map(|day| day.map(&mut *compile).transpose());
@@ -209,7 +191,7 @@ impl Source {
         let columns = if rows_only { vec![0] } else { columns.clone() };
         let tracked = Tracked::of(relation.schema());
         let is_key = match &access {
-            CompiledAccess::Index { index, prefix, lower: None, upper: None, .. } => {
+            ScanAccess::Index { index, prefix, lower: None, upper: None, .. } => {
                 relation.is_key(*index, prefix.len())
             }
             _ => false,
@@ -236,11 +218,6 @@ impl Source {
             is_key,
             days,
         })
-    }
-
-    /// Returns whether the access specifies a complete unique key.
-    pub(crate) fn is_key(&self) -> bool {
-        self.is_key
     }
 
     /// Returns whether this is an untracked lookup by unique key, which the direct path performs without opening a
@@ -382,27 +359,29 @@ impl Source {
         if self.rows_only { 0 } else { self.columns.len() }
     }
 
-    /// Evaluates the access path into the ranges to read, in order.
+    /// Evaluates the access path into the ranges to read, in order. A null key or bound matches no row.
     pub(crate) fn accesses(&self, env: &Env<'_>) -> Result<VecDeque<AccessPath>> {
         let mut accesses = VecDeque::new();
         match &self.access {
-            CompiledAccess::Full | CompiledAccess::Count => accesses.push_back(AccessPath::Full),
-            CompiledAccess::Index { index, prefix, lower, upper, backward } => {
-                accesses.extend(index_access(
-                    *index,
-                    prefix,
-                    lower.as_ref(),
-                    upper.as_ref(),
-                    *backward,
-                    env,
-                )?);
+            ScanAccess::Full | ScanAccess::Count => accesses.push_back(AccessPath::Full),
+            ScanAccess::Index { index, prefix, lower, upper, backward, .. } => {
+                let mut values = Vec::with_capacity(prefix.len());
+                for expression in prefix {
+                    let value = expression.eval(&[], env)?.into_owned();
+                    if value.is_null() {
+                        return Ok(accesses);
+                    }
+                    values.push(value);
+                }
+                if let Some((lower, upper)) = bounds(lower.as_ref(), upper.as_ref(), env)? {
+                    let (index, prefix, backward) = (*index, values, *backward);
+                    accesses.push_back(AccessPath::Index { index, prefix, lower, upper, backward });
+                }
             }
-            CompiledAccess::IndexAny { index, keys, lower, upper } => {
+            ScanAccess::IndexAny { index, keys, lower, upper, .. } => {
                 let keys = keys.eval(&[], env)?;
                 let Datum::Array(array) = &*keys else { return Ok(accesses) };
-                let (Some(lower), Some(upper)) =
-                    (bound(lower.as_ref(), env)?, bound(upper.as_ref(), env)?)
-                else {
+                let Some((lower, upper)) = bounds(lower.as_ref(), upper.as_ref(), env)? else {
                     return Ok(accesses);
                 };
                 let mut keys: Vec<Datum> =
@@ -453,40 +432,21 @@ fn compile_bound(
     Ok(Some((compile(bound)?, *included)))
 }
 
-/// Evaluates an index range. Returns `None` if a key or bound is null, which no row can match.
-fn index_access(
-    index: usize,
-    prefix: &[Compiled],
+/// Evaluates the bounds of a range. Returns `None` if either is null.
+fn bounds(
     lower: Option<&(Compiled, bool)>,
     upper: Option<&(Compiled, bool)>,
-    backward: bool,
     env: &Env<'_>,
-) -> Result<Option<AccessPath>> {
-    let mut values = Vec::with_capacity(prefix.len());
-    for expression in prefix {
-        let value = expression.eval(&[], env)?.into_owned();
-        if value.is_null() {
-            return Ok(None);
-        }
-        values.push(value);
-    }
-    let (Some(lower), Some(upper)) = (bound(lower, env)?, bound(upper, env)?) else {
-        return Ok(None);
+) -> Result<Option<(Bound, Bound)>> {
+    let evaluate = |bound: Option<&(Compiled, bool)>| -> Result<Option<Bound>> {
+        let Some((expression, included)) = bound else { return Ok(Some(Bound::Unbounded)) };
+        Ok(match expression.eval(&[], env)?.into_owned() {
+            Datum::Null => None,
+            value if *included => Some(Bound::Included(value)),
+            value => Some(Bound::Excluded(value)),
+        })
     };
-    Ok(Some(AccessPath::Index { index, prefix: values, lower, upper, backward }))
-}
-
-/// Evaluates a range bound. Returns `None` if it is null.
-fn bound(bound: Option<&(Compiled, bool)>, env: &Env<'_>) -> Result<Option<Bound>> {
-    let Some((expression, included)) = bound else { return Ok(Some(Bound::Open)) };
-    let value = expression.eval(&[], env)?.into_owned();
-    Ok(if value.is_null() {
-        None
-    } else if *included {
-        Some(Bound::Included(value))
-    } else {
-        Some(Bound::Excluded(value))
-    })
+    Ok(evaluate(lower)?.zip(evaluate(upper)?))
 }
 
 impl Searching {
@@ -598,14 +558,10 @@ impl Scan {
     /// Starts a search of the packed table instead of reading `accesses`, and returns whether it could.
     fn search(&mut self, accesses: &VecDeque<AccessPath>, env: &Env<'_>) -> Result<bool> {
         let Some(searching) = &mut self.searching else { return Ok(false) };
-        let demand = Demand::of_operator(self.bound, self.is_ordered, env);
-        if !searching.rows.start(
-            &searching.search,
-            self.source.columns_read(env),
-            accesses,
-            demand,
-            env,
-        )? {
+        let wanted = self.bound.or((env.rows < BATCH_ROWS).then_some(env.rows));
+        let demand = Demand { wanted, is_ordered: self.is_ordered, is_brief: false };
+        let columns_read = self.source.columns_read(env);
+        if !searching.rows.start(&searching.search, columns_read, accesses, demand, env)? {
             return Ok(false);
         }
         for access in accesses {
@@ -635,68 +591,59 @@ impl Scan {
         Ok(None)
     }
 
-    /// Returns whether the filter is a constant that rejects every row.
-    fn keeps_nothing(&self) -> bool {
-        matches!(&self.filter, Some(Compiled::Constant(it)) if !matches!(it, Datum::Bool(true)))
-    }
-
     /// Reads about `self.chunk` rows, continuing across ranges, and returns those that pass the filter. Returns `None` at
     /// the end.
     fn read(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         let width = self.source.read_width(env);
         let mut values = Vec::with_capacity(width * self.chunk.min(FILTERED_ROWS_MIN));
         let mut rejected = 0;
-        loop {
-            match &mut self.state {
-                Progress::Start | Progress::Searching | Progress::End => return Ok(None),
-                Progress::Reading { scan, access, .. } => {
-                    let before = values.len();
-                    let inner_filter = self.filter.as_ref().filter(|_| scan.applies_filter());
-                    let more = match inner_filter {
-                        Some(filter) => {
-                            let test = &mut |row: &[Datum]| {
-                                let passes = filter.test(row, env)? == Some(true);
-                                rejected += usize::from(!passes);
-                                Ok(passes)
-                            };
-                            let filter = &mut RowFilter { reads: &self.filter_reads, test };
-                            scan.next_matching(self.chunk, filter, &mut values)?
-                        }
-                        None => scan.next(self.chunk, &mut values)?,
+        while let Progress::Reading { scan, access, .. } = &mut self.state {
+            let before = values.len();
+            let inner_filter = self.filter.as_ref().filter(|_| scan.applies_filter());
+            let more = match inner_filter {
+                Some(filter) => {
+                    let test = &mut |row: &[Datum]| {
+                        let passes = filter.test(row, env)? == Some(true);
+                        rejected += usize::from(!passes);
+                        Ok(passes)
                     };
-                    let is_filtered = inner_filter.is_some();
+                    let filter = &mut RowFilter { reads: &self.filter_reads, test };
+                    scan.next_matching(self.chunk, filter, &mut values)?
+                }
+                None => scan.next(self.chunk, &mut values)?,
+            };
+            let is_filtered = inner_filter.is_some();
 
-                    let read = (values.len() - before) / width;
-                    env.statement.note_rows_read(scan.take_events_read().unwrap_or(read));
-                    if let Some(it) = &mut self.searching {
-                        it.rows.source.note_miss(&it.search, access, read, env);
-                    }
-                    if !more {
-                        let mut rest = self.close();
-                        if let Some(access) = rest.pop_front() {
-                            self.state = self.open(access, rest, env)?;
-                        }
-                    }
-                    let rows = values.len() / width;
-                    let done = matches!(self.state, Progress::End);
-                    if rows + rejected >= self.chunk || (rows > 0 && done) {
-                        let mut batch = Batch { width, rows, values };
-                        if let Some(filter) = self.filter.as_ref().filter(|_| !is_filtered) {
-                            retain(&mut batch, filter, env)?;
-                        }
-                        return Ok(Some(batch));
-                    }
-                    if !done {
-                        env.check()?;
-                    }
+            let read = (values.len() - before) / width;
+            env.statement.note_rows_read(scan.take_events_read().unwrap_or(read));
+            if let Some(it) = &mut self.searching {
+                it.rows.source.note_miss(&it.search, access, read, env);
+            }
+            if !more {
+                let mut rest = self.close();
+                if let Some(access) = rest.pop_front() {
+                    self.state = self.open(access, rest, env)?;
                 }
             }
+            let rows = values.len() / width;
+            let done = matches!(self.state, Progress::End);
+            if rows + rejected >= self.chunk || (rows > 0 && done) {
+                let mut batch = Batch { width, rows, values };
+                if let Some(filter) = self.filter.as_ref().filter(|_| !is_filtered) {
+                    retain(&mut batch, filter, env)?;
+                }
+                return Ok(Some(batch));
+            }
+            if !done {
+                env.check()?;
+            }
         }
+        Ok(None)
     }
 
     fn next_filtered(&mut self, env: &Env<'_>) -> Result<Option<Batch>> {
         if matches!(self.state, Progress::Start) {
-            if self.keeps_nothing() {
+            if self.filter.as_ref().is_some_and(Compiled::is_never_true) {
                 return Ok(None);
             }
             let accesses = self.source.accesses(env)?;
@@ -723,7 +670,7 @@ impl Scan {
 
 impl Operator for Scan {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        if matches!(self.source.access, CompiledAccess::Count) {
+        if matches!(self.source.access, ScanAccess::Count) {
             if matches!(self.state, Progress::End) {
                 return Ok(None);
             }

@@ -12,9 +12,10 @@ use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::explain::Counters;
+use crate::exec::expression::Compiled;
 use crate::exec::operators::{BoxOperator, Operator};
 use crate::exec::search::Search;
-use crate::exec::search::terms::is_shallow;
+use crate::plan::references::is_shallow;
 use crate::plan::{AggregateCall, Expr, Plan, PlanNode, ScanAccess, SortKey, references, walk};
 
 /// A scan, with an optional projection to some of its columns, that searches in an order of its caller's choice.
@@ -138,7 +139,7 @@ impl OrderedScan {
         let Some(searching) = &mut self.scan.searching else { return Ok(false) };
         keys.clone_into(&mut searching.search.sort);
         self.is_first_batch = true;
-        if self.scan.keeps_nothing() {
+        if self.scan.filter.as_ref().is_some_and(Compiled::is_never_true) {
             return Ok(false);
         }
         let accesses = self.scan.source.accesses(env)?;
@@ -149,11 +150,9 @@ impl OrderedScan {
         if self.counters.is_empty() {
             return self.scan.next(env);
         }
-        let clock = &env.statement.context.resources.clock;
-        let start = clock.now_microseconds();
-        let batch = self.scan.next(env)?;
+        let (batch, took) = env.timed(|| self.scan.next(env));
+        let batch = batch?;
         let rows = batch.as_ref().map_or(0, |batch| batch.rows);
-        let took = clock.now_microseconds().saturating_sub(start);
         let is_first = std::mem::take(&mut self.is_first_batch);
         for counters in &self.counters {
             counters.record(is_first, rows, took);

@@ -9,7 +9,8 @@ use rotabase_values::Datum;
 use rotabase_values::error::Result;
 use rotabase_values::size::bytes_of;
 
-use super::{Partition, SharedWindow, WindowInput};
+use super::{Partition, SharedWindow};
+use crate::exec::Batch;
 use crate::exec::environment::Env;
 use crate::exec::key::equal;
 use crate::exec::operators::sort::{Sorted, Sorter};
@@ -25,7 +26,7 @@ pub(super) struct ExternalWindows<'w> {
 
 /// Buffers the rows and sort keys of the current partition.
 struct PartitionBuffer {
-    rows: WindowInput,
+    batch: Batch,
     keys: SortBuffer,
     order: RowOrder,
     /// The partition's `PARTITION BY` values.
@@ -90,7 +91,7 @@ fn evaluate(
         window.by.key_of(&row, env, &mut key)?;
         let own = &key[..window.partition];
         let same = gathered.key.iter().zip(own).all(|(left, right)| equal(left, right));
-        if gathered.rows.count > 0 && !same {
+        if gathered.batch.rows > 0 && !same {
             gathered.put(window, env, put)?;
         }
         gathered.push(&row, &key, window.partition, env)?;
@@ -104,7 +105,7 @@ impl PartitionBuffer {
     fn new(window: &SharedWindow, width: usize, env: &Env<'_>) -> Self {
         let directions = window.by.directions().to_vec();
         Self {
-            rows: WindowInput { width, ..WindowInput::default() },
+            batch: Batch::of_width(width),
             keys: SortBuffer::new(directions.len(), env.statement),
             order: RowOrder::by_columns(directions),
             key: Vec::new(),
@@ -119,12 +120,12 @@ impl PartitionBuffer {
         partition: usize,
         env: &Env<'_>,
     ) -> Result<()> {
-        if self.rows.count == 0 {
+        if self.batch.rows == 0 {
             self.key = key[..partition].to_vec();
         }
         self.memory.grow(bytes_of(row))?;
-        self.rows.values.extend_from_slice(row);
-        self.rows.count += 1;
+        self.batch.values.extend_from_slice(row);
+        self.batch.rows += 1;
         self.keys.force(key, &self.order, env)
     }
 
@@ -140,22 +141,21 @@ impl PartitionBuffer {
         let order = self.keys.sorted(&self.order)?;
         let mut results = Vec::with_capacity(window.calls.len());
         let partition =
-            Partition::new(&self.rows, &order, &self.keys, &self.order, window.partition);
+            Partition::new(&self.batch, &order, &self.keys, &self.order, window.partition);
         for (_, call) in &window.calls {
-            let mut result = vec![Datum::Null; self.rows.count];
+            let mut result = vec![Datum::Null; self.batch.rows];
             call.run(&partition, 0..order.len(), &mut result, &mut self.memory, env)?;
             results.push(result);
         }
-        let mut row = Vec::with_capacity(self.rows.width + results.len());
+        let mut row = Vec::with_capacity(self.batch.width + results.len());
         for number in order {
             let number = index(number);
             row.clear();
-            row.extend_from_slice(self.rows.row(number));
+            row.extend_from_slice(self.batch.row(number));
             row.extend(results.iter_mut().map(|result| std::mem::take(&mut result[number])));
             put(&row)?;
         }
-        self.rows.values.clear();
-        self.rows.count = 0;
+        self.batch.truncate(0);
         self.keys.clear();
         self.memory.clear();
         Ok(())

@@ -194,13 +194,13 @@ impl PartitionFrame<'_> {
             return Ok(if is_end { peers.end } else { peers.start });
         }
         // `FOLLOWING` adds the offset in ascending order and subtracts it in descending order.
-        let limit = offset.apply(current, following != direction.descending(), &self.env)?;
+        let limit = offset.apply(current, following != direction.descending, &self.env)?;
         let before = |other: &Datum| {
             if other.is_null() {
-                return direction.nulls_first();
+                return direction.nulls_first;
             }
             let order = limit.compare(other).reverse();
-            let order = if direction.descending() { order.reverse() } else { order };
+            let order = if direction.descending { order.reverse() } else { order };
             if is_end { order.is_le() } else { order.is_lt() }
         };
         let (mut low, mut high) = (0, partition.len());

@@ -36,19 +36,11 @@ struct Window {
     /// The distinct windows, each with the calls over it.
     windows: Vec<SharedWindow>,
     calls: usize,
-    rows: WindowInput,
+    batch: Batch,
     memory: Reservation,
     output: Option<Finished>,
     /// The result rows on disk, if the input did not fit in memory.
     stored: Option<RowReader>,
-}
-
-/// The materialised input rows.
-#[derive(Debug, Default)]
-pub(super) struct WindowInput {
-    width: usize,
-    values: Vec<Datum>,
-    count: usize,
 }
 
 /// A `PARTITION BY` and `ORDER BY` that several calls share.
@@ -79,7 +71,7 @@ struct Finished {
 /// One window partition: its rows in sort order and its peer groups. A position is an index into that order.
 pub(super) struct Partition<'a> {
     /// All input rows, including those of other partitions.
-    pub(super) input: &'a WindowInput,
+    pub(super) input: &'a Batch,
     /// The input row numbers of the partition, in sort order.
     pub(super) rows: &'a [u32],
     /// The sort keys, indexed by input row number.
@@ -115,25 +107,13 @@ pub(crate) fn build(
         windows[number].calls.push((place, compiled));
     }
     let memory = builder.statement().reservation();
-    let rows = WindowInput { width, ..WindowInput::default() };
+    let batch = Batch::of_width(width);
     let calls = calls.len();
-    let window = Window { input, width, windows, calls, rows, memory, output: None, stored: None };
+    let window = Window { input, width, windows, calls, batch, memory, output: None, stored: None };
     Ok(match sorted_keys {
         Some(keys) => Box::new(StreamingWindow::new(window, keys)),
         None => Box::new(window),
     })
-}
-
-impl WindowInput {
-    fn append(&mut self, batch: &mut Batch) {
-        self.values.append(&mut batch.values);
-        self.count += batch.rows;
-    }
-
-    /// Returns the row with the given number.
-    pub(super) fn row(&self, number: usize) -> &[Datum] {
-        &self.values[number * self.width..(number + 1) * self.width]
-    }
 }
 
 impl SharedWindow {
@@ -147,15 +127,15 @@ impl SharedWindow {
         Ok(Self { by: RowOrder::new(keys, directions), partition, calls: Vec::new() })
     }
 
-    fn sort(&self, rows: &WindowInput, env: &Env<'_>) -> Result<SortedRows> {
+    fn sort(&self, batch: &Batch, env: &Env<'_>) -> Result<SortedRows> {
         let directions = self.by.directions().to_vec();
         let mut keys = SortBuffer::new(directions.len(), env.statement);
-        keys.reserve(rows.count);
+        keys.reserve(batch.rows);
         let mut key = Vec::with_capacity(directions.len());
         let order = RowOrder::by_columns(directions);
-        for number in 0..rows.count {
+        for row in batch.iter() {
             key.clear();
-            self.by.key_of(rows.row(number), env, &mut key)?;
+            self.by.key_of(row, env, &mut key)?;
             keys.force(&key, &order, env)?;
         }
         env.check()?;
@@ -165,12 +145,12 @@ impl SharedWindow {
     /// Sorts the rows and computes this window's calls into `results`. Returns the row numbers in sort order.
     fn run(
         &self,
-        rows: &WindowInput,
+        batch: &Batch,
         results: &mut [Vec<Datum>],
         memory: &mut Reservation,
         env: &Env<'_>,
     ) -> Result<Vec<u32>> {
-        let SortedRows { numbers: sorted, keys, order } = self.sort(rows, env)?;
+        let SortedRows { numbers: sorted, keys, order } = self.sort(batch, env)?;
         let mut start = 0;
         while start < sorted.len() {
             env.check()?;
@@ -178,7 +158,7 @@ impl SharedWindow {
             let same = |row: &&u32| keys.same_key(&order, 0..self.partition, first, index(**row));
             let end = start + 1 + sorted[start + 1..].iter().take_while(same).count();
             let partition =
-                Partition::new(rows, &sorted[start..end], &keys, &order, self.partition);
+                Partition::new(batch, &sorted[start..end], &keys, &order, self.partition);
             for (place, call) in &self.calls {
                 call.run(&partition, 0..end - start, &mut results[*place], memory, env)?;
             }
@@ -190,7 +170,7 @@ impl SharedWindow {
 
 impl<'a> Partition<'a> {
     fn new(
-        input: &'a WindowInput,
+        input: &'a Batch,
         rows: &'a [u32],
         keys: &'a SortBuffer,
         order: &'a RowOrder,
@@ -241,16 +221,16 @@ impl Window {
 
     fn run(&mut self, env: &Env<'_>) -> Result<Finished> {
         let env = env.with_full_batches();
-        while let Some(mut batch) = self.input.next(env)? {
+        while let Some(batch) = self.input.next(env)? {
             env.check()?;
             let bytes = self.bytes_for(&batch);
             if !can_spill(&env, 0) {
                 self.memory.grow(bytes)?;
             } else if !self.memory.try_grow_spillable(bytes) {
-                self.rows.append(&mut batch);
+                self.batch.append(batch);
                 return self.run_on_disk(true, &env);
             }
-            self.rows.append(&mut batch);
+            self.batch.append(batch);
         }
         match self.run_in_memory(&env) {
             // On disk, only the results of one partition are in memory at a time.
@@ -268,10 +248,10 @@ impl Window {
     }
 
     fn run_in_memory(&mut self, env: &Env<'_>) -> Result<Finished> {
-        let mut results = vec![vec![Datum::Null; self.rows.count]; self.calls];
+        let mut results = vec![vec![Datum::Null; self.batch.rows]; self.calls];
         let mut order = Vec::new();
         for window in &self.windows {
-            order = window.run(&self.rows, &mut results, &mut self.memory, env)?;
+            order = window.run(&self.batch, &mut results, &mut self.memory, env)?;
         }
         Ok(Finished { order, results, next: 0 })
     }
@@ -280,10 +260,8 @@ impl Window {
     fn run_on_disk(&mut self, has_more: bool, env: &Env<'_>) -> Result<Finished> {
         let mut external = ExternalWindows::new(&self.windows, self.width, env);
         self.memory.clear();
-        let rows = std::mem::take(&mut self.rows);
-        for number in 0..rows.count {
-            external.push(rows.row(number), env)?;
-        }
+        let rows = std::mem::take(&mut self.batch);
+        rows.iter().try_for_each(|row| external.push(row, env))?;
         drop(rows);
         while has_more && let Some(batch) = self.input.next(*env)? {
             env.check()?;
@@ -308,7 +286,7 @@ impl Operator for Window {
             && let Some(row) = finished.order.get(finished.next)
         {
             let row = index(*row);
-            let values = &mut self.rows.values[row * self.width..(row + 1) * self.width];
+            let values = &mut self.batch.values[row * self.width..(row + 1) * self.width];
             output.values().extend(values.iter_mut().map(std::mem::take));
             output.values().extend(
                 finished.results.iter_mut().map(|results| std::mem::take(&mut results[row])),
@@ -321,7 +299,7 @@ impl Operator for Window {
 
     fn rewind(&mut self) {
         self.input.rewind();
-        self.rows = WindowInput { width: self.width, ..WindowInput::default() };
+        self.batch = Batch::of_width(self.width);
         self.memory.clear();
         self.output = None;
         self.stored = None;

@@ -163,18 +163,12 @@ fn move_timestamp(time: i64, offset: Interval, up: bool, zone: Option<&TimeZone>
 }
 
 fn move_interval(key: Interval, offset: Interval, up: bool) -> Interval {
-    if up {
-        Interval {
-            months: key.months.saturating_add(offset.months),
-            days: key.days.saturating_add(offset.days),
-            microseconds: key.microseconds.saturating_add(offset.microseconds),
-        }
-    } else {
-        Interval {
-            months: key.months.saturating_sub(offset.months),
-            days: key.days.saturating_sub(offset.days),
-            microseconds: key.microseconds.saturating_sub(offset.microseconds),
-        }
+    let narrow = if up { i32::saturating_add } else { i32::saturating_sub };
+    let wide = if up { i64::saturating_add } else { i64::saturating_sub };
+    Interval {
+        months: narrow(key.months, offset.months),
+        days: narrow(key.days, offset.days),
+        microseconds: wide(key.microseconds, offset.microseconds),
     }
 }
 

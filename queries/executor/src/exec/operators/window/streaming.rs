@@ -44,14 +44,14 @@ impl StreamingWindow {
     /// Reads the input of one step.
     fn read(&mut self, env: Env<'_>) -> Result<()> {
         let Self { window, progress, .. } = self;
-        let least = window.rows.count.max(progress.wanted);
+        let least = window.batch.rows.max(progress.wanted);
         let target = least.saturating_add(least / 2 + EXTRA_ROWS);
-        while !progress.has_ended && window.rows.count < target {
+        while !progress.has_ended && window.batch.rows < target {
             env.check()?;
-            match window.input.next(env.with_row_hint(target - window.rows.count))? {
-                Some(mut batch) => {
+            match window.input.next(env.with_row_hint(target - window.batch.rows))? {
+                Some(batch) => {
                     window.memory.grow(window.bytes_for(&batch))?;
-                    window.rows.append(&mut batch);
+                    window.batch.append(batch);
                 }
                 None => progress.has_ended = true,
             }
@@ -61,11 +61,11 @@ impl StreamingWindow {
 
     /// Evaluates the rows whose results have become final.
     fn evaluate(&mut self, env: &Env<'_>) -> Result<()> {
-        let Self { window: Window { windows, rows, calls, memory, .. }, progress, .. } = self;
-        let sorted = windows.iter().map(|it| it.sort(rows, env)).collect::<Result<Vec<_>>>()?;
+        let Self { window: Window { windows, batch, calls, memory, .. }, progress, .. } = self;
+        let sorted = windows.iter().map(|it| it.sort(batch, env)).collect::<Result<Vec<_>>>()?;
         let partitions: Vec<Partition<'_>> = sorted
             .iter()
-            .map(|it| Partition::new(rows, &it.numbers, &it.keys, &it.order, 0))
+            .map(|it| Partition::new(batch, &it.numbers, &it.keys, &it.order, 0))
             .collect();
         let all_calls = || {
             let windows = windows.iter().zip(&partitions);
@@ -73,10 +73,10 @@ impl StreamingWindow {
                 .flat_map(|(window, partition)| window.calls.iter().map(move |it| (it, partition)))
         };
         let Some(last) = partitions.last() else { return Ok(()) };
-        let mut places = progress.evaluated..rows.count;
+        let mut places = progress.evaluated..batch.rows;
         if !progress.has_ended {
             // Later rows may sort before those that tie with the newest row. Earlier rows have their final positions.
-            let settled = start_of_ties(last, self.sorted_keys, rows.count - 1);
+            let settled = start_of_ties(last, self.sorted_keys, batch.rows - 1);
             places.end = settled;
             for ((_, call), partition) in all_calls() {
                 places.end = call.first_unsettled(partition, places.clone(), settled, env)?;
@@ -87,7 +87,7 @@ impl StreamingWindow {
         progress.results.resize(*calls, Vec::new());
         for ((column, call), partition) in all_calls().filter(|_| !places.is_empty()) {
             let results = &mut progress.results[*column];
-            results.resize(rows.count, Datum::Null);
+            results.resize(batch.rows, Datum::Null);
             call.run(partition, places.clone(), results, memory, env)?;
         }
         progress.evaluated = places.end;
@@ -115,7 +115,7 @@ impl Operator for StreamingWindow {
         while !output.is_full()
             && let Some(row) = pending.next().map(index)
         {
-            output.values().extend_from_slice(self.window.rows.row(row));
+            output.values().extend_from_slice(self.window.batch.row(row));
             output.values().extend(results.iter_mut().map(|it| std::mem::take(&mut it[row])));
             output.finish_row();
         }
