@@ -159,10 +159,13 @@ pub struct Prepared<S> {
 }
 
 impl<S> Prepared<S> {
+    pub(crate) fn writes(&self) -> bool {
+        matches!(self.command, "INSERT" | "UPDATE" | "DELETE" | "CALL")
+    }
+
     /// Fails if the statement writes, and `text` is the value of an `interval` parameter without a unit.
     pub fn check_text_parameter(&self, ty: PgType, text: &[u8]) -> Result<()> {
-        if ty == PgType::Interval && matches!(self.command, "INSERT" | "UPDATE" | "DELETE" | "CALL")
-        {
+        if ty == PgType::Interval && self.writes() {
             require_unit(&String::from_utf8_lossy(text))?;
         }
         Ok(())

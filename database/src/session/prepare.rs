@@ -197,7 +197,8 @@ impl Session {
         execute: &Execute,
     ) -> Result<(Arc<BoundStatement>, Vec<Datum>)> {
         let prepared = Arc::clone(self.statements.get(&execute.name)?);
-        let arguments = self.bind_arguments(execute, &prepared.parameters).await?;
+        let arguments =
+            self.bind_arguments(execute, &prepared.parameters, prepared.writes()).await?;
         let statement = self.context.begin_statement();
         // Arguments read no table. The statement itself must take a transaction's first snapshot, after its waits.
         let snapshot = self.context.database.projections().snapshot();
@@ -220,11 +221,17 @@ impl Session {
     }
 
     /// Binds the arguments of an EXECUTE.
-    async fn bind_arguments(&mut self, execute: &Execute, types: &[PgType]) -> Result<Vec<Expr>> {
+    async fn bind_arguments(
+        &mut self,
+        execute: &Execute,
+        types: &[PgType],
+        writes: bool,
+    ) -> Result<Vec<Expr>> {
         let (catalog, _) = self.context.names.catalog();
         let settings = self.context.settings.shared();
-        let bound =
-            briefly(|budget| sql::bind_arguments(&catalog, &settings, execute, types, budget));
+        let bound = briefly(|budget| {
+            sql::bind_arguments(&catalog, &settings, execute, (types, writes), budget)
+        });
         if let Some(bound) = bound {
             return bound;
         }
@@ -232,7 +239,7 @@ impl Session {
         let execute = execute.clone();
         let types = types.to_vec();
         before_statement(&self.context, move |budget| {
-            sql::bind_arguments(&catalog, &settings, &execute, &types, budget)
+            sql::bind_arguments(&catalog, &settings, &execute, (&types, writes), budget)
         })
         .await
     }

@@ -59,7 +59,7 @@ fn conditions_new_values_and_row_limits_may_vary() {
         ("SELECT a FROM t WHERE tz >= ?::date AND f < date ? + 1", "'2026-01-01'", "'infinity'"),
         ("SELECT a FROM t WHERE ? BETWEEN a AND d", "'1'", "'2'"),
         ("SELECT a FROM t WHERE (tz, u) > (?, NULL)", "'2026-01-01'", "'2026-03-29 02:30+01'"),
-        ("SELECT a FROM t WHERE i > ?::interval + interval '1' day", "'1 day'", "'5'"),
+        ("SELECT a FROM t WHERE i > ?::interval + interval '1' day", "'1 day'", "'5 s'"),
         ("SELECT EXISTS (SELECT FROM t JOIN k ON id = a + ? WHERE v = 'x')", "1", "2"),
         ("INSERT INTO k VALUES (?, 'a', ?), (3, NULL, 1) RETURNING id + 1", "1", "20"),
         ("UPDATE k SET v = ? || v WHERE id = 1", "'a'", "''"),

@@ -130,12 +130,12 @@ pub(super) fn bind_with_slots(
 }
 
 /// Binds the arguments of an `EXECUTE` and coerces them to the prepared statement's parameter types. The resulting
-/// expressions refer to no columns.
+/// expressions refer to no columns. `writes` is whether the prepared statement writes.
 pub fn bind_arguments(
     catalog: &Catalog,
     settings: &Settings,
     execute: &Execute,
-    types: &[PgType],
+    (types, writes): (&[PgType], bool),
     budget: &PlanningBudget,
 ) -> Result<Vec<Expr>> {
     let Execute { name, arguments } = execute;
@@ -151,6 +151,7 @@ pub fn bind_arguments(
     let mut binder =
         Binder::new(catalog, settings, budget, StatementText::of(&arguments.source.positions));
     binder.parameters = Parameters::forbidden();
+    binder.requires_units = writes;
     binder.without_columns(Clause::Arguments, |binder| {
         let mut bound = Vec::with_capacity(types.len());
         for (n, (ast, ty)) in arguments.expressions.iter().zip(types).enumerate() {

@@ -37,10 +37,17 @@ pub fn read(text: &str, fields: IntervalFields, style: IntervalStyle) -> Result<
     })
 }
 
-/// Fails with 22007 for a number without a unit, other than zero. [`read`] takes it for seconds, but the durations of a
-/// schedule are usually meant as minutes.
+/// Fails with 22007 for a last number without a unit, as in `45` or `1h30`, unless it is zero. [`read`] takes it for
+/// seconds, but the durations of a schedule are usually meant as minutes.
 pub fn require_unit(text: &str) -> Result<()> {
-    if text.trim().parse().is_ok_and(f64::is_normal) {
+    let trimmed = text.trim();
+    let (before, number) =
+        trimmed.split_at(trimmed.trim_end_matches(|it| matches!(it, '0'..='9' | '.')).len());
+    // In `00:45`, `1-6` and `P0001-06`, the position gives the unit.
+    let is_positional = before.starts_with('P')
+        || before.ends_with(':')
+        || before.strip_suffix('-').is_some_and(|it| it.ends_with(|it: char| it.is_ascii_digit()));
+    if !is_positional && number.parse().is_ok_and(f64::is_normal) {
         return Err(error!(INVALID_DATETIME_FORMAT, "duration \"{text}\" has no unit")
             .with_hint("Write minutes as 00:45, or as 45 minutes."));
     }

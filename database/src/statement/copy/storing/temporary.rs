@@ -159,6 +159,9 @@ fn field(
     let mut read = |value: &str| {
         if column.ty == PgType::Interval {
             // The fields of `interval minute` determine the unit of a bare number.
+            if column.typmod < 0 {
+                interval::require_unit(value)?;
+            }
             let fields = IntervalFields::of(column.typmod);
             return interval::read(value, fields, read_context.settings.interval_style)
                 .map(Datum::Interval);
