@@ -110,7 +110,12 @@ impl<'a> Arbiter<'a> {
 
         for (flight, merged) in flights {
             for omitted in merged.compared.omitted.clone() {
-                let same_slot = near(&added, &omitted, 0);
+                let filed = merged.compared.omitted_as_filed.get(&omitted.id);
+                let same_slot: Vec<Leg> = [&omitted]
+                    .into_iter()
+                    .chain(filed)
+                    .flat_map(|it| near(&added, it, 0))
+                    .collect();
                 if let Some(new) = same_slot.iter().find(|it| it.flight() != omitted.flight()) {
                     self.case(*flight, merged, conflicts).omitted(&omitted, Some(new))?;
                 }

@@ -166,7 +166,10 @@ impl FileMerge<'_> {
         let is_in_slot =
             |leg: &Leg| self.slots.get_or_init(|| self.import.slots()).contains(&slot(leg));
         let may_conflict = merged.scheduled().chain(merged.rerouted()).next().is_some()
-            || merged.compared.omitted.iter().any(is_in_slot);
+            || merged.compared.omitted.iter().any(|leg| {
+                is_in_slot(leg)
+                    || merged.compared.omitted_as_filed.get(&leg.id).is_some_and(is_in_slot)
+            });
         if may_conflict && !self.import.is_wiped(flight) {
             self.held.insert(flight, merged);
             return Ok(());

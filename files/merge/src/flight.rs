@@ -17,7 +17,7 @@ use crate::counts::{ImportCounts, agrees_with_edit, differs};
 use crate::coverage::{FlightDate, dates_of};
 use crate::filed_runs::{Fit, has_same_route};
 use crate::filing::FileLeg;
-use crate::known::{KnownLeg, Reach, StoredFlight, known_legs, movement};
+use crate::known::{KnownLeg, Reach, StoredFlight, known_legs, movement, slot};
 use crate::matching::{Itinerary, matches};
 use crate::options::MergeOptions;
 use crate::sheet_flight::distance;
@@ -84,6 +84,8 @@ pub(crate) struct FlightMerge {
     pub(crate) kept_deleted: Vec<Leg>,
     /// The filed legs that stay only because the file does not replace the schedule.
     pub(crate) omitted: Vec<Leg>,
+    /// The filed values of those that a planner has given another slot.
+    pub(crate) omitted_as_filed: FxHashMap<LegId, Leg>,
     /// The deleted legs that the file omits on its dates.
     pub(crate) dropped_deletions: Vec<Leg>,
     pub(crate) doubts: Vec<Doubt>,
@@ -240,7 +242,12 @@ impl Merger<'_> {
         let moved = self.stored.moved.get(&known.leg().id);
         match (known.now, moved) {
             (None, None) => self.result.dropped_deletions.push(*known.leg()),
-            (Some(now), _) if stays => self.result.omitted.push(now.leg),
+            (Some(now), _) if stays => {
+                self.result.omitted.push(now.leg);
+                if slot(&now.leg) != slot(known.leg()) {
+                    self.result.omitted_as_filed.insert(now.leg.id, *known.leg());
+                }
+            }
             (None, Some(now)) if stays && !self.options.coverage.may_contain_edits() => {
                 self.result.omitted.push(*now);
             }
