@@ -211,6 +211,14 @@ fn has_facts_of_flights(sheet: &Sheet<'_>, field: &Field<'_>) -> bool {
         || has_two_words(field)
         || meaning.has_any(&STOP_WORDS)
         || skips_weeks
+        || has_remark_about_days(sheet, field)
+}
+
+/// Returns whether any remark of a timetable names a day. It can be an exception, however ordinary the others are.
+fn has_remark_about_days(sheet: &Sheet<'_>, field: &Field<'_>) -> bool {
+    sheet.is_periodic()
+        && field.heading_has_word("remark comment note")
+        && field.texts().any(|it| names_days(it.text()) || mentions_date(it.text()))
 }
 
 /// Returns whether a field has the same word in some rows, and nothing in the others. That is a flag in any language.

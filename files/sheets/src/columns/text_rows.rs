@@ -16,7 +16,8 @@ pub(crate) fn words(text: &str) -> impl Iterator<Item = &str> {
 
 /// Returns whether a word of a text marks rows as not operating.
 pub(crate) fn is_cancelled(text: &str) -> bool {
-    const WORDS: [&str; 7] = ["cnl", "cnx", "cxl", "xld", "deleted", "inactive", "suspended"];
+    const WORDS: [&str; 8] =
+        ["canx", "cnl", "cnx", "cxl", "xld", "deleted", "inactive", "suspended"];
     const STEMS: [&str; 6] = ["cancel", "annul", "anulad", "gestrichen", "withdrawn", "noop"];
     words(text).any(|word| {
         let begins =
