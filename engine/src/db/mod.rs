@@ -386,6 +386,7 @@ impl Db {
     pub fn is_own_file(name: &str) -> bool {
         let is_digit = |it: char| it.is_ascii_digit();
         matches!(name, "CURRENT" | "IDENTITY" | "LOCK" | "LOG" | "DURABLE" | "DURABLE-MANIFEST")
+            || matches!(name, "CORRUPT" | "CORRUPT.next")
             || matches!(name.trim_start_matches(is_digit), ".sst" | ".log" | ".blob")
             || matches!(name.trim_end_matches(is_digit), "MANIFEST-" | "OPTIONS-" | "LOG.old.")
             || name.strip_suffix(".dbtmp").is_some()
