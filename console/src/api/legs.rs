@@ -70,8 +70,8 @@ const LEG_COLUMNS: [(&str, usize); 15] = [
 /// The indexes of the departure and arrival columns.
 const TIMES: RangeInclusive<usize> = 1..=2;
 
-/// The columns of `/api/days`. Each has one value per day for each rotation in the head.
-const DAY_COLUMNS: [(&str, usize); 2] = [("minutes", 2), ("legs", 1)];
+/// The only column of `/api/days`. It has one value per day for each rotation in the head.
+const DAY_COLUMNS: [(&str, usize); 1] = [("minutes", 2)];
 
 /// The request body. It selects legs that depart in `from..to`: those of the listed rotations, open legs, or both.
 #[derive(Clone, Debug, Deserialize)]
@@ -116,8 +116,8 @@ fn open_legs_query(condition: Option<String>) -> String {
 
 /// Totals per rotation and day. A season of several rotations is large, so a column scan beats index lookups,
 /// so the query avoids `= ANY`, which would use the index.
-const DAYS: &str = "SELECT rotation_id, day - date '1970-01-01', legs, minutes
-    FROM (SELECT rotation_id, departure_time::date AS day, count(*) AS legs,
+const DAYS: &str = "SELECT rotation_id, day - date '1970-01-01', minutes
+    FROM (SELECT rotation_id, departure_time::date AS day,
             extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60 AS minutes
         FROM legs WHERE rotation_id IN (SELECT unnest($1::uuid[])) AND departure_time >= $2 AND departure_time < $3
         GROUP BY 1, 2) totals";
@@ -160,7 +160,7 @@ pub(crate) async fn answer(
     Ok(request.work(settings, move |session| legs(session, body, condition)).await?.into_bytes())
 }
 
-/// Handles `/api/days`: returns block minutes and leg counts per rotation and day.
+/// Handles `/api/days`: returns the block minutes per rotation and day.
 pub(crate) async fn handle_days(
     request: AuthenticatedRequest,
     Json(body): Json<LegsRequest>,
@@ -232,24 +232,21 @@ async fn read(
 
 fn days(session: &mut Session, body: LegsRequest) -> BoxFuture<'_, SqlResult<Vec<u8>>> {
     Box::pin(async move {
-        let rows: Vec<(String, i64, u64, f64)> = fetch(session, DAYS, &body.parameters()).await?;
-        let first = rows.iter().map(|(_, day, ..)| *day).min().unwrap_or(0);
-        let last = rows.iter().map(|(_, day, ..)| *day).max();
+        let rows: Vec<(String, i64, f64)> = fetch(session, DAYS, &body.parameters()).await?;
+        let first = rows.iter().map(|(_, day, _)| *day).min().unwrap_or(0);
+        let last = rows.iter().map(|(_, day, _)| *day).max();
         let width = last.map_or(0, |last| usize::try_from(last - first + 1).unwrap_or(0));
         let places = places(&body.rotations);
-        let cells = body.rotations.len() * width;
-        let (mut minutes, mut legs) = (vec![0_u16; cells], vec![0_u8; cells]);
-        for (rotation, day, count, block) in rows {
+        let mut minutes = vec![0_u16; body.rotations.len() * width];
+        for (rotation, day, block) in rows {
             let Some(place) = places.get(&parse_id(&rotation)?) else { continue };
             let at = usize::from(*place) * width + usize::try_from(day - first).unwrap_or(0);
             minutes[at] = whole(block);
-            legs[at] = u8::try_from(count).unwrap_or(u8::MAX);
         }
         let mut columns = Columns::new(&DAY_COLUMNS);
         for value in &minutes {
             columns.put(0, &value.to_le_bytes());
         }
-        columns.put(1, &legs);
         let head = json!({ "first_day": first, "days": width, "rotations": body.rotations });
         Ok(columns.finish(&head))
     })
@@ -378,7 +375,7 @@ mod tests {
 
     #[test]
     fn columns_begin_at_multiples_of_eight() {
-        let mut columns = Columns::new(&DAY_COLUMNS);
+        let mut columns = Columns::new(&[("number", 2), ("pinned", 1)]);
         columns.put(0, &[1, 0]);
         columns.put(1, &[7]);
         let bytes = columns.finish(&json!({ "days": 1 }));
