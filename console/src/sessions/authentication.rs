@@ -161,7 +161,7 @@ async fn verify_password(
     verifier: Option<ScramVerifier>,
 ) -> Result<bool> {
     let (throttle, address) = (&console.throttle, peer.address.ip());
-    let _turn = throttle.turn().await;
+    let _turn = throttle.turns.lock().await;
     if let Some(wait) = throttle.wait(address, Instant::now()) {
         let message = format!("too many wrong passwords: try again in {} s", wait.as_secs() + 1);
         let state = SqlState::INVALID_PASSWORD;

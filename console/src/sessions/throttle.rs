@@ -18,15 +18,11 @@ const ADDRESSES_MAX: usize = 4096;
 #[derive(Debug, Default)]
 pub(crate) struct Throttle {
     failures: Mutex<BTreeMap<IpAddr, (Instant, u32)>>,
-    turns: tokio::sync::Mutex<()>,
+    /// Serialises password checks. Otherwise many concurrent attempts could run before the first failure is counted.
+    pub(super) turns: tokio::sync::Mutex<()>,
 }
 
 impl Throttle {
-    /// Serialises password checks. Otherwise many concurrent attempts could run before the first failure is counted.
-    pub(crate) async fn turn(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.turns.lock().await
-    }
-
     /// Returns how long `address` must wait before its next attempt, or `None` if it may try now.
     pub(crate) fn wait(&self, address: IpAddr, now: Instant) -> Option<Duration> {
         let failures = self.failures.lock();
