@@ -164,7 +164,7 @@ impl Archive {
         work: impl Future<Output = Result<T, BackupError>> + Send + 'static,
     ) -> Result<T, BackupError> {
         if let Some(reason) = self.state.lock().outage.clone() {
-            return Err(BackupError::Storage { place: self.location.name().to_owned(), reason });
+            return Err(self.location.storage_error(&reason));
         }
         let (done, waiting) = mpsc::sync_channel(1);
         let runtime = self.runtime.as_ref().expect("the thread runs as long as the archive exists");
@@ -211,9 +211,8 @@ impl Archive {
         };
         let rows = frame.read(&self.wait_for(read)?).map_err(|error| error.in_file(&file.name))?;
         let bytes = rows.iter().map(LogRow::bytes).sum();
-        let cached = Cached { place, rows: Arc::new(rows), bytes };
-        let rows = Arc::clone(&cached.rows);
-        self.state.lock().remember(cached);
+        let rows = Arc::new(rows);
+        self.state.lock().remember(Cached { place, rows: Arc::clone(&rows), bytes });
         Ok(Some(rows))
     }
 }
@@ -225,8 +224,7 @@ async fn within<T>(
     request: impl Future<Output = Result<T, BackupError>>,
 ) -> Result<T, BackupError> {
     tokio::time::timeout(timeout, request).await.unwrap_or_else(|_| {
-        let reason = format!("no response within {} seconds", timeout.as_secs());
-        Err(BackupError::Storage { place: location.name().to_owned(), reason })
+        Err(location.storage_error(&format!("no response within {} seconds", timeout.as_secs())))
     })
 }
 

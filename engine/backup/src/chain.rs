@@ -11,7 +11,7 @@
 
 use bytes::Bytes;
 use object_store::path::Path;
-use object_store::{ObjectStore as _, ObjectStoreExt as _};
+use object_store::{ObjectStore as _, ObjectStoreExt as _, UpdateVersion};
 use rotabase_engine::position::{LogIndex, Positions};
 use rotabase_engine::threshold::Threshold;
 use serde::{Deserialize, Serialize};
@@ -114,23 +114,16 @@ impl Manifest {
     }
 }
 
-/// The object store's version of a manifest, used to replace the manifest conditionally.
-#[derive(Clone, Debug)]
-pub(crate) struct ManifestVersion(pub(crate) object_store::UpdateVersion);
-
 impl Location {
     /// Converts an object store error into a [`BackupError`].
     pub(crate) fn failed(&self, error: &object_store::Error) -> BackupError {
         #[cfg(feature = "cloud")]
         if let Some(reason) = crate::cloud::explain(self.name(), error) {
-            return BackupError::Storage { place: self.name().to_owned(), reason };
+            return self.storage_error(&reason);
         }
         match error {
             object_store::Error::NotFound { path, .. } => BackupError::Missing(path.clone()),
-            error => {
-                let place = self.name().to_owned();
-                BackupError::Storage { place, reason: error.to_string() }
-            }
+            error => self.storage_error(error),
         }
     }
 
@@ -138,7 +131,7 @@ impl Location {
     pub(crate) async fn read_manifest(
         &self,
         database: &str,
-    ) -> Result<Option<(Manifest, ManifestVersion)>, BackupError> {
+    ) -> Result<Option<(Manifest, UpdateVersion)>, BackupError> {
         let Some((text, version)) = self.download_manifest(database).await? else {
             return Ok(None);
         };
@@ -149,7 +142,7 @@ impl Location {
     pub(crate) async fn download_manifest(
         &self,
         database: &str,
-    ) -> Result<Option<(Bytes, ManifestVersion)>, BackupError> {
+    ) -> Result<Option<(Bytes, UpdateVersion)>, BackupError> {
         let got = match self.store().get(&path(database, MANIFEST_FILE)).await {
             Ok(got) => got,
             Err(object_store::Error::NotFound { .. }) => return Ok(None),
@@ -157,23 +150,22 @@ impl Location {
         };
         let (e_tag, version) = (got.meta.e_tag.clone(), got.meta.version.clone());
         let bytes = got.bytes().await.map_err(|error| self.failed(&error))?;
-        let version = ManifestVersion(object_store::UpdateVersion { e_tag, version });
-        Ok(Some((bytes, version)))
+        Ok(Some((bytes, UpdateVersion { e_tag, version })))
     }
 
     /// Replaces the manifest, unless another writer has replaced it since `before` was read.
     pub(crate) async fn write_manifest(
         &self,
         newest: &Manifest,
-        before: Option<&ManifestVersion>,
-    ) -> Result<ManifestVersion, BackupError> {
+        before: Option<&UpdateVersion>,
+    ) -> Result<UpdateVersion, BackupError> {
         use object_store::{Error, PutMode};
         let payload = Bytes::from(newest.encode()?);
         let note = path(&newest.database, MANIFEST_FILE);
         // A directory is protected by a lock file instead of conditional writes.
         let mode = match before {
             _ if self.is_directory() || newest.is_unconditional => PutMode::Overwrite,
-            Some(ManifestVersion(version)) => PutMode::Update(version.clone()),
+            Some(version) => PutMode::Update(version.clone()),
             None => PutMode::Create,
         };
 
@@ -181,7 +173,7 @@ impl Location {
         loop {
             let put = self.store().put_opts(&note, payload.clone().into(), mode.clone().into());
             let error = match put.await {
-                Ok(put) => return Ok(ManifestVersion(put.into())),
+                Ok(put) => return Ok(put.into()),
                 Err(error) => error,
             };
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use futures::TryStreamExt as _;
-use object_store::ObjectStore as _;
 use object_store::path::Path;
+use object_store::{ObjectStore as _, UpdateVersion};
 
-use crate::chain::{MANIFEST_FILE, Manifest, ManifestVersion, READ_ATTEMPTS_MAX};
+use crate::chain::{MANIFEST_FILE, Manifest, READ_ATTEMPTS_MAX};
 use crate::error::{BackupError, unless_damaged};
 use crate::file::{FileName, TableOfContents, file_number};
 use crate::location::Location;
@@ -45,7 +45,7 @@ pub(crate) struct Folder {
     pub(crate) database: String,
     /// `None` if the manifest is missing or corrupt.
     pub(crate) manifest: Option<Manifest>,
-    pub(crate) version: Option<ManifestVersion>,
+    pub(crate) version: Option<UpdateVersion>,
     pub(crate) listing: Listing,
     /// The files that the manifest references. It is empty if one of them is unreadable.
     pub(crate) chain: Chain,

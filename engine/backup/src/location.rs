@@ -117,7 +117,7 @@ impl Location {
     pub fn check_directory_is_writable(&self) -> Result<(), BackupError> {
         let Some(directory) = &self.directory else { return Ok(()) };
         let path = directory.join(crate::conditional::TEST_FILE);
-        File::create(&path).map_err(|error| self.io_error(&error))?;
+        File::create(&path).map_err(|error| self.storage_error(&error))?;
 
         // An empty file that remains does no harm.
         let _ = std::fs::remove_file(path);
@@ -129,11 +129,11 @@ impl Location {
     pub(crate) fn lock(&self) -> Result<Option<File>, BackupError> {
         let Some(directory) = &self.directory else { return Ok(None) };
         let file =
-            File::create(directory.join(LOCK_FILE)).map_err(|error| self.io_error(&error))?;
+            File::create(directory.join(LOCK_FILE)).map_err(|error| self.storage_error(&error))?;
         match file.try_lock() {
             Ok(()) => Ok(Some(file)),
             Err(TryLockError::WouldBlock) => Err(BackupError::Busy(self.name.clone())),
-            Err(TryLockError::Error(error)) => Err(self.io_error(&error)),
+            Err(TryLockError::Error(error)) => Err(self.storage_error(&error)),
         }
     }
 
@@ -143,13 +143,14 @@ impl Location {
         let folder = directory.join(database);
         match DirBuilder::new().mode(0o700).create(&folder) {
             Err(error) if error.kind() != ErrorKind::AlreadyExists => {
-                return Err(self.io_error(&error));
+                return Err(self.storage_error(&error));
             }
             _ => {}
         }
 
         // The operator may have given a group access on purpose.
-        let mode = folder.metadata().map_err(|error| self.io_error(&error))?.permissions().mode();
+        let mode =
+            folder.metadata().map_err(|error| self.storage_error(&error))?.permissions().mode();
         if mode & 0o007 != 0
             && let Err(error) =
                 std::fs::set_permissions(&folder, Permissions::from_mode(mode & !0o007))
@@ -169,15 +170,15 @@ impl Location {
 
         // Other subdirectories, such as `lost+found`, may be unreadable.
         let mut folders = BTreeSet::new();
-        for entry in directory.read_dir().map_err(|error| self.io_error(&error))? {
-            let name = entry.map_err(|error| self.io_error(&error))?.file_name();
+        for entry in directory.read_dir().map_err(|error| self.storage_error(&error))? {
+            let name = entry.map_err(|error| self.storage_error(&error))?.file_name();
             folders.extend(name.into_string().ok().filter(|name| is_cluster_id(name)));
         }
         Ok(folders)
     }
 
-    fn io_error(&self, error: &std::io::Error) -> BackupError {
-        BackupError::Storage { place: self.name.clone(), reason: error.to_string() }
+    pub(crate) fn storage_error(&self, reason: &dyn std::fmt::Display) -> BackupError {
+        BackupError::Storage { place: self.name.clone(), reason: reason.to_string() }
     }
 
     pub(crate) fn store(&self) -> &Arc<dyn ObjectStore> {

@@ -19,7 +19,7 @@ pub(crate) struct ShardProgress {
     term: u64,
     node: u64,
     /// The number of valid event entries, which is also the next expected sequence number.
-    entries: u64,
+    pub(crate) entries: u64,
     /// The number of committed events.
     pub(crate) events: u64,
     /// The highest timestamp of any valid entry.
@@ -29,33 +29,23 @@ pub(crate) struct ShardProgress {
     prepared: BTreeMap<u64, u64>,
 }
 
-/// The classification of a log entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum EntryClass {
-    /// The entry has no events, or is void because its sequence number shows that a predecessor was lost.
-    Nothing,
-    /// A valid event entry, with its timestamp and its step in two-phase commit.
-    Entry(Timestamp, CommitStep),
-}
-
 impl ShardProgress {
-    /// Returns the number of valid event entries, which is also the next expected sequence number.
-    pub(crate) fn entries(&self) -> u64 {
-        self.entries
-    }
-
-    /// Advances past the next log entry and classifies it.
-    pub(crate) fn take(&mut self, row: &LogRow) -> Result<EntryClass, BackupError> {
+    /// Advances past the next log entry, and returns its timestamp and its step in two-phase commit. Returns `None` if
+    /// the entry has no events, or is void because its sequence number shows that a predecessor was lost.
+    pub(crate) fn take(
+        &mut self,
+        row: &LogRow,
+    ) -> Result<Option<(Timestamp, CommitStep)>, BackupError> {
         assert!(row.index.0 == self.next, "log entries are consecutive");
         self.next += 1;
         (self.term, self.node) = (row.leader.term, row.leader.node);
         if row.kind != RowKind::Events {
-            return Ok(EntryClass::Nothing);
+            return Ok(None);
         }
         let entry = EntryReader::new(row.payload.clone())
             .map_err(|error| BackupError::Corrupt(format!("log entry {}: {error}", row.index.0)))?;
         if entry.sequence() != self.entries {
-            return Ok(EntryClass::Nothing);
+            return Ok(None);
         }
         self.entries += 1;
         self.latest = self.latest.max(entry.timestamp().0);
@@ -69,7 +59,7 @@ impl ShardProgress {
                 self.events += if *commit { held } else { 0 };
             }
         }
-        Ok(EntryClass::Entry(entry.timestamp(), entry.step().clone()))
+        Ok(Some((entry.timestamp(), entry.step().clone())))
     }
 }
 

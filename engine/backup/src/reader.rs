@@ -11,7 +11,7 @@ use rotabase_engine::threshold::Threshold;
 use crate::catalog::Catalog;
 use crate::chain::{Manifest, READ_ATTEMPTS_MAX};
 use crate::error::{BackupError, unless_damaged};
-use crate::file::{FILE_BYTES, FileName, TableOfContents, slice};
+use crate::file::{FILE_BYTES, FileName, slice};
 use crate::folder::{Chain, Folder, ends};
 use crate::location::Location;
 use crate::progress::ShardProgress;
@@ -196,34 +196,25 @@ impl Backup {
         count: usize,
         mut take: impl FnMut(ShardId, Vec<LogRow>) -> Result<(), BackupError>,
     ) -> Result<(), BackupError> {
-        let read = |(file, _): &'_ (FileName, TableOfContents)| {
-            let file = file.clone();
-            async move {
-                let held = self.held.get(&file.name).cloned();
-                let bytes = match held {
-                    Some(bytes) => Ok(bytes),
-                    None => {
-                        let read = self.location.read_file(&self.newest.database, &file).await;
-                        read.map(|(_, bytes)| bytes)
-                    }
-                };
-                (file, bytes)
-            }
-        };
-        let reading: Vec<_> = self.files[..count].iter().map(read).collect();
-        let mut files = futures::stream::iter(reading).buffered(READ_AHEAD.get());
+        let files = &self.files[..count];
+        let reading: Vec<_> = files.iter().map(|(file, _)| self.file_bytes(file)).collect();
+        let mut downloads = futures::stream::iter(reading).buffered(READ_AHEAD.get());
 
-        let mut contents = self.files.iter().map(|(_, contents)| contents);
-        while let Some((file, bytes)) = files.next().await {
-            let bytes = bytes?;
-            let contents = contents.next().expect("there is one result per file");
-
+        for (file, contents) in files {
+            let bytes = downloads.next().await.expect("there is one result per file")?;
             for frame in &contents.frames {
                 let rows = slice(&bytes, frame.place()).and_then(|bytes| frame.read(bytes));
                 take(ShardId(frame.shard), rows.map_err(|error| error.in_file(&file.name))?)?;
             }
         }
         Ok(())
+    }
+
+    async fn file_bytes(&self, file: &FileName) -> Result<Bytes, BackupError> {
+        match self.held.get(&file.name) {
+            Some(bytes) => Ok(bytes.clone()),
+            None => Ok(self.location.read_file(&self.newest.database, file).await?.1),
+        }
     }
 
     /// Reads the whole backup. Verifies file hashes and frame checksums, and that each shard's entries are contiguous

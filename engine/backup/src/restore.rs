@@ -10,7 +10,7 @@ use rotabase_engine::timeline::{NEW_ENTRY_EVENTS_MAX, Timeline};
 
 use crate::catalog::{self, SelectedCatalog};
 use crate::error::BackupError;
-use crate::progress::{EntryClass, ShardProgress};
+use crate::progress::ShardProgress;
 use crate::reader::Backup;
 use crate::selection::{RecoveryTarget, Selection, Survey};
 
@@ -141,9 +141,7 @@ impl Backup {
                 if let RecoveryTarget::Position(positions) = &wanted.until {
                     check_history(shard, positions.get(shard), &row)?;
                 }
-                if let EntryClass::Entry(timestamp, step) =
-                    shards[usize::from(shard.0)].take(&row)?
-                {
+                if let Some((timestamp, step)) = shards[usize::from(shard.0)].take(&row)? {
                     survey.see(shard, row.index.0, timestamp, step);
                 }
             }
@@ -219,7 +217,7 @@ impl Rewritten {
             return Ok(row);
         }
 
-        let EntryClass::Entry(timestamp, step) = seen else { return Ok(empty(row)) };
+        let Some((timestamp, step)) = seen else { return Ok(empty(row)) };
         if !selection.takes(shard, row.index.0, timestamp, &step) {
             self.has_diverged |= step.takes_effect();
             return Ok(empty(row));
@@ -237,9 +235,9 @@ impl Rewritten {
             self.has_diverged |= payload.len() < row.payload.len();
         }
 
-        let sequence = self.after.entries();
+        let sequence = self.after.entries;
         let time = selection.time_of(timestamp);
-        if time != timestamp || sequence != self.before.entries() - 1 {
+        if time != timestamp || sequence != self.before.entries - 1 {
             let attempt = |attempt: Attempt| attempt.at(selection.time_of(attempt.timestamp()));
             payload =
                 restamp(&payload, time, sequence, attempt).map_err(|error| corrupt(&error))?;

@@ -33,7 +33,7 @@ struct LoggedStep {
 }
 
 /// The facts collected in the first pass over all entries.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Survey {
     until: RecoveryTarget,
     /// Whether a position stands for the latest timestamp that it covers.
@@ -59,14 +59,7 @@ fn end_of(microseconds: i64) -> u64 {
 
 impl Survey {
     pub(crate) fn new(until: RecoveryTarget, latest: Option<i64>) -> Self {
-        Self {
-            until,
-            is_by_time: false,
-            steps: Vec::new(),
-            latest_named: 0,
-            latest,
-            late: BTreeSet::new(),
-        }
+        Self { until, latest, ..Self::default() }
     }
 
     /// Records a valid event entry.

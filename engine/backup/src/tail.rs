@@ -21,7 +21,7 @@ const ENTRIES_MAX: Threshold = Threshold::new(64, 2);
 pub(crate) struct Tail {
     entries: VecDeque<LogRow>,
     /// Whether the first entry has yet to be compared with the database's log.
-    is_unconfirmed: bool,
+    pub(crate) is_unconfirmed: bool,
 }
 
 impl Tail {
@@ -57,11 +57,6 @@ impl Tail {
     /// Returns the index of the first entry, or 0 if the backup has no entry of the shard.
     pub(crate) fn start(&self) -> LogIndex {
         self.entries.front().map_or(LogIndex(0), |entry| entry.index)
-    }
-
-    /// Returns whether no entry of the database has been compared with the tail yet.
-    pub(crate) fn is_unconfirmed(&self) -> bool {
-        self.is_unconfirmed
     }
 
     /// Returns false if the tail has a different entry at the index of `entry`.

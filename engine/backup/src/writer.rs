@@ -6,11 +6,12 @@
 
 use std::fs::File;
 
+use object_store::UpdateVersion;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 
 use crate::catalog::Catalog;
-use crate::chain::{Manifest, ManifestVersion, path};
+use crate::chain::{Manifest, path};
 use crate::conditional::has_conditional_writes;
 use crate::error::BackupError;
 use crate::file::{FILE_BYTES, FileBuilder, FileEnd, FileName, TableOfContents};
@@ -24,7 +25,7 @@ use crate::tail::Tail;
 pub struct BackupWriter {
     location: Location,
     newest: Manifest,
-    version: Option<ManifestVersion>,
+    version: Option<UpdateVersion>,
     /// The entries and catalog versions that have not been written yet.
     pending: FileBuilder,
     /// The manifest as it will be once `pending` is written.
@@ -187,7 +188,7 @@ impl BackupWriter {
 
     /// Fails unless the pushed entries of every shard have reached [`Self::overlap_start`] and [`Self::repair_end`].
     pub fn check_overlap(&self) -> Result<(), BackupError> {
-        match self.tails.iter().position(Tail::is_unconfirmed) {
+        match self.tails.iter().position(|tail| tail.is_unconfirmed) {
             Some(shard) => Err(lacks_entry(shard, self.tails[shard].start().0)),
             None => self.check_repaired(),
         }
