@@ -179,12 +179,10 @@ impl Coverage {
             if let Some((from, to)) = record.period {
                 let complete_days = export.map_or(ExportScope::ALL_DAYS, |it| it.complete_days);
                 coverage.periods.push(Period {
-                    from: from.0,
-                    to: to.0,
-                    utc: record.utc,
                     complete_days,
                     whole_flights: export.is_some_and(|it| it.selects_flights),
                     flight_days: export.and_then(|it| it.flight_days),
+                    ..Period::complete((from.0, to.0), record.utc)
                 });
             }
         }
@@ -201,14 +199,10 @@ impl Coverage {
         self.periods.iter().any(|period| period.includes(date))
     }
 
-    /// Returns the periods that the file states.
-    pub(crate) fn stated_periods(&self) -> &[Period] {
-        self.partial_sheet.as_ref().map_or(&self.periods, std::slice::from_ref)
-    }
-
-    /// Returns whether one of these includes the date.
+    /// Returns whether a period that the file states includes the date.
     pub(crate) fn has_date(&self, date: FlightDate) -> bool {
-        self.stated_periods().iter().any(|period| period.includes(date))
+        let stated = self.partial_sheet.as_ref().map_or(&self.periods[..], std::slice::from_ref);
+        stated.iter().any(|period| period.includes(date))
     }
 
     /// Returns whether the file has all flights of the date.
@@ -245,13 +239,10 @@ impl Coverage {
         let outside = dates.iter().filter(|date| !self.includes(**date));
         let outside = outside.map(|date| if self.utc { date.utc } else { date.day });
         let span = outside.clone().min().zip(outside.max());
-        let undeclared = span.map(|(from, to)| Period {
-            from,
-            to,
-            utc: self.utc,
+        let undeclared = span.map(|dates| Period {
             complete_days: None,
             whole_flights: true,
-            flight_days: None,
+            ..Period::complete(dates, self.utc)
         });
         Scope { coverage: self, undeclared }
     }

@@ -21,6 +21,7 @@ use crate::filing_history::never_filed;
 use crate::flight::{Doubt, FlightMerge, LegChange, is_elsewhere};
 use crate::import::{Import, MergedFlight};
 use crate::known::{movement, slot};
+use crate::moves::day;
 use crate::sheet_doubts::cut_legs;
 use crate::sheet_flight::distance;
 use crate::warnings::without_id;
@@ -161,10 +162,6 @@ fn near(added: &NewLegs, leg: &Leg, limit: i64) -> Vec<Leg> {
     let first = (route, departure - limit, LegId(Uuid::nil()));
     let within = added.range(first..=(route, departure + limit, LegId(Uuid::max())));
     within.map(|(_, it)| *it).filter(|it| it.carrier() == leg.carrier()).collect()
-}
-
-fn day(leg: &Leg) -> i32 {
-    leg.designator.day_of_origin.0
 }
 
 /// Returns whether two legs of one flight number may be versions of each other.
@@ -411,18 +408,14 @@ impl FlightCase<'_, '_> {
 
     /// Compares the new, rerouted and redated legs with the stored legs that the file neither lists nor cancels.
     fn unlisted_legs(&mut self) -> Result<()> {
-        // A leg that moves to another night is new there.
-        let displaced =
-            self.merged.compared.changes.iter().filter_map(|(_, change)| match change {
-                LegChange::Rescheduled(row, leg) if is_far_apart(&row.leg, leg) => Some(leg),
-                _ => None,
-            });
-        let mut added: Vec<Leg> = self.merged.scheduled().chain(displaced).copied().collect();
-        let redated = self.merged.compared.changes.iter().filter_map(|(_, change)| match change {
-            LegChange::Rescheduled(row, leg) if day(&row.leg) != day(leg) => Some(&row.leg),
-            _ => None,
-        });
-        let rerouted: BTreeSet<i32> = self.merged.rerouted().chain(redated).map(day).collect();
+        let mut added: Vec<Leg> = self.merged.scheduled().copied().collect();
+        let mut rerouted: BTreeSet<i32> = self.merged.rerouted().map(day).collect();
+        for (_, change) in &self.merged.compared.changes {
+            let LegChange::Rescheduled(row, leg) = change else { continue };
+            // A leg that moves to another night is new there.
+            added.extend(is_far_apart(&row.leg, leg).then_some(*leg));
+            rerouted.extend((day(&row.leg) != day(leg)).then_some(day(&row.leg)));
+        }
         if added.is_empty() && rerouted.is_empty() {
             return Ok(());
         }

@@ -26,6 +26,7 @@ use crate::known::{Slot, StoredFlight, movement, slot};
 use crate::missed_changes::{ReturnedLeg, returned_legs};
 use crate::moves::{self, Move};
 use crate::options::{FileOptions, MergeOptions};
+use crate::sheet_flight::distance;
 use crate::wiped::{Deletions, deletions};
 
 /// The inputs of one import.
@@ -660,10 +661,8 @@ fn separate_ids(stored: &StoredFlight, FlightMerge { filed, changes, .. }: &mut 
 
         // A retiming can have taken the former filing to another day, even to that of the leg.
         let own = filed.iter_mut().filter(|it| it.leg.id == id && it.layer().is_effective());
-        let former = own.map(|it| &mut it.leg).max_by_key(|it| {
-            let distance = it.block.departure().0.abs_diff(now.block.departure().0);
-            (!it.has_flight_and_day_of(now), distance)
-        });
+        let own = own.map(|it| &mut it.leg);
+        let former = own.max_by_key(|it| (!it.has_flight_and_day_of(now), distance(it, now)));
         if let Some(leg) = former {
             leg.id = leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation);
             leg.id = free_id(leg, &mut ids);

@@ -41,7 +41,7 @@ impl Move {
 /// A flight, day and departure airport, with the destination.
 type DatedRoute = (FlightDesignator, AirportCode);
 
-fn day(leg: &Leg) -> i32 {
+pub(crate) fn day(leg: &Leg) -> i32 {
     leg.designator.day_of_origin.0
 }
 
