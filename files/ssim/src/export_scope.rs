@@ -25,7 +25,7 @@ const OMITS_UNWRITABLE: &[u8] = b"OMITS NON-SSIM LEGS";
 const OMITS_FERRIES: &[u8] = b"OMITS FERRY FLIGHTS";
 
 /// The part of its period for which a carrier block that Rotabase has written is complete.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ExportScope {
     /// The first and the last day of origin of which the file has all legs. `None` if there is no such day.
     pub complete_days: Option<(i32, i32)>,

@@ -351,13 +351,7 @@ impl SsimWriter {
                 NO_AIRLINE.parse().expect("the placeholder is a valid airline designator")
             });
             let (today, _) = self.today();
-            let scope = ExportScope {
-                complete_days: None,
-                omits_unwritable: false,
-                omits_ferries: false,
-                selects_flights: false,
-                flight_days: None,
-            };
+            let scope = ExportScope::default();
             self.write_block(airline, Heading { period: (today, today), scope }, &[], out);
         }
         self.write_trailer(b'E', out);
