@@ -32,7 +32,7 @@ pub(super) type Exchange = [Range<usize>; 2];
 /// A line with its current violations and its cuts.
 pub(super) struct CheckedLine<'a> {
     pub(super) line: &'a Line,
-    minimums: &'a GroundMinimums,
+    pub(super) minimums: &'a GroundMinimums,
     /// The airports from which the line's airplane is banned.
     banned: BTreeSet<AirportCode>,
     violations: BTreeSet<Identity>,

@@ -44,21 +44,17 @@ impl Step {
         json!({ "id": leg, "rotation": rotation, "times": self.times, action: value })
     }
 
+    /// Accepts exactly the results of [`Self::json`]. The final comparison rejects all other members and values.
     fn parse(json: &Value) -> Option<Self> {
-        let id = |value: &Value| value.as_str()?.parse().ok();
-        let change = match (json.get("to"), json.get("delay")) {
-            (Some(Value::Null), None) => LegChange::Open,
-            (Some(airplane), None) => LegChange::Move(airplane.as_str()?.parse().ok()?),
-            (None, Some(by)) => LegChange::Delay(by.as_i64().filter(|by| *by > 0)?),
-            _ => return None,
+        let id = |name: &str| json[name].as_str()?.parse().ok();
+        let change = match (json["to"].as_str(), json["delay"].as_i64()) {
+            (Some(airplane), _) => LegChange::Move(airplane.parse().ok()?),
+            (None, Some(by @ 1..)) => LegChange::Delay(by),
+            _ => LegChange::Open,
         };
-        let rotation = match json.get("rotation")? {
-            Value::Null => None,
-            rotation => Some(RotationId(id(rotation)?)),
-        };
-        let [departure, arrival] = json.get("times")?.as_array()?.as_slice() else { return None };
-        let times = [departure.as_i64()?, arrival.as_i64()?];
-        let step = Self { leg: LegId(id(json.get("id")?)?), rotation, times, change };
+        let times = [json["times"][0].as_i64()?, json["times"][1].as_i64()?];
+        let (leg, rotation) = (LegId(id("id")?), id("rotation").map(RotationId));
+        let step = Self { leg, rotation, times, change };
         (step.json() == *json).then_some(step)
     }
 }

@@ -124,16 +124,7 @@ pub(super) fn suggest(
     let closures = Closures::bans_of(snapshot, &wanted.closures, limits.cancel())?;
     let own = CheckedLine::new(&line, &minimums, &closures, not_before);
     let targets = violations.iter().map(Identity::of).collect();
-    let search = Search {
-        snapshot,
-        wanted,
-        not_before,
-        limits,
-        minimums: &minimums,
-        closures,
-        targets,
-        own,
-    };
+    let search = Search { snapshot, wanted, not_before, limits, closures, targets, own };
     let mut fixes = search.exchanges(window)?;
     let moved = fixes.iter().flat_map(|it| &it.changes);
     search.closures.check_legs(moved.map(|(row, _)| &row.leg))?;
@@ -158,7 +149,6 @@ struct Search<'a> {
     wanted: &'a Wanted<'a>,
     not_before: UtcTime,
     limits: &'a Limits,
-    minimums: &'a GroundMinimums,
     closures: Closures,
     /// The violations that a fix must end.
     targets: BTreeSet<Identity>,
@@ -211,7 +201,7 @@ impl Search<'_> {
             if line.has_conflict {
                 continue;
             }
-            let other = CheckedLine::new(&line, self.minimums, &self.closures, self.not_before);
+            let other = CheckedLine::new(&line, self.own.minimums, &self.closures, self.not_before);
             let lines = [(airplane.registration, own), (row.registration, &line)];
             let found = self.own.smallest_exchanges(&other, &self.targets, self.limits)?;
             let [swap, reassignment] = found.map(|runs| runs.map(|runs| exchange(lines, runs)));

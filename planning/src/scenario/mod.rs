@@ -293,19 +293,16 @@ impl AppliedScenario {
 
     /// Names a row in a message. A rotation has its name in the scenario, or else in `plan`.
     fn row_name(&self, plan: &Snapshot, key: RowKey) -> Result<String> {
-        if let RowKey::Assignment(id) = key {
-            let key = RowKey::Rotation(id);
-            return match self.entry(key) {
-                Some(rotation) => Ok(rotation.name()),
+        Ok(match (key, self.entry(key)) {
+            (RowKey::Assignment(id), _) => match self.entry(RowKey::Rotation(id)) {
+                Some(rotation) => rotation.name(),
                 None => {
-                    Ok(obstacle::rotation(id, plan.rotation(id)?.and_then(|it| it.name).as_deref()))
+                    obstacle::rotation(id, plan.rotation(id)?.and_then(|it| it.name).as_deref())
                 }
-            };
-        }
-        match self.entry(key) {
-            Some(entry) => Ok(entry.name()),
-            None => Ok(name(key, [rows::read_row(plan, key)?.as_ref(), None])),
-        }
+            },
+            (_, Some(entry)) => entry.name(),
+            (_, None) => name(key, [rows::read_row(plan, key)?.as_ref(), None]),
+        })
     }
 
     /// Returns the entry for a row, if there is one.

@@ -10,7 +10,7 @@ use rotabase_projection::{Days, ScenarioRow, Snapshot};
 use rotabase_values::error::Result;
 
 use super::exports::row_at;
-use super::rows::{leg_in, read_row};
+use super::rows::{entry_in, leg_in, read_row};
 use crate::undo::Limits;
 
 /// Returns the legs that have ever had the flight of some `legs`, between their first and last day.
@@ -46,9 +46,7 @@ pub(super) fn find(
     }
 
     let others = |legs: &[&Leg]| -> Result<Vec<RowKey>> {
-        let is_other = |key: &RowKey| {
-            !entries.binary_search_by_key(key, |it| it.key).is_ok_and(|at| is_whole(&entries[at]))
-        };
+        let is_other = |key: &RowKey| !entry_in(entries, *key).is_some_and(is_whole);
         limits.check()?;
         Ok(related_legs(plan, legs)?.into_iter().filter(is_other).collect())
     };
