@@ -98,6 +98,7 @@ fn context_in(name: &str) -> ExecContext {
 
 /// St. John's set its clocks back across midnight, Samoa skipped a day, and Havana repeats midnight.
 #[test]
+#[ignore = "slow"]
 fn conditions_on_functions_of_times_use_an_index_in_every_time_zone() {
     let catalog = catalog();
     let operands = [

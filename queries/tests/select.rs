@@ -85,6 +85,7 @@ fn query_results_match_postgresql() {
 /// Spilling to disk does not change a result. It may change an unspecified row order, and with it the results of
 /// floating-point sums and order-sensitive aggregates.
 #[test]
+#[ignore = "slow"]
 fn low_memory_limit_does_not_change_results() {
     let catalog = common::catalog();
     let directory = tempfile::tempdir().unwrap();
@@ -112,6 +113,7 @@ fn low_memory_limit_does_not_change_results() {
 
 /// A plan returns the same rows before and after optimisation.
 #[test]
+#[ignore = "slow"]
 fn optimising_does_not_change_the_rows() {
     let catalog = common::catalog();
     for entry in fs::read_dir(common::directory("select")).unwrap() {

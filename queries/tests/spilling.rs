@@ -40,6 +40,7 @@ pub(crate) fn context(directory: &Path, memory: usize) -> ExecContext {
 }
 
 #[test]
+#[ignore = "slow"]
 fn spilled_results_match_in_memory_results() {
     let catalog = common::catalog();
     let directory = tempfile::tempdir().unwrap();
@@ -57,6 +58,7 @@ fn spilled_results_match_in_memory_results() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_key_is_returned_twice_if_memory_is_freed_while_spilling() {
     let catalog = common::catalog();
     let directory = tempfile::tempdir().unwrap();

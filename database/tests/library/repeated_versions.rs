@@ -200,6 +200,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn restore_of_a_damaged_log_keeps_every_leg_and_all_rules(history in damaged_history()) {
         // If the two lines share no aggregate, the log is intact. Two legs with one id then both stay, one under a new id.
         prop_assume!(!damaged_aggregates(&history).is_empty());

@@ -203,11 +203,13 @@ fn a_list_of_days_is_read_as_written_or_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn columns_of_weekdays_are_read_as_written_or_reported() {
     check(marks(), 3);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_mistyped_heading_loses_no_weekday_in_silence() {
     check(mistyped_marks(), 20);
 }

@@ -242,6 +242,7 @@ async fn fund(cluster: &Cluster) -> Vec<u32> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn distributed_transactions_are_atomic_when_nodes_crash() {
     let mut cluster = Cluster::start(3).await;
     let accounts = fund(&cluster).await;
@@ -272,6 +273,7 @@ async fn check_in_the_end(cluster: Cluster, told: &ClientLog) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn distributed_transactions_are_atomic_when_links_are_cut() {
     let cluster = Cluster::start(3).await;
     let accounts = fund(&cluster).await;

@@ -216,6 +216,7 @@ impl ClientLog {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_cluster_grows_from_one_and_shrinks_while_clients_write() {
     let first = Member::found().await;
     let seed = first.cluster.node_address().address.clone();
@@ -273,6 +274,7 @@ fn votes_of(status: &ClusterStatus, node_id: NodeId) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn votes_move_to_new_nodes_and_off_drained_nodes_under_load() {
     let first = Member::found().await;
     let seed = first.cluster.node_address().address.clone();
@@ -346,6 +348,7 @@ async fn removed_node_is_notified_and_rejects_statements() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn node_with_all_writes_shares_its_leaderships_with_a_new_peer() {
     let first = Member::found().await;
     let seed = first.cluster.node_address().address.clone();

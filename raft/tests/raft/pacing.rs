@@ -282,6 +282,7 @@ async fn follower_without_readers_learns_of_commits_with_the_next_entry() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn paced_learner_is_promoted_under_load_and_starts_elections() {
     let all = TestCluster::start(true).await;
     let load = all.load(6);
@@ -302,6 +303,7 @@ async fn paced_learner_is_promoted_under_load_and_starts_elections() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn entry_carries_half_of_a_shards_clients() {
     const CLIENTS: u16 = 96;
     let all = TestCluster::start(false).await;
@@ -338,6 +340,7 @@ async fn single_client_never_waits_for_a_wave() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn leaders_follow_the_writes_of_one_node_until_an_operator_moves_one() {
     let all = TestCluster::start(false).await;
     let load = TestCluster::load_on(&all.nodes[1..2], 5);

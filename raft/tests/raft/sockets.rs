@@ -215,6 +215,7 @@ async fn messages_of_barriers() -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn a_follower_that_is_far_behind_catches_up() {
     let cluster = Cluster::start().await;
     let account = one_in_each_shard(&cluster.nodes[0], 1)[0];

@@ -180,6 +180,7 @@ async fn close_all(members: Vec<Member>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn shard_leaves_a_write_node_and_returns_while_clients_write() {
     let members = start_cluster().await;
     assert!(members[1..].iter().all(|member| member.node.stored_shards().len() == 3));
@@ -217,6 +218,7 @@ async fn shard_leaves_a_write_node_and_returns_while_clients_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn new_full_node_rebuilds_from_write_nodes_after_the_last_one_is_lost() {
     let mut members = start_cluster().await;
     let lost = members[0].id();

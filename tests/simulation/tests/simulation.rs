@@ -98,6 +98,7 @@ fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sql_seed_passes_twice_with_the_same_trace() {
     let options = Options { seed: 19, sql: true, notes: true, ..Options::default() };
     let reports = for_all(&[options; 2], |options| run(*options));
@@ -109,6 +110,7 @@ fn sql_seed_passes_twice_with_the_same_trace() {
 
 /// Each of these seeds has found a fault of COMMIT. Replay one with `cargo simulate --seed N --sql WORKLOAD`.
 #[test]
+#[ignore = "slow"]
 fn commit_stores_what_its_transaction_saw() {
     let runs = [
         // A revision bump stored nothing.

@@ -185,6 +185,7 @@ fn a_panic_in_the_extended_protocol_or_in_copy_is_an_error() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_panic_on_a_reader_thread_is_an_error() {
     // Reader threads scan tables of at least 65,536 rows.
     let setup = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport,

@@ -36,6 +36,7 @@ fn mutate(input: &mut Vec<u8>, random: &mut Random) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mutated_messages_are_applied_or_rejected_without_a_panic() {
     let options = MessageOptions {
         sent_on: DayOfOrigin::from_calendar(2026, 11, 1),

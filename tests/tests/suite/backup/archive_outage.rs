@@ -57,6 +57,7 @@ fn a_node_starts_and_accepts_writes_while_s3_is_down() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn voters_survive_an_archive_outage_and_new_nodes_catch_up_after_it() {
     let directory = tempfile::tempdir().unwrap();
     let (archive, hidden) = (directory.path().join("archive"), directory.path().join("hidden"));

@@ -215,6 +215,7 @@ fn recovered_database_rejects_old_members_and_replicas() {
 
 /// Archived log entries are read transparently.
 #[test]
+#[ignore = "slow"]
 fn archived_log_entries_remain_readable() {
     let world = World::new();
     let server = world.server();

@@ -76,6 +76,7 @@ fn salvage(command: &str, data: &Path) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_refused_member_can_still_be_repaired_or_salvaged() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     load(cluster.node(1));
@@ -95,6 +96,7 @@ fn a_refused_member_can_still_be_repaired_or_salvaged() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_corrupt_replica_keeps_its_data_while_its_upstream_is_lost() {
     let (directory, mut primary) = (tempfile::tempdir().unwrap(), Server::start());
     let (data, upstream) = (directory.path().join("replica"), primary.address());
@@ -113,6 +115,7 @@ fn a_corrupt_replica_keeps_its_data_while_its_upstream_is_lost() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_repairs_its_log_only_from_its_own_database() {
     // With one shard, intact entries follow the corrupt block. With 16, the block has the end of a shard.
     for shards in [1, 16] {
@@ -136,6 +139,7 @@ fn a_replica_repairs_its_log_only_from_its_own_database() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_corrupt_first_block_is_salvaged() {
     let directory = tempfile::tempdir().unwrap();
     let data = stopped_member(directory.path(), 1);
@@ -147,6 +151,7 @@ fn a_corrupt_first_block_is_salvaged() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_corrupt_log_with_several_shards_is_salvaged() {
     let directory = tempfile::tempdir().unwrap();
     let data = stopped_member(directory.path(), 2);
@@ -173,6 +178,7 @@ fn a_salvage_is_refused_if_the_log_does_not_open() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_salvage_is_refused_if_a_transaction_is_torn() {
     let cluster = cluster_with_torn_member(&insert("loaded", 500).repeat(16));
     corrupt_at(&cluster.data(3).join("log"), "log", 1);

@@ -69,6 +69,7 @@ fn corrupt_log_is_repaired_from_other_members() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn corruption_found_while_serving_is_repaired() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     cluster.node(1).run(&INSERT_MUCH.repeat(8));

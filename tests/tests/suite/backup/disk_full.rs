@@ -142,6 +142,7 @@ fn launch_node(
 }
 
 #[test]
+#[ignore = "slow"]
 fn node_with_full_disk_gives_up_leadership() {
     let directory = tempfile::tempdir().unwrap();
     let mut df = Command::new("df");

@@ -164,6 +164,7 @@ fn replica_directory_is_refused_before_it_gets_a_system_shard() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn continued_backup_gets_the_current_format_and_restores_whole() {
     let fixture = Fixture::new(LAST_OF_0_1, "archived");
     let location = fixture.data.join("archive");

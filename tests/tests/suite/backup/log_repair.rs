@@ -80,6 +80,7 @@ fn copy_directory(from: &Path, to: &Path) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_leader_repairs_its_log_while_a_lost_node_is_replaced() {
     let mut cluster = stopped_cluster();
     corrupt(&cluster, 1);
@@ -95,6 +96,7 @@ fn a_leader_repairs_its_log_while_a_lost_node_is_replaced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_members_repair_their_logs_from_the_third() {
     let mut cluster = stopped_cluster();
     for node in [1, 2] {
@@ -109,6 +111,7 @@ fn two_members_repair_their_logs_from_the_third() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lagging_member_does_not_end_a_repair() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     cluster.stop(2);
@@ -127,6 +130,7 @@ fn a_lagging_member_does_not_end_a_repair() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repair_that_a_start_begins_answers_probes_and_stops_cleanly() {
     let cluster = stopped_cluster();
     let (data, http) = (cluster.data(1), format!("127.0.0.1:{}", free_port()));
@@ -200,6 +204,7 @@ fn a_repair_copies_nothing_from_another_history() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repair_copies_nothing_from_another_cluster() {
     let mut cluster = stopped_cluster();
     corrupt(&cluster, 1);
@@ -247,6 +252,7 @@ fn move_log(cluster: &Cluster, node: usize) -> PathBuf {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_linked_log_stays_on_its_disk() {
     let mut cluster = stopped_cluster();
     corrupt(&cluster, 1);

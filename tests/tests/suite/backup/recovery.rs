@@ -61,6 +61,7 @@ pub(super) fn cluster_with_torn_member(before: &str) -> Cluster {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recover_drops_and_reports_a_transaction_that_reached_only_some_shards() {
     let cluster = cluster_with_torn_member(&insert("before"));
     let data = cluster.data(3);

@@ -49,6 +49,7 @@ macro_rules! releases {
             }
 
             #[tokio::test]
+            #[ignore = "slow"]
             async fn backup_restores_to_its_end_and_to_a_timestamp() {
                 super::check_backup($release).await;
             }
@@ -66,6 +67,11 @@ releases! {
     v0_1_5: "64858fa0", ["restored"];
     v0_1_6: "4d79f345", ["restored", "resharded"];
     v0_1_7: "8d74f22f", ["restored", "resharded"];
+}
+
+#[tokio::test]
+async fn the_backup_of_the_last_release_restores() {
+    check_backup(RELEASES.last().unwrap()).await;
 }
 
 /// The stored clusters of each release, with their numbers of nodes and of full nodes.

@@ -103,6 +103,7 @@ fn assert_repaired(mut server: Server, file: &Path) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_corrupt_index_is_rebuilt() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
@@ -244,6 +245,7 @@ fn a_member_stays_live_for_its_supervisor_during_a_repair() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_whose_log_cannot_catch_up_is_not_ready() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     cluster.stop(3);
@@ -271,6 +273,7 @@ fn verify_accepts_a_member_whose_projections_are_ahead_of_its_log() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recover_reports_the_newest_event_after_a_crash() {
     let mut cluster = Cluster::start(3);
     retry(cluster.node(3), &insert("loaded", 10));

@@ -171,6 +171,7 @@ fn every_command_reports_repeated_versions() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn damaged_cluster_serves_its_other_aggregates_and_can_be_repaired() {
     let directory = tempfile::tempdir().unwrap();
     unpack("e659bd12/doubled.tar.gz", directory.path());

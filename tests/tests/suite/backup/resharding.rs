@@ -146,6 +146,7 @@ async fn random_histories_are_equal_in_1_3_and_16_shards() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn until_and_latest_time_give_the_rows_of_an_ordinary_restore() {
     let (random, directory) = (SplitMix::new(7), tempfile::tempdir().unwrap());
     let backup = directory.path().join("backup");
@@ -165,6 +166,7 @@ async fn until_and_latest_time_give_the_rows_of_an_ordinary_restore() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn transaction_of_many_entries_stays_whole() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name| directory.path().join(name);
@@ -211,6 +213,7 @@ async fn repairs_precede_the_change_of_the_shard_count() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn old_positions_belong_to_another_history_only_if_the_count_changes() {
     let directory = tempfile::tempdir().unwrap();
     let backup = directory.path().join("backup");

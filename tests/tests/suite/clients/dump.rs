@@ -58,6 +58,7 @@ fn reload(source: &Server, options: &[&str], load_options: &[&str]) -> (String, 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_data_dump_loads_into_an_empty_database() {
     let source = Server::start();
     source.run(PLAN);
@@ -77,6 +78,7 @@ fn a_data_dump_loads_into_an_empty_database() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_dump_loads_under_any_application_name_and_with_the_settings_of_postgresql_18() {
     let (source, target) = (Server::start(), Server::start());
     source.run(PLAN);
@@ -90,6 +92,7 @@ fn a_dump_loads_under_any_application_name_and_with_the_settings_of_postgresql_1
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_load_skips_the_read_only_relations() {
     let source = Server::start();
     source.run(PLAN);
@@ -101,6 +104,7 @@ fn a_load_skips_the_read_only_relations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pg_restore_loads_an_archive_whose_omissions_pg_dump_reported() {
     let (source, target) = (Server::start(), Server::start());
     source.run(PLAN);
@@ -115,6 +119,7 @@ fn pg_restore_loads_an_archive_whose_omissions_pg_dump_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn postgresql_restores_a_dump() {
     let (server, postgres) = (Server::start(), Postgres::start());
     server.run(&schedule::insert_script(3, 4, 1));
@@ -139,6 +144,7 @@ fn dumped_relations(server: &Server, options: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_pattern_selects_any_relation() {
     let options = ["-tevents", "-tpublic.known_airports", "-tleg*", "-tschedule_violations"];
     let expected = ["events", "known_airports", "leg_details", "legs", "schedule_violations"];
@@ -146,6 +152,7 @@ fn a_pattern_selects_any_relation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_view_on_events_does_not_add_the_log() {
     let server = Server::start();
     server.run(

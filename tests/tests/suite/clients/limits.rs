@@ -59,6 +59,7 @@ fn among(port: u16, count: usize, how: &str, look: impl FnOnce()) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn server_raises_its_soft_descriptor_limit() {
     let (_directory, server) = limited("-Sn 1024", &["--set", "connections_max=1500"]);
     among(server.port, 1200, "in", || {

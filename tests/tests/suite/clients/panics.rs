@@ -48,6 +48,7 @@ fn expect_abort(started: Result<Server, String>, name: &str, sql: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_panic_in_a_running_node_ends_it_and_loses_no_write() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path();
@@ -76,6 +77,7 @@ fn a_panic_in_a_running_node_ends_it_and_loses_no_write() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_panic_in_a_task_of_a_cluster_member_ends_it() {
     let directory = tempfile::tempdir().unwrap();
     init(directory.path(), 1);

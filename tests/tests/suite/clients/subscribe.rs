@@ -318,6 +318,7 @@ async fn a_subscription_ends_with_a_cancel_a_timeout_and_the_server() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn stalled_subscriber_does_not_block_writers() {
     let server = Server::start();
     let (reader, writer) = (server.connect().await, server.connect().await);

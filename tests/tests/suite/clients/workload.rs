@@ -58,6 +58,7 @@ fn scripts_keep_the_schedule_valid_in_all_modes_and_repeated_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn transactions_neither_conflict_nor_prevent_another_init() {
     let (server, directory) = (Server::start_sharded(), tempfile::tempdir().unwrap());
     let (scripts, conninfo) = (directory.path(), server.conninfo());

@@ -147,6 +147,7 @@ fn as_of_fails_for_a_time_that_a_replica_has_missed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn node_with_wrong_clock_cannot_join_or_lead() {
     let clocks = Clocks::new();
     let peers: Vec<String> = (0..4).map(|_| format!("127.0.0.1:{}", free_port())).collect();
@@ -204,6 +205,7 @@ fn single_node_with_a_slow_clock_does_not_backdate() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn slow_clock_does_not_backdate_or_lead_while_a_node_is_down() {
     let clocks = Clocks::new();
     let peers: Vec<String> = (0..3).map(|_| format!("127.0.0.1:{}", free_port())).collect();

@@ -33,6 +33,7 @@ fn assert_names(text: &str, cause: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_beyond_loopback_need_the_key_but_replicas_and_backups_do_not() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);

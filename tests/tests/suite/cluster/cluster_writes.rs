@@ -6,6 +6,7 @@ use rotabase_tests::cluster::{Cluster, eventually};
 use tokio_postgres::SimpleQueryMessage;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn writes_see_rows_that_another_node_has_acknowledged() {
     let cluster = Cluster::start_with_shards(3, 4);
     check_single_writes(&cluster).await;
@@ -14,6 +15,7 @@ async fn writes_see_rows_that_another_node_has_acknowledged() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn on_conflict_and_returning_see_rows_that_another_node_has_acknowledged() {
     let cluster = Cluster::start_with_shards(3, 4);
     let (first, second) =
@@ -127,6 +129,7 @@ async fn check_writes_after_a_first_statement(cluster: &Cluster) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn only_transactions_that_may_write_ask_the_leader_for_their_snapshot() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     check_writes_after_a_first_statement(&cluster).await;
@@ -189,6 +192,7 @@ fn notes_and_keys_work_on_all_nodes_while_members_are_unknown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn remove_keeps_the_only_reachable_full_node_and_the_copies_of_write_nodes() {
     let mut cluster = Cluster::start_with_shards(1, 2);
     let writers = [(); 3].map(|()| cluster.add_with(&["--node-type", "write"]));

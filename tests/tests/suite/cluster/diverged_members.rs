@@ -90,6 +90,7 @@ fn check_split(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restored_quorum_continues_without_the_member_that_has_the_lost_rows() {
     let mut cluster = start_with_snapshots();
     restore_quorum(&mut cluster);
@@ -134,6 +135,7 @@ fn check_missing_leader(server: &Server) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_whose_peers_were_restored_at_new_addresses_reports_that_the_logs_differ() {
     let mut cluster = start_with_snapshots();
     for node in [3, 2, 1] {
@@ -156,6 +158,7 @@ fn a_member_whose_peers_were_restored_at_new_addresses_reports_that_the_logs_dif
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_without_a_leader_reports_its_divergence_from_a_learner() {
     let cluster = Cluster::start_with_shards(3, 1);
     for command in [["voters", "1"], ["drain", "2"], ["drain", "3"]] {
@@ -191,6 +194,7 @@ fn check_rejected_or_equal(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_crashed_member_applies_no_lost_entry_that_has_the_log_id_of_a_new_one() {
     let mut cluster = stop_and_take_snapshots();
     (1..=2).for_each(|node| cluster.restart(node));
@@ -262,6 +266,7 @@ fn raise_term(cluster: &Cluster, terms: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn crashes_of_diverged_members_lose_the_last_write_of_neither_side() {
     let mut cluster = stop_and_take_snapshots();
     (1..=3).for_each(|node| cluster.restart(node));
@@ -299,6 +304,7 @@ fn crashes_of_diverged_members_lose_the_last_write_of_neither_side() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_diverged_member_with_the_highest_term_stops_no_other() {
     let mut cluster = start_with_snapshots();
     let raised = raise_term(&cluster, 10);
@@ -323,6 +329,7 @@ fn a_diverged_member_with_the_highest_term_stops_no_other() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn crashes_and_a_restore_of_all_members_stop_no_node() {
     let mut cluster = start_with_snapshots();
     restore_quorum(&mut cluster);

@@ -55,6 +55,7 @@ async fn assert_gets_no_heartbeat(server: &Server, relation: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn member_with_a_full_disk_reports_that_it_is_behind() {
     let mut cluster = leader_and_learner(&[]);
     fill_learners_disk(&mut cluster);

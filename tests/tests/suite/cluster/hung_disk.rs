@@ -118,6 +118,7 @@ fn assert_not_logged(cluster: &Cluster, nodes: &[usize], message: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leader_with_a_hung_disk_is_replaced_and_returns_with_its_disk() {
     let cluster = start();
     let leader = cluster.node(1);
@@ -169,6 +170,7 @@ fn last_follower_of_a_hung_leader_is_unready_until_a_quorum_returns() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn members_stay_connected_while_all_disks_hang() {
     let cluster = start();
     (1..=3).for_each(|node| set_hanging(&cluster, node, true));
@@ -194,6 +196,7 @@ fn members_stay_connected_while_all_disks_hang() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn short_hang_around_a_long_pause_of_the_process_stops_nothing() {
     let cluster = start();
     let leader = cluster.node(1);

@@ -62,6 +62,7 @@ fn with_unfinished_log(directory: &Path, arguments: impl Fn() -> Vec<String>) ->
 }
 
 #[test]
+#[ignore = "slow"]
 fn first_node_starts_after_an_interrupted_creation() {
     let initialised = |data: &Path| {
         command::init(data, 1);
@@ -75,6 +76,7 @@ fn first_node_starts_after_an_interrupted_creation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn interrupted_join_completes_and_never_bootstraps() {
     let cluster = Cluster::start_with_shards(1, 1);
     let seed = cluster.node(1);

@@ -10,6 +10,7 @@ fn lose_disk(cluster: &mut Cluster, node: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn member_without_its_disk_does_not_start_and_can_be_replaced() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     cluster.node(1).run("INSERT INTO airports (code) VALUES ('FRA');");

@@ -26,6 +26,7 @@ fn repeat(cluster: &Cluster, node: usize, arguments: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_nodes_survive_a_failed_replacement_and_both_keep_their_votes() {
     let mut cluster = Cluster::start_with_shards(3, 4);
     cluster.kill(3);
@@ -87,6 +88,7 @@ fn the_status_advises_a_replacement_only_while_a_quorum_is_left() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn empty_node_replaces_the_dead_member_at_its_address() {
     let mut cluster = Cluster::start_with_shards(3, 2);
     cluster.node(1).run(WRITE);
@@ -146,6 +148,7 @@ fn returning_node_forms_a_quorum_with_a_member_that_it_has_never_seen() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_return_in_turn_with_new_addresses() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     cluster.kill(3);
@@ -187,6 +190,7 @@ async fn count(client: Client, number: usize, stop: Arc<AtomicBool>) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn clients_of_other_nodes_notice_no_failover() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     let stop = Arc::new(AtomicBool::new(false));

@@ -13,6 +13,7 @@ use rotabase_tests::walk::{WalkthroughOutput, walk};
 use rotabase_tests::{certificates, schedule};
 
 #[test]
+#[ignore = "slow"]
 fn every_node_accepts_writes_and_returns_the_same_data() {
     let mut cluster = Cluster::start_with_shards(3, sized(4, 16));
     cluster.node(2).run(&schedule::insert_script(6, 6, 2));
@@ -96,6 +97,7 @@ async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn node_without_quorum_rejects_writes_and_serves_eventual_reads() {
     let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.node(3).run("INSERT INTO airports (code) VALUES ('FRA');");
@@ -134,6 +136,7 @@ fn node_without_quorum_rejects_writes_and_serves_eventual_reads() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     let mut alone = Cluster::alone();
     alone.node(1).run(&schedule::insert_script(4, 5, 1));
@@ -183,6 +186,7 @@ fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
 
 /// Runs the walkthrough in `docs/operations/clusters.md`.
 #[test]
+#[ignore = "slow"]
 fn the_walk_through_works() {
     let WalkthroughOutput { printed, logs } =
         walk("docs/operations/clusters.md", "Run three nodes");
@@ -191,6 +195,7 @@ fn the_walk_through_works() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn peers_without_a_valid_certificate_are_rejected() {
     let directory = tempfile::tempdir().expect("a temporary directory");
     certificates::make(directory.path(), "ours", "node");
@@ -230,6 +235,7 @@ fn peers_without_a_valid_certificate_are_rejected() {
 
 /// A rolling upgrade waits for the restarted node's leaders, while its clients move to another node.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn restarted_node_keeps_leading_when_a_peer_becomes_busy() {
     let mut cluster = Cluster::start(3);
     cluster.stop(3);

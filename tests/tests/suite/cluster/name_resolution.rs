@@ -99,7 +99,7 @@ fn reconnect_and_insert(nodes: &[Server], code: &str) {
 }
 
 #[test]
-#[ignore = "needs root"]
+#[ignore = "slow, needs root"]
 fn nodes_reconnect_while_name_servers_are_silent_or_fail() {
     if std::env::var_os(ISOLATED).is_none() {
         return rerun_isolated();

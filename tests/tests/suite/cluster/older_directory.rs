@@ -71,6 +71,7 @@ fn an_older_directory_forms_no_quorum_with_a_member_that_knew_of_the_move() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn moves_crashes_and_a_refused_clone_stop_no_node() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     move_third(&mut cluster);

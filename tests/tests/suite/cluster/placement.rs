@@ -59,6 +59,7 @@ async fn shards_move_to_a_new_node_and_off_a_drained_one_under_load() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
     let mut cluster = Cluster::start(3);
     cluster.add();

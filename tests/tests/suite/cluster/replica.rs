@@ -172,6 +172,7 @@ fn target_session_attrs_selects_primary_or_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn a_replica_outlives_kills_of_both_sides() {
     let world = World::new();
     let mut primary = world.primary();

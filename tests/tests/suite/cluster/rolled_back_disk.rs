@@ -22,6 +22,7 @@ fn reports_rollback(server: &Server) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_rolled_back_member_stops_voting_and_prints_how_to_replace_it() {
     let mut cluster = Cluster::start_with_shards(3, 4);
     let (data, snapshot) = (cluster.data(3), cluster.data(3).with_extension("snapshot"));

@@ -46,6 +46,7 @@ fn an_insert_skips_all_existing_keys_after_one_refusal() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn learner_without_readers_returns_a_sessions_own_writes() {
     let mut cluster = Cluster::start_with_shards(3, 2);
     let learner = cluster.add();

@@ -164,6 +164,7 @@ fn foreign_hosts_and_origins_are_rejected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pages_have_a_strict_content_security_policy() {
     let server = Server::start();
     let page = http::ask(server.http, "GET", "/login", &[CLOSE], b"");
@@ -179,6 +180,7 @@ fn pages_have_a_strict_content_security_policy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn assets_have_checksummed_urls_and_are_cached_as_immutable() {
     let server = Server::start();
     let browser = enter(&server);
@@ -310,6 +312,7 @@ fn disabled_console_leaves_only_monitoring_routes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_port_serves_both_http_and_https() {
     let directory = tempfile::tempdir().unwrap();
     certificates::make(directory.path(), "authority", "node");

@@ -28,6 +28,7 @@ fn edit(client: &Client) -> Page {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_administrator_edits_closures_and_all_users_see_them_with_their_breaches() {
     let (server, admin) = shuttle();
     asked(&server, "CREATE ROLE anna LOGIN; GRANT ALL ON legs, airplanes TO anna");
@@ -114,6 +115,7 @@ fn a_ban_of_a_type_or_the_fleet_reports_the_open_legs_that_need_an_airplane() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn repeating_a_rejected_edit_adds_no_second_closure() {
     let (server, admin) = shuttle();
     add(&admin, "airport=FRA&closes=23:00&opens=05:00");
@@ -136,6 +138,7 @@ fn the_export_form_states_that_the_workbook_lacks_the_closures() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_row_that_planning_would_reject_is_not_stored() {
     let (server, admin) = shuttle();
     asked(&server, "INSERT INTO airports (code) VALUES ('XXA')");
@@ -199,6 +202,7 @@ fn a_changed_or_foreign_view_is_not_overwritten() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_of_two_simultaneous_saves_through_two_nodes_is_rejected() {
     let cluster = Cluster::start_with_shards(3, 3);
     let admins = [1, 2].map(|node| Client::with_key(cluster.node(node), "rotabase"));

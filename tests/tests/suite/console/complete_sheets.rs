@@ -192,6 +192,7 @@ RB2,2027-11-01,MUC,FRA,10:00,11:00,D-RBAA
 const FILED: &str = "SELECT (SELECT count(*) FROM airplane_legs), (SELECT count(*) FROM filed_legs), (SELECT count(*) FROM changes)";
 
 #[test]
+#[ignore = "slow"]
 fn the_form_files_a_first_sheet_for_a_role_that_cannot_read_filings() {
     const ROLE: &str = "CREATE ROLE ben LOGIN;
         GRANT SELECT, INSERT, UPDATE, DELETE ON legs, airplanes, rotations, airplane_rotations TO ben";

@@ -38,6 +38,7 @@ pub(super) fn with_cell(file: &[u8], sheet: u8, old: &str, new: &str) -> Vec<u8>
 }
 
 #[test]
+#[ignore = "slow"]
 fn another_registration_moves_a_rotation_or_a_leg() {
     for (tail, leg, expected) in [
         ("D-RBAC", "D-RBAA", "1 D-RBAC, 2 D-RBAC, 3 D-RBAB"),

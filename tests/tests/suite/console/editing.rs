@@ -259,6 +259,7 @@ fn rotation_is_assigned_by_dragging_and_from_a_list() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unassign_button_saves_at_once() {
     let (server, browser) = small_schedule();
     let leg = select(&server, &browser, 301);

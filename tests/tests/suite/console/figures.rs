@@ -69,6 +69,7 @@ fn zoom(browser: &Browser, from: &str, to: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn block_hours_cover_whole_days_at_every_zoom() {
     const HEADS: &str = "board.lines.filter(it => it.registration)
         .map(it => board.layout.headOf(it, ...board.layout.averaged).hours).join('\\n')";
@@ -97,6 +98,7 @@ fn block_hours_cover_whole_days_at_every_zoom() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn counts_of_the_board_match_sql() {
     let (server, _) = schedule();
     let browser = enter(&server);

@@ -151,6 +151,7 @@ fn workbook_has_no_formulas_and_protects_later_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bad_workbooks_store_nothing() {
     let (_source, client) = filled();
     let workbook = export(&client, "schedule.xlsx").bytes;

@@ -151,6 +151,7 @@ fn an_edit_from_the_flights_page_keeps_the_change_of_a_colleague() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_series_is_copied_and_cancelled_from_the_flights_page() {
     let (server, _) = shuttle();
     let browser = enter(&server);

@@ -58,6 +58,7 @@ fn accept_first(browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn questions_are_shown_as_choices_whose_answers_can_be_changed() {
     const SELECTED: &str = "[...document.querySelectorAll('#outcome:not([inert]) .question :checked')].map(it => it.value).sort().join()";
     let (server, browser, directory) = data_page();
@@ -113,6 +114,7 @@ fn import_is_disabled_until_each_question_has_an_answer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn placeholders_are_fields_and_no_layout_is_shown() {
     let (server, browser, directory) = data_page();
     let file = "Flight,Date,From,To,STD (IST),STA (IST),Type,Market

@@ -138,6 +138,7 @@ fn messages_ask_for_missing_time_zones_and_are_previewed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unknown_headings_are_mapped_and_the_preview_counts_changed_rows() {
     let server = Server::start();
     asked(

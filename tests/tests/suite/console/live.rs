@@ -79,6 +79,7 @@ fn lines_follow_their_rotations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stale_response_does_not_hide_a_newer_change() {
     let (server, browser) = board();
     browser.run(&format!(

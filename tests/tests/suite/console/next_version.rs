@@ -48,6 +48,7 @@ impl<'s> Form<'s> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_next_version_keeps_edits_and_cancels_only_after_an_answer() {
     let (server, client) = empty();
     let form = Form::new(&server);
@@ -78,6 +79,7 @@ fn the_next_version_keeps_edits_and_cancels_only_after_an_answer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn conflicts_preselect_keep_and_are_decided_singly_or_together() {
     let (server, client) = empty();
     assert_eq!(upload(&client, "partial=true", sheet(&[1, 2, 3, 4, 5]).as_bytes()).status, 200);

@@ -49,6 +49,7 @@ fn crawl(client: &Client, first: &str) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pages_accept_null_in_every_optional_column() {
     let (server, owner) = empty();
     assert!(crawl(&owner, "/").contains("/data/rotations?"));

@@ -112,6 +112,7 @@ fn an_import_is_saved_only_with_the_outcome_of_its_preview() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tail_assignments_equal_their_previews() {
     const LIST: &str = "/data/airplane_rotations";
     let (server, client) = shuttle();

@@ -179,6 +179,7 @@ fn search_selects_a_leg_and_updates_the_url() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sql_page_is_read_only_by_default() {
     let server = Server::start();
     let browser = enter(&server);

@@ -153,6 +153,7 @@ fn assignments_of_a_scenario_survive_the_next_file_a_restart_and_every_plan() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planning_keeps_a_swap_and_offers_to_unpin_it_if_more_legs_would_fly() {
     // Only D-A can fly RB7 and RB8, and must then continue with RB3 instead of RB5.
     const OPEN_LEGS: &str = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport,

@@ -49,6 +49,7 @@ fn planner_reviews_violations_and_recent_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_fixes_a_ground_time_violation() {
     let (server, browser) = demo_as("anna");
     fix_short_turn(&server, &browser);

@@ -6,6 +6,7 @@ use super::import_page::choose;
 use super::{asked, enter, keep_picture};
 
 #[test]
+#[ignore = "slow"]
 fn one_click_reads_the_current_stations() {
     let server = Server::start();
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());

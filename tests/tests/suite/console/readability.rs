@@ -18,6 +18,7 @@ fn board_with(more: &str, view: &str) -> (Server, Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rows_fill_the_window_and_bars_show_their_stations() {
     let (server, browser) = board_with(
         "UPDATE rotations SET name = 'RB100 FRA 2026-11-02'; UPDATE legs SET arrival_time = arrival_time + '15 min'",

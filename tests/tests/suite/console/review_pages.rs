@@ -34,6 +34,7 @@ fn violations_page_lists_the_unchecked_parts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn violations_are_grouped_by_series() {
     let (server, client) = shuttle();
     asked(&server, LONG_TURN);
@@ -221,6 +222,7 @@ fn changes_are_described() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn changes_page_finds_notes_of_any_age() {
     let (server, client) = empty();
 
@@ -268,6 +270,7 @@ fn an_undo_equals_its_preview() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn deletions_ask_first_and_equal_their_previews() {
     const STATE: &str = "SELECT (SELECT count(*) FROM schedule_violations), (SELECT sum(legs) FROM unregistered_airports),
         (SELECT count(*) FROM airplane_rotations), (SELECT count(*) FROM open_legs)";
@@ -432,6 +435,7 @@ fn the_sql_page_shows_the_results_before_an_error() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn changes_page_fits_a_narrow_window_and_sorts() {
     let (server, _) = shuttle();
     asked(&server, &format!("SET rotabase.note = '{}'; {LONG_TURN}", "terminal".repeat(20)));

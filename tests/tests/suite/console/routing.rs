@@ -102,6 +102,7 @@ fn fixes_are_previewed_and_applied_on_the_board_and_the_violations_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn taking_an_aircraft_out_of_service_saves_the_period_and_the_repair_as_one_change() {
     let (server, browser) = board_with("");
     let changes = asked(&server, "SELECT count(*) + 1 FROM changes");

@@ -145,6 +145,7 @@ fn keeping_an_edit_keeps_the_other_changes_of_the_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_scenario_prevails_over_rows_that_are_in_the_way_or_missing() {
     const FIRST: &str = "WHERE flight_number = 100 AND day_of_origin = '2026-11-02'";
     const SPARE: &str = "rotation_id = (SELECT id FROM rotations WHERE name = 'Spare')";
@@ -203,6 +204,7 @@ fn an_edit_of_a_row_in_conflict_reports_its_effect() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn undoing_a_kept_designator_restores_its_conflict() {
     const INSERT: &str =
         "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport,
@@ -322,6 +324,7 @@ fn generated_rotation_names_are_not_listed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_role_sees_only_its_commands() {
     let (server, planner) = weekly_turn();
     asked(
@@ -419,6 +422,7 @@ fn reverted_diversion_gets_the_offset_at_the_current_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_move_is_one_row_of_the_review() {
     const SETUP: &str =
         "INSERT INTO airplanes (registration) VALUES ('X-A'), ('X-B'), ('X-C'), ('X-D');

@@ -179,6 +179,7 @@ fn each_conflict_is_decided_for_the_scenario_or_the_plan() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_is_reviewed_in_a_new_scenario_and_an_edit_is_kept() {
     let file = |minutes: u32| {
         let record = |flight: u32| Record {

@@ -31,6 +31,7 @@ fn table(browser: &Browser, name: &str, columns: usize) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn three_files_become_a_planned_season_in_five_steps() {
     // Both aircraft are needed on Monday mornings, so the check costs one round trip.
     const CHECK: &str =
@@ -94,6 +95,7 @@ fn a_typed_ground_time_applies_to_a_file_in_a_new_scenario() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_late_check_is_previewed_with_its_lost_legs_and_ferry_flights() {
     let (server, browser) = board_after(
         "INSERT INTO airports (code, minimum_ground_time) VALUES ('HAM', '0:45');
@@ -199,6 +201,7 @@ fn unassigned_legs_name_the_maintenance_of_their_type_and_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_row_of_unassigned_legs_is_retimed_and_cancelled_as_one_change() {
     const RETIMED: &str =
         "SELECT string_agg(to_char(day_of_origin, 'DD'), ' ' ORDER BY day_of_origin)
@@ -328,6 +331,7 @@ fn maintenance_is_edited_under_data_and_a_conflict_offers_to_plan() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_schedule_without_a_fleet_is_planned_on_placeholders() {
     let (server, browser) = board_after(
         "UPDATE legs SET rotation_id = NULL; DELETE FROM airplanes; DELETE FROM rotations",

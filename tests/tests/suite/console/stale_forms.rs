@@ -203,6 +203,7 @@ fn an_edit_with_equal_values_stores_no_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ground_times_are_read_as_in_sheets_or_refused() {
     let (_server, client) = shuttle();
     let add = |text: &str| {

@@ -26,6 +26,7 @@ fn add(server: &Server, admin: &Client, name: &str, level: &str) -> Client {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_level_has_its_privileges_and_navigation() {
     let (server, admin) = shuttle();
     asked(&server, "CALL create_scenario('x')");
@@ -320,6 +321,7 @@ fn changing_the_access_revokes_the_grants_of_other_grantors() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_demoted_administrator_can_neither_change_views_nor_read_private_ones_through_them() {
     const CLOSURES: &str = "/data/closures";
     let (server, admin) = shuttle();

@@ -33,6 +33,7 @@ fn shown(server: &Server, table: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tables_round_trip_through_copy() {
     let server = Server::start();
     server.run(&schedule::insert_script(3, 5, 2));

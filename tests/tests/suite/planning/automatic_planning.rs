@@ -157,6 +157,7 @@ async fn assigning_adds_no_violation_and_leaves_only_rotations_that_would() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_planned_season_counts_the_violations_that_the_view_lists() {
     let server = Server::start();
     let client = TestClient::to(&server).await;

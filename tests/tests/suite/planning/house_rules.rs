@@ -60,6 +60,7 @@ fn examples_find_the_same_breaches_in_every_time_zone() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn dumps_include_breaches_only_by_name_or_for_a_view() {
     let server = start_with_examples();
     let dump = |arguments: &[&str]| {

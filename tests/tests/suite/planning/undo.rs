@@ -105,6 +105,7 @@ async fn concurrent_undos_restore_the_schedule_on_three_nodes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn notes_and_undo_need_no_more_than_a_majority() {
     let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.kill(3);

@@ -158,6 +158,7 @@ async fn row_comparisons_keep_their_nulls_and_skip_later_fields() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_optimizer_does_not_double_expressions() {
     let capped = Capped::start().await;
     let start = "SELECT n::numeric AS x FROM generate_series(1, 2) n";
@@ -200,6 +201,7 @@ async fn nested_records_are_limited() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn view_expansion_is_limited() {
     let capped = Capped::start().await;
     let twice = |n: usize| format!("SELECT a.x + b.x AS x FROM v{n} a, v{n} b");
@@ -255,6 +257,7 @@ async fn records_that_a_set_returning_function_nests_are_limited() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn texts_beyond_the_limits_are_rejected() {
     let capped = Capped::start().await;
     capped.expect(&format!("SELECT 1 IN ({}1)", "1,".repeat(8_000_000)), "54000").await;

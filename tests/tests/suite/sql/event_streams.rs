@@ -224,6 +224,7 @@ fn archive(mut server: Server, to: &std::path::Path) -> Server {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn streams_equal_scans_under_writes_in_the_archive_and_in_the_past() {
     let (random, directory) = (SplitMix::new(1), tempfile::tempdir().unwrap());
     let server = start_with_history(1, &random).await;

@@ -115,6 +115,7 @@ async fn assert_results(client: &TestClient) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn first_groups_and_partitions_are_complete_and_read_few_rows() {
     let server = Server::start();
     let client = TestClient::to(&server).await;

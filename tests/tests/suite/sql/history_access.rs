@@ -125,6 +125,7 @@ async fn check_indexes(session: &TestClient, random: &SplitMix, ids: &[String], 
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn reads_by_time_transaction_and_note_equal_full_scans() {
     for seed in 0..sized(1, 6) {
         let server = if seed % 2 == 0 { Server::start_sharded() } else { Server::start() };

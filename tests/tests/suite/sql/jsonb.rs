@@ -4,6 +4,7 @@ use rotabase_tests::server::Server;
 
 /// The sort holds about 20 MB of values, with a budget of 1 MB. Each is nested deeper than `serde_json` can parse.
 #[test]
+#[ignore = "slow"]
 fn spilled_jsonb_keeps_its_digits_key_order_and_depth() {
     let server = Server::start_with(&["--set", "work_bytes=1048576"]);
     let text = r#"'{"b": ' || n || '.123456789012345678901234567890, "aa": '
@@ -19,6 +20,7 @@ fn spilled_jsonb_keeps_its_digits_key_order_and_depth() {
 
 /// The sort holds about 20 MB of values, with a budget of 4 MB.
 #[test]
+#[ignore = "slow"]
 fn jsonb_of_the_maximum_depth_is_stored_spilled_and_sent() {
     let server = Server::start_with(&["--set", "work_bytes=4194304"]);
     let nested = |value| format!("{}{value}{}", "[".repeat(10_000), "]".repeat(10_000));

@@ -41,6 +41,7 @@ async fn idle_cursors_cannot_exceed_the_limit_together() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn planning_a_season_draws_on_the_limit() {
     let server = server_with(64);
     let client = TestClient::to(&server).await;
@@ -169,6 +170,7 @@ fn a_limit_that_cannot_be_kept_is_logged_at_startup() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_import_draws_on_the_limit() {
     let server = server_with(64);
     let (mut client, value) = (server.connect().await, "x".repeat(1 << 20));

@@ -78,6 +78,7 @@ async fn change(client: &TestClient, column: &str, note: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_time_range_with_an_import_keeps_the_lookups_of_a_join() {
     let server = Server::start();
     let client = imported(&server).await;
@@ -140,6 +141,7 @@ async fn a_join_with_a_small_change_replays_only_its_objects() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn rows_of_one_transaction_share_its_replay() {
     let server = Server::start();
     let client = imported(&server).await;

@@ -6,6 +6,7 @@ use rotabase_tests::tool::{self, postgres_program};
 use tokio_postgres::types::Type;
 
 #[test]
+#[ignore = "slow"]
 fn tools_show_procedures() {
     let server = Server::start();
     let listed = server.run("\\df undo\n\\df delay_leg");

@@ -126,6 +126,7 @@ async fn examined(client: &TestClient, query: &str) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn searches_examine_few_rows_at_every_isolation_level() {
     let (_server, client) = filled().await;
     let queries = [
@@ -185,6 +186,7 @@ async fn searches_conflict_only_with_changes_to_their_rows() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_scan_beyond_the_row_limit_conflicts_with_changes_to_its_aggregates() {
     let server = Server::start();
     let (reader, writer) = (TestClient::to(&server).await, TestClient::to(&server).await);

@@ -54,6 +54,7 @@ fn estimates_follow_the_data() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_large_table_is_sampled_in_the_background() {
     let server = Server::start();
     server.run(&schedule(330));

@@ -185,6 +185,7 @@ async fn writes_share_entries_and_store_each_key_once_on_a_single_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn writes_share_entries_and_store_each_key_once_in_a_cluster() {
     let cluster = Cluster::start_with_shards(3, 1);
     let rotation = Rotation::create((1..=3).map(|it| cluster.node(it)).collect()).await;

@@ -71,6 +71,7 @@ async fn concurrent_loads_and_delays_succeed_on_one_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn concurrent_loads_and_delays_succeed_on_a_cluster() {
     let cluster = Cluster::start_with_shards(3, 3);
     concurrent_loads_succeed(

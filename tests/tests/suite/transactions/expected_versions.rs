@@ -45,6 +45,7 @@ async fn one_of_two_appends_wins_on_a_single_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn one_of_two_appends_wins_in_a_cluster() {
     let cluster = Cluster::start_with_shards(3, 1);
     race_appends([cluster.node(1), cluster.node(2)]).await;

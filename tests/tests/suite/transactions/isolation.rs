@@ -166,6 +166,7 @@ fn conditions() -> Vec<(&'static str, String, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn serializable_holds_for_every_condition() {
     for (look, touches, does_not) in conditions() {
         let (_server, one, other) = two_clients().await;

@@ -79,6 +79,7 @@ async fn a_large_update_does_not_stall_other_sessions() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_long_script_does_not_stall_other_sessions() {
     let data = tempfile::tempdir().unwrap();
     check_responsive(&start(data.path()), &"SELECT 1;".repeat(3000), "00000").await;

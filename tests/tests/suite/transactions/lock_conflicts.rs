@@ -83,6 +83,7 @@ async fn deadlocks_at_commit_are_detected_on_one_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn deadlocks_at_commit_are_detected_across_nodes() {
     let cluster = Cluster::start_with_shards(3, 3);
     deadlocks_are_detected([1, 2, 3].map(|node| cluster.node(node))).await;

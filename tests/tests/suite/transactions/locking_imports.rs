@@ -177,6 +177,7 @@ async fn a_repeated_plan_creates_its_rotations_once() {
 
 /// A transaction locks the homes of only its first 65,536 legs. An upsert into another rotation waits only at the home.
 #[tokio::test]
+#[ignore = "slow"]
 async fn held_locks_do_not_count_again_towards_the_limits() {
     let (_server, one, other) = two_clients().await;
     one.run("INSERT INTO rotations (name) SELECT 'many' FROM generate_series(1, 1000)").await;

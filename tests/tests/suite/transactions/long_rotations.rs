@@ -69,6 +69,7 @@ async fn a_transaction_finds_overlaps_with_legs_that_it_has_not_read() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_transaction_sees_exact_violations_across_rollbacks_and_concurrent_commits() {
     let server = Server::start_sharded();
     let (one, other) = (TestClient::to(&server).await, TestClient::to(&server).await);

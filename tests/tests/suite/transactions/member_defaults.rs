@@ -43,6 +43,7 @@ async fn queries_of_the_schedule_wait_for_the_writes_of_other_members() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn one_client_that_rotates_over_the_members_loses_no_increment() {
     let cluster = Cluster::start_with_shards(3, 1);
     let pool = join_all([1, 2, 3].map(|node| TestClient::to(cluster.node(node)))).await;

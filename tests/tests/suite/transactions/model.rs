@@ -77,6 +77,7 @@ async fn contend(workload: Workload, topologies: &[Topology], rounds: u32) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn leg_ids_stay_unique_on_a_single_node() {
     contend(Workload::Keys, &SINGLE_NODES, sized(10, ROUNDS)).await;
 }

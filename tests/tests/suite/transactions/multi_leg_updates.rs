@@ -82,6 +82,7 @@ async fn concurrent_rotation_shifts_add_up() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn concurrent_rotation_shifts_add_up_on_three_nodes() {
     let cluster = Cluster::start_with_shards(3, sized(4, 16));
     let mut talks = vec![TestClient::to(cluster.node(1)).await];

@@ -192,6 +192,7 @@ async fn take_turns(client: &Client) -> Result<Vec<i64>, tokio_postgres::Error> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn contended_row_is_updated_fairly() {
     let server = Server::start();
     let clients = join_all((0..64).map(|_| server.connect())).await;

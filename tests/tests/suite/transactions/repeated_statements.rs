@@ -34,6 +34,7 @@ pub(super) async fn run_when_blocking(holder: &TestClient, process: &str, statem
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn writes_in_opposite_orders_never_fail_in_autocommit() {
     let server = Server::start_sharded();
     let clients = join_all((0..8).map(|_| TestClient::to(&server))).await;

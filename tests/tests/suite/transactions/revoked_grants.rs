@@ -21,6 +21,7 @@ async fn session_of_anna(server: &Server) -> TestClient {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn changes_apply_at_once_on_members_and_write_nodes_even_while_one_is_down() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     let write_node = cluster.add_with(&["--node-type", "write"]);

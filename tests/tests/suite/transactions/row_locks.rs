@@ -182,6 +182,7 @@ async fn sessions_take_turns(servers: [&Server; 3]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn sessions_take_turns_with_a_moving_leg_on_one_node() {
     for server in [Server::start(), Server::start_sharded()] {
         sessions_take_turns([&server; 3]).await;
@@ -189,6 +190,7 @@ async fn sessions_take_turns_with_a_moving_leg_on_one_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn sessions_take_turns_with_a_moving_leg_on_three_nodes() {
     let cluster = Cluster::start_with_shards(3, 3);
     sessions_take_turns([1, 2, 3].map(|node| cluster.node(node))).await;

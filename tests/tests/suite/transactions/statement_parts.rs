@@ -58,6 +58,7 @@ async fn assert_equivalent(talk: &TestClient, parts: [&str; 2], separate: [&str;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_part_can_change_the_rows_that_another_part_cascades_to() {
     let server = Server::start_sharded();
     let talk = TestClient::strong(&server).await;

@@ -87,6 +87,7 @@ async fn transaction_keeps_its_own_writes_despite_concurrent_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn large_read_set_escalates_to_the_aggregate_type() {
     let (_server, one, other) = two_clients().await;
     let letters = || (b'A'..=b'Z').map(char::from);

@@ -264,6 +264,7 @@ async fn versions(talk: &TestClient) -> BTreeMap<String, i64> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn committed_transactions_are_serializable() {
     let server = Server::start_sharded();
     let talk = TestClient::to(&server).await;

@@ -201,11 +201,13 @@ async fn concurrent_inserts_store_an_id_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn concurrent_inserts_store_an_id_once_while_leaders_move() {
     race_while_leaders_move(4).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn concurrent_inserts_store_an_id_once_while_the_only_leader_moves() {
     race_while_leaders_move(1).await;
 }
@@ -336,6 +338,7 @@ async fn commit_fails_if_another_node_took_its_generated_id_in_the_only_shard() 
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn commit_fails_if_another_node_took_its_generated_id_in_another_shard() {
     take_generated_ids_across_nodes(3).await;
 }

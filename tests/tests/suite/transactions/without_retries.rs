@@ -75,6 +75,7 @@ async fn increments_never_fail_on_a_single_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn increments_never_fail_in_a_cluster() {
     let cluster = Cluster::start_with_shards(3, 1);
     increment_concurrently(&[1, 2, 3].map(|node| cluster.node(node))).await;

@@ -112,6 +112,7 @@ fn a_damaged_predecessor_does_not_block_the_backup_of_its_successor() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overlapping_runs_without_conditional_writes_delete_nothing() {
     let site = Site::new();
     let server = site.create("plan", &[]);

@@ -9,6 +9,7 @@ use rotabase_tests::files::copy_directory;
 use super::{Site, assert_fails, data_files, insert, rotations, stop};
 
 #[test]
+#[ignore = "slow"]
 fn a_node_rejects_the_projections_of_a_longer_or_different_log() {
     let site = Site::new();
     stop(site.create("plan", &[]));

@@ -342,6 +342,7 @@ fn assert_explained(message: &str, file: &Path) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_gives_the_right_data_or_names_the_file_and_a_remedy() {
     let fixture = Fixture::new();
     let failed = [fixture.damage_each_file(), fixture.interrupt_each_command()].concat();

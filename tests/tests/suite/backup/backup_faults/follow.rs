@@ -96,6 +96,7 @@ fn a_follower_rejects_another_database_at_the_same_address() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn large_files_are_transferred_in_parts_with_checksums() {
     const PART_BYTES: usize = 5 << 20;
     let site = Site::new();

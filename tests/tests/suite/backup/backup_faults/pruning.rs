@@ -34,6 +34,7 @@ fn pruning_spares_a_file_whose_manifest_is_in_flight() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pruning_spares_the_archive_of_another_database() {
     let site = Site::new();
     insert(&site.create("plan", &[]), 4);

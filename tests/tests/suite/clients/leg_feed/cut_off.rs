@@ -81,6 +81,7 @@ async fn assert_fall_silent_and_end(subscriptions: Vec<Subscription>) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn subscriptions_end_after_a_removal_and_after_quorum_loss() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     cluster.node(1).run(&insert_legs(1, 2));

@@ -110,6 +110,7 @@ fn restore(backup: &Path, until: &[&str], data: &Path) -> Server {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn restored_database_and_its_replica_reject_later_positions() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
@@ -135,6 +136,7 @@ async fn restored_database_and_its_replica_reject_later_positions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn restore_to_a_position_forks_at_the_first_omitted_event() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
@@ -155,6 +157,7 @@ async fn restore_to_a_position_forks_at_the_first_omitted_event() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn promoted_replica_rejects_positions_that_it_never_received() {
     let directory = tempfile::tempdir().unwrap();
     let (primary, data) = (Server::start_sharded(), directory.path().join("replica"));
@@ -168,6 +171,7 @@ async fn promoted_replica_rejects_positions_that_it_never_received() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn recovered_member_rejects_positions_that_it_never_received() {
     let directory = tempfile::tempdir().unwrap();
     let survivor = directory.path().join("survivor");

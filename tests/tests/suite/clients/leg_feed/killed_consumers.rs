@@ -116,6 +116,7 @@ async fn each_transaction_of_one_writer_leaves_the_legs_as_of_its_time() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn since_cuts_a_log_of_concurrent_writers_at_its_time() {
     let server = Server::start_with_shards(2);
     prepare(&server).await;

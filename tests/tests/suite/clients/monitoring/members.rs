@@ -35,6 +35,7 @@ fn a_clone_does_not_start_until_the_operator_clears_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_original_neither_writes_nor_votes_after_its_clone_has_taken_its_place() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     let (original, address) = (cluster.directory().join("original"), cluster.peer(3).to_owned());

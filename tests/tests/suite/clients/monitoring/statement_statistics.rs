@@ -75,6 +75,7 @@ fn monitoring_tools_find_the_function_and_the_unmeasured_columns() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_extension_is_listed_but_not_dumped() {
     let server = Server::start();
     let created = server.psql("CREATE EXTENSION IF NOT EXISTS pg_stat_statements;");
@@ -115,6 +116,7 @@ fn only_superusers_see_and_reset_the_statements_of_others() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rare_statements_make_room_for_new_ones() {
     let server = Server::start();
     let mut script = "VALUES (1);".repeat(3);

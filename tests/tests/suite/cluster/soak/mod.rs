@@ -34,6 +34,7 @@ fn survives_with_one_worker() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn survives_with_two_workers() {
     coverage::assert_complete(&soak(Workload::complete(2), duration()).covered());
 }

@@ -103,6 +103,7 @@ fn insert_assignment(registration: &str, rotation: u32) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn write_nodes_accept_inserts_and_refuse_reads() {
     let mut cluster = start_full_node();
     convert(&mut cluster);

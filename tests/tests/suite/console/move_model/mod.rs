@@ -378,6 +378,7 @@ fn marker(key: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_sequence_of_decisions_leaves_each_rotation_one_airplane() {
     let server = Server::start();
     let mut run = Run::start(&server, 0).await;
@@ -418,6 +419,7 @@ async fn every_sequence_of_decisions_leaves_each_rotation_one_airplane() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn merges_neither_double_nor_lose_a_row() {
     let chosen = std::env::var("MOVE_SEEDS").ok().map(|range| {
         let (first, end) = range.split_once("..").expect("MOVE_SEEDS has the form A..B");

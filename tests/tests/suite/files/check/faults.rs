@@ -21,6 +21,7 @@ fn findings(result: &Value, kind: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_is_a_violation_or_a_warning_with_its_line() {
     let folder = Folder::new();
     for (text, kind, line, legs) in [

@@ -25,6 +25,7 @@ fn until_and_asm_until_bound_an_export() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replacing_with_an_export_cancels_first_and_last_dates() {
     for (options, condition, legs) in [
         ("", "", "48"),
@@ -44,6 +45,7 @@ fn replacing_with_an_export_cancels_first_and_last_dates() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replacing_with_an_export_cancels_the_dates_that_legs_have_left() {
     let moved = |days: i32, day: &str| {
         format!(

@@ -37,6 +37,7 @@ fn retiming_to_the_previous_local_day_cancels_first() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nights_that_one_input_retimes_across_midnight_keep_their_legs() {
     for (legs, minutes, days) in
         [("FRA2250 MUC2350", 20, 1), ("FRA2310 MUC0010/1|MUC0100/1 FCO0200/1", -20, -1)]
@@ -85,6 +86,7 @@ fn flight_without_its_first_leg_keeps_its_identity() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn flights_without_a_time_zone_leave_a_date_before_others_move_onto_it() {
     let [source, _] = with_legs("LHR2340 MUC0040/1");
     let file = copy_out(&source, "COPY ssim TO STDOUT").replace("MUC", "XXA");

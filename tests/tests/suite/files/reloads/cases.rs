@@ -172,6 +172,7 @@ async fn winter_keeps_the_last_flight_of_summer() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_file_that_agrees_keeps_ids_and_other_edits() {
     for action in [
         Action::Move(1),

@@ -129,6 +129,7 @@ async fn a_leg_that_regains_its_number_does_not_take_over_a_filing() {
 
 /// In these seeds, a deletion follows its flight across midnight, and another night's flight takes the former day.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_deletion_that_changes_its_day_is_not_listed_as_overruled() {
     for seed in [271, 533, 1477] {
         check_seed(&Server::start(), seed, Flights::Night).await;

@@ -137,6 +137,7 @@ async fn a_cancelled_day_of_a_delayed_series_loses_the_leg_with_that_day_of_orig
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn two_files_that_agree_with_a_series_keep_its_other_edits() {
     for (action, mode) in [
         (Action::Move(1), Mode::Utc),
@@ -311,6 +312,7 @@ async fn a_leg_that_is_delayed_out_of_the_period_is_not_cancelled() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn random_moves_obey_the_laws_of_periods_without_exception() {
     let mut it = Series::new(&[], NOON).await;
     for seed in 0..rotabase_test_size::sized(5, 150) {

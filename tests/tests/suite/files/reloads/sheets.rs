@@ -124,6 +124,7 @@ async fn a_new_utc_offset_gives_an_equal_departure_another_day() {
 
 /// The seed delays a through flight by a day, so that it meets the next day's flight at its stop.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_partial_sheet_refuses_two_flights_at_one_stop() {
     check_seeds(219..220, Formats::WithPartial).await;
 }

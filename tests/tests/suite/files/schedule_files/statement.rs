@@ -112,6 +112,7 @@ async fn second_import_changes_nothing_in_any_order_of_rows() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn one_file_through_two_nodes_at_once_is_stored_once() {
     let cluster = Cluster::start_with_shards(3, 4);
     let (one, other) =

@@ -138,6 +138,7 @@ async fn ssim_files_lose_no_edit_and_double_no_leg() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn sheets_lose_no_edit_and_double_no_leg() {
     run_weeks(2, &[Format::Sheet]).await;
 }

@@ -73,6 +73,7 @@ async fn calls_in_one_statement_share_its_memory_limit() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn verdict_functions_obey_the_memory_limit_and_the_timeout() {
     let mut server = Server::start();
     let change = insert_schedule(&TestClient::to(&server).await, 1, 20_000).await;

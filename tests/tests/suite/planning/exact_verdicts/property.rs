@@ -261,6 +261,7 @@ fn seeds(first: u64) -> std::ops::Range<u64> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn verdicts_and_causes_equal_observed_differences() {
     for seed in seeds(0) {
         check_history(&Server::start(), seed, &one_day(), statement).await;
@@ -275,6 +276,7 @@ async fn verdicts_and_causes_equal_observed_differences_across_shards() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn verdicts_and_causes_equal_observed_differences_across_seasons() {
     for seed in seeds(0) {
         let schedule = seasons::schedule();

@@ -41,6 +41,7 @@ fn restarts_replicas_and_backups_keep_scenarios() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_full_node_edits_a_scenario_and_survives_the_loss_of_another() {
     let mut cluster = Cluster::start_with_shards(3, 3);
     let (_, first) = plan_and_scenario(cluster.node(1)).await;

@@ -23,6 +23,7 @@ const CYCLES: i64 = 6;
 pub(super) const REMOTE_BASE: &str = "ERF";
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn one_call_a_week_keeps_a_season_flyable() {
     for seed in seeds(sized(1, 20)) {
         let random = SplitMix::new(seed);

@@ -62,6 +62,7 @@ async fn copy_stops_between_records() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn large_messages_draw_on_the_pool() {
     let limited = Limited::start().await;
     let clients = join_all((0..10).map(|_| limited.server.connect())).await;

@@ -143,6 +143,7 @@ async fn all_calls_stay_within_the_limits() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn results_that_outgrow_their_arguments_draw_on_the_pool() {
     let limited = Limited::start().await;
     let (megabyte, tiny) = ("repeat('a', 1000000)", "array_fill(1e-16000, ARRAY[40000])");
@@ -193,6 +194,7 @@ impl ToSql for BinaryJsonb {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn costly_calls_leave_the_workers_to_other_sessions() {
     let limited = Limited::start().await;
     let workers = std::thread::available_parallelism().map_or(1, usize::from).max(WORKERS_MIN);

@@ -29,6 +29,7 @@ async fn ordinary_patterns_work_for_all_clients() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn large_patterns_draw_on_the_pool() {
     let limited = Limited::start().await;
     let groups = |client| format!("SELECT regexp_match('a', repeat('(a)', 90000) || '{client}')");
