@@ -36,7 +36,7 @@ pub(crate) struct Transaction {
 }
 
 impl Transaction {
-    /// Returns a transaction that is saved whatever its outcome.
+    /// Returns a transaction that is saved regardless of its outcome.
     pub(crate) fn unconditional(begin: &'static str) -> Self {
         Self { begin: Some(begin), settings: settings(), is_preview: false, seen: None }
     }

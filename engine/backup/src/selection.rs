@@ -36,7 +36,7 @@ struct LoggedStep {
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
     until: RecoveryTarget,
-    /// Whether a position stands for the latest timestamp that it covers.
+    /// Whether a position is read as the latest timestamp that it covers.
     pub(crate) is_by_time: bool,
     steps: Vec<LoggedStep>,
     /// The latest timestamp that the target position covers in the shards that it lists.

@@ -142,7 +142,7 @@ impl Binder<'_> {
             Datum::Interval(Interval { microseconds: MAX_DELAY_DEFAULT, ..Interval::default() });
         let max_delay = given.get(2).cloned().unwrap_or(Expr::Literal(max_delay, PgType::Interval));
 
-        // A null in an index key selects no rows, so `infinity` stands for the default of `not_before`.
+        // A null in an index key selects no rows, so `infinity` denotes the default of `not_before`.
         let default = Expr::Literal(Datum::TimestampTz(i64::MAX), PgType::TimestampTz);
         let not_before = given.get(3).cloned().into_iter().chain([default]).collect();
         let not_before = Expr::Coalesce(not_before, PgType::TimestampTz);
