@@ -227,10 +227,12 @@ impl Binder<'_> {
             let overall = rotabase_values::functions::common_type(&[wanted.ty, found.ty], "UNION")
                 .map_err(|error| error.at(self.last_columns.position(place)))?;
             if overall != wanted.ty {
-                return Err(error!(DATATYPE_MISMATCH, "recursive query \"{}\" column {} has type {} in non-recursive term but type {overall} overall",
-                    cte.alias.name.value,
-                    place + 1,
-                    wanted.ty)
+                let (name, number, ty) = (&cte.alias.name.value, place + 1, wanted.ty);
+                let message = format!(
+                    "recursive query \"{name}\" column {number} has type {ty} in non-recursive term \
+                     but type {overall} overall"
+                );
+                return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
                     .with_hint("Cast the output of the non-recursive term to the correct type.")
                     .at(start_positions.get(place).copied().flatten()));
             }

@@ -286,10 +286,11 @@ impl Binder<'_> {
                 };
                 let found = schema.indexes.iter().position(|it| it.unique && same(&it.columns));
                 found.ok_or_else(|| {
-    let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
-    let error = SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message);
-    SqlError { hint: conflict_key_hint(schema), ..error }
-})
+                    let message = "there is no unique or exclusion constraint \
+                                   matching the ON CONFLICT specification";
+                    let error = SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message);
+                    SqlError { hint: conflict_key_hint(schema), ..error }
+                })
             }
             ConflictTarget::OnConstraint(name) => {
                 let wanted = dotted_parts(name).pop().unwrap_or_default();

@@ -261,7 +261,6 @@ fn seeds(first: u64) -> std::ops::Range<u64> {
 }
 
 #[tokio::test]
-#[ignore = "slow"]
 async fn verdicts_and_causes_equal_observed_differences() {
     for seed in seeds(0) {
         check_history(&Server::start(), seed, &one_day(), statement).await;
