@@ -85,7 +85,7 @@ exec chroot "$1/machine" sh -eu -c '
 "#;
 
 #[test]
-#[ignore = "slow, needs root"]
+#[ignore = "needs root"]
 fn the_debian_package_installs_serves_and_leaves_the_data() {
     let directory = tempfile::tempdir().unwrap();
     // Two files replace the rendered manual, so that the test does not need mdBook.
