@@ -166,11 +166,10 @@ fn swap_previews_the_legs_of_later_rotations() {
     browser.press("Swap aircraft");
     super::editing::enter_values(&browser, &[("until", "")]);
     let [legs, ..] = save_as_previewed(&server, &browser, "legs change aircraft");
-    let written = asked(&server, "SELECT legs FROM changes ORDER BY changed_at DESC LIMIT 1");
-    assert!(
-        legs > written.parse().unwrap(),
-        "{legs} legs changed aircraft, {written} were written"
-    );
+
+    // The swap pins each leg that it moves, also beyond the two rotations in which it begins.
+    let pinned = "SELECT count(*), count(DISTINCT rotation_id) > 2 FROM legs WHERE is_pinned";
+    assert_eq!(asked(&server, pinned), format!("{legs}|t"));
 }
 
 #[test]
