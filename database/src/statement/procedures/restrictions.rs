@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{Leg, LegId, Registration};
 use rotabase_planning::{Closure, Restrictions};
-use rotabase_queries::catalog::{Catalog, View};
+use rotabase_queries::catalog::View;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql;
@@ -46,26 +46,18 @@ pub(super) async fn closures(
     statement: &running::StatementGuard,
 ) -> Result<Vec<Closure>> {
     let (names, _) = context.names.catalog_with_temporary();
-    if names.find(Some("pg_temp"), "planning_closures", &[]).is_some() {
-        let message = "planning cannot obey the temporary relation planning_closures";
-        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
-            .with_hint("Drop it, and create the view without TEMPORARY."));
-    }
+    let Some(view) = names.closures()?.cloned() else { return Ok(Vec::new()) };
 
-    let (catalog, generation) = context.names.catalog();
-    let Some(view) = catalog.closures().cloned() else { return Ok(Vec::new()) };
-
-    let rows = Box::pin(read_view(context, statement, catalog, generation, view)).await;
+    let rows = Box::pin(read_view(context, statement, view)).await;
     Closure::parse_all(&rows.map_err(name_view)?.concat())
 }
 
 async fn read_view(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
-    catalog: Arc<Catalog>,
-    generation: u64,
     view: Arc<View>,
 ) -> Result<Vec<Vec<Datum>>> {
+    let (catalog, generation) = context.names.catalog();
     let settings = context.settings.shared();
     let bound = in_background(context, statement, move |budget| {
         let query = sql::bind_closures(&catalog, &settings, &view, budget)?;

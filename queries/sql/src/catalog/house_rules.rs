@@ -9,7 +9,7 @@ use rotabase_executor::relation::{AccessPath, Column, Relation, RelationSchema, 
 use rotabase_executor::tables::only_in_from;
 use rotabase_values::Datum;
 use rotabase_values::PgType::{self, Text, Uuid};
-use rotabase_values::error::{Result, SqlError};
+use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::functions::define::rows;
 use rotabase_values::functions::{FunctionTable, SetFunction};
 
@@ -51,10 +51,16 @@ impl View {
 }
 
 impl Catalog {
-    /// Returns the stored view `planning_closures`, if it exists.
-    pub fn closures(&self) -> Option<&Arc<View>> {
-        self.entries(PUBLIC).find_map(|entry| match entry {
-            Entry::View(view) if view.name == CLOSURES => Some(view),
+    /// Returns the stored view `planning_closures`, if it exists. Fails with 55000 if a temporary relation hides it.
+    pub fn closures(&self) -> Result<Option<&Arc<View>>> {
+        if self.find(Some("pg_temp"), CLOSURES, &[]).is_some() {
+            let message = "planning cannot obey the temporary relation planning_closures";
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+                .with_hint("Drop it, and create the view without TEMPORARY."));
+        }
+
+        Ok(match self.find(Some(PUBLIC), CLOSURES, &[]) {
+            Some(Entry::View(view)) => Some(view),
             _ => None,
         })
     }

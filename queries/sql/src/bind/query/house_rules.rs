@@ -148,7 +148,8 @@ impl Binder<'_> {
         let not_before = Expr::Coalesce(not_before, PgType::TimestampTz);
 
         let (catalog, ty) = (self.catalog, PgType::RecordArray);
-        let closures = match catalog.closures().filter(|_| !self.view.only_describes) {
+        let view = if self.view.only_describes { None } else { catalog.closures()? };
+        let closures = match view {
             Some(view) => {
                 let plan = self.bind_closure_records(view)?;
                 let kind = SubqueryKind::Array;
