@@ -19,6 +19,9 @@ const LOCKS_MAX: usize = 100_000;
 /// The interval at which a waiting session checks for cancellation.
 const WAIT_SLICE: Duration = Duration::from_millis(20);
 
+/// The wait after which deadlock detection includes row locks. Listing their waits is too expensive for a short one.
+const ROW_WAITS_DELAY: Duration = Duration::from_secs(1);
+
 /// All advisory locks of a node.
 #[derive(Debug, Default)]
 pub(crate) struct AdvisoryLocks {
@@ -82,13 +85,15 @@ impl Locks {
         Ok(true)
     }
 
-    /// Returns whether the session is part of a cycle in the wait-for graph.
-    fn is_deadlocked(&self, pid: i32) -> bool {
+    /// Returns whether the session is part of a cycle in the wait-for graph, which includes `row_waits`.
+    fn is_deadlocked(&self, pid: i32, row_waits: &[(i32, i32)]) -> bool {
         let mut seen = BTreeSet::new();
         let mut next = vec![pid];
         while let Some(at) = next.pop() {
-            let Some((key, shared)) = self.waiting.get(&at) else { continue };
-            for blocker in self.blockers(at, *key, *shared) {
+            let awaited = self.waiting.get(&at).into_iter();
+            let advisory = awaited.flat_map(|(key, shared)| self.blockers(at, *key, *shared));
+            let rows = row_waits.iter().filter(|(waiter, _)| *waiter == at);
+            for blocker in advisory.chain(rows.map(|(_, blocker)| *blocker)) {
                 if blocker == pid {
                     return true;
                 }
@@ -128,14 +133,16 @@ impl AdvisoryLocks {
     }
 
     /// Blocks until the lock is acquired. Fails with 40P01 on deadlock and with 55P03 after `timeout`.
+    /// `row_waits` returns the process ids of each session that waits for a row lock, and of its blocker.
     pub(crate) fn lock(
         &self,
         pid: i32,
         lock: AdvisoryLock,
         cancel: &Cancel,
         timeout: Option<Duration>,
+        row_waits: impl Fn() -> Vec<(i32, i32)>,
     ) -> Result<()> {
-        let deadline = timeout.map(|timeout| Instant::now() + timeout);
+        let began = Instant::now();
         let mut state = self.state.lock();
         let result = loop {
             match state.take(pid, lock) {
@@ -145,15 +152,16 @@ impl AdvisoryLocks {
 
             // Register the wait first, because deadlock detection starts from it.
             state.waiting.insert(pid, (lock.key, lock.shared));
-            if state.is_deadlocked(pid) {
+            let rows = if began.elapsed() < ROW_WAITS_DELAY { Vec::new() } else { row_waits() };
+            if state.is_deadlocked(pid, &rows) {
                 break Err(error!(DEADLOCK_DETECTED, "deadlock detected")
-                    .with_detail("The sessions wait for each other's advisory locks."));
+                    .with_detail("The sessions wait for each other's locks."));
             }
 
             if let Err(error) = cancel.check() {
                 break Err(error);
             }
-            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+            if timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
                 break Err(error!(LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"));
             }
 
@@ -276,11 +284,12 @@ mod tests {
         }
         std::thread::scope(|scope| {
             let first = scope.spawn(|| {
-                let result = locks.lock(1, lock(2, false, false), &Cancel::default(), None);
+                let result =
+                    locks.lock(1, lock(2, false, false), &Cancel::default(), None, Vec::new);
                 locks.unlock_all(1);
                 result
             });
-            let second = locks.lock(2, lock(1, false, false), &Cancel::default(), None);
+            let second = locks.lock(2, lock(1, false, false), &Cancel::default(), None, Vec::new);
             locks.unlock_all(2);
             let results = [first.join().expect("no panic"), second];
             let deadlocked =
@@ -294,11 +303,13 @@ mod tests {
         let locks = AdvisoryLocks::default();
         assert_eq!(locks.try_lock(1, lock(1, false, false)), Ok(true));
         let timeout = Some(Duration::from_millis(1));
-        let error = locks.lock(2, lock(1, false, false), &Cancel::default(), timeout).unwrap_err();
+        let error = locks
+            .lock(2, lock(1, false, false), &Cancel::default(), timeout, Vec::new)
+            .unwrap_err();
         assert_eq!(error.state.0, "55P03");
         let cancel = Cancel::default();
         cancel.cancel();
-        let error = locks.lock(2, lock(1, false, false), &cancel, None).unwrap_err();
+        let error = locks.lock(2, lock(1, false, false), &cancel, None, Vec::new).unwrap_err();
         assert_eq!(error.state, SqlState::QUERY_CANCELED);
         assert_eq!(locks.rows().len(), 1);
     }

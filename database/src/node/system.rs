@@ -384,7 +384,7 @@ impl SystemState for RunningSystem {
         cancel: &Cancel,
         timeout: Option<Duration>,
     ) -> Result<()> {
-        self.advisory()?.lock(pid, lock, cancel, timeout)
+        self.advisory()?.lock(pid, lock, cancel, timeout, || self.row_lock_waits())
     }
 
     fn advisory_try_lock(&self, pid: i32, lock: AdvisoryLock) -> Result<bool> {

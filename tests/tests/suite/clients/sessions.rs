@@ -59,6 +59,25 @@ async fn waiting_for_a_lock_ends_with_a_timeout_a_cancel_and_a_deadlock() {
     assert_eq!(waiting.await.unwrap().0, "57014");
 }
 
+#[tokio::test]
+async fn a_deadlock_with_a_row_lock_fails_the_wait_for_the_advisory_lock() {
+    let server = Server::start();
+    let (first, second) = (server.connect().await, server.connect().await);
+    let lock_row = "SELECT FROM airports FOR UPDATE";
+    first.batch_execute("INSERT INTO airports (code) VALUES ('FRA')").await.unwrap();
+    first.batch_execute(&format!("SET lock_timeout = '20s'; BEGIN; {lock_row}")).await.unwrap();
+    second.batch_execute("BEGIN; SELECT pg_advisory_xact_lock(1)").await.unwrap();
+
+    let victim = async {
+        let error = first.batch_execute("SELECT pg_advisory_xact_lock(1)").await.unwrap_err();
+        first.batch_execute("ROLLBACK").await.unwrap();
+        error
+    };
+    let (error, locked) = tokio::join!(victim, second.batch_execute(lock_row));
+    assert_eq!(sqlstate(&error), "40P01");
+    locked.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pg_terminate_backend_ends_another_session() {
     let server = Server::start();
