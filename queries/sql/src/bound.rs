@@ -452,16 +452,24 @@ impl Bound {
         }
     }
 
+    /// Returns the `RETURNING` clause of an INSERT, UPDATE or DELETE.
+    pub fn returning(&self) -> Option<&Returning> {
+        match self {
+            Self::Insert(insert) => insert.returning.as_ref(),
+            Self::Update(update) => update.returning.as_ref(),
+            Self::Delete(delete) => delete.returning.as_ref(),
+            _ => None,
+        }
+    }
+
     /// Returns the result columns, or `None` if the statement returns no rows. Also returns `None` for `FETCH` and
     /// `EXECUTE`, whose columns only the session knows.
     pub fn columns(&self) -> Option<Arc<[OutputColumn]>> {
-        let returned =
-            |returning: &Option<Returning>| returning.as_ref().map(|it| Arc::clone(&it.columns));
         match self {
             Self::Query(query) => Some(Arc::clone(&query.plan.columns)),
-            Self::Insert(insert) => returned(&insert.returning),
-            Self::Update(update) => returned(&update.returning),
-            Self::Delete(delete) => returned(&delete.returning),
+            Self::Insert(_) | Self::Update(_) | Self::Delete(_) => {
+                self.returning().map(|it| Arc::clone(&it.columns))
+            }
             Self::With(with) => with.body.columns(),
             Self::Subscribe(subscribe) => Some(Arc::clone(&subscribe.columns)),
             Self::Explain(explain) => Some(explain.options.columns()),

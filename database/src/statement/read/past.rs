@@ -58,12 +58,8 @@ impl<'a> PastReads<'a> {
     /// Returns the readers of an INSERT, UPDATE or DELETE. `RETURNING` and `ON CONFLICT` run outside its plan, and can
     /// share an AS OF clause with it through a CTE.
     pub(crate) fn of_write(bound: &Bound, planned: &'a Planned) -> Self {
-        let has_only_plan = match bound {
-            Bound::Insert(it) => it.returning.is_none() && it.on_conflict.is_none(),
-            Bound::Update(it) => it.returning.is_none(),
-            Bound::Delete(it) => it.returning.is_none(),
-            _ => false,
-        };
+        let has_on_conflict = matches!(bound, Bound::Insert(it) if it.on_conflict.is_some());
+        let has_only_plan = !has_on_conflict && bound.returning().is_none();
         Self { instants: &planned.instants, plan: has_only_plan.then_some(&*planned.plan) }
     }
 

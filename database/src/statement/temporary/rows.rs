@@ -55,18 +55,16 @@ pub(super) async fn write(
     statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
-    let (table, action, tag, returning) = match &bound.bound {
-        Bound::Insert(it) => (&it.table, Action::Insert, "INSERT 0", &it.returning),
-        Bound::Update(it) => {
-            (&it.table, Action::Update(it.columns.clone()), "UPDATE", &it.returning)
-        }
-        Bound::Delete(it) => (&it.table, Action::Delete, "DELETE", &it.returning),
+    let (table, action, tag) = match &bound.bound {
+        Bound::Insert(it) => (&it.table, Action::Insert, "INSERT 0"),
+        Bound::Update(it) => (&it.table, Action::Update(it.columns.clone()), "UPDATE"),
+        Bound::Delete(it) => (&it.table, Action::Delete, "DELETE"),
         _ => return Err(SqlError::internal("statement changes no rows")),
     };
-    let (table, planned) = (table.schema(), bound.rows()?);
+    let (table, planned, returning) = (table.schema(), bound.rows()?, bound.bound.returning());
     let reads = PastReads::of_write(&bound.bound, planned);
     let exec = reading(context, reads, statement, parameters).await?;
-    let returned = returning.as_ref().map(|it| ReturnedRows::new(it, &exec)).transpose()?;
+    let returned = returning.map(|it| ReturnedRows::new(it, &exec)).transpose()?;
     let change = TableChange {
         action,
         writer: context.temporary.current().writer(table, &exec)?,

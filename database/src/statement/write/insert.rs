@@ -5,7 +5,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::plan::{Expr, is_quick_expression};
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::sql::{ConflictAction, Insert, dump};
+use rotabase_queries::sql::{ConflictAction, Insert, Returning, dump};
 use rotabase_queries::tables::{KeyCheck, Target};
 use rotabase_queries::types::Datum;
 
@@ -16,7 +16,7 @@ use crate::context::api::Execution;
 use crate::node::bound::{BoundStatement, Planned};
 use crate::statement::read::{
     PastReads, advance_after_refusal, base_snapshot, collect, exec_context, exec_context_on,
-    load_past_snapshots, match_versions, wait_until_current, wait_until_readable,
+    load_past_snapshots, match_versions, returned_reads, wait_until_current, wait_until_readable,
 };
 use crate::transaction::barrier::require_latest;
 use crate::transaction::locked_writes::{note_new_keys, note_skipped_keys};
@@ -45,6 +45,11 @@ impl WriteRun<'_> {
             Some(snapshot) => exec_context_on(self.context, snapshot, self.statement, parameters),
             None => exec_context(self.context, self.statement, parameters)?,
         };
+        // RETURNING shows the values that the query has read, unless it has only generated columns.
+        let shows_input = |it: &Returning| insert.columns.iter().any(|at| it.reads_column(*at));
+        if self.mode.is_locking() && !planned.literal && insert.returning.iter().any(shows_input) {
+            exec.reads = returned_reads(self.context);
+        }
         let past = PastReads::of_write(&bound.bound, planned);
         load_past_snapshots(self.context, past, &mut exec, self.statement).await?;
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::Schedule;
+use rotabase_engine::schedule::{AggregateId, RotationId, Schedule};
 use rotabase_queries::error::Result;
-use rotabase_queries::exec::{Batch, Cancel, Evaluator, ExecContext};
+use rotabase_queries::exec::{Batch, Cancel, Evaluator, ExecContext, Part, is_derived_from_legs};
 use rotabase_queries::plan::Expr;
-use rotabase_queries::plan::references::has_subquery;
+use rotabase_queries::plan::references::{columns, has_subquery};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation;
 use rotabase_queries::sql::{ConflictAction, Returning, dump};
@@ -143,6 +143,7 @@ impl StatementCommands {
         let tag = [command, " ", &self.rows.len().to_string()].concat();
         let Some(returning) = returning else { return Ok(Execution::Done(tag)) };
 
+        self.note_summaries(context, returning)?;
         let mut exec = exec.clone();
         if returning.expressions.iter().any(has_subquery) {
             exec.reads = returned_reads(context);
@@ -184,6 +185,25 @@ impl StatementCommands {
             RowsTag::Fixed(tag),
             batch,
         )))
+    }
+
+    /// Records a read of the times of a rotation's legs for each row whose RETURNING shows a summary of them.
+    fn note_summaries(&self, context: &mut StatementContext, returning: &Returning) -> Result<()> {
+        let Some(source) = &self.source else { return Ok(()) };
+        let mut returned = returning.expressions.iter().flat_map(columns);
+        if returned.any(|it| is_derived_from_legs(self.target, it))
+            && let Some(reads) = returned_reads(context)
+        {
+            let committed = source.committed();
+            for row in &self.rows {
+                // The key of a rotation or an assignment ends with the rotation's id.
+                if let Datum::Uuid(id) = row.change.row[self.target.key_columns() - 1] {
+                    let id = AggregateId::Rotation(RotationId(id));
+                    reads.note([(id, committed.version(&id)?, Part::LegTimes)]);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns the index of the row that the command at index `request` belongs to.

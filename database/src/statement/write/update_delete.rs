@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::Command;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{ExecContext, evaluate, is_derived_from_legs};
+use rotabase_queries::exec::{ExecContext, evaluate};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::plan::references::columns;
 use rotabase_queries::projection::TimeZones;
@@ -38,8 +38,8 @@ struct UpdateOrDelete<'a> {
 
 impl<'a> UpdateOrDelete<'a> {
     fn of(bound: &'a Bound) -> Result<Self> {
-        let (Bound::Update(Update { table, expected_version, returning, reads_derived, .. })
-        | Bound::Delete(Delete { table, expected_version, returning, reads_derived, .. })) = bound
+        let (Bound::Update(Update { table, expected_version, reads_derived, .. })
+        | Bound::Delete(Delete { table, expected_version, reads_derived, .. })) = bound
         else {
             return Err(SqlError::internal("statement is neither UPDATE nor DELETE"));
         };
@@ -47,7 +47,7 @@ impl<'a> UpdateOrDelete<'a> {
             target: Target::of_write(table.schema())?,
             update: if let Bound::Update(update) = bound { Some(update) } else { None },
             expected_version: expected_version.as_ref(),
-            returning: returning.as_ref(),
+            returning: bound.returning(),
             reads_derived: *reads_derived,
         })
     }
@@ -69,11 +69,11 @@ impl<'a> UpdateOrDelete<'a> {
             && returned.all(|it| matches!(it, Expr::Column(..)))
     }
 
-    /// Returns whether RETURNING shows values of other rows from the plan: joined columns, or a rotation's summaries.
-    fn returns_other_rows(&self) -> bool {
+    /// Returns whether RETURNING shows columns of joined tables.
+    fn returns_joined_rows(&self) -> bool {
         let width = self.target.columns().len();
         let returned = self.returning.into_iter().flat_map(|it| &it.expressions);
-        returned.flat_map(columns).any(|it| it >= width || is_derived_from_legs(self.target, it))
+        returned.flat_map(columns).any(|it| it >= width)
     }
 
     /// Builds the commands for one row of the statement's plan.
@@ -142,7 +142,7 @@ impl WriteRun<'_> {
                 }
                 _ => exec_context(self.context, self.statement, parameters)?,
             };
-            if self.mode.is_locking() && work.returns_other_rows() {
+            if self.mode.is_locking() && work.returns_joined_rows() {
                 exec.reads = returned_reads(self.context);
             }
             let past = PastReads::of_write(&bound.bound, planned);

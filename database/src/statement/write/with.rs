@@ -40,7 +40,8 @@ pub(super) fn needs_open_write(context: &StatementContext, statement: &BoundStat
         Bound::With(_) => true,
         // Before it commits, a DELETE of rotations must look for airplane assignments that its snapshot did not show.
         Bound::Delete(delete) if detaches_rows(delete) => true,
-        _ => returning(bound)
+        _ => bound
+            .returning()
             .is_some_and(|it| is_computed(it) || may_lack_encoding(context, statement, it)),
     }
 }
@@ -84,15 +85,6 @@ fn may_lack_encoding(
         statement.remarks.as_ref().is_some_and(|it| !it.setting_calls.is_empty());
     !returning.columns.iter().all(is_ascii)
         && (may_set_encoding || !context.settings.shared().encoding.is_utf8())
-}
-
-fn returning(bound: &Bound) -> Option<&Returning> {
-    match bound {
-        Bound::Insert(insert) => insert.returning.as_ref(),
-        Bound::Update(update) => update.returning.as_ref(),
-        Bound::Delete(delete) => delete.returning.as_ref(),
-        _ => None,
-    }
 }
 
 impl WriteRun<'_> {
@@ -185,38 +177,21 @@ impl WriteRun<'_> {
 /// Returns a copy of `part` that can refer to the rows returned by earlier parts.
 fn with_known_rows(part: &Bound, known: &[MaterializedCte]) -> Bound {
     let mut part = part.clone();
-    if let Some(source) = source_mut(&mut part)
-        && !known.is_empty()
-    {
-        let empty = Plan::new(PlanNode::Values(Vec::new()), Vec::new());
-        let body = Box::new(std::mem::replace(source, empty));
-        let columns = Arc::clone(&body.columns);
-        *source = Plan { node: PlanNode::With { ctes: known.to_vec(), body }, columns };
+    let (source, returning) = match &mut part {
+        Bound::Query(query) => (Some(&mut query.plan), None),
+        Bound::Insert(insert) => (Some(&mut insert.source), insert.returning.as_mut()),
+        Bound::Update(update) => (Some(&mut update.source), update.returning.as_mut()),
+        Bound::Delete(delete) => (Some(&mut delete.source), delete.returning.as_mut()),
+        Bound::Temporary(statement) => (statement.source_mut(), None),
+        _ => (None, None),
+    };
+    if let Some(source) = source.filter(|_| !known.is_empty()) {
+        *source = source.take().wrap(|body| PlanNode::With { ctes: known.to_vec(), body });
     }
-    if let Some(returning) = returning_mut(&mut part) {
+    if let Some(returning) = returning {
         returning.ctes.splice(0..0, known.iter().cloned());
     }
     part
-}
-
-fn source_mut(bound: &mut Bound) -> Option<&mut Plan> {
-    match bound {
-        Bound::Query(query) => Some(&mut query.plan),
-        Bound::Insert(insert) => Some(&mut insert.source),
-        Bound::Update(update) => Some(&mut update.source),
-        Bound::Delete(delete) => Some(&mut delete.source),
-        Bound::Temporary(statement) => statement.source_mut(),
-        _ => None,
-    }
-}
-
-fn returning_mut(bound: &mut Bound) -> Option<&mut Returning> {
-    match bound {
-        Bound::Insert(insert) => insert.returning.as_mut(),
-        Bound::Update(update) => update.returning.as_mut(),
-        Bound::Delete(delete) => delete.returning.as_mut(),
-        _ => None,
-    }
 }
 
 /// Collects `rows` into a VALUES plan.
