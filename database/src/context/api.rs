@@ -154,18 +154,16 @@ pub struct Prepared<S> {
     /// The command name as in a command tag, such as `SELECT`, `INSERT`, `COPY` or `BEGIN`. Empty for an empty
     /// statement.
     pub command: &'static str,
+    /// Whether a duration needs a unit, because the statement can store it.
+    pub requires_units: bool,
     /// The session's own representation of the statement.
     pub statement: S,
 }
 
 impl<S> Prepared<S> {
-    pub(crate) fn writes(&self) -> bool {
-        matches!(self.command, "INSERT" | "UPDATE" | "DELETE" | "CALL")
-    }
-
     /// Fails if the statement writes, and `text` is the value of an `interval` parameter without a unit.
     pub fn check_text_parameter(&self, ty: PgType, text: &[u8]) -> Result<()> {
-        if ty == PgType::Interval && self.writes() {
+        if ty == PgType::Interval && self.requires_units {
             require_unit(&String::from_utf8_lossy(text))?;
         }
         Ok(())

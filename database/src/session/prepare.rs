@@ -32,6 +32,7 @@ pub(crate) fn unbound(statement: SessionStatement) -> Arc<Prepared<SessionStatem
         columns: None,
         described: OnceLock::new(),
         command: statement.statement.tag(),
+        requires_units: statement.statement.requires_units(),
         statement,
     })
 }
@@ -154,6 +155,7 @@ impl Session {
             columns: self.columns(&bound.bound),
             described: OnceLock::new(),
             command: bound.bound.tag(),
+            requires_units: statement.requires_units(),
             statement: SessionStatement {
                 statement,
                 bound: Some(bound),
@@ -197,8 +199,7 @@ impl Session {
         execute: &Execute,
     ) -> Result<(Arc<BoundStatement>, Vec<Datum>)> {
         let prepared = Arc::clone(self.statements.get(&execute.name)?);
-        let arguments =
-            self.bind_arguments(execute, &prepared.parameters, prepared.writes()).await?;
+        let arguments = self.bind_arguments(execute, &prepared).await?;
         let statement = self.context.begin_statement();
         // Arguments read no table. The statement itself must take a transaction's first snapshot, after its waits.
         let snapshot = self.context.database.projections().snapshot();
@@ -224,22 +225,22 @@ impl Session {
     async fn bind_arguments(
         &mut self,
         execute: &Execute,
-        types: &[PgType],
-        writes: bool,
+        prepared: &Prepared<SessionStatement>,
     ) -> Result<Vec<Expr>> {
+        let (types, requires_units) = (&prepared.parameters, prepared.requires_units);
         let (catalog, _) = self.context.names.catalog();
         let settings = self.context.settings.shared();
         let bound = briefly(|budget| {
-            sql::bind_arguments(&catalog, &settings, execute, (types, writes), budget)
+            sql::bind_arguments(&catalog, &settings, execute, types, requires_units, budget)
         });
         if let Some(bound) = bound {
             return bound;
         }
 
         let execute = execute.clone();
-        let types = types.to_vec();
+        let types = types.clone();
         before_statement(&self.context, move |budget| {
-            sql::bind_arguments(&catalog, &settings, &execute, (&types, writes), budget)
+            sql::bind_arguments(&catalog, &settings, &execute, &types, requires_units, budget)
         })
         .await
     }

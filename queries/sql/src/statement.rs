@@ -353,6 +353,11 @@ impl ParsedStatement {
         }
     }
 
+    /// Returns whether each duration in the statement's literals, parameters and casts needs a unit.
+    pub fn requires_units(&self) -> bool {
+        requires_units(&self.node)
+    }
+
     /// Classifies the statement for the `log_statement` setting. A SELECT is [`Effect::None`] even if its `WITH` clause
     /// modifies data, and so is `EXECUTE` (see [`Self::executes`]).
     pub fn effect(&self) -> Effect {
@@ -411,6 +416,23 @@ fn query_tag(query: &ast::Query) -> &'static str {
         ast::SetExpr::Delete(_) => "DELETE",
         _ => "SELECT",
     }
+}
+
+/// Returns whether a statement can store a duration: it is a CALL, or contains an INSERT, UPDATE or DELETE.
+pub(super) fn requires_units(node: &Node) -> bool {
+    match node {
+        Node::Query(query) => contains_write(query),
+        Node::Explain(_, explained) => requires_units(explained),
+        Node::Unparsed(tag) => *tag != "SELECT",
+        _ => matches!(node, Node::Insert(_) | Node::Update(_) | Node::Delete(_) | Node::Call(_)),
+    }
+}
+
+fn contains_write(query: &ast::Query) -> bool {
+    let mut ctes = query.with.iter().flat_map(|with| &with.cte_tables);
+    query_tag(query) != "SELECT"
+        || ctes.any(|cte| contains_write(&cte.query))
+        || matches!(&*query.body, ast::SetExpr::Query(inner) if contains_write(inner))
 }
 
 fn effect(node: &Node) -> Effect {

@@ -50,6 +50,7 @@ fn prepared(sql: &str, parameters: Vec<PgType>) -> Statement {
         parameters,
         described: OnceLock::new(),
         command: "SELECT",
+        requires_units: false,
         statement: sql.to_owned(),
     })
 }

@@ -190,6 +190,7 @@ fn prepared(sql: &str) -> Arc<Prepared<String>> {
         columns: has_rows.then(columns),
         described: OnceLock::new(),
         command: command(sql),
+        requires_units: false,
         statement: sql.to_owned(),
     })
 }

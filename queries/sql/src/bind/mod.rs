@@ -57,7 +57,7 @@ use super::bound::{
 };
 use super::parse::parse_within;
 use super::shape::Shape;
-use super::statement::{DeclareNode, Node, ParsedStatement, Source, ViewNode};
+use super::statement::{DeclareNode, Node, ParsedStatement, Source, ViewNode, requires_units};
 use super::utility::Utility;
 use crate::catalog::{Catalog, PUBLIC, TEMPORARY, View, ViewComments};
 
@@ -130,12 +130,13 @@ pub(super) fn bind_with_slots(
 }
 
 /// Binds the arguments of an `EXECUTE` and coerces them to the prepared statement's parameter types. The resulting
-/// expressions refer to no columns. `writes` is whether the prepared statement writes.
+/// expressions refer to no columns. `requires_units` is [`ParsedStatement::requires_units`] of that statement.
 pub fn bind_arguments(
     catalog: &Catalog,
     settings: &Settings,
     execute: &Execute,
-    (types, writes): (&[PgType], bool),
+    types: &[PgType],
+    requires_units: bool,
     budget: &PlanningBudget,
 ) -> Result<Vec<Expr>> {
     let Execute { name, arguments } = execute;
@@ -151,7 +152,7 @@ pub fn bind_arguments(
     let mut binder =
         Binder::new(catalog, settings, budget, StatementText::of(&arguments.source.positions));
     binder.parameters = Parameters::forbidden();
-    binder.requires_units = writes;
+    binder.requires_units = requires_units;
     binder.without_columns(Clause::Arguments, |binder| {
         let mut bound = Vec::with_capacity(types.len());
         for (n, (ast, ty)) in arguments.expressions.iter().zip(types).enumerate() {
@@ -179,6 +180,7 @@ pub fn bind_arguments(
 }
 
 fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bound> {
+    binder.requires_units = requires_units(node);
     match node {
         Node::Empty => Ok(Bound::Empty),
         Node::Unparsed(_) => match parse_within(&source.text, binder.budget)?.as_slice() {

@@ -26,7 +26,6 @@ impl Binder<'_> {
         {
             self.reject_foreign_syntax("a clause in the arguments of CALL")?;
         }
-        self.requires_units = true;
         let name = self.call_name(&function.name)?;
         let bind = |binder: &mut Self| binder.bind_procedure(&name, list);
         let (procedure, arguments) = self.without_columns(Clause::Call, bind)?;

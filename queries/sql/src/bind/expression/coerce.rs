@@ -7,7 +7,8 @@ use rotabase_values::datetime::interval;
 use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::define::f;
 use rotabase_values::functions::{
-    CoercionContext, CoercionStep, ScalarFunction, common_type, length_coercion, resolve_cast,
+    Arguments as _, CoercionContext, CoercionStep, ScalarFunction, common_type, length_coercion,
+    resolve_cast,
 };
 use rotabase_values::size::heap_bytes;
 use rotabase_values::text::{self, ReadContext};
@@ -59,6 +60,10 @@ impl Binder<'_> {
                     return Ok(Some(expr));
                 }
                 let from = if from == PgType::Unknown { PgType::Text } else { from };
+                let needs_unit = self.requires_units
+                    && to == PgType::Interval
+                    && matches!(from, PgType::Text | PgType::Varchar | PgType::Bpchar);
+                let expr = if needs_unit { with_unit_check(expr) } else { expr };
                 Ok(resolve_cast(from, to, context).map(|coercion| {
                     if to == PgType::Bpchar && coercion.steps.is_empty() {
                         return as_character(expr);
@@ -345,6 +350,15 @@ fn as_character(expr: Expr) -> Expr {
         Expr::Literal(..) => retype(expr, PgType::Bpchar),
         expr => Expr::call(&AS_CHARACTER, vec![expr], PgType::Bpchar),
     }
+}
+
+/// Makes a string expression fail at execution if its value is a duration without a unit.
+fn with_unit_check(expr: Expr) -> Expr {
+    static REQUIRE_UNIT: ScalarFunction =
+        f(0, "require_unit", &[PgType::Text], PgType::Text, |_, a| {
+            interval::require_unit(a.text(0)?).map(|()| a[0].clone())
+        });
+    Expr::call(&REQUIRE_UNIT, vec![expr], PgType::Text)
 }
 
 /// Wraps an expression in the function call for one step of a cast.

@@ -44,7 +44,6 @@ impl Binder<'_> {
     /// Binds an INSERT; the parameters' types are filled in by the caller.
     pub(crate) fn bind_insert(&mut self, insert: &ast::Insert) -> Result<Insert> {
         check_insert(insert)?;
-        self.requires_units = true;
         let TableObject::TableName(name) = &insert.table else {
             return Err(unsupported("INSERT into a function"));
         };

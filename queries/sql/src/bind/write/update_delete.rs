@@ -29,7 +29,6 @@ struct TargetRows {
 impl Binder<'_> {
     /// Binds an UPDATE; the parameters' types are filled in by the caller.
     pub(crate) fn bind_update(&mut self, update: &ast::Update) -> Result<Update> {
-        self.requires_units = true;
         let ast::Update {
             update_token: _,
             optimizer_hints: _,
@@ -92,7 +91,6 @@ impl Binder<'_> {
 
     /// Binds a DELETE; the parameters' types are filled in by the caller.
     pub(crate) fn bind_delete(&mut self, delete: &ast::Delete) -> Result<Delete> {
-        self.requires_units = true;
         let ast::Delete {
             delete_token: _,
             optimizer_hints: _,
