@@ -18,6 +18,7 @@ use super::slots::Slots;
 use super::text::StatementText;
 use super::view_literals::ViewLiterals;
 use crate::catalog::{Catalog, PlanningView, View};
+use crate::dump;
 use crate::parse::limits::{DEPTH_MAX, too_complex};
 
 /// The maximum nesting depth of views.
@@ -34,7 +35,7 @@ pub(crate) struct Binder<'a> {
     pub(crate) enclosing_queries: usize,
     /// Records the clauses that have no effect.
     pub(crate) remarks: RemarkRecorder,
-    /// Whether a write has begun to be bound, in which each literal duration needs a unit.
+    /// Whether each duration needs a unit, because the statement can store it.
     pub(crate) requires_units: bool,
     /// The statement text, for error positions.
     pub(crate) text: StatementText,
@@ -116,9 +117,9 @@ impl<'a> Binder<'a> {
     }
 
     /// Fails with 42601 for syntax of another SQL dialect that the parser accepts. Stored views can contain it, and
-    /// ignore it.
+    /// ignore it. So can the views of a dump.
     pub(crate) fn reject_foreign_syntax(&self, clause: &str) -> Result<()> {
-        if self.view.depth > 0 {
+        if self.view.depth > 0 || (self.view.only_describes && dump::is_restoring(self.settings)) {
             return Ok(());
         }
         Err(syntax(format!("{clause} is not allowed")))
