@@ -17,9 +17,7 @@ import { quoted } from './statements.js';
 /** The kinds of violations that have fixes, starting with those of turns. */
 const FIXABLE = WORST_FIRST.filter(it => it.has_fixes).sort((a, b) => Number(b.is_turn) - Number(a.is_turn));
 
-/** The fixes of a future leg leave departed legs alone. */
-const FIXES = `SELECT description, fix FROM legs,
-    suggest_fixes($1, id, not_before => CASE WHEN departure_time > now() THEN now() END) WHERE id = $2::uuid ORDER BY rank`;
+const FIXES = 'SELECT description, fix FROM suggest_fixes($1, $2::uuid) ORDER BY rank';
 
 /** The time for which a selection or the pointer must rest before the server is asked, in milliseconds. */
 const RESTS_AFTER = 120;

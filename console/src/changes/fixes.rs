@@ -8,9 +8,8 @@ use super::save::{Applied, preview_or_save};
 use crate::error::{Result, SqlResult};
 use crate::sessions::{AuthenticatedRequest, ask, bound, fetch};
 
-/// Selects the fixes for the violation of kind `$1` and leg `$2`. Those of a future leg leave departed legs alone.
-pub(crate) const FIXES: &str = "SELECT description, fix
-    FROM legs, suggest_fixes($1, id, not_before => CASE WHEN departure_time > now() THEN now() END) WHERE id = $2::uuid";
+/// Selects the fixes for the violation of kind `$1` and leg `$2`.
+pub(crate) const FIXES: &str = "SELECT description, fix FROM suggest_fixes($1, $2::uuid)";
 
 /// Applies the cheapest fix to each violation. Each is computed after the previous one has been applied, because fixes of
 /// neighbouring days can change the same legs.
@@ -59,7 +58,7 @@ impl SeriesFix {
     }
 
     async fn fix(&self, session: &mut Session, leg: &str) -> SqlResult<DayFix> {
-        let sql = format!("{FIXES} AND action = ANY ($3::text[]) ORDER BY rank LIMIT 1");
+        let sql = format!("{FIXES} WHERE action = ANY ($3::text[]) ORDER BY rank LIMIT 1");
         ask(session, "SAVEPOINT search", &[]).await?;
         let parameters = bound(&[&self.kind, leg, self.actions]);
         let best = match fetch::<[String; 2]>(session, &sql, &parameters).await {
