@@ -25,7 +25,7 @@
 //! such as `SqlError`. That crate's documentation states the promise for them.
 
 pub use rotabase_executor::{
-    as_of, budget, exec, optimize, plan, relation, subscription, tables, temporary,
+    as_of, budget, entry_cache, exec, optimize, plan, relation, subscription, tables, temporary,
 };
 pub use rotabase_projection::{column, memory_pool, statistics};
 pub use rotabase_sql::{self as sql, catalog};

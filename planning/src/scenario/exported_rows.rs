@@ -18,12 +18,11 @@ use crate::undo::state::State;
 /// Returns the former and current entries for the `stored` row that can have shown the revision `read` of its import `given`.
 pub(super) fn versions(
     plan: &Snapshot,
-    target: Target,
+    (target, key): (Target, RowKey),
     stored: &[Datum],
     (given, read): (&InsertRow, i64),
     cancel: &Cancel,
 ) -> Result<Vec<EntryVersion>> {
-    let Some(key) = exported_key(target, stored) else { return Ok(Vec::new()) };
     let mut versions = plan.entry_versions(key)?;
     match key {
         RowKey::OnAirplane(airplane, Some(id)) => {
@@ -55,7 +54,7 @@ pub(super) fn versions(
     Ok(versions)
 }
 
-fn exported_key(target: Target, row: &[Datum]) -> Option<RowKey> {
+pub(super) fn exported_key(target: Target, row: &[Datum]) -> Option<RowKey> {
     let parts = row[..target.key_columns()].iter().map(|part| match part {
         Datum::Uuid(id) => id.to_string(),
         Datum::Text(text) => text.to_string(),

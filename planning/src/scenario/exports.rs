@@ -1,4 +1,4 @@
-//! Recognises an imported row that was exported from a scenario, and that the plan has changed since.
+//! Recognises an outdated export although the stored row has no higher revision.
 //!
 //! A scenario adds its own edits to the plan's revision, so one revision can denote several rows: the plan's, and those
 //! that scenarios have shown. An edited row can come from any of them, so it is stale if one of these sources would lose
@@ -7,11 +7,16 @@
 //!
 //! An export outlasts its scenario, so the projections keep former entries, which grow with the log. Carrying the
 //! scenario's revisions into the plan at a merge would not help, because a dropped scenario leaves the same doubt.
+//!
+//! A row that is deleted and inserted again also repeats its revisions. Every reload of a schedule does that, so a new
+//! value under the stored revision counts as an edit of the stored row, and only a former value as stale.
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{ChildRow, RowKey, RowState};
+use rotabase_executor::entry_cache::EntryCache;
 use rotabase_executor::tables::{InsertRow, Target, interval, legs};
 use rotabase_projection::history::read;
+use rotabase_projection::history::state::{HistoricalState, until};
 use rotabase_projection::rows::Range;
 use rotabase_projection::{EntryVersion, Snapshot};
 use rotabase_values::context::Cancel;
@@ -21,12 +26,13 @@ use rotabase_values::{Datum, compare};
 use super::rows::{past_states, read_row, subject_of};
 use super::{AppliedEntry, exported_rows};
 use crate::undo::fields::Tolerance;
+use crate::undo::state::State;
 
 /// The values of one column of an imported row.
 struct Column<'r> {
     given: &'r Datum,
     stored: &'r Datum,
-    /// The value that a scenario has shown under the imported revision.
+    /// The value that a scenario or a deleted row has shown under the imported revision.
     shown: Datum,
     /// The value that the plan has unless it was edited after that export.
     expected: Datum,
@@ -42,22 +48,33 @@ impl Column<'_> {
     }
 }
 
-/// Returns whether `given` can be an export of a scenario that would overwrite a later change of the row `stored`. Its
+/// Returns whether `given` can be an export that would overwrite a later change of the row `stored`. Its
 /// revision `read` is at least the stored `revision`.
 pub fn may_be_stale_export(
     snapshot: &Snapshot,
     target: Target,
     (stored, revision): (&[Datum], i64),
     (given, read): (&InsertRow, i64),
+    entries: &EntryCache,
     cancel: &Cancel,
 ) -> Result<bool> {
+    let Some(key) = exported_rows::exported_key(target, stored) else { return Ok(false) };
     let overwrites = |at: usize| given[at].as_ref().is_some_and(|it| differ(it, &stored[at]));
     if !(0..stored.len()).any(overwrites) {
         return Ok(false);
     }
 
+    let columns_of = |shown: &RowState, expected: &RowState| {
+        let pairs = values(shown).into_iter().zip(values(expected));
+        let columns = pairs.filter_map(|((name, shown), (_, expected))| {
+            let at = target.columns().iter().position(|it| *it == name)?;
+            Some(Column { given: given[at].as_ref()?, stored: &stored[at], shown, expected })
+        });
+        columns.collect::<Vec<_>>()
+    };
+
     let (plan, mut may_lose_edit) = (snapshot.plan(), false);
-    for version in exported_rows::versions(plan, target, stored, (given, read), cancel)? {
+    for version in exported_rows::versions(plan, (target, key), stored, (given, read), cancel)? {
         let rows = match (&version.entry.before, &version.entry.after) {
             (None, Some(added)) if added.revision() == read && revision > 1 => {
                 Some([added.clone(), added.clone()])
@@ -65,12 +82,7 @@ pub fn may_be_stale_export(
             _ => shown_and_expected(plan, &version, read, cancel)?,
         };
         let Some([shown, expected]) = rows else { continue };
-        let pairs = values(&shown).into_iter().zip(values(&expected));
-        let columns = pairs.filter_map(|((name, shown), (_, expected))| {
-            let at = target.columns().iter().position(|it| *it == name)?;
-            Some(Column { given: given[at].as_ref()?, stored: &stored[at], shown, expected })
-        });
-        let columns: Vec<Column<'_>> = columns.collect();
+        let columns = columns_of(&shown, &expected);
         if read == revision && is_export_of_plan(&columns) {
             continue;
         }
@@ -81,7 +93,55 @@ pub fn may_be_stale_export(
             return Ok(false);
         }
     }
-    Ok(may_lose_edit)
+
+    let is_stale = |it: &Column<'_>| {
+        differ(&it.shown, it.stored)
+            && differ(it.given, it.stored)
+            && (read > revision || !differ(it.given, &it.shown))
+    };
+    let deleted = deleted_rows(snapshot, key, read, entries)?;
+    Ok(may_lose_edit || deleted.iter().any(|row| columns_of(row, row).iter().any(is_stale)))
+}
+
+/// Returns the rows with a `revision` that a key has had before its current row was inserted.
+fn deleted_rows(
+    snapshot: &Snapshot,
+    key: RowKey,
+    revision: i64,
+    entries: &EntryCache,
+) -> Result<Vec<RowState>> {
+    let (plan, now) = (snapshot.committed_plan(), read_row(snapshot, key)?);
+    let mut rows = vec![read_row(&plan, key)?];
+
+    // Each commit of a leg raises its revision, so most legs are decided without reading the log.
+    let events = read::own_rows(&plan, &until(subject_of(key), Timestamp(u64::MAX)))?;
+    let commits = events.chunk_by(|one, next| one.first.timestamp == next.first.timestamp).count();
+    if i64::try_from(commits).ok() > now.as_ref().map(RowState::revision) {
+        rows.extend(committed_rows(&plan, key, entries)?.into_iter().map(|(_, row)| row));
+    }
+    rows.retain(|row| *row != now);
+    Ok(rows.into_iter().flatten().filter(|it| it.revision() == revision).collect())
+}
+
+/// Returns a row of the plan after each commit that concerns it, oldest first. It is `None` while it is deleted.
+pub fn committed_rows(
+    snapshot: &Snapshot,
+    key: RowKey,
+    entries: &EntryCache,
+) -> Result<Vec<(Timestamp, Option<RowState>)>> {
+    let (plan, subject) = (snapshot.committed_plan(), subject_of(key));
+    let Some(feed) = plan.feed() else { return Ok(Vec::new()) };
+    let history = until(subject, plan.as_of().unwrap_or(Timestamp(u64::MAX)));
+    let records = entries.records(&**feed, &read::own_rows(&plan, &history)?)?;
+
+    let (mut state, mut rows) = (HistoricalState::unknown(subject), Vec::new());
+    for commit in records.chunk_by(|one, next| one.1.timestamp == next.1.timestamp) {
+        for (_, record) in commit {
+            state.apply(record);
+        }
+        rows.push((commit[0].1.timestamp, State::of(state.clone()).row(key)));
+    }
+    Ok(rows)
 }
 
 /// Returns whether an imported row has a value that only the plan has, and none that only the scenario has shown.

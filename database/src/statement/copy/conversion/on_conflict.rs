@@ -1,10 +1,10 @@
 //! `COPY … WITH (ON_CONFLICT update|ignore)`: handles input rows whose keys already exist.
 
-use std::cmp::Ordering;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::LegId;
 use rotabase_planning::scenario::may_be_stale_export;
+use rotabase_queries::entry_cache::EntryCache;
 use rotabase_queries::error::{Remedy, Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::projection::LegReader;
@@ -23,6 +23,7 @@ pub(super) struct ExistingRows {
     table: Arc<dyn Relation>,
     target: Target,
     pub(super) legs: LegReader,
+    entries: EntryCache,
     exec: ExecContext,
     mode: WriteMode,
     action: CopyConflict,
@@ -44,6 +45,7 @@ impl ExistingRows {
             table,
             target,
             legs: LegReader::new(exec.snapshot.clone()),
+            entries: EntryCache::unbudgeted(),
             exec,
             mode,
             action,
@@ -134,8 +136,8 @@ impl ExistingRows {
         Ok(self.table.find(&self.exec, 0, key, &columns, &mut row)?.then_some(row))
     }
 
-    /// Fails with 40001 if the stored row has changed since the input's revision, in the plan or compared with a
-    /// scenario that has had this revision. `values` is the row that an insert of `given` would store.
+    /// Fails with 40001 if the stored row has changed since the input's revision, or differs from a scenario's or a
+    /// deleted row that has had this revision. `values` is the row that an insert of `given` would store.
     fn refuse_overtaken(&self, old: &[Datum], given: &InsertRow, values: Vec<Datum>) -> Result<()> {
         let Some(revision) = self.target.revision_column() else { return Ok(()) };
         let (Datum::Int8(stored), Some(Datum::Int8(read))) = (&old[revision], &given[revision])
@@ -147,8 +149,9 @@ impl ExistingRows {
         let given: Vec<_> =
             given.iter().zip(values).map(|(it, value)| it.as_ref().and(Some(value))).collect();
         let (snapshot, cancel) = (&self.exec.snapshot, &self.exec.eval.cancel);
+        let (old_row, new_row) = ((old, *stored), (&*given, *read));
         if stored <= read
-            && !may_be_stale_export(snapshot, self.target, (old, *stored), (&given, *read), cancel)?
+            && !may_be_stale_export(snapshot, self.target, old_row, new_row, &self.entries, cancel)?
         {
             return Ok(());
         }
@@ -158,26 +161,20 @@ impl ExistingRows {
         } else {
             format!("a row of \"{}\"", self.target.table())
         };
-        let again = "Export the row again, or omit the column \"revision\" to overwrite it.";
-        let (detail, hint) = match stored.cmp(read) {
-            Ordering::Greater => (
+        let (detail, hint) = if stored > read {
+            (
                 format!("The stored revision is {stored}, but the input has revision {read}."),
-                again,
-            ),
-            Ordering::Less => (
+                "Export the row again, or omit the column \"revision\" to overwrite it.",
+            )
+        } else {
+            (
                 format!(
-                    "The input has revision {read} of a scenario, and would overwrite a later edit."
-                ),
-                again,
-            ),
-            Ordering::Equal => (
-                format!(
-                    "Both the plan and a scenario have had revision {read} of this row. \
-                     If the input comes from the scenario, it would overwrite a later edit."
+                    "This row has had revision {read} in a scenario or before a deletion. \
+                     An export from there would overwrite a later edit."
                 ),
                 "Compare the input with the stored row. To overwrite that row, \
                  omit the column \"revision\", or leave its value empty.",
-            ),
+            )
         };
         Err(error!(SERIALIZATION_FAILURE, "{row} has changed since it was exported")
             .with_detail(detail)
