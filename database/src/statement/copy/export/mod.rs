@@ -2,6 +2,7 @@
 
 mod message_receiver;
 mod messages;
+mod offsets;
 mod onward;
 pub(super) mod output;
 mod periods;

@@ -18,6 +18,7 @@ use rotabase_ssim::{
     CarrierOptions, ExportDefaults, SsimOptions, SsimReader, SsimWriter, SsimWritten,
 };
 
+use super::offsets::FormerZones;
 use super::periods::{declare_periods, incomplete_period};
 use super::review::Review;
 use super::spooled::{Written, export};
@@ -154,11 +155,13 @@ fn write(
     let mut out = Vec::new();
     let mut count = 0;
     let mut unwritable = Unwritable::default();
+    let mut former_zones = FormerZones::new(&exec.snapshot)?;
     let mut flight: Option<FlightId> = None;
     each_batch(legs, selection, exec, &mut |rows| {
         for row in rows {
             let (leg, rotation) = legs::read_leg(row)?;
             unwritable.add(&leg);
+            former_zones.check(&leg)?;
             let resolved = published.of(&leg)?;
             let blanked = review.without_ended_onward(&leg, rotation, resolved)?;
             let resolved = blanked.as_ref().unwrap_or(resolved);
