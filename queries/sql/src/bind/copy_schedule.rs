@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_executor::plan::references::{columns, has_subquery};
-use rotabase_executor::plan::{Expr, Plan, SortKey};
+use rotabase_executor::plan::{Expr, Plan, SortKey, walk};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::{Target, legs};
 use rotabase_values::error::{Result, SqlError, error, invalid};
@@ -184,7 +184,16 @@ pub fn selects_schedule(condition: &Expr) -> bool {
             "carrier" | "day_of_origin" | "departure_time" | "arrival_time" | "service_type"
         )
     };
-    columns(condition).iter().all(|column| is_scope(Target::Legs.columns()[*column]))
+    // This function takes the whole row, but only narrows a service type.
+    let mut condition = condition.clone();
+    walk::transform(&mut condition, 0, &mut |expr, _| {
+        if let Expr::Call(call) = expr
+            && call.function.name == "is_automatic_ferry"
+        {
+            call.arguments.clear();
+        }
+    });
+    columns(&condition).iter().all(|column| is_scope(Target::Legs.columns()[*column]))
 }
 
 /// Plans the matching rows of `legs`, ordered by flight, so that the optimiser can use an index for the condition.
