@@ -54,8 +54,6 @@ pub enum ExportProblem {
     AutomaticFlight,
     /// It has no seats.
     NoSeats,
-    /// Its details depend on the unknown order of a move and an import.
-    UncertainDetails,
     /// Its onward flight is cancelled or missed.
     CancelledOnward,
     /// Its onward flight contradicts the rotations.

@@ -20,8 +20,6 @@ pub(super) struct Published {
     pub(super) attributes: SsimAttributes,
     pub(super) has_seats: bool,
     pub(super) onward: Option<OnwardFlight>,
-    /// Whether the leg may have had other details when it left its filed flight or day.
-    pub(super) is_uncertain: bool,
 }
 
 /// The values of a leg on which its seats and terminals depend.
@@ -32,7 +30,6 @@ type TypeAndRoute = (Option<AircraftType>, [AirportCode; 2]);
 struct Inputs {
     current: TypeAndRoute,
     filed: Option<(TypeAndRoute, SsimAttributes)>,
-    is_uncertain: bool,
 }
 
 /// A lookup in one snapshot. It caches one flight, so callers pass legs in flight order.
@@ -52,11 +49,8 @@ impl PublishedAttributes {
     }
 
     pub(super) fn of(&mut self, leg: &Leg) -> Result<&Published> {
-        let source = self.filed.source_of(leg)?;
-        let filed = source.map(|it| (it.run.first_leg(), &it.run.attributes));
-        let is_uncertain = source.is_some_and(|it| it.is_uncertain);
+        let filed = self.filed.run_of(leg)?.map(|run| (run.first_leg(), &run.attributes));
         let inputs = Inputs {
-            is_uncertain,
             current: type_and_route(leg),
             filed: filed.map(|(leg, attributes)| (type_and_route(leg), attributes.clone())),
         };
@@ -67,7 +61,7 @@ impl PublishedAttributes {
         Ok(self.cache.entry(inputs).or_insert_with(|| {
             let attributes = self.defaults.resolve(leg, filed);
             let has_seats = SsimDetails::of(&attributes).seats.is_some();
-            Published { has_seats, onward: attributes.onward_flight(), attributes, is_uncertain }
+            Published { has_seats, onward: attributes.onward_flight(), attributes }
         }))
     }
 

@@ -24,15 +24,6 @@ use crate::wording::describe;
 /// The maximum number of filed legs whose id does not encode their flight, and that can be found after a renumbering.
 const FOREIGN_IDS_MAX: usize = 1 << 20;
 
-/// The source of a leg's details.
-#[derive(Clone, Copy)]
-pub struct DetailSource<'a> {
-    /// The run whose values apply.
-    pub run: &'a FiledRun,
-    /// Whether the log cannot show that the leg had these values when it left its flight or day.
-    pub is_uncertain: bool,
-}
-
 /// A lookup in one snapshot. It caches one flight, so callers pass legs in flight order.
 pub struct FiledAttributes {
     snapshot: Snapshot,
@@ -85,11 +76,6 @@ impl FiledAttributes {
 
     /// Returns the run whose values apply to a leg, if any.
     pub fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
-        Ok(self.source_of(leg)?.map(|it| it.run))
-    }
-
-    /// Returns the source of a leg's details, if it has one.
-    pub fn source_of(&mut self, leg: &Leg) -> Result<Option<DetailSource<'_>>> {
         let own = self.own_filing(leg)?.locate(leg);
         let own = own.filter(|(_, day)| *day == leg.designator.day_of_origin).map(|it| it.0);
 
@@ -99,20 +85,15 @@ impl FiledAttributes {
             None => self.of_absent(leg)?,
         };
 
-        if let Some(found) = &self.found {
-            return Ok(Some(DetailSource {
-                run: &found.filed.run,
-                is_uncertain: found.is_uncertain,
-            }));
-        }
-        Ok(own.map(|index| DetailSource { run: &self.own.runs[index], is_uncertain: false }))
+        let found = self.found.as_ref().map(|it| &*it.filed.run);
+        Ok(found.or(own.map(|index| &*self.own.runs[index])))
     }
 
     /// Returns the values of a leg that is not filed on its flight and day.
     fn of_absent(&mut self, leg: &Leg) -> Result<Option<FormerFiling>> {
         if let Some(filed) = self.vacated_place(leg)? {
             let kept = self.former.kept_in(leg, &filed.leg)?;
-            return Ok(kept.or(Some(FormerFiling { base: filed.leg, filed, is_uncertain: false })));
+            return Ok(kept.or(Some(FormerFiling { base: filed.leg, filed })));
         }
         if let Some(former) = self.former.of(leg)? {
             return Ok(Some(former));
@@ -120,11 +101,7 @@ impl FiledAttributes {
 
         let current = self.current(leg)?;
         if current.as_ref().is_some_and(|it| has_same_route(&it.leg, leg)) {
-            return Ok(current.map(|filed| FormerFiling {
-                base: filed.leg,
-                filed,
-                is_uncertain: true,
-            }));
+            return Ok(current.map(|filed| FormerFiling { base: filed.leg, filed }));
         }
 
         if current.is_some() || self.former_flight(leg)?.is_some() {

@@ -3,9 +3,10 @@
 use std::sync::{Arc, OnceLock};
 
 use rotabase_engine::schedule::{
-    AircraftType, AirportCode, DayOfOrigin, FiledLegs, Filing, FilingLayer, Leg, LegId,
+    AirportCode, DayOfOrigin, FiledLegs, Filing, FilingLayer, Leg, LegId,
 };
 use rotabase_ssim::{SsimAttributes, SsimDetails};
+use rotabase_values::datetime::{DAY, HOUR};
 use rotabase_values::error::Result;
 use rustc_hash::FxHashMap;
 
@@ -16,14 +17,10 @@ const SEARCHES_MAX: usize = 16;
 
 /// The greatest difference between the times of day of a leg and a filed leg that it fits. It allows for a clock change
 /// and a usual retiming.
-const FITTING_MICROSECONDS_MAX: i64 = 2 * 3_600_000_000;
-
-pub(crate) const DAY_MICROSECONDS: i64 = 86_400_000_000;
+const FITTING_MICROSECONDS_MAX: i64 = 2 * HOUR;
 
 /// The filed values that a run of legs shares.
 pub struct FiledRun {
-    /// The filed aircraft type, which a planner may have changed since.
-    pub aircraft_type: Option<AircraftType>,
     /// The filed fields that a leg does not store.
     pub attributes: SsimAttributes,
     pub(crate) is_ad_hoc: bool,
@@ -101,7 +98,6 @@ impl FiledRuns {
                 legs.attributes = attributes.stored().into();
             }
             runs.push(Arc::new(FiledRun {
-                aircraft_type: legs.leg.aircraft_type,
                 attributes,
                 is_ad_hoc,
                 is_for_moved_leg,
@@ -165,11 +161,11 @@ impl Fit {
 
     pub(crate) fn of(leg: &Leg, filed: &Leg) -> Self {
         let later = leg.block.departure().0.saturating_sub(filed.block.departure().0);
-        let later = later.rem_euclid(DAY_MICROSECONDS);
+        let later = later.rem_euclid(DAY);
         Self {
             route: has_same_route(leg, filed),
             aircraft_type: leg.aircraft_type == filed.aircraft_type,
-            time_of_day: later.min(DAY_MICROSECONDS - later) <= FITTING_MICROSECONDS_MAX,
+            time_of_day: later.min(DAY - later) <= FITTING_MICROSECONDS_MAX,
         }
     }
 }

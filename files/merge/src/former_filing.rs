@@ -4,8 +4,8 @@
 //! the log has the leg's own values. The changes of a transaction or a scenario count as one more commit after the log.
 //!
 //! No comparison of routes or times can distinguish the later flight from the leg. The search ends at the leg's
-//! creation, because ids recur after a TRUNCATE. A scenario's merge does not record the order of its changes, so a
-//! filing in the commit of the move counts only if the leg has changed with it. Messages still address a moved leg, but
+//! creation, because ids recur after a TRUNCATE. A commit does not record the order of its changes, so a filing in the
+//! commit of the move counts unless the leg has missed its change. Messages still address a moved leg, but
 //! log the same event as a file. An SSM therefore puts a marker in the filed attributes.
 
 use std::collections::BTreeMap;
@@ -16,10 +16,11 @@ use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_projection::history::{EventPlace, Row, Subject};
 use rotabase_ssim::{flight_of_leg_id, has_id_of_its_day};
+use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
 use rustc_hash::FxHashSet;
 
-use crate::filed_runs::{DAY_MICROSECONDS, FiledLeg, FiledRuns, Fit, has_same_route};
+use crate::filed_runs::{FiledLeg, FiledRuns, Fit, has_same_route};
 use crate::log_reader::{LegVersion, LogReader};
 
 /// The time of the changes that only the snapshot has.
@@ -37,12 +38,13 @@ pub(crate) struct FormerFiling {
     pub(crate) filed: FiledLeg,
     /// The merge base, which also has the retimings that the leg has followed.
     pub(crate) base: Leg,
-    /// Whether the details depend on the order of an import and the move in one commit, which the log does not record.
-    pub(crate) is_uncertain: bool,
 }
 
 /// Compares some values of two legs.
 type Comparison = fn(&Leg, &Leg) -> bool;
+
+/// The values that show whether a leg has followed a filing.
+const MERGED_VALUES: [Comparison; 3] = [has_same_route, has_same_type, has_same_times_of_day];
 
 /// The values that a filing has for a leg's id in one place.
 struct FiledVersion {
@@ -143,7 +145,7 @@ impl FormerFilings {
         }
 
         let filed = self.filed_with(&versions[0])?;
-        Ok(filed.map(|filed| FormerFiling { base: filed.leg, filed, is_uncertain: true }))
+        Ok(filed.map(|filed| FormerFiling { base: filed.leg, filed }))
     }
 
     /// Rules out most legs that were never filed, so that they cost no read of the log.
@@ -264,18 +266,8 @@ fn taken_along(
     };
     // Earlier details are useless for another route or type, but still suit other times.
     let filed = last(&[has_same_route, has_same_type])?;
-    let base = last(&[has_same_route, has_same_type, has_same_times_of_day])?.leg;
-
-    let moved = &versions[left];
-    let last_until = |end: usize| filings[..end].last().and_then(|it| it.filed.as_ref());
-    let old = last_until(filings.partition_point(|it| it.at < moved.at));
-    let new = last_until(filings.partition_point(|it| it.at <= moved.at));
-    let is_uncertain = old.zip(new).is_some_and(|(old, new)| {
-        has_same_route(&new.leg, &moved.leg)
-            && !is_changed(old, filed)
-            && !old.run.attributes.has_data_of(&new.run.attributes)
-    });
-    Some(FormerFiling { filed: filed.clone(), base, is_uncertain })
+    let base = last(&MERGED_VALUES)?.leg;
+    Some(FormerFiling { filed: filed.clone(), base })
 }
 
 /// Returns the last of the `filings` from before `versions[left]`, if that one has the leg.
@@ -321,8 +313,12 @@ fn last_followed<'f>(
         let shares_change = comparisons.iter().any(|same| {
             same(after, &new.leg) && !same(before, &new.leg) && !same(&old.leg, &new.leg)
         });
-        (is_addressed && is_changed(old, new) && new.run.follows_its_leg())
-            || ((is_addressed || at == left_at) && shares_change)
+        let misses_change = MERGED_VALUES
+            .iter()
+            .any(|same| same(after, before) && !same(after, &new.leg) && !same(&old.leg, &new.leg));
+        let may_apply =
+            (is_addressed && new.run.follows_its_leg()) || (at == left_at && !misses_change);
+        (may_apply && is_changed(old, new)) || ((is_addressed || at == left_at) && shares_change)
     };
 
     let mut later = (0..filings.len()).rev().take_while(|index| filings[*index].at >= left_at);
@@ -345,5 +341,5 @@ fn has_same_times_of_day(one: &Leg, other: &Leg) -> bool {
 }
 
 fn times_of_day(leg: &Leg) -> [i64; 2] {
-    [leg.block.departure(), leg.block.arrival()].map(|it| it.0.rem_euclid(DAY_MICROSECONDS))
+    [leg.block.departure(), leg.block.arrival()].map(|it| it.0.rem_euclid(DAY))
 }

@@ -64,7 +64,7 @@ mod warnings;
 mod wiped;
 mod wording;
 
-pub use attributes::{DetailSource, FiledAttributes};
+pub use attributes::FiledAttributes;
 pub use commands::MergeSink;
 pub use conflicts::{Conflict, ConflictKind, Conflicts, Decision, FileQuestion};
 pub use file::{BadRows, SsimFile, merge_file};

@@ -155,7 +155,6 @@ fn problem_line(problem: ExportProblem, examples: &Listed<String>) -> String {
         ExportProblem::NoAirplane => ("leg", "without an aircraft"),
         ExportProblem::AutomaticFlight => ("ferry flight", "that \"Plan season\" has added"),
         ExportProblem::NoSeats => ("leg", "without seats"),
-        ExportProblem::UncertainDetails => ("moved leg", "with uncertain seats or terminals"),
         ExportProblem::CancelledOnward => ("leg", "whose onward flight is cancelled or missed"),
         ExportProblem::OtherOnward => ("leg", "whose aircraft does not operate the onward flight"),
         ExportProblem::RefusedRecord => ("record", "that a strict receiver would reject"),

@@ -23,7 +23,8 @@ static FILED_COLUMNS: [FiledColumn; 9] = [
         ty: Int4,
         comment: "Seats in all classes. Null if the leg's aircraft type differs from the filed one.",
         compute: |leg, run| {
-            let seats = run.details().seats.filter(|_| leg.aircraft_type == run.aircraft_type);
+            let seats =
+                run.details().seats.filter(|_| leg.aircraft_type == run.first_leg().aircraft_type);
             Ok(seats.map_or(Datum::Null, Datum::Int4))
         },
     },

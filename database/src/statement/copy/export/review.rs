@@ -66,9 +66,6 @@ impl Problem {
             ExportProblem::NoAirplane => ("leg", "without an airplane"),
             ExportProblem::AutomaticFlight => ("automatic ferry flight", "from plan_season"),
             ExportProblem::NoSeats => ("leg", "without seats"),
-            ExportProblem::UncertainDetails => {
-                ("leg", "whose details depend on the unknown order of a move and an import")
-            }
             ExportProblem::CancelledOnward => ("leg", "whose onward flight is cancelled or missed"),
             ExportProblem::OtherOnward => ("leg", "whose onward flight contradicts the rotations"),
             ExportProblem::RefusedRecord => ("record", "that STRICT would refuse"),
@@ -150,10 +147,6 @@ impl<'s> Review<'s> {
         if !published.has_seats && PASSENGER_SERVICES.contains(&leg.service_type.as_str()) {
             self.problem(ExportProblem::NoSeats).add(flight, label);
             self.types_without_seats.extend(leg.aircraft_type);
-        }
-
-        if published.is_uncertain {
-            self.problem(ExportProblem::UncertainDetails).add(flight, label);
         }
 
         if let Some(onward) = published.onward {

@@ -31,14 +31,16 @@ impl Airline {
         self.load_details(0, DAYS).await;
 
         let [begin, end] = *self.random.pick(&SCOPES);
-        let begins_early = self.random.chance(600);
-        if begins_early {
+        let moves_in_scope = self.random.chance(600);
+        if moves_in_scope {
             self.run_step(begin).await;
         }
         let (vacated, away) = self.leave().await;
-        if !begins_early {
-            self.run_step(begin).await;
+        // The law covers committed moves.
+        if moves_in_scope {
+            self.run_step(end).await;
         }
+        self.run_step(begin).await;
 
         let expected = self.published(&away).await;
         if expected.is_empty() || expected.iter().any(|it| it[52..54].trim().is_empty()) {
