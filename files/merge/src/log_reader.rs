@@ -1,12 +1,13 @@
 //! Reads the past versions of legs and filings from the log.
 
+use rotabase_engine::domain::Domain as _;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{Event, Leg, LegId};
+use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, Schedule};
 use rotabase_executor::entry_cache::EntryCache;
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_projection::history::state::{HistoricalState, newest};
-use rotabase_projection::history::{Record, Row, Subject};
+use rotabase_projection::history::{HistoryChange, Record, Row, Subject};
 use rotabase_projection::key::Key;
 use rotabase_projection::rows::{Range, ReadRows as _};
 use rotabase_ssim::flight_of_leg_id;
@@ -104,6 +105,24 @@ impl LogReader {
         let mut runs = FiledRuns::of(&filing)?;
         runs.is_undo = !metadata.undoes.is_empty();
         Ok(runs)
+    }
+
+    /// Returns whether the commit of a row's event has merged a scenario. No other commit changes a scenario and the plan.
+    pub(crate) fn is_merge(&self, row: &Row) -> Result<bool> {
+        let Some(Record { timestamp, metadata, .. }) = self.record(row)? else { return Ok(false) };
+        let Some(id) = metadata.transaction else { return Ok(false) };
+
+        let change = HistoryChange { id, timestamp, metadata: (*metadata).clone() };
+        let mut is_merge = false;
+        self.plan.visit_change(&change, &mut |committed| {
+            let entry = &committed.entry;
+            is_merge |= entry.events.iter().any(|it| {
+                matches!(Schedule::decode_id(it.aggregate), Ok(AggregateId::Scenario(_)))
+                    && entry.metadata[usize::from(it.metadata)].transaction == Some(id)
+            });
+            self.cancel.check()
+        })?;
+        Ok(is_merge)
     }
 
     /// Returns the ids that encode no flight in a history `table` of filings, unless the filings or the ids are too many.

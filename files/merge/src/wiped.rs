@@ -1,15 +1,15 @@
 //! Decides whether a file's deleted legs were cancelled, or removed so that the schedule can be loaded again.
 //!
 //! The evidence is a *survivor*: a leg of the carrier that was stored throughout the deletion. Only the committed log
-//! shows survivors. Within a transaction or a scenario, a leg that was deleted and loaded again looks like one.
+//! shows survivors. Within a transaction or a scenario, a leg that was deleted and loaded again looks like one, and a
+//! scenario's merge logs neither step.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Carrier, FlightId, Leg};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
-use rotabase_projection::history::Subject;
+use rotabase_projection::history::{Row, Subject};
 use rotabase_values::error::Result;
 
 use crate::coverage::{Coverage, flight_dates};
@@ -39,7 +39,7 @@ pub(crate) fn deletions(
     }
 
     let (log, committed) = (LogReader::new(snapshot, cancel), snapshot.committed_plan());
-    let (mut deleted_at, mut is_uncommitted) = (None, false);
+    let (mut deletion, mut is_uncommitted) = (None, false);
     for (flight, legs) in listed.filter(|(flight, _)| flight.carrier == carrier) {
         cancel.check()?;
         let days: BTreeSet<i32> = legs.map(|it| it.designator.day_of_origin.0).collect();
@@ -53,19 +53,20 @@ pub(crate) fn deletions(
             }
             // A new leg that KEEP has withheld has no history, so its conflict does not return.
             let history = log.rows(Subject::Leg(id))?;
-            deleted_at = deleted_at.max(history.last().map(|row| row.first.timestamp));
+            deletion =
+                history.last().copied().into_iter().chain(deletion).max_by_key(|it| it.first);
         }
     }
 
-    let has_deletions = is_uncommitted || deleted_at.is_some();
+    let has_deletions = is_uncommitted || deletion.is_some();
     if has_deletions && coverage.partial_sheet.is_none() && is_cleared(snapshot, carrier, coverage)?
     {
         return Ok(Deletions::End);
     }
 
-    match deleted_at {
+    match deletion {
         _ if is_uncommitted => Ok(Deletions::AreInDoubt),
-        Some(at) => by_survivors(snapshot, &log, (carrier, coverage), at),
+        Some(row) => by_survivors(snapshot, &log, (carrier, coverage), &row),
         None => Ok(Deletions::Stay),
     }
 }
@@ -82,13 +83,14 @@ fn is_cleared(snapshot: &Snapshot, carrier: Carrier, coverage: &Coverage) -> Res
     Ok(!coverage.periods.is_empty())
 }
 
-/// Judges a deletion that was committed at `deleted_at` by the stored legs of the carrier.
+/// Judges a committed `deletion` by the stored legs of the carrier.
 fn by_survivors(
     snapshot: &Snapshot,
     log: &LogReader,
     (carrier, coverage): (Carrier, &Coverage),
-    deleted_at: Timestamp,
+    deletion: &Row,
 ) -> Result<Deletions> {
+    let deleted_at = deletion.first.timestamp;
     let mut is_in_doubt = false;
     for flight in snapshot.flights_of_carrier(carrier)? {
         let rows = snapshot.legs_of_flight(flight)?;
@@ -105,7 +107,8 @@ fn by_survivors(
         };
         for (leg, _) in &inside {
             if is_survivor(leg)? {
-                return Ok(Deletions::Stay);
+                let is_merge = log.is_merge(deletion)?;
+                return Ok(if is_merge { Deletions::AreInDoubt } else { Deletions::Stay });
             }
         }
 
