@@ -265,14 +265,14 @@ impl Records {
                 result?;
             }
             RecordState::Marker => return Err(corrupt_marker()),
-            RecordState::Hex(digits, value) => match hex_digit(byte).filter(|_| digits < 2) {
+            RecordState::Hex(digits, value) => match digit(byte, 16).filter(|_| digits < 2) {
                 Some(digit) => {
                     self.raw.push(byte);
                     self.state = RecordState::Hex(digits + 1, (value << 4) | digit);
                 }
                 None => self.after_escape(byte, take)?,
             },
-            RecordState::Octal(digits, value) => match octal_digit(byte).filter(|_| digits < 3) {
+            RecordState::Octal(digits, value) => match digit(byte, 8).filter(|_| digits < 3) {
                 Some(digit) => {
                     self.raw.push(byte);
                     self.state = RecordState::Octal(digits + 1, (value << 3) | digit);
@@ -411,12 +411,8 @@ fn corrupt_marker() -> SqlError {
     error!(BAD_COPY_FILE_FORMAT, "end-of-copy marker corrupt")
 }
 
-fn hex_digit(byte: u8) -> Option<u8> {
-    char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok())
-}
-
-fn octal_digit(byte: u8) -> Option<u8> {
-    char::from(byte).to_digit(8).and_then(|digit| u8::try_from(digit).ok())
+fn digit(byte: u8, radix: u32) -> Option<u8> {
+    char::from(byte).to_digit(radix).and_then(|digit| u8::try_from(digit).ok())
 }
 
 #[cfg(test)]
