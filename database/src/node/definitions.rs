@@ -158,7 +158,7 @@ fn check_conflict(change: &Pending, objects: &Objects) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::roles::ObjectStore;
+    use crate::node::roles::{BOOTSTRAP_ROLE, ObjectStore};
 
     impl ObjectStore {
         /// Changes the catalog atomically and durably. Fails with 40001 if a committing transaction changes the same role
@@ -221,6 +221,34 @@ mod tests {
             assert!(store.current().pending.is_empty());
             conclude(&store, pending, true).expect("concluding twice succeeds");
             assert_eq!(has(&store, "new"), is_stored);
+        }
+    }
+
+    #[test]
+    fn concurrent_commits_cannot_remove_the_last_superuser_password() {
+        let remove_password = |name: &'static str| {
+            move |objects: &mut Objects| {
+                objects.keeping_a_superuser(|objects| {
+                    let role = objects.role_mut(name)?;
+                    (role.verifier, role.login) = (None, name != BOOTSTRAP_ROLE);
+                    Ok(())
+                })
+            }
+        };
+        let verifier = Some("verifier".to_owned());
+        let superuser = Role { login: true, superuser: true, verifier, ..Role::default() };
+
+        for [first, second, last] in [
+            [BOOTSTRAP_ROLE, "chief", "deputy"],
+            ["chief", BOOTSTRAP_ROLE, "deputy"],
+            ["chief", "deputy", BOOTSTRAP_ROLE],
+        ] {
+            let mut objects = Objects::default();
+            objects.roles.extend([first, second, last].map(|it| (it.into(), superuser.clone())));
+            objects.change(remove_password(first)).expect("two passwords remain");
+            objects.prepare(&storing(), remove_password(second)).expect("one password remains");
+            let error = objects.change(remove_password(last)).expect_err("no password remains");
+            assert_eq!(error.state.0, "55000");
         }
     }
 

@@ -20,7 +20,7 @@ impl Objects {
         }
     }
 
-    /// Returns whether `password-if-set` requires a password of every role, and a keyless node refuses changes.
+    /// Returns whether `password-if-set` requires a password of every role.
     ///
     /// The bootstrap role's password decides. If that role has neither a password nor LOGIN, any other superuser's does.
     pub(crate) fn requires_passwords(&self) -> bool {
@@ -37,7 +37,7 @@ impl Objects {
         change: impl FnOnce(&mut Self) -> Result<()>,
     ) -> Result<()> {
         let had_superuser = self.has_login_superuser();
-        let required_passwords = self.requires_passwords();
+        let was_protected = self.requires_passwords() && !self.is_locked_without_password();
         change(self)?;
         if had_superuser && !self.has_login_superuser() {
             return Err(error!(
@@ -48,8 +48,7 @@ impl Objects {
             .with_hint("Create another role with SUPERUSER and LOGIN first."));
         }
 
-        let is_locked = self.roles.get(BOOTSTRAP_ROLE).is_some_and(|role| !role.login);
-        if required_passwords && is_locked && !self.requires_passwords() {
+        if was_protected && self.is_locked_without_password() {
             return Err(error!(
                 OBJECT_NOT_IN_PREREQUISITE_STATE,
                 "cannot remove the last superuser password while role \"{BOOTSTRAP_ROLE}\" \
@@ -62,14 +61,26 @@ impl Objects {
     }
 
     /// Returns whether a superuser can log in, for every outcome of the committing transactions.
-    fn has_login_superuser(&self) -> bool {
-        let qualifies = |role: &Role| role.superuser && role.login;
-        self.roles.iter().filter(|(name, role)| *name != PUBLIC_ROLE && qualifies(role)).any(
-            |(name, _)| {
-                let mut changes = self.pending.iter().filter_map(|it| it.roles.get(name));
-                changes.all(|it| it.as_ref().is_some_and(qualifies))
-            },
-        )
+    pub(super) fn has_login_superuser(&self) -> bool {
+        self.always_has_role(|role| role.superuser && role.login)
+    }
+
+    /// Returns whether the committing transactions can leave the bootstrap role locked, and no superuser password.
+    fn is_locked_without_password(&self) -> bool {
+        self.outcomes(BOOTSTRAP_ROLE).flatten().any(|it| !it.login && it.verifier.is_none())
+            && !self.always_has_role(|it| it.superuser && it.login && it.verifier.is_some())
+    }
+
+    /// Returns whether one role qualifies for every outcome of the committing transactions.
+    fn always_has_role(&self, qualifies: impl Fn(&Role) -> bool) -> bool {
+        let mut names = self.roles.keys().filter(|name| *name != PUBLIC_ROLE);
+        names.any(|name| self.outcomes(name).all(|it| it.is_some_and(&qualifies)))
+    }
+
+    /// Returns a role's current definition, and those of the committing transactions. `None` is a dropped role.
+    fn outcomes(&self, name: &str) -> impl Iterator<Item = Option<&Role>> {
+        let changes = self.pending.iter().filter_map(move |it| it.roles.get(name));
+        changes.map(Option::as_ref).chain([self.roles.get(name)])
     }
 
     /// Returns the role and all roles of which it is a direct or indirect member. With `inherited`, the memberships of
