@@ -44,15 +44,16 @@ pub(crate) async fn elect_early<D: Domain>(node: Arc<NodeInner<D>>, node_id: Nod
     join_all(fitness).await;
 }
 
-/// Returns the shard's leader if it is on `node_id` and the local replica is a voter.
+/// Returns the shard's leader if it is on `node_id` and the local replica is a running voter.
 fn led_by<D: Domain>(shard: &Shard<D>, node_id: NodeId) -> Option<ExitedLeader> {
+    let is_running = !shard.group.has_ended();
     let metrics = shard.group.raft()?.server_metrics();
     let metrics = metrics.borrow_watched();
     let membership = metrics.membership_config.membership();
     let leader = metrics.current_leader?;
     let is_there = membership.get_node(&leader)?.id == node_id;
     let votes = membership.voter_ids().any(|voter| voter == shard.replica_id);
-    (is_there && votes).then(|| ExitedLeader { leader, vote: metrics.vote })
+    (is_there && votes && is_running).then(|| ExitedLeader { leader, vote: metrics.vote })
 }
 
 async fn stand<D: Domain>(
@@ -199,6 +200,16 @@ mod tests {
             "{successor} in term {later} after {leader} in {term}"
         );
         voters.shutdown().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn closed_replica_starts_no_election() {
+        let voters = Voters::start().await;
+        let (leader, _) = voters.agreed(None).await;
+        let shard = voters.others(leader)[0].shard(ShardId(0)).expect("a full node");
+        assert!(led_by(&shard, leader).is_some());
+        voters.shutdown().await;
+        assert_eq!(led_by(&shard, leader), None);
     }
 
     #[tokio::test(flavor = "multi_thread")]
