@@ -28,6 +28,7 @@ pub mod host;
 mod link;
 mod message;
 pub mod outbox;
+mod owner;
 mod peer_versions;
 mod resolver;
 mod space;
@@ -56,6 +57,7 @@ pub use self::handshake::VersionConflict;
 use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
 use self::link::{Link, OpenConnection};
 use self::message::Address;
+pub use self::owner::socket_owner;
 use self::peer_versions::{PeerVersions, VersionConflicts};
 pub use self::resolver::{Resolved, Resolver};
 use crate::metrics::add;
@@ -87,8 +89,7 @@ pub trait Security: Debug + Send + Sync + 'static {
     /// Secures an incoming connection.
     fn server(&self, socket: TcpStream) -> BoxFuture<'static, io::Result<Connection>>;
 
-    /// Returns whether this is a server that requires no credentials of its peers. Its cluster changes only with the
-    /// consent of [`crate::cluster::Cluster::set_keyless_check`].
+    /// Returns whether the peers need neither a cluster key nor a certificate.
     fn is_keyless(&self) -> bool {
         false
     }

@@ -4,7 +4,7 @@
 //! | --- | --- | --- |
 //! | `peer_certificate` | The certificates | The certificates |
 //! | `cluster_key` | That key | That key |
-//! | Neither | No authentication | `cluster.key` in the data directory, which must exist |
+//! | Neither | The same operating system user | `cluster.key` in the data directory, which must exist |
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
