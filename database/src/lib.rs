@@ -141,7 +141,7 @@ pub mod internal {
     pub use crate::api::backup::archive::check_whole_archive;
     pub use crate::api::backup::client::{ClientStatement, conninfo_at};
     pub use crate::api::backup::error::backup_error;
-    pub use crate::api::backup::restore::{UNFINISHED_DIRECTORY, restore_with_revision};
+    pub use crate::api::backup::restore::UNFINISHED_DIRECTORY;
     pub use crate::api::open::simulated::open_simulated;
     pub use crate::api::{backup, database, health, metrics};
     pub use crate::context::notice_cause::{ExportProblem, NoticeCause};

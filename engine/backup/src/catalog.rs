@@ -3,13 +3,13 @@
 //! A file stores its newest version whole, and each earlier one as the difference from its successor. No version
 //! depends on another file.
 //!
-//! One lost file therefore cannot make later roles unreadable. If a backup lacks a token's catalog revision, a restore
-//! takes the next one, because the previous one could revive a dropped role.
+//! One lost file therefore cannot make later roles unreadable.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::error::BackupError;
+use crate::restore::RestoreTarget;
 use crate::selection::RecoveryTarget;
 
 /// One version of the roles and views, with the versions that are stored as differences from it.
@@ -127,6 +127,8 @@ pub struct SelectedCatalog {
     pub at: i64,
     /// Whether they are known to be those of the recovery target.
     pub is_exact: bool,
+    /// The next stored version, if any of its changes may precede the recovery target.
+    pub successor: Option<String>,
 }
 
 /// A stored version, which results from `catalog` and its earlier versions from `depth` on.
@@ -136,6 +138,14 @@ struct Version<'c> {
     at: i64,
     after: Option<i64>,
     revision: u64,
+}
+
+impl Version<'_> {
+    fn text(&self) -> Result<String, BackupError> {
+        let mut value = self.catalog.parse()?;
+        self.catalog.earlier[self.depth..].iter().rev().for_each(|it| it.revert(&mut value));
+        Ok(value.to_string())
+    }
 }
 
 /// Lists all versions, oldest first.
@@ -159,43 +169,47 @@ fn versions<'c>(catalogs: &[&'c Catalog]) -> Result<Vec<Version<'c>>, BackupErro
     Ok(versions)
 }
 
-/// Selects the version for a recovery target. `last` is the time of the last restored event, and `revision` that of a
-/// position token.
+/// Selects the last version that is known to precede a recovery target, or else the first one. `last` is the time of the
+/// last restored event.
 pub(crate) fn select(
     catalogs: &[&Catalog],
-    until: &RecoveryTarget,
+    wanted: &RestoreTarget,
     last: Option<i64>,
-    revision: Option<u64>,
 ) -> Result<Option<SelectedCatalog>, BackupError> {
     let versions = versions(catalogs)?;
     if versions.is_empty() {
         return Ok(None);
     }
 
-    let time = match until {
+    let time = match &wanted.until {
         RecoveryTarget::End => i64::MAX,
         RecoveryTarget::Instant(at) => *at,
         RecoveryTarget::Position(_) => last.unwrap_or(i64::MIN),
     };
-    let by_time = versions.iter().rposition(|it| it.at <= time).unwrap_or(0);
+    let mut index = versions.iter().rposition(|it| it.at <= time).unwrap_or(0);
+    if let Some(revision) = wanted.revision {
+        if versions[index..].iter().all(|it| it.revision < revision) {
+            let reason = "the backup ends before the roles and views of the requested position: run `rotabase backup` again first";
+            return Err(BackupError::OutOfReach(reason.to_owned()));
+        }
+        index += versions[index + 1..].iter().take_while(|it| it.revision <= revision).count();
+    }
 
-    let (version, is_exact) = if let Some(revision) = revision {
-        // If the backup lacks the revision, a later one at least revives no dropped role or revoked grant.
-        let version = versions[by_time..].iter().find(|it| it.revision >= revision);
-        let reason = "the backup ends before the roles and views of the requested position: run `rotabase backup` again first";
-        let version = version.ok_or_else(|| BackupError::OutOfReach(reason.to_owned()))?;
-        (version, version.revision == revision)
-    } else {
-        // A position can be from any time after its last event.
-        let is_time = matches!(until, RecoveryTarget::Instant(_));
-        let (version, next) = (&versions[by_time], versions.get(by_time + 1));
-        let has_begun = version.at <= time || version.revision == 1;
-        (version, has_begun && next.is_none_or(|next| is_time && next.after >= Some(time)))
-    };
-
-    let mut value = version.catalog.parse()?;
-    version.catalog.earlier[version.depth..].iter().rev().for_each(|it| it.revert(&mut value));
-    Ok(Some(SelectedCatalog { text: value.to_string(), at: version.at, is_exact }))
+    let version = &versions[index];
+    let is_named = wanted.revision == Some(version.revision);
+    let successor = versions.get(index + 1).filter(|next| {
+        // The revision in a session's token omits the later changes of other sessions.
+        let may_have_ended = version.at < time && next.after < Some(time);
+        wanted.revision > Some(version.revision)
+            || (may_have_ended && !(is_named && wanted.is_barrier))
+    });
+    let has_begun = is_named || version.at <= time || version.revision == 1;
+    Ok(Some(SelectedCatalog {
+        text: version.text()?,
+        at: version.at,
+        is_exact: has_begun && successor.is_none(),
+        successor: successor.map(Version::text).transpose()?,
+    }))
 }
 
 #[cfg(test)]
@@ -221,7 +235,9 @@ mod tests {
 
         let [stored]: [Catalog; 1] = serde_json::from_value(json!(older)).unwrap();
         for (at, value) in (0..).zip(&values) {
-            let selected = select(&[&stored], &RecoveryTarget::Instant(at), None, None);
+            let until = RecoveryTarget::Instant(at);
+            let wanted = RestoreTarget { until, ..RestoreTarget::default() };
+            let selected = select(&[&stored], &wanted, None);
             let selected = selected.unwrap().unwrap();
             assert_eq!(serde_json::from_str::<Value>(&selected.text).unwrap(), *value);
             assert!(selected.is_exact);

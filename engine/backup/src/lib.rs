@@ -41,7 +41,7 @@ pub use error::BackupError;
 pub use location::{Location, LocationError};
 pub use reader::{Backup, BackupSummary, VerifySummary};
 pub use repair::Reread;
-pub use restore::{RestoreSummary, RestoreTarget, select_catalog};
+pub use restore::{RestoreSummary, RestoreTarget};
 pub use retention::Removed;
 pub use selection::RecoveryTarget;
 pub use writer::{BackupState, BackupWriter};

@@ -22,6 +22,8 @@ pub struct RestoreTarget {
     /// Whether `until` is a position from `SHOW rotabase.barrier`. Other positions can cover each shard up to a different
     /// time, so a restore takes all shards up to the latest of those times.
     pub is_barrier: bool,
+    /// The revision of the roles and views, if the target is a position token that contains one.
+    pub revision: Option<u64>,
     /// An upper bound for timestamps, in microseconds since 2000-01-01 UTC. Later timestamps are moved back to it,
     /// which repairs a log written while a clock was ahead.
     pub latest_time: Option<i64>,
@@ -34,8 +36,9 @@ pub struct RestoreSummary {
     pub events: u64,
     /// The latest timestamp in the restored log, in microseconds since 2000-01-01 UTC.
     pub last: Option<i64>,
-    /// The roles and views at the recovery target, in their stored format.
-    pub catalog: Option<String>,
+    /// The stored roles and views for the recovery target.
+    #[doc(hidden)]
+    pub catalog: Option<SelectedCatalog>,
 }
 
 /// The state of rewriting one shard's log during a restore.
@@ -104,7 +107,7 @@ impl Backup {
         let latest = shards.iter().map(|shard| shard.after.latest).max().filter(|it| *it > 0);
         let last = latest.map(|latest| Timestamp(latest).microseconds());
         let events = shards.iter().map(|shard| shard.after.events).sum();
-        let catalog = select_catalog(self, &wanted.until, last, None)?.map(|it| it.text);
+        let catalog = catalog::select(&self.catalogs(), wanted, last)?;
         Ok(RestoreSummary { events, last, catalog })
     }
 
@@ -150,17 +153,6 @@ impl Backup {
         .await?;
         Ok(survey)
     }
-}
-
-/// Returns the roles and views for a recovery target, or `None` if the backup has none. `last` is the time of the last
-/// restored event, and `revision` is the revision of the roles and views in a position token.
-pub fn select_catalog(
-    backup: &Backup,
-    until: &RecoveryTarget,
-    last: Option<i64>,
-    revision: Option<u64>,
-) -> Result<Option<SelectedCatalog>, BackupError> {
-    catalog::select(&backup.catalogs(), until, last, revision)
 }
 
 /// Fails if `position` is at the entry `row`, but was issued in another history.

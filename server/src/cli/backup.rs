@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use rotabase_database::backup::restore_with_shards;
 use rotabase_database::internal::backup::{
     Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
     ReshardProgress, RestoreOptions, RestoreTarget, RestoredDatabase, describe_effect, take,
     take_continuously, take_offline,
 };
 use rotabase_database::internal::env::{SystemClock, SystemRandom};
-use rotabase_database::internal::{Reread, backup_error, restore_with_revision};
+use rotabase_database::internal::{Reread, backup_error};
 use rotabase_engine::env::Clock as _;
 use rotabase_engine::position::{CATALOG_PAIR_PREFIX, SHARDS_MAX, catalog_revision};
 use rotabase_queries::error::{SqlError, SqlState};
@@ -258,14 +259,14 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
     let place = open_existing(&arguments.from)?;
     let revision = arguments.until.as_deref().and_then(catalog_revision);
     let is_barrier = arguments.until.as_ref().is_some_and(|it| it.starts_with(CATALOG_PAIR_PREFIX));
-    let wanted = RestoreTarget { until, is_barrier, latest_time };
+    let wanted = RestoreTarget { until, is_barrier, revision, latest_time };
     let options = RestoreOptions { wanted, ..RestoreOptions::new(&arguments.data) };
 
     runtime::new()?.block_on(async {
         let copy = select_backup(&place, arguments).await?;
         refuse_beyond_end(&copy, &options.wanted.until)?;
         let shards = arguments.shards.unwrap_or(copy.shards());
-        let done = restore_with_revision(&copy, &options, revision, shards, &show_progress).await?;
+        let done = restore_with_shards(&copy, &options, shards, show_progress).await?;
         directory::prepare(&arguments.data, None)?;
         let at = done.restored.last.map_or_else(|| "the beginning".to_owned(), units::show);
         let events = grouped(done.restored.events);

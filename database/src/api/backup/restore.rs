@@ -7,7 +7,7 @@ use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rotabase_backup::{Backup, RecoveryTarget, RestoreSummary, RestoreTarget, select_catalog};
+use rotabase_backup::{Backup, RecoveryTarget, RestoreSummary, RestoreTarget};
 use rotabase_engine::db::sync_directory;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore, write_meta};
@@ -23,7 +23,7 @@ use super::error::{REPAIR_HINT, backup_error};
 use super::log_check::LogState;
 use super::new_log::{NewLog, append};
 use super::repeated_versions::{Repair, add_corrected, enforce_rules, renumber};
-use super::reshard::{OnProgress, ReshardProgress, check_shard_count, reshard};
+use super::reshard::{ReshardProgress, check_shard_count, reshard};
 use crate::node::env::{SystemClock, SystemRandom};
 use crate::node::files::failed;
 use crate::node::roles::{self, CATALOG_FILE, ObjectStore, Objects};
@@ -75,7 +75,7 @@ pub struct RestoredDatabase {
 
 /// Restores a backup into a new data directory.
 pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<RestoredDatabase> {
-    restore_with_revision(copy, options, None, copy.shards(), &|_| ()).await
+    restore_with_shards(copy, options, copy.shards(), |_| ()).await
 }
 
 /// Like [`restore`], but the new database has `shards` shards, from 1 to 1024. It keeps the whole history, and rejects
@@ -87,17 +87,6 @@ pub async fn restore_with_shards(
     options: &RestoreOptions,
     shards: u16,
     progress: impl Fn(ReshardProgress) + Sync,
-) -> Result<RestoredDatabase> {
-    restore_with_revision(copy, options, None, shards, &progress).await
-}
-
-/// Like [`restore_with_shards`], with the revision of the roles and views that the target's position token contains.
-pub async fn restore_with_revision(
-    copy: &Backup,
-    options: &RestoreOptions,
-    revision: Option<u64>,
-    shards: u16,
-    progress: OnProgress<'_>,
 ) -> Result<RestoredDatabase> {
     check_shard_count(shards)?;
     if copy.at().is_none() {
@@ -126,7 +115,7 @@ pub async fn restore_with_revision(
         progress(ReshardProgress::Restoring);
     }
     let (mut restored, mut losses, mut repair) = write_log(copy, options, &log).await?;
-    let mut objects = choose_catalog(copy, &options.wanted.until, revision, &mut restored)?;
+    let mut objects = choose_catalog(&mut restored)?;
     let has_origin = objects.as_ref().is_some_and(|it| !it.origins.is_empty());
     if has_origin && options.wanted.until != RecoveryTarget::End {
         add_corrected(copy, &mut repair).await?;
@@ -149,7 +138,7 @@ pub async fn restore_with_revision(
 
     let mut expected_events = None;
     if changes_shards {
-        expected_events = Some(reshard(copy, options, &log, shards, progress).await?);
+        expected_events = Some(reshard(copy, options, &log, shards, &progress).await?);
 
         // The first start searches the log for the transactions of pending changes, whose positions are now invalid.
         for pending in objects.iter_mut().flat_map(|it| &mut it.pending) {
@@ -181,14 +170,8 @@ pub async fn restore_with_revision(
 }
 
 /// Selects the roles and views of the restored database. Logs a warning if they may not be those of the target.
-fn choose_catalog(
-    backup: &Backup,
-    until: &RecoveryTarget,
-    revision: Option<u64>,
-    restored: &mut RestoreSummary,
-) -> Result<Option<Objects>> {
-    let selected = select_catalog(backup, until, restored.last, revision).map_err(backup_error)?;
-    let Some(selected) = selected else {
+fn choose_catalog(restored: &mut RestoreSummary) -> Result<Option<Objects>> {
+    let Some(selected) = restored.catalog.take() else {
         tracing::warn!(
             "the backup has no roles or views, so the database has only the default superuser, \
              without a password; set one before clients can reach the database"
@@ -198,12 +181,22 @@ fn choose_catalog(
 
     if !selected.is_exact {
         tracing::warn!(
-            "the roles, passwords and views are those of {}, and may have been different at the \
+            "the roles, passwords and views are based on those of {}, and may have been different at the \
              recovery target; check them before clients can reach the database",
             utc(selected.at)
         );
     }
-    roles::parse(restored.catalog.insert(selected.text).as_bytes()).map(Some)
+
+    let mut objects: Objects = roles::parse(selected.text.as_bytes())?;
+    if let Some(successor) = selected.successor {
+        for role in objects.restrict_to(&roles::parse(successor.as_bytes())?) {
+            tracing::warn!(
+                "role \"{role}\" was dropped, lost privileges or changed its login between the \
+                 backup runs around the recovery target, so the restore includes that change"
+            );
+        }
+    }
+    Ok(Some(objects))
 }
 
 /// Removes the remainder of an interrupted restore. The subdirectory goes last, because it marks the catalog as such.

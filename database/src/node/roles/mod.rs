@@ -30,6 +30,7 @@ mod grants;
 mod membership;
 mod pinned;
 mod privileges;
+mod restriction;
 mod role;
 mod subjects;
 

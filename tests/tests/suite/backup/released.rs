@@ -136,7 +136,11 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
         let scenario = path.parent().unwrap().strip_prefix(&scenarios).unwrap_or(Path::new(""));
         let set = format!("SET rotabase.scenario = '{}'", scenario.display());
         client.batch_execute(&set).await.unwrap();
-        let rows = read(&path).replace(",OpenLegCancelled,", ",OpenLegRemoved,");
+        let mut rows = read(&path).replace(",OpenLegCancelled,", ",OpenLegRemoved,");
+        if path.ends_with("backup-until.expected/questions/schema_and_database.csv") {
+            // PUBLIC lacks TEMPORARY in the next backup run, so a restore since 0.2 withholds it.
+            rows = rows.replace("viewer,f,t,", "viewer,f,f,");
+        }
         let query = std::fs::read_to_string(path.with_extension("sql")).unwrap_or_else(|_| {
             let columns = rows.lines().next().unwrap().replace(',', "\", \"");
             format!("SELECT \"{columns}\" FROM {}", path.file_stem().unwrap().display())

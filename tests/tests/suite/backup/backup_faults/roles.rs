@@ -28,7 +28,7 @@ fn a_barrier_token_selects_the_roles_of_its_time() {
     for (token, data, role, is_exact) in [
         (&second, "a", "ben\n", true),
         (&first, "b", "anna\n", true),
-        (&between_runs, "c", "ben\n", false),
+        (&between_runs, "c", "", false),
     ] {
         let printed = restore(token, data);
         assert!(printed.success && printed.err.contains("check them") != is_exact, "{printed:?}");
@@ -36,6 +36,29 @@ fn a_barrier_token_selects_the_roles_of_its_time() {
         assert_eq!(site.start(data, &[]).run(roles), role);
     }
     assert_fails(&restore(&too_late, "d"), "ends before");
+}
+
+#[test]
+fn a_restore_between_two_runs_has_the_earlier_views_and_only_the_access_of_both() {
+    let site = Site::new();
+    let (server, backup) = (site.create("plan", &[]), site.path("backup"));
+    server.run(
+        "CREATE ROLE anna; CREATE ROLE ben LOGIN; GRANT SELECT, INSERT ON airports TO anna;
+         CREATE VIEW one AS SELECT 1;",
+    );
+    back_up(&server, &backup).expect_success();
+    server.run("REVOKE INSERT ON airports FROM anna; DROP ROLE ben;");
+    let time = server.run("SELECT now();");
+    server.run("DROP VIEW one; GRANT DELETE ON airports TO anna;");
+    back_up(&server, &backup).expect_success();
+
+    let printed = restore(&backup, &site.path("new"), &["--until", time.trim()]);
+    assert!(printed.success && printed.err.contains("role \"anna\""), "{printed:?}");
+    let shown = site.start("new", &[]).run(
+        "TABLE one; SELECT rolname FROM pg_roles WHERE rolname IN ('anna', 'ben');
+         SELECT privilege_type FROM information_schema.table_privileges WHERE grantee = 'anna';",
+    );
+    assert_eq!(shown, "1\nanna\nSELECT\n");
 }
 
 #[test]
