@@ -17,7 +17,7 @@ const SCOPES: [[&str; 2]; 3] = [
     ["BEGIN", "COMMIT"],
     [
         "CALL create_scenario('away'); SET rotabase.scenario = away",
-        "RESET rotabase.scenario; CALL merge_scenario('away')",
+        "RESET rotabase.scenario; CALL merge_scenario('away'); CALL drop_scenario('away')",
     ],
 ];
 
