@@ -56,16 +56,17 @@ async fn store(client: &TestClient, number: usize, flight: usize) -> bool {
          VALUES ({id}, 'ZK', {flight}, '2026-11-02', 'FRA', 'MUC', '2026-11-02 08:00Z', '2026-11-02 09:00Z')"
     );
 
-    for _ in 0..ATTEMPTS_MAX {
+    let mut errors = Vec::new();
+    while errors.len() < ATTEMPTS_MAX {
         client.run(&format!("SET rotabase.idempotency_key = '{key}'")).await;
         let Err(error) = client.0.batch_execute(&insert).await else { return true };
         match sqlstate(&error) {
             "23505" => return false,
             // A write node accepts no chosen ids.
             "0A000" if key.is_empty() => return false,
-            "08007" | "57P03" => {}
+            "08007" | "57P03" => errors.push(error),
             _ => panic!("write {number}: {error:?}"),
         }
     }
-    panic!("write {number} has no definite result");
+    panic!("write {number} has no definite result: {errors:?}");
 }
