@@ -269,6 +269,9 @@ impl Inner {
         {
             return Err(format!("{exclusion}: use another node"));
         }
+        if let Some(refusal) = self.keyless_refusal(&request).await {
+            return refusal;
+        }
 
         match request {
             AdminRequest::Join { address, token, node_type } => {

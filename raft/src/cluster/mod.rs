@@ -29,6 +29,7 @@ pub(crate) mod early_election;
 mod exclusion;
 pub mod fitness;
 mod health_poll;
+mod keyless;
 pub(crate) mod leader_affinity;
 mod log_repair;
 mod logged_rows;
@@ -145,6 +146,7 @@ struct Inner {
     tasks: Mutex<Vec<JoinHandle<()>>>,
     /// Whether this node was removed from the cluster.
     removed: watch::Sender<bool>,
+    keyless_check: OnceLock<keyless::KeylessCheck>,
     reporter: OnceLock<report::Reporter>,
     stop: watch::Sender<bool>,
 }
@@ -193,6 +195,7 @@ impl Cluster {
             data: Mutex::default(),
             tasks: Mutex::default(),
             removed: watch::Sender::new(false),
+            keyless_check: OnceLock::new(),
             reporter: OnceLock::new(),
             stop: watch::Sender::new(false),
         });

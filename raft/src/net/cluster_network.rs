@@ -44,6 +44,11 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// Returns a watch that becomes `true` when a peer reports that this node was removed.
     fn removal_notice(&self) -> watch::Receiver<bool>;
 
+    /// Returns whether anyone who reaches this node's address may connect.
+    fn is_keyless(&self) -> bool {
+        false
+    }
+
     /// Returns the reason why this node has closed its peer links. Of several, it returns a final one.
     fn exclusion(&self) -> Option<Exclusion> {
         None
@@ -122,6 +127,10 @@ impl ClusterNetwork for Network {
 
     fn removal_notice(&self) -> watch::Receiver<bool> {
         self.shared.removal_notice.subscribe()
+    }
+
+    fn is_keyless(&self) -> bool {
+        self.shared.security.is_keyless()
     }
 
     fn exclusion(&self) -> Option<Exclusion> {

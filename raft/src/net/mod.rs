@@ -89,7 +89,8 @@ pub trait Security: Debug + Send + Sync + 'static {
     /// Secures an incoming connection.
     fn server(&self, socket: TcpStream) -> BoxFuture<'static, io::Result<Connection>>;
 
-    /// Returns whether the peers need neither a cluster key nor a certificate.
+    /// Returns whether this is a server that requires no credentials of its peers. Its cluster changes only with the
+    /// consent of [`crate::cluster::Cluster::set_keyless_check`].
     fn is_keyless(&self) -> bool {
         false
     }

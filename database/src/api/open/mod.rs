@@ -540,6 +540,7 @@ impl Database {
     async fn start_cluster_tasks(&self, membership: Cluster) -> Result<()> {
         // A founder admits other nodes from the second call on, and must have logged its catalog by then.
         crate::node::cluster::open_catalog(self, &membership).await?;
+        crate::node::cluster::guard_changes(self, &membership);
         schedule_node::reconcile(&membership, &self.shared.node);
         self.spawn_until_closed(crate::node::cluster::exchange_catalog);
         self.spawn_until_closed(time_zones::keep_sending);

@@ -2,16 +2,21 @@
 //!
 //! Any local user can connect to a loopback port, or listen on that of a stopped member. A peer can read and change all
 //! data, so both sides require the other to belong to their own operating system user, who owns the data directory too.
+//! A tunnel that this user runs passes that test for all its clients, so a node also refuses joins and changes of the
+//! cluster once the superuser has a password.
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use futures::future::{self, BoxFuture};
+use rotabase_raft::cluster::Cluster;
 use rotabase_raft::net::{Connection, Plain, Security, socket_owner};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 
 use super::security::{INCOMING, close_after_alert};
+use crate::node::Database;
 
 /// The first byte of a TLS handshake.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -75,4 +80,27 @@ fn check_owner(peer: SocketAddr, own: SocketAddr) -> io::Result<()> {
         "{cause}: without --cluster-key, all nodes and commands must run as the same user of one \
          host"
     )))
+}
+
+/// Makes a keyless node accept joins and changes of the cluster while the superuser has no password.
+pub(crate) fn guard_changes(database: &Database, cluster: &Cluster) {
+    // The cluster must not keep the database open.
+    let shared = Arc::downgrade(&database.shared);
+    cluster.set_keyless_check(Box::new(move || {
+        let database = shared.upgrade().map(|shared| Database { shared, owner: None });
+        Box::pin(async move { check(&database.ok_or("the node is shutting down")?).await })
+    }));
+}
+
+async fn check(database: &Database) -> Result<(), String> {
+    database.update_roles().await;
+    if !database.shared().objects.current().requires_passwords() {
+        return Ok(());
+    }
+
+    let reason = "a superuser has a password, so joins and changes of the cluster need a cluster \
+        key: restart all nodes with --cluster-key and the same file, such as cluster.key in the \
+        first node's data directory, and pass it here too";
+    tracing::warn!(reason, "refused a request on the peer port");
+    Err(reason.to_owned())
 }

@@ -29,6 +29,7 @@ pub(crate) use catalog::{
 pub(crate) use catalog_log::{logged_catalog, newest_catalog};
 pub use keyed::{KeyedPeers, missing_key};
 pub use keyless::KeylessPeers;
+pub(crate) use keyless::guard_changes;
 pub use log_repair::is_marked_for_repair;
 pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};
 pub use member::{CLUSTER_DIRECTORY, is_member};

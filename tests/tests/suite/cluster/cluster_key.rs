@@ -1,7 +1,7 @@
 //! Tests the key that the nodes of a cluster share.
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Command;
@@ -118,16 +118,34 @@ fn short_key_is_rejected() {
 }
 
 #[test]
-fn keyless_node_serves_only_its_own_operating_system_user() {
+fn keyless_node_refuses_joins_and_changes_once_the_superuser_has_a_password() {
     let (directory, address) = (tempfile::tempdir().unwrap(), loopback_address());
     let seed = Server::init_and_start(1, &["--peer", &address]);
-    seed.run("ALTER ROLE rotabase PASSWORD 'secret'");
-    cluster(directory.path(), &["voters", "1", "--peer", &address]).expect_success();
+    let other = loopback_address();
+    let second = Server::start_with(&["--peer", &other, "--join", &address]);
+    let run = |arguments: &[&str]| cluster(directory.path(), arguments);
+    run(&["voters", "1", "--peer", &other]).expect_success();
 
-    // Only root can run a process as another user.
-    if directory.path().metadata().unwrap().uid() != 0 {
-        return;
-    }
+    seed.run("ALTER ROLE rotabase PASSWORD 'secret'");
+    let joining = ["--peer", "127.0.0.1:0", "--join", &other];
+    let error = Server::try_start_on(&directory.path().join("third"), &joining).unwrap_err();
+    assert_names(&error, "need a cluster key");
+    second.wait_for_log("need a cluster key");
+    assert_names(&run(&["remove", "2", "--peer", &address]).err, "need a cluster key");
+    run(&["status", "--peer", &address]).expect_success();
+
+    let seed = seed.reached_at("127.0.0.1", " password=secret");
+    assert_eq!(seed.rows(MEMBERS), "2");
+    seed.run("ALTER ROLE rotabase PASSWORD NULL");
+    run(&["voters", "1", "--peer", &other]).expect_success();
+}
+
+#[test]
+#[ignore = "needs root"]
+fn keyless_node_serves_only_its_own_operating_system_user() {
+    let address = loopback_address();
+    let _node = Server::init_and_start(1, &["--peer", &address]);
+
     // The node responds to the first byte of a TLS handshake with its name.
     let port = address.replace(':', "/");
     let script = format!(r"exec 3<>/dev/tcp/{port}; printf '\x16' >&3; cat <&3");
