@@ -19,8 +19,8 @@ const LOCKS_MAX: usize = 100_000;
 /// The interval at which a waiting session checks for cancellation.
 const WAIT_SLICE: Duration = Duration::from_millis(20);
 
-/// The wait after which deadlock detection includes row locks. Listing their waits is too expensive for a short one.
-const ROW_WAITS_DELAY: Duration = Duration::from_secs(1);
+/// The interval at which a waiter's deadlock detection includes row locks. Listing their waits is expensive.
+const ROW_WAITS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// All advisory locks of a node.
 #[derive(Debug, Default)]
@@ -143,6 +143,7 @@ impl AdvisoryLocks {
         row_waits: impl Fn() -> Vec<(i32, i32)>,
     ) -> Result<()> {
         let began = Instant::now();
+        let mut listed = began;
         let mut state = self.state.lock();
         let result = loop {
             match state.take(pid, lock) {
@@ -152,7 +153,10 @@ impl AdvisoryLocks {
 
             // Register the wait first, because deadlock detection starts from it.
             state.waiting.insert(pid, (lock.key, lock.shared));
-            let rows = if began.elapsed() < ROW_WAITS_DELAY { Vec::new() } else { row_waits() };
+            let mut rows = Vec::new();
+            if listed.elapsed() >= ROW_WAITS_INTERVAL {
+                (rows, listed) = (row_waits(), Instant::now());
+            }
             if state.is_deadlocked(pid, &rows) {
                 break Err(error!(DEADLOCK_DETECTED, "deadlock detected")
                     .with_detail("The sessions wait for each other's locks."));
@@ -296,6 +300,19 @@ mod tests {
                 results.iter().filter(|it| it.as_ref().is_err_and(|it| it.state.0 == "40P01"));
             assert_eq!(deadlocked.count(), 1, "{results:?}");
         });
+    }
+
+    #[test]
+    fn a_waiter_lists_row_waits_once_per_interval() {
+        let (locks, calls) = (AdvisoryLocks::default(), AtomicUsize::new(0));
+        assert_eq!(locks.try_lock(1, lock(1, false, false)), Ok(true));
+        let row_waits = || {
+            calls.fetch_add(1, Ordering::Relaxed);
+            Vec::new()
+        };
+        let timeout = Some(ROW_WAITS_INTERVAL + 10 * WAIT_SLICE);
+        locks.lock(2, lock(1, false, false), &Cancel::default(), timeout, row_waits).unwrap_err();
+        assert_eq!(calls.into_inner(), 1);
     }
 
     #[test]
