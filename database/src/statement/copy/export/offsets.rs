@@ -25,9 +25,9 @@ impl<'s> FormerZones<'s> {
         Ok(Self { snapshot, zones: snapshot.time_zones()?, airports: BTreeMap::new() })
     }
 
-    /// Fails with 22000 if an offset contradicts the stored zone, but was the default at some time since the leg's creation.
+    /// Fails with 22000 if an offset contradicts the stored zone, but was the default at some time since it was last changed.
     pub(super) fn check(&mut self, leg: &Leg) -> Result<()> {
-        for LegEnd { airport, time, offset } in LegEnd::both(leg) {
+        for (end, LegEnd { airport, time, offset }) in LegEnd::both(leg).into_iter().enumerate() {
             if self.zones.offset(airport, time)?.is_none_or(|it| it == offset) {
                 continue;
             }
@@ -47,12 +47,29 @@ impl<'s> FormerZones<'s> {
                 }
                 _ => zone_offsets(airport, time, None).known.or(Some(0)),
             };
-            let first = rows.partition_point(|(at, _)| *at <= created) - 1;
-            if rows[first..].iter().any(|(_, row)| default(row) == Some(offset)) {
+            let was_default = |since: Timestamp| {
+                let first = rows.partition_point(|(at, _)| *at <= since) - 1;
+                rows[first..].iter().any(|(_, row)| default(row) == Some(offset))
+            };
+            // The first test spares most legs a read of the log.
+            if was_default(created) && self.before_last_change(leg, end)?.is_none_or(was_default) {
                 return Err(outdated(leg, airport));
             }
         }
         Ok(())
+    }
+
+    /// Returns the time just before the last commit that changed the airport or the offset of one end of a leg.
+    fn before_last_change(&self, leg: &Leg, end: usize) -> Result<Option<Timestamp>> {
+        let mut ends = Vec::new();
+        for (at, row) in committed_rows(self.snapshot, RowKey::Leg(leg.id), &EntryCache::default())?
+        {
+            if let Some(RowState::Leg(_, leg)) = row {
+                ends.push((at, LegEnd::both(&leg)[end]));
+            }
+        }
+        ends.dedup_by_key(|(_, it)| (it.airport, it.offset));
+        Ok(ends.last().map(|(at, _)| Timestamp(at.0.saturating_sub(1))))
     }
 }
 
