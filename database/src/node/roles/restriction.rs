@@ -3,23 +3,27 @@
 //! The backup does not record whether a change between them precedes the target. The earlier roles could revive a revoked
 //! grant, and the later ones could keep a mistaken grant. A role therefore gets only the privileges that it has in both.
 
-use super::{Attribute, BOOTSTRAP_ROLE, Objects, PUBLIC_ROLE, Role};
+use super::{Attribute, BOOTSTRAP_ROLE, Objects, PUBLIC_ROLE, Privilege, Role};
 
 impl Objects {
     /// Removes the roles and privileges that `later` lacks, and takes its passwords. Returns the changed roles' names.
     pub(crate) fn restrict_to(&mut self, later: &Self) -> Vec<String> {
         self.roles.entry(PUBLIC_ROLE.to_owned()).or_default();
-        let before = self.roles.clone();
+        let (before, kept) = (self.clone(), later.aligned_with(self));
 
         let pending = self.pending.iter_mut().flat_map(|it| &mut it.roles);
         let pending = pending.filter_map(|(name, role)| Some((name, role.as_mut()?)));
         for (name, role) in self.roles.iter_mut().chain(pending) {
-            role.restrict_to(name, later.roles.get(name).unwrap_or(&Role::default()));
+            role.restrict_to(name, kept.roles.get(name).unwrap_or(&Role::default()));
         }
-        // A dropped role remains, without privileges, if a view needs it as its owner.
-        for name in before.keys().filter(|name| !later.roles.contains_key(*name)) {
+        // A dropped role remains if a view needs it as its owner. It keeps only SELECT, and has no login or members.
+        for name in before.roles.keys().filter(|name| !kept.roles.contains_key(*name)) {
             if self.views.values().all(|view| view.owner != *name) {
                 self.remove_role(name);
+            } else if let Some(owner) = self.roles.get_mut(name) {
+                let relations = before.roles.values().flat_map(|it| it.grants.keys());
+                let read = relations.filter(|it| before.allows(name, Privilege::Select, it));
+                owner.grants = read.map(|it| (it.clone(), [Privilege::Select].into())).collect();
             }
         }
 
@@ -32,8 +36,30 @@ impl Objects {
                 role.verifier.clone_from(&later.verifier);
             }
         }
-        let changed = before.into_iter().filter(|(name, role)| self.roles.get(name) != Some(role));
+        let changed =
+            before.roles.into_iter().filter(|(name, role)| self.roles.get(name) != Some(role));
         changed.map(|(name, _)| name).collect()
+    }
+
+    /// Returns a copy with the role names of `earlier`, and with its grants on the views that have since disappeared.
+    fn aligned_with(&self, earlier: &Self) -> Self {
+        let mut aligned = self.clone();
+        aligned.roles.entry(PUBLIC_ROLE.to_owned()).or_default();
+        for (name, role) in earlier.roles.iter().filter(|(_, it)| it.identity.is_some()) {
+            let same = aligned.roles.iter().find(|(_, it)| it.identity == role.identity);
+            if let Some(new) = same.map(|(new, _)| new.clone()).filter(|new| new != name) {
+                // Another role may have taken the name. No real name contains NUL.
+                let _ = aligned.rename_role(name, &format!("{name}\0"));
+                let _ = aligned.rename_role(&new, name);
+            }
+        }
+
+        let is_gone = |it: &str| earlier.views.contains_key(it) && !self.views.contains_key(it);
+        for (name, kept) in &mut aligned.roles {
+            let grants = earlier.roles.get(name).into_iter().flat_map(|it| it.grants.clone());
+            kept.grants.extend(grants.filter(|(relation, _)| is_gone(relation)));
+        }
+        aligned
     }
 }
 

@@ -62,6 +62,37 @@ fn a_restore_between_two_runs_has_the_earlier_views_and_only_the_access_of_both(
 }
 
 #[test]
+fn a_restore_between_two_runs_undoes_a_dropped_view_a_renamed_role_and_a_dropped_owner() {
+    let site = Site::new();
+    let (server, backup) = (site.create("plan", &[]), site.path("backup"));
+    server.run(
+        "CREATE ROLE planners; CREATE ROLE anna IN ROLE planners; CREATE ROLE own LOGIN;
+         CREATE VIEW v AS SELECT 1; CREATE VIEW w AS SELECT count(*) FROM airports;
+         GRANT SELECT ON v, w TO planners; GRANT SELECT, INSERT ON airports TO own;
+         GRANT CREATE ON SCHEMA public TO own; ALTER VIEW w OWNER TO own;
+         CREATE ROLE ben IN ROLE own;",
+    );
+    back_up(&server, &backup).expect_success();
+    let time = server.run("SELECT now();");
+    server.run(
+        "DROP VIEW v; ALTER ROLE planners RENAME TO schedulers; CREATE ROLE planners;
+         ALTER VIEW w OWNER TO rotabase; REVOKE ALL ON airports FROM own;
+         REVOKE CREATE ON SCHEMA public FROM own; DROP ROLE own;",
+    );
+    back_up(&server, &backup).expect_success();
+
+    restore(&backup, &site.path("new"), &["--until", time.trim()]).expect_success();
+    let shown = site.start("new", &[]).run(
+        "SELECT rolname FROM pg_roles WHERE rolname IN ('planners', 'schedulers')
+             OR rolname = 'own' AND (rolcanlogin OR pg_has_role('ben', 'own', 'MEMBER'));
+         SELECT privilege_type FROM information_schema.table_privileges
+             WHERE grantee = 'own' AND table_name = 'airports';
+         SET ROLE anna; TABLE v; TABLE w;",
+    );
+    assert_eq!(shown, "planners\nSELECT\n1\n0\n");
+}
+
+#[test]
 fn an_older_catalog_that_the_operator_installs_gets_a_new_revision() {
     let site = Site::new();
     let (server, file) = (site.create("plan", &[]), site.path("plan/catalog.json"));
