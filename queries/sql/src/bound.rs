@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use rotabase_executor::plan::references::{columns, has_subquery};
 use rotabase_executor::plan::{Expr, OutputColumn, Plan};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::subscription::Selection;
@@ -92,9 +93,16 @@ pub struct Returning {
 impl Returning {
     /// Returns whether an expression refers to a column of the written row.
     pub fn reads_column(&self, column: usize) -> bool {
-        self.expressions
-            .iter()
-            .any(|it| rotabase_executor::plan::references::columns(it).contains(&column))
+        self.expressions.iter().any(|it| columns(it).contains(&column))
+    }
+
+    /// Returns whether an expression refers to a column that is assigned from a subquery, or from an input column at or
+    /// after position `width`.
+    pub fn shows_copied(&self, assignments: &[(usize, Expr)], width: usize) -> bool {
+        assignments.iter().any(|(column, value)| {
+            (has_subquery(value) || columns(value).last().is_some_and(|it| *it >= width))
+                && self.reads_column(*column)
+        })
     }
 }
 
@@ -176,6 +184,8 @@ pub struct Update {
     pub columns: Vec<usize>,
     /// The assigned columns that are set to `DEFAULT`.
     pub defaulted: Vec<usize>,
+    /// Whether `RETURNING` shows a column that is assigned from a subquery or from `FROM`.
+    pub returns_copied: bool,
     /// The rows to update. Each has the table's current columns, then the columns of `FROM`, then one new value for
     /// each of `columns`, coerced to that column's type. Only a temporary row can repeat.
     pub source: Plan,

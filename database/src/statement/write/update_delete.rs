@@ -69,11 +69,12 @@ impl<'a> UpdateOrDelete<'a> {
             && returned.all(|it| matches!(it, Expr::Column(..)))
     }
 
-    /// Returns whether RETURNING shows columns of joined tables.
-    fn returns_joined_rows(&self) -> bool {
+    /// Returns whether RETURNING shows columns of joined tables, or values that were assigned from other rows.
+    fn returns_other_rows(&self) -> bool {
         let width = self.target.columns().len();
         let returned = self.returning.into_iter().flat_map(|it| &it.expressions);
-        returned.flat_map(columns).any(|it| it >= width)
+        self.update.is_some_and(|it| it.returns_copied)
+            || returned.flat_map(columns).any(|it| it >= width)
     }
 
     /// Builds the commands for one row of the statement's plan.
@@ -142,7 +143,7 @@ impl WriteRun<'_> {
                 }
                 _ => exec_context(self.context, self.statement, parameters)?,
             };
-            if self.mode.is_locking() && work.returns_joined_rows() {
+            if self.mode.is_locking() && work.returns_other_rows() {
                 exec.reads = returned_reads(self.context);
             }
             let past = PastReads::of_write(&bound.bound, planned);

@@ -19,7 +19,7 @@ use super::run::WriteRun;
 use crate::context::api::Execution;
 use crate::node::bound::BoundStatement;
 use crate::node::leg_ids::LegIdSource;
-use crate::statement::read::{advance_after_refusal, read_snapshot};
+use crate::statement::read::{advance_after_refusal, read_snapshot, returned_reads};
 use crate::transaction::locked_writes::{note_new_keys, note_skipped_keys, note_written};
 
 impl WriteRun<'_> {
@@ -42,6 +42,12 @@ impl WriteRun<'_> {
         refuse_repeated_keys(target, &rows)?;
 
         let mut exec = exec.clone();
+        if let ConflictAction::Update { assignments, .. } = action
+            && self.mode.is_locking()
+            && insert.returning.iter().any(|it| it.shows_copied(assignments, usize::MAX))
+        {
+            exec.reads = returned_reads(self.context);
+        }
         let mut upserted = self.upserted_rows(target, action, &rows, &exec);
         if upserted.is_err() && advance_after_refusal(self.context, self.statement).await? {
             exec.snapshot = read_snapshot(self.context)?;

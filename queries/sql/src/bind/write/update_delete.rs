@@ -69,20 +69,23 @@ impl Binder<'_> {
             Ok((assigned, defaulted, binder.bind_clause(Clause::Where, selection.as_ref())?))
         })?;
         let overwrite = Overwrite::of(&schema, Some(&assigned), predicate.as_ref());
-        let (columns, values): (_, Vec<Expr>) = assigned.into_iter().unzip();
-        let reads_derived = reads_derived_columns(&schema, values.iter().chain(&predicate));
+        let values = assigned.iter().map(|(_, value)| value);
+        let reads_derived = reads_derived_columns(&schema, values.chain(&predicate));
         let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
         let plan = deduplicate_targets(plan, &schema, joined);
-        let plan = with_values(plan, values);
         let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
         let returned = returning.iter().flat_map(|it| &it.expressions);
+        let width = schema.columns.len();
+        let returns_copied = returning.iter().any(|it| it.shows_copied(&assigned, width));
+        let (columns, values) = assigned.into_iter().unzip();
         Ok(Update {
+            returns_copied,
             overwrite,
             reads_derived: reads_derived || reads_derived_columns(&schema, returned),
             table,
             columns,
             defaulted,
-            source: plan,
+            source: with_values(plan, values),
             expected_version,
             returning,
             parameters: Vec::new(),
