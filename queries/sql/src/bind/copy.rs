@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rotabase_executor::plan::Expr;
 use rotabase_executor::plan::references::has_subquery;
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::Target;
@@ -30,8 +31,7 @@ use crate::statement::{CopyNode, CopySubject, ForceColumns, Node};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PseudoTable {
     Schedule,
-    Ssim,
-    Messages,
+    File(ScheduleFormat),
     LegRotations,
 }
 
@@ -39,8 +39,8 @@ impl PseudoTable {
     pub(super) fn named(name: &str) -> Option<Self> {
         match name {
             "schedule" => Some(Self::Schedule),
-            "ssim" => Some(Self::Ssim),
-            "schedule_messages" => Some(Self::Messages),
+            "ssim" => Some(Self::File(ScheduleFormat::Ssim)),
+            "schedule_messages" => Some(Self::File(ScheduleFormat::Messages)),
             "leg_rotations" => Some(Self::LegRotations),
             _ => None,
         }
@@ -128,17 +128,8 @@ impl Binder<'_> {
         }
         let all: &[&str] = match special {
             PseudoTable::Schedule => return self.bind_any_file_copy(node, name, columns, options),
-            PseudoTable::Ssim => {
-                return self.bind_schedule_copy(ScheduleFormat::Ssim, node, name, columns, options);
-            }
-            PseudoTable::Messages => {
-                return self.bind_schedule_copy(
-                    ScheduleFormat::Messages,
-                    node,
-                    name,
-                    columns,
-                    options,
-                );
+            PseudoTable::File(format) => {
+                return self.bind_schedule_copy(format, node, name, columns, options);
             }
             PseudoTable::LegRotations => &LEG_ROTATIONS_COLUMNS,
         };
@@ -206,13 +197,6 @@ impl Binder<'_> {
 
     /// Rejects options that the target table does not support.
     fn check_options(&self, name: &ast::ObjectName, options: &CopyOptions) -> Result<()> {
-        if options.ssim != SsimLoad::default() {
-            let message =
-                format!("COPY {name} does not accept HORIZON, REPLACE, OVERWRITE or STRICT");
-            return Err(SqlError::unsupported(message)
-                .with_hint("These options apply only to COPY ssim.")
-                .at(self.text.at_name(name)));
-        }
         let table = name.0.last().and_then(|part| part.as_ident()).map(|it| it.value.as_str());
         // `airplane_rotations` does not accept `ON_CONFLICT`, because an existing row is not a conflict in that table.
         let offered = table.and_then(Target::of_table);
@@ -228,19 +212,30 @@ impl Binder<'_> {
             .at(self.text.at_name(name)))
     }
 
+    /// Binds a `WHERE` condition over the columns of `table`. In errors, `form` follows the word COPY.
+    pub(super) fn bind_copy_condition(
+        &mut self,
+        table: &Arc<dyn Relation>,
+        predicate: &ast::Expr,
+        form: &str,
+    ) -> Result<(Expr, Level)> {
+        let level = Level::new(Namespace::of(NamedRelation::of_relation(table)), Clause::CopyWhere);
+        let (bound, level) =
+            self.with_level(level, |binder| binder.bind_boolean(predicate, "WHERE"))?;
+        if has_subquery(&bound) {
+            let message = format!("cannot use subquery in COPY {form} WHERE condition");
+            return Err(SqlError::unsupported(message).at(self.text.at_expr(predicate)));
+        }
+        Ok((bound, level))
+    }
+
     fn bind_copy_filter(
         &mut self,
         table: &Arc<dyn Relation>,
         predicate: &ast::Expr,
     ) -> Result<CopyFilter> {
         let schema = Arc::clone(table.schema());
-        let level = Level::new(Namespace::of(NamedRelation::of_relation(table)), Clause::CopyWhere);
-        let (bound, level) =
-            self.with_level(level, |binder| binder.bind_boolean(predicate, "WHERE"))?;
-        if has_subquery(&bound) {
-            let message = "cannot use subquery in COPY FROM WHERE condition";
-            return Err(SqlError::unsupported(message).at(self.text.at_expr(predicate)));
-        }
+        let (bound, level) = self.bind_copy_condition(table, predicate, "FROM")?;
         let maintained =
             level.uses.iter().find(|(place, _)| check_insertable(&schema, *place).is_err());
         if let Some((place, at)) = maintained {

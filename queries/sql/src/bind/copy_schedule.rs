@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_executor::plan::references::{columns, has_subquery};
+use rotabase_executor::plan::references::columns;
 use rotabase_executor::plan::{Expr, Plan, SortKey, walk};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::tables::{Target, legs};
@@ -14,7 +14,6 @@ use super::query::from::scan;
 use super::query::row_locking::select_columns;
 use super::query::select::filtered;
 use super::query::sorted;
-use super::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::bound::{Bound, CopyFrom, CopySource, CopyTarget, CopyTo};
 use crate::copy_options::{CopyFormat, CopyOptions, MessageCopy};
 use crate::statement::{CopyNode, ForceColumns};
@@ -138,8 +137,8 @@ impl Binder<'_> {
             return Ok(Bound::CopyFrom(CopyFrom { target, named: false, filter: None, options }));
         }
         let legs = self.table(Target::Legs)?;
-        let filter =
-            node.predicate.as_ref().map(|it| self.bind_leg_filter(&legs, name, it)).transpose()?;
+        let bind = |it| self.bind_copy_condition(&legs, it, &format!("{name} TO"));
+        let filter = node.predicate.as_ref().map(bind).transpose()?.map(|(bound, _)| bound);
         let source = match format {
             ScheduleFormat::Ssim => {
                 CopySource::Ssim(filter.map(|it| (in_flight_order(&legs, it.clone()), it)))
@@ -155,23 +154,6 @@ impl Binder<'_> {
             ScheduleFormat::Messages => CopySource::Messages(filter),
         };
         Ok(Bound::CopyTo(CopyTo { source, options }))
-    }
-
-    /// Binds the `WHERE` condition that selects the legs to export.
-    fn bind_leg_filter(
-        &mut self,
-        legs: &Arc<dyn Relation>,
-        name: &ast::ObjectName,
-        predicate: &ast::Expr,
-    ) -> Result<Expr> {
-        let level = Level::new(Namespace::of(NamedRelation::of_relation(legs)), Clause::CopyWhere);
-        let (bound, _) =
-            self.with_level(level, |binder| binder.bind_boolean(predicate, "WHERE"))?;
-        if has_subquery(&bound) {
-            let message = format!("cannot use subquery in COPY {name} TO WHERE condition");
-            return Err(SqlError::unsupported(message).at(self.text.at_expr(predicate)));
-        }
-        Ok(bound)
     }
 }
 

@@ -12,6 +12,7 @@ use rotabase_values::functions::Callee;
 
 use super::binder::Binder;
 use super::copy::PseudoTable;
+use super::copy_schedule::ScheduleFormat::{Messages, Ssim};
 use super::fuzzy;
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC};
 use crate::pgbench::pgbench_hint;
@@ -173,8 +174,8 @@ fn copy_target_hint(name: &str) -> Option<String> {
         PseudoTable::Schedule => {
             ("recognises its file: SSIM, messages, a CSV file or a workbook", "")
         }
-        PseudoTable::Ssim => ("imports and exports SSIM files", ""),
-        PseudoTable::Messages => ("imports and exports SSM and ASM messages", ""),
+        PseudoTable::File(Ssim) => ("imports and exports SSIM files", ""),
+        PseudoTable::File(Messages) => ("imports and exports SSM and ASM messages", ""),
         PseudoTable::LegRotations => {
             ("assigns legs to rotations", " and its column \"rotation_id\"")
         }

@@ -46,14 +46,14 @@ const FORCE_NOT_NULL: usize = 1;
 const FORCE_NULL: usize = 2;
 
 /// Parses `COPY table [(columns)] FROM STDIN` or `COPY table|(query)|(SUBSCRIBE ..) TO STDOUT`.
-pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
+pub(crate) fn copy(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     cursor.expect("copy")?;
     let mut raw = RawOptions::default();
     if cursor.is_word("binary") && !matches!(cursor.word_nth(1), Some("from" | "to")) {
         cursor.advance();
         raw.format = Some(CopyFormat::Binary);
     }
-    let subject = subject(cursor)?;
+    let subject = subject(cursor, source)?;
     raw.is_schedule = matches!(&subject, CopySubject::Table { name, .. } if name.0.len() == 1 && name.0[0].as_ident().is_some_and(|it| it.value == "schedule"));
     let from = cursor.take_one_of(&["from", "to"]).ok_or_else(|| cursor.error())? == "from";
     if from && matches!(subject, CopySubject::Node(_)) {
@@ -95,7 +95,7 @@ pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
 }
 
 /// Parses the table and column list, or the parenthesised statement, of a `COPY`.
-fn subject(cursor: &mut TokenCursor<'_>) -> Result<CopySubject> {
+fn subject(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<CopySubject> {
     if !cursor.take_token(&Token::LParen) {
         let name = cursor.object_name()?;
         return Ok(CopySubject::Table { name, columns: cursor.column_list()? });
@@ -112,13 +112,7 @@ fn subject(cursor: &mut TokenCursor<'_>) -> Result<CopySubject> {
     if !inner_cursor.starts_query_or_write() {
         return Err(cursor.over(tokens).error());
     }
-    let source = Source {
-        memory: None,
-        text: cursor.positions().text().into(),
-        range: 0..0,
-        positions: std::sync::Arc::clone(cursor.positions()),
-    };
-    Ok(CopySubject::Node(Box::new(parse_statement(inner_cursor, &source)?)))
+    Ok(CopySubject::Node(Box::new(parse_statement(inner_cursor, source)?)))
 }
 
 /// Parses the end of a statement, which may be a `WHERE` clause.

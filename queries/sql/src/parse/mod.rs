@@ -14,7 +14,7 @@ pub(crate) mod dialect;
 mod dialect_hints;
 mod explain;
 mod grammar;
-mod keyword;
+pub(crate) mod keyword;
 pub(crate) mod lex;
 pub(crate) mod limits;
 mod lock;
@@ -130,7 +130,7 @@ pub(crate) fn parse_statement(mut cursor: TokenCursor<'_>, source: &Source) -> R
         "select" | "values" | "with" | "table" | "insert" | "update" | "delete" => {
             parse_tree(&cursor).map(temporary_table::select_into)
         }
-        "copy" => copy::copy(&mut cursor),
+        "copy" => copy::copy(&mut cursor, source),
         "subscribe" => copy::subscribe(&mut cursor).map(|node| Node::Subscribe(Box::new(node))),
         "explain" => explain::explain(&mut cursor, source),
         "begin" | "start" | "commit" | "end" | "rollback" | "abort" | "savepoint" | "release" => {
