@@ -12,6 +12,7 @@ use rotabase_executor::plan::walk::descend;
 use rotabase_executor::plan::{AggregateCall, Expr, SetCall, WindowCall};
 use rotabase_executor::relation::Relation;
 use rotabase_values::PgType;
+use rotabase_values::error::{Result, bail};
 use rotabase_values::functions::row_fields::RowFields;
 
 use crate::catalog::real_schema;
@@ -103,8 +104,7 @@ pub(crate) enum Clause {
     UpdateSet,
     Filter,
     AggregateArguments,
-    WindowPartition,
-    WindowOrder,
+    WindowKeys,
     WindowFrame,
     Subscribe,
     CopyWhere,
@@ -134,7 +134,7 @@ impl Clause {
             Self::UpdateSet => "UPDATE",
             Self::Filter => "FILTER",
             Self::AggregateArguments => "aggregate arguments",
-            Self::WindowPartition | Self::WindowOrder => "window definitions",
+            Self::WindowKeys => "window definitions",
             Self::WindowFrame => "window ROWS",
             Self::SystemTime => "FOR SYSTEM_TIME AS OF",
             Self::CopyWhere => "COPY FROM WHERE conditions",
@@ -144,17 +144,17 @@ impl Clause {
         }
     }
 
-    /// Whether the clause may contain aggregates of its own query level.
-    pub(crate) fn allows_aggregates(self) -> bool {
-        matches!(
-            self,
-            Self::Select
-                | Self::DistinctOn
-                | Self::OrderBy
-                | Self::Having
-                | Self::WindowPartition
-                | Self::WindowOrder
-        )
+    /// Fails unless the clause may contain aggregates of its own query level. `calls` names them in the error.
+    pub(crate) fn check_aggregates(self, calls: &str) -> Result<()> {
+        match self {
+            Self::Select | Self::DistinctOn | Self::OrderBy | Self::Having | Self::WindowKeys => {
+                Ok(())
+            }
+            Self::AggregateArguments => {
+                bail!(GROUPING_ERROR, "aggregate function calls cannot be nested")
+            }
+            _ => bail!(GROUPING_ERROR, "{calls} are not allowed in {}", self.name()),
+        }
     }
 
     /// Whether the clause may contain window functions.

@@ -215,14 +215,7 @@ impl Binder<'_> {
         }
         let place = self.scopes.height() - 1 - depth;
         let clause = self.scopes.clause(place);
-        if !clause.allows_aggregates() {
-            let message = if clause == Clause::AggregateArguments {
-                "aggregate function calls cannot be nested".to_owned()
-            } else {
-                format!("aggregate functions are not allowed in {}", clause.name())
-            };
-            return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position));
-        }
+        clause.check_aggregates("aggregate functions").map_err(|error| error.at(position))?;
         let aggregates = &mut self.scopes.touch(place).aggregates;
         aggregates.push(call);
         let column = AGGREGATES + aggregates.len() - 1;

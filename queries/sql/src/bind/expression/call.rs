@@ -209,14 +209,7 @@ impl Binder<'_> {
 
     fn bind_grouping(&mut self, arguments: &[&Ast], position: Option<usize>) -> Result<Expr> {
         let clause = self.scopes.level().clause;
-        if clause == Clause::AggregateArguments {
-            let message = "aggregate function calls cannot be nested";
-            return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position));
-        }
-        if !clause.allows_aggregates() {
-            let message = format!("grouping operations are not allowed in {}", clause.name());
-            return Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position));
-        }
+        clause.check_aggregates("grouping operations").map_err(|error| error.at(position))?;
         if arguments.len() > 31 {
             return Err(error!(TOO_MANY_ARGUMENTS, "GROUPING must have fewer than 32 arguments")
                 .at(position));
@@ -247,8 +240,8 @@ impl Binder<'_> {
         function: &ast::Function,
     ) -> Result<Expr> {
         // The kind of function determines the clause in which the arguments are bound, so look it up by name first.
-        if function.over.is_some() {
-            return self.bind_window_call(name, list, function);
+        if let Some(over) = &function.over {
+            return self.bind_window_call(name, list, function, over);
         }
         let functions = self.catalog.functions();
         let ranked = !function.within_group.is_empty() || !is_window(functions, name);

@@ -110,16 +110,6 @@ impl Binder<'_> {
         })
     }
 
-    /// Coerces an expression to `bool`. `construct` names the context in the error.
-    pub(crate) fn as_boolean(
-        &mut self,
-        expr: Expr,
-        construct: &str,
-        origin: &ast::Expr,
-    ) -> Result<Expr> {
-        self.coerce_argument(expr, PgType::Bool, construct, origin)
-    }
-
     /// Coerces the argument of a construct to its required type, such as `bigint` for `LIMIT`.
     pub(crate) fn coerce_argument(
         &mut self,
@@ -144,10 +134,7 @@ impl Binder<'_> {
         origins: &[&ast::Expr],
     ) -> Result<(Vec<Expr>, PgType)> {
         let types: Vec<PgType> = branches.iter().map(Expr::ty).collect();
-        let ty = common_type(&types, construct).map_err(|error| {
-            let culprit = self.mismatch_position(&types, origins);
-            error.at(culprit)
-        })?;
+        let ty = self.branch_type(&types, construct, origins)?;
         let mut unified = Vec::with_capacity(branches.len());
         for (place, branch) in branches.into_iter().enumerate() {
             unified.push(self.coerce(branch, ty, origins.get(place).copied())?);
@@ -155,20 +142,24 @@ impl Binder<'_> {
         Ok((unified, ty))
     }
 
-    /// Returns the text position of the first branch whose type conflicts with the earlier ones.
-    pub(crate) fn mismatch_position(
+    /// Returns the common type of a construct's branches. An error points to the first branch whose type conflicts with
+    /// the earlier ones.
+    pub(crate) fn branch_type(
         &self,
         types: &[PgType],
+        construct: &str,
         origins: &[&ast::Expr],
-    ) -> Option<usize> {
-        let mut distinct = Vec::new();
-        let unfit = types.iter().position(|ty| {
-            !distinct.contains(ty) && {
-                distinct.push(*ty);
-                common_type(&distinct, "").is_err()
-            }
-        })?;
-        self.text.at_expr(origins.get(unfit)?)
+    ) -> Result<PgType> {
+        common_type(types, construct).map_err(|error| {
+            let mut distinct = Vec::new();
+            let unfit = types.iter().position(|ty| {
+                !distinct.contains(ty) && {
+                    distinct.push(*ty);
+                    common_type(&distinct, "").is_err()
+                }
+            });
+            error.at(unfit.and_then(|at| self.text.at_expr(origins.get(at)?)))
+        })
     }
 
     /// Clones an operand for another use and counts the clone against the budget. A parameter gets any type that was

@@ -17,9 +17,8 @@ pub(crate) mod window;
 
 use operands::SharedOperands;
 use operator::{is_comparison, operator_name};
-use rotabase_executor::plan::{Expr, SubqueryKind};
+use rotabase_executor::plan::Expr;
 use rotabase_values::error::{Result, SqlError, SqlState, bail, error, syntax};
-use rotabase_values::functions::common_type;
 use rotabase_values::{Datum, PgType};
 use sqlparser::ast::{
     self, AccessExpr, BinaryOperator, CastKind, Expr as Ast, Subscript, UnaryOperator,
@@ -64,8 +63,7 @@ impl Binder<'_> {
                 self.bind_case(operand.as_deref(), conditions, else_result.as_deref())
             }
             Ast::Exists { subquery, negated } => {
-                let exists = self.bind_subquery(subquery, SubqueryKind::Exists, PgType::Bool)?;
-                Ok(negate_if(exists, *negated))
+                Ok(negate_if(self.bind_exists(subquery)?, *negated))
             }
             Ast::Subquery(query) => self.bind_scalar_subquery(query, expr),
             Ast::Tuple(fields) => Ok(Expr::Row(self.bind_row(fields)?)),
@@ -86,7 +84,7 @@ impl Binder<'_> {
     /// Binds an expression and coerces it to `bool`. `construct` names the context in errors.
     pub(crate) fn bind_boolean(&mut self, expr: &Ast, construct: &str) -> Result<Expr> {
         let bound = self.bind_expr(expr)?;
-        self.as_boolean(bound, construct, expr)
+        self.coerce_argument(bound, PgType::Bool, construct, expr)
     }
 
     /// Binds the condition of an optional `WHERE`, `HAVING` or `FILTER` clause.
@@ -212,7 +210,7 @@ impl Binder<'_> {
                     let value = self.bind_expr(&when.condition)?;
                     let operands = (self.reuse_operand(subject), value);
                     let test = self.compare_values("=", operands, [*origin, &when.condition])?;
-                    self.as_boolean(test, "CASE/WHEN", &when.condition)?
+                    self.coerce_argument(test, PgType::Bool, "CASE/WHEN", &when.condition)?
                 }
                 None => self.bind_boolean(&when.condition, "CASE/WHEN")?,
             });
@@ -228,8 +226,7 @@ impl Binder<'_> {
         let types: Vec<PgType> =
             std::iter::once(last.ty()).chain(results.iter().map(Expr::ty)).collect();
         let all_origins = [&[otherwise.unwrap_or_else(|| origins[0])], &origins[..]].concat();
-        let ty = common_type(&types, "CASE")
-            .map_err(|error| error.at(self.mismatch_position(&types, &all_origins)))?;
+        let ty = self.branch_type(&types, "CASE", &all_origins)?;
         let mut branches = Vec::with_capacity(tests.len());
         for ((test, result), origin) in tests.into_iter().zip(results).zip(origins) {
             branches.push((test, self.coerce(result, ty, Some(origin))?));
@@ -457,8 +454,7 @@ impl Binder<'_> {
             }
             None => {
                 let types: Vec<PgType> = elements.iter().map(Expr::ty).collect();
-                common_type(&types, "ARRAY")
-                    .map_err(|error| error.at(self.mismatch_position(&types, &origins)))?
+                self.branch_type(&types, "ARRAY", &origins)?
             }
         };
         let mut converted = Vec::with_capacity(elements.len());

@@ -18,15 +18,11 @@ impl Binder<'_> {
         self.track_correlation(|binder| binder.bind_query(query))
     }
 
-    /// Binds a subquery whose result type is known in advance, such as `EXISTS`.
-    pub(crate) fn bind_subquery(
-        &mut self,
-        query: &ast::Query,
-        kind: SubqueryKind,
-        ty: PgType,
-    ) -> Result<Expr> {
+    /// Binds `EXISTS (SELECT ..)`.
+    pub(crate) fn bind_exists(&mut self, query: &ast::Query) -> Result<Expr> {
         let (plan, correlated) = self.bind_subplan(query)?;
-        Ok(Expr::Subquery(Box::new(Subquery { plan, kind, correlated, ty })))
+        let kind = SubqueryKind::Exists;
+        Ok(Expr::Subquery(Box::new(Subquery { plan, kind, correlated, ty: PgType::Bool })))
     }
 
     /// Binds `(a, b) op (SELECT ..)`. The subquery's row becomes one record, whose fields are null if there is no row.

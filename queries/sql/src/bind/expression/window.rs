@@ -40,11 +40,9 @@ impl Binder<'_> {
         name: &CallName<'_>,
         list: &ast::FunctionArgumentList,
         function: &ast::Function,
+        over: &WindowType,
     ) -> Result<Expr> {
         self.check_windows_allowed(name.position)?;
-        let Some(over) = &function.over else {
-            return Err(SqlError::internal("a window call without a window"));
-        };
         check_form(name, list, function)?;
         let windows_before = self.scopes.level().windows.len();
         let arguments = self.bind_argument_list(&list.args, name)?;
@@ -90,7 +88,7 @@ impl Binder<'_> {
                 Err(SqlError::new(SqlState::GROUPING_ERROR, message).at(position))
             }
             clause if clause.allows_windows() => Ok(()),
-            Clause::WindowPartition | Clause::WindowOrder | Clause::WindowFrame => {
+            Clause::WindowKeys | Clause::WindowFrame => {
                 Err(windowing("window functions are not allowed in window definitions")
                     .at(position))
             }
@@ -116,7 +114,7 @@ impl Binder<'_> {
             Some(name) => Some((self.named_window(&name)?, name)),
             None => None,
         };
-        let partition = self.in_clause(Clause::WindowPartition, |binder| {
+        let partition = self.in_clause(Clause::WindowKeys, |binder| {
             let bind = |it| {
                 let bound = binder.bind_expr(it)?;
                 check_comparable(bound.ty(), "equality")
@@ -125,7 +123,7 @@ impl Binder<'_> {
             };
             spec.partition_by.iter().map(bind).collect::<Result<Vec<_>>>()
         })?;
-        let order = self.in_clause(Clause::WindowOrder, |binder| {
+        let order = self.in_clause(Clause::WindowKeys, |binder| {
             spec.order_by.iter().map(|key| binder.bind_sort_key(key)).collect::<Result<Vec<_>>>()
         })?;
         let (partition, order) = match base {
