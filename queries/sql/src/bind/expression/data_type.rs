@@ -18,48 +18,13 @@ const HEADER: i32 = 4;
 impl Binder<'_> {
     /// Resolves a type name to the type and its modifier.
     pub(crate) fn data_type(&self, data_type: &DataType) -> Result<(PgType, i32)> {
-        use DataType as D;
-        let plain = |ty: PgType| Ok((ty, NONE));
         if has_foreign_modifier(data_type) {
             self.reject_foreign_syntax(&format!("the modifier of type {data_type}"))?;
         }
         match data_type {
-            D::Array(element) => self.array_type(element),
-            D::Character(length) | D::Char(length) => {
-                Ok((PgType::Bpchar, length_modifier(length.as_ref(), "char")?.max(HEADER + 1)))
-            }
-            D::CharacterVarying(length) | D::CharVarying(length) | D::Varchar(length) => {
-                Ok((PgType::Varchar, length_modifier(length.as_ref(), "varchar")?))
-            }
-            D::Numeric(info) | D::Decimal(info) | D::Dec(info) => {
-                Ok((PgType::Numeric, numeric_modifier(*info)?))
-            }
-            D::Float(ExactNumberInfo::Precision(bits)) => float_type(*bits),
-            D::Float(_) | D::Float8 | D::DoublePrecision | D::Double(_) => plain(PgType::Float8),
-            D::Float4 | D::Real => plain(PgType::Float4),
-            D::SmallInt(None) | D::Int2(None) => plain(PgType::Int2),
-            D::Int(None) | D::Integer(None) | D::Int4(None) => plain(PgType::Int4),
-            D::BigInt(None) | D::Int8(None) => plain(PgType::Int8),
-            D::Bool | D::Boolean => plain(PgType::Bool),
-            D::Text => plain(PgType::Text),
-            D::Uuid => plain(PgType::Uuid),
-            D::Bytea => plain(PgType::Bytea),
-            D::JSON => plain(PgType::Json),
-            D::JSONB => plain(PgType::Jsonb),
-            D::Date => plain(PgType::Date),
-            D::Regclass => plain(PgType::Regclass),
-            D::Time(precision, zone) => {
-                let ty = if has_zone(*zone) { PgType::TimeTz } else { PgType::Time };
-                Ok((ty, time_modifier(*precision)))
-            }
-            D::Timestamp(precision, zone) => {
-                let ty = if has_zone(*zone) { PgType::TimestampTz } else { PgType::Timestamp };
-                Ok((ty, time_modifier(*precision)))
-            }
-            D::Interval { fields: None, precision: None } => plain(PgType::Interval),
-            D::Interval { fields, precision } => interval_type(fields.as_ref(), *precision),
-            D::Custom(name, modifiers) => self.custom_type(name, modifiers),
-            other => Err(no_such_type(&other.to_string().to_ascii_lowercase())),
+            DataType::Array(element) => self.array_type(element),
+            DataType::Custom(name, modifiers) => self.custom_type(name, modifiers),
+            other => keyword_type(other),
         }
     }
 
@@ -138,6 +103,48 @@ impl Binder<'_> {
                 Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(at))
             }
         }
+    }
+}
+
+/// Resolves a type that has keywords of its own in the grammar, such as `double precision`.
+pub(crate) fn keyword_type(data_type: &DataType) -> Result<(PgType, i32)> {
+    use DataType as D;
+    let plain = |ty: PgType| Ok((ty, NONE));
+    match data_type {
+        D::Character(length) | D::Char(length) => {
+            Ok((PgType::Bpchar, length_modifier(length.as_ref(), "char")?.max(HEADER + 1)))
+        }
+        D::CharacterVarying(length) | D::CharVarying(length) | D::Varchar(length) => {
+            Ok((PgType::Varchar, length_modifier(length.as_ref(), "varchar")?))
+        }
+        D::Numeric(info) | D::Decimal(info) | D::Dec(info) => {
+            Ok((PgType::Numeric, numeric_modifier(*info)?))
+        }
+        D::Float(ExactNumberInfo::Precision(bits)) => float_type(*bits),
+        D::Float(_) | D::Float8 | D::DoublePrecision | D::Double(_) => plain(PgType::Float8),
+        D::Float4 | D::Real => plain(PgType::Float4),
+        D::SmallInt(None) | D::Int2(None) => plain(PgType::Int2),
+        D::Int(None) | D::Integer(None) | D::Int4(None) => plain(PgType::Int4),
+        D::BigInt(None) | D::Int8(None) => plain(PgType::Int8),
+        D::Bool | D::Boolean => plain(PgType::Bool),
+        D::Text => plain(PgType::Text),
+        D::Uuid => plain(PgType::Uuid),
+        D::Bytea => plain(PgType::Bytea),
+        D::JSON => plain(PgType::Json),
+        D::JSONB => plain(PgType::Jsonb),
+        D::Date => plain(PgType::Date),
+        D::Regclass => plain(PgType::Regclass),
+        D::Time(precision, zone) => {
+            let ty = if has_zone(*zone) { PgType::TimeTz } else { PgType::Time };
+            Ok((ty, time_modifier(*precision)))
+        }
+        D::Timestamp(precision, zone) => {
+            let ty = if has_zone(*zone) { PgType::TimestampTz } else { PgType::Timestamp };
+            Ok((ty, time_modifier(*precision)))
+        }
+        D::Interval { fields: None, precision: None } => plain(PgType::Interval),
+        D::Interval { fields, precision } => interval_type(fields.as_ref(), *precision),
+        other => Err(no_such_type(&other.to_string().to_ascii_lowercase())),
     }
 }
 

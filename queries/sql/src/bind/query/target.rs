@@ -8,7 +8,7 @@ use rotabase_values::functions::row_fields::{RowField, RowFields};
 use sqlparser::ast::{self, Expr as Ast, SelectItem, SetExpr, WildcardAdditionalOptions};
 
 use crate::bind::binder::{Binder, unsupported};
-use crate::bind::expression::data_type::{has_zone, type_column_name};
+use crate::bind::expression::data_type::{keyword_type, type_column_name};
 use crate::bind::expression::record::{is_star, unannotated};
 use crate::bind::expression::special::trim_function;
 use crate::bind::expression::strip;
@@ -320,34 +320,19 @@ fn query_column_name(query: &ast::Query) -> Option<String> {
 /// Returns the `pg_type` name that PostgreSQL's grammar maps a type to, such as `int4` for `integer`.
 fn type_name(data_type: &ast::DataType) -> String {
     use ast::{ArrayElemTypeDef as Element, DataType as D};
-    let ty = match data_type {
+    match data_type {
         D::Array(Element::SquareBracket(element, _) | Element::Qualified(element, _)) => {
-            return type_name(element);
+            type_name(element)
         }
-        D::Array(_) => return "array".to_owned(),
         D::Custom(name, _) => {
             let Some(ident) = name.0.last().and_then(|part| part.as_ident()) else {
                 return name.to_string();
             };
             let known = PgType::from_name(&ident.value)
                 .filter(|_| ident.quote_style.is_none() && name.0.len() == 1);
-            return known.map_or_else(|| ident.value.clone(), |ty| type_column_name(ty).to_owned());
+            known.map_or_else(|| ident.value.clone(), |ty| type_column_name(ty).to_owned())
         }
-        D::Character(_) | D::Char(_) => PgType::Bpchar,
-        D::CharacterVarying(_) | D::CharVarying(_) | D::Varchar(_) => PgType::Varchar,
-        D::Numeric(_) | D::Decimal(_) | D::Dec(_) => PgType::Numeric,
-        D::Float(ast::ExactNumberInfo::Precision(1..=24)) | D::Float4 | D::Real => PgType::Float4,
-        D::Float(_) | D::Float8 | D::DoublePrecision | D::Double(_) => PgType::Float8,
-        D::SmallInt(_) | D::Int2(_) => PgType::Int2,
-        D::Int(_) | D::Integer(_) | D::Int4(_) => PgType::Int4,
-        D::BigInt(_) | D::Int8(_) => PgType::Int8,
-        D::Bool | D::Boolean => PgType::Bool,
-        D::Time(_, zone) if has_zone(*zone) => PgType::TimeTz,
-        D::Time(..) => PgType::Time,
-        D::Timestamp(_, zone) if has_zone(*zone) => PgType::TimestampTz,
-        D::Timestamp(..) => PgType::Timestamp,
-        D::Interval { .. } => PgType::Interval,
-        other => return other.to_string().to_ascii_lowercase(),
-    };
-    type_column_name(ty).to_owned()
+        // An invalid type needs no name, because binding its cast fails.
+        other => keyword_type(other).map_or("", |(ty, _)| type_column_name(ty)).to_owned(),
+    }
 }
