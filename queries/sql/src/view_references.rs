@@ -10,7 +10,8 @@ use sqlparser::ast::{AccessExpr, Expr, Ident, TableFactor, Visit, Visitor};
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC, quote};
-use crate::view_text::{Edit, Reference, ViewText, is_keyword};
+use crate::parse::keyword::word_of;
+use crate::view_text::{Edit, Reference, ViewText};
 
 /// The alias that marks a pinned reference.
 pub(crate) const PINNED: &str = "*pinned*";
@@ -53,7 +54,7 @@ pub fn sees_new_column(query: &str, column: &str) -> bool {
         star.token == Token::Mul
             && (before.token == Token::Period
                 || after.token == Token::Comma
-                || is_keyword(after, "from"))
+                || word_of(after) == Some("from"))
     };
     let is_sensitive = |it: &TokenWithSpan| matches!(&it.token, Token::Word(word) if ["table", "natural", column].contains(&&*word.value));
 
@@ -120,7 +121,7 @@ fn pin_row_type(text: &ViewText, name: &str, columns: &[String]) -> String {
             continue;
         };
 
-        let is_cast = is_keyword(first, "null") || is_keyword(first, "cast");
+        let is_cast = word_of(first) == Some("null") || word_of(first) == Some("cast");
         if is_cast && argument.iter().any(|token| has_word(token, &|it| it == name)) {
             let (start, end) = (text.range(first.span).start, text.range(last.span).end);
             edits.push((
@@ -139,14 +140,10 @@ fn pin(
     mut references: Vec<Reference>,
     columns: &[String],
 ) -> Result<String> {
-    references.retain(|it| !is_pinned(it));
+    references.retain(|it| it.alias.as_deref() != Some(PINNED));
     let opening = format!("(SELECT {} FROM {schema}.{}", select_list(columns), quote(name));
     let closing = format!(" {})", quote(PINNED));
     replace_references(text, (schema, name), &references, (&opening, &closing))
-}
-
-fn is_pinned(reference: &Reference) -> bool {
-    reference.alias.as_deref() == Some(PINNED)
 }
 
 fn select_list(columns: &[String]) -> String {
@@ -175,10 +172,10 @@ fn replace_references(
     let mut edits = qualifiers.edits;
     for reference in references {
         let mut before = text.tokens_before(reference.range.start).iter().rev().peekable();
-        if let Some(only) = before.next_if(|it| is_keyword(it, "only")) {
+        if let Some(only) = before.next_if(|it| word_of(it) == Some("only")) {
             edits.push((text.range(only.span), String::new()));
         }
-        if let Some(table) = before.next_if(|it| is_keyword(it, "table")) {
+        if let Some(table) = before.next_if(|it| word_of(it) == Some("table")) {
             edits.push((text.range(table.span), "SELECT * FROM".to_owned()));
         }
         edits.push((reference.range.clone(), opening.to_owned()));

@@ -24,25 +24,13 @@ pub(crate) struct Parameters {
 
 impl Parameters {
     pub(crate) fn declared(types: &[PgType]) -> Self {
-        let mut parameters = Self::default();
-        for (place, ty) in types.iter().enumerate() {
-            parameters.grow(place);
-            parameters.types[place] = *ty;
-        }
-        parameters
+        let (open, places) = (vec![0; types.len()], vec![None; types.len()]);
+        Self { types: types.to_vec(), open, places, forbidden: false }
     }
 
     /// Creates a tracker that rejects every parameter, for statements such as `CREATE VIEW` that receive no values.
     pub(crate) fn forbidden() -> Self {
         Self { forbidden: true, ..Self::default() }
-    }
-
-    fn grow(&mut self, place: usize) {
-        if self.types.len() <= place {
-            self.types.resize(place + 1, PgType::Unknown);
-            self.open.resize(place + 1, 0);
-            self.places.resize(place + 1, None);
-        }
     }
 
     /// Records a reference to the 1-based parameter `number`. Returns its 0-based index and its type, which may still
@@ -58,7 +46,11 @@ impl Parameters {
         if place >= PARAMETERS_MAX || self.forbidden {
             return Err(missing());
         }
-        self.grow(place);
+        if self.types.len() < number {
+            self.types.resize(number, PgType::Unknown);
+            self.open.resize(number, 0);
+            self.places.resize(number, None);
+        }
         if self.types[place] == PgType::Unknown {
             self.open[place] += 1;
             self.places[place] = self.places[place].or(position);

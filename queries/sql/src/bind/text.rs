@@ -9,7 +9,7 @@ use sqlparser::tokenizer::{Location, Token, TokenWithSpan};
 
 use crate::parse::position::Positions;
 use crate::parse::scan::Scanner;
-use crate::parse::token_cursor::{syntax_error_at, syntax_error_at_end};
+use crate::parse::token_cursor::syntax_error;
 
 /// The text being bound. It is absent inside a view, because positions must refer to text that the client sent.
 #[derive(Clone, Debug, Default)]
@@ -60,13 +60,7 @@ impl StatementText {
     /// Returns a syntax error at the first token after `end`.
     pub(crate) fn syntax_error_after(&self, end: Location) -> SqlError {
         let Some(positions) = &self.positions else { return syntax("syntax error") };
-        match first_token(positions, end, |_| true) {
-            Some(token) if token.token != Token::SemiColon => syntax_error_at(&token, positions),
-            Some(token) => {
-                syntax("syntax error at or near \";\"").at(positions.character(token.span.start))
-            }
-            None => syntax_error_at_end(positions),
-        }
+        syntax_error(first_token(positions, end, |_| true).as_ref(), positions)
     }
 
     /// Returns the position of the prefix operator before `operand`.

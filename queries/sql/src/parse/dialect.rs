@@ -464,18 +464,25 @@ fn parse_chain(
     while parser.parse_keyword(keyword) {
         operands.push(parser.parse_subexpr(precedence)?);
     }
-    while operands.len() > 1 {
-        let mut halved = Vec::with_capacity(operands.len().div_ceil(2));
-        let mut rest = operands.into_iter();
+    let pair = |left, right| Expr::BinaryOp {
+        left: Box::new(left),
+        op: op.clone(),
+        right: Box::new(right),
+    };
+    Ok(reduce_balanced(operands, pair).expect("the list has at least one operand"))
+}
+
+/// Like [`Iterator::reduce`], but builds a balanced tree.
+pub(crate) fn reduce_balanced<T>(mut items: Vec<T>, pair: impl Fn(T, T) -> T) -> Option<T> {
+    while items.len() > 1 {
+        let mut rest = items.into_iter();
+        items = Vec::with_capacity(rest.len().div_ceil(2));
         while let Some(left) = rest.next() {
-            halved.push(match rest.next() {
-                Some(right) => {
-                    Expr::BinaryOp { left: Box::new(left), op: op.clone(), right: Box::new(right) }
-                }
+            items.push(match rest.next() {
+                Some(right) => pair(left, right),
                 None => left,
             });
         }
-        operands = halved;
     }
-    Ok(operands.pop().expect("the list has at least one operand"))
+    items.pop()
 }

@@ -17,13 +17,11 @@ pub(crate) fn role(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let utility = match verb {
         "create" => {
             let name = new_name(cursor)?;
-            let mut options = RoleOptions::default();
             if cursor.is_word("not") {
                 // There is no IF NOT EXISTS for roles.
                 return Err(cursor.error());
             }
-            cursor.take("with");
-            role_options(cursor, &mut options, true)?;
+            let mut options = role_options(cursor, true)?;
             options.login = options.login.or((noun == "user").then_some(true));
             Utility::CreateRole(CreateRole { name, options })
         }
@@ -55,10 +53,7 @@ fn alter(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
             .unsupported("ALTER GROUP is not supported")
             .with_hint("Use GRANT or REVOKE."));
     }
-    let mut options = RoleOptions::default();
-    cursor.take("with");
-    role_options(cursor, &mut options, false)?;
-    Ok(Utility::AlterRole { role, options })
+    Ok(Utility::AlterRole { role, options: role_options(cursor, false)? })
 }
 
 /// Parses `ALTER DATABASE name SET ..` or `RESET ..`. Returns `None` for other forms of `ALTER DATABASE`.
@@ -119,19 +114,17 @@ fn grantee(cursor: &mut TokenCursor<'_>) -> Result<RoleName> {
     if cursor.take("public") { Ok(RoleName::Public) } else { role_name(cursor) }
 }
 
-fn role_options(
-    cursor: &mut TokenCursor<'_>,
-    options: &mut RoleOptions,
-    create: bool,
-) -> Result<()> {
+fn role_options(cursor: &mut TokenCursor<'_>, create: bool) -> Result<RoleOptions> {
+    let mut options = RoleOptions::default();
+    cursor.take("with");
     while !cursor.at_end() {
         let position = cursor.position();
-        let again = role_option(cursor, options, create)?;
+        let again = role_option(cursor, &mut options, create)?;
         if again {
             return Err(error!(SYNTAX_ERROR, "conflicting or redundant options").at(position));
         }
     }
-    Ok(())
+    Ok(options)
 }
 
 /// Parses one role option. Returns whether it was already specified.

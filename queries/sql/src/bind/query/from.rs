@@ -326,21 +326,11 @@ impl Binder<'_> {
 
     /// Looks up a table or a view.
     pub(crate) fn find_entry(&self, name: &ast::ObjectName) -> Result<Entry> {
-        let parts = dotted_parts(name);
-        let (schema, relation) = match parts.as_slice() {
-            [relation] => (None, *relation),
-            [schema, relation] => (Some(*schema), *relation),
-            [database, schema, relation] if *database == self.settings.database => {
-                (Some(*schema), *relation)
-            }
-            _ => {
-                let message = format!(
-                    "cross-database references are not implemented: \"{}\"",
-                    parts.join(".")
-                );
-                return Err(SqlError::unsupported(message).at(self.text.at_name(name)));
-            }
-        };
+        let (schema, relation) = self.name_parts(name).map_err(|_| {
+            let full = dotted_parts(name).join(".");
+            let message = format!("cross-database references are not implemented: \"{full}\"");
+            SqlError::unsupported(message).at(self.text.at_name(name))
+        })?;
         let path = &self.settings.search_path;
         let found = match self.view.built_in {
             Some(_) => self.catalog.find_built_in(schema, relation, path),

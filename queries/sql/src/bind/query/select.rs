@@ -16,6 +16,7 @@ use sqlparser::ast::{self, Distinct, Expr as Ast, NamedWindowExpr, OrderByExpr, 
 use super::from::FromItem;
 use super::group::{GroupRewrite, Groups, aggregated, expand_grouped_set_calls};
 use super::postponed::{first_rows, ordered_input_rows, postpones_targets};
+use super::row_locking::select_columns;
 use super::target::{Target, check_count};
 use super::{Limits, Tail, Untyped, check_comparable, group_items, sorted};
 use crate::bind::binder::{Binder, QueryColumns, unsupported};
@@ -310,24 +311,15 @@ impl Binder<'_> {
         };
         plan = if let Some(on) = on.filter(|on| postpones_targets(&targets, on, &order)) {
             let ordered = ordered_input_rows(plan, &mut targets, on, &order);
-            limits.of(projected(ordered, targets, columns.clone(), sets), order)
+            limits.of(projected(ordered, targets, columns, sets), order)
         } else {
-            let plan = projected(plan, targets, columns.clone(), sets);
+            let plan = projected(plan, targets, columns, sets);
             apply_distinct_order_limit(plan, distinct, order, visible, limits)
         };
         self.last_columns = QueryColumns { fields, positions };
-        Ok(first_columns(plan, &columns[..visible]))
+        let has_hidden = plan.columns.len() > visible;
+        Ok(if has_hidden { select_columns(plan, 0..visible) } else { plan })
     }
-}
-
-/// Projects away the hidden columns after the visible ones.
-fn first_columns(plan: Plan, visible: &[OutputColumn]) -> Plan {
-    if plan.columns.len() == visible.len() {
-        return plan;
-    }
-    let expressions =
-        visible.iter().enumerate().map(|(place, column)| Expr::Column(place, column.ty)).collect();
-    Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, visible.to_vec())
 }
 
 /// Applies `DISTINCT`, `ORDER BY` and `LIMIT` to a plan that returns the targets.

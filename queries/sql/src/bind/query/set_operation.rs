@@ -14,6 +14,7 @@ use sqlparser::ast::{SetExpr, SetOperator, SetQuantifier};
 
 use super::{Tail, check_comparable};
 use crate::bind::binder::{Binder, unsupported};
+use crate::parse::dialect::reduce_balanced;
 
 /// Consecutive branches of the same set operation that are not yet combined.
 struct Run {
@@ -32,12 +33,13 @@ impl Binder<'_> {
             chain.push((operation(*op)?, all(*set_quantifier)?, right));
             leftmost = left;
         }
-        let first = self.bind_branch(leftmost)?;
+        // The default tail leaves untyped literals `unknown` until the column types are resolved.
+        let first = self.bind_body(leftmost, &Tail::default())?;
         let mut first_columns = std::mem::take(&mut self.last_columns);
         let mut columns: Vec<OutputColumn> = first.columns.to_vec();
         let mut run = Run { branches: vec![first], kind: SetOperationKind::Union, all: true };
         for (place, (kind, all, right)) in chain.into_iter().rev().enumerate() {
-            let right = self.bind_branch(right)?;
+            let right = self.bind_body(right, &Tail::default())?;
             if place > 0 && (kind != run.kind || all != run.all) {
                 let left = self.combine(run, &columns)?;
                 run = Run { branches: vec![left], kind, all };
@@ -56,13 +58,6 @@ impl Binder<'_> {
         }
         let plan = self.combine(run, &columns)?;
         self.last_columns = first_columns;
-        Ok(plan)
-    }
-
-    /// Binds one branch, and leaves its untyped literals `unknown` until the column types are resolved.
-    fn bind_branch(&mut self, branch: &SetExpr) -> Result<Plan> {
-        let (plan, _) =
-            self.track_correlation(|binder| binder.bind_body(branch, &Tail::default()))?;
         Ok(plan)
     }
 
@@ -114,19 +109,10 @@ impl Binder<'_> {
             },
             columns: Arc::clone(&output),
         };
-        let associative = !matches!(run.kind, SetOperationKind::Except);
-        while associative && branches.len() > 1 {
-            let mut halved = Vec::with_capacity(branches.len().div_ceil(2));
-            let mut rest = branches.into_iter();
-            while let Some(left) = rest.next() {
-                halved.push(match rest.next() {
-                    Some(right) => pair(left, right),
-                    None => left,
-                });
-            }
-            branches = halved;
-        }
-        let combined = branches.into_iter().reduce(pair);
+        let combined = match run.kind {
+            SetOperationKind::Except => branches.into_iter().reduce(pair),
+            _ => reduce_balanced(branches, pair),
+        };
         combined.ok_or_else(|| SqlError::internal("a set operation without branches"))
     }
 

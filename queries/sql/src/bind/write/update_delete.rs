@@ -12,19 +12,11 @@ use sqlparser::ast::{self, FromTable, TableFactor, TableWithJoins, UpdateTableFr
 
 use super::conditions::{Overwrite, equality, reads_derived_columns};
 use crate::bind::binder::{Binder, unsupported};
-use crate::bind::query::from::scan;
+use crate::bind::query::from::{FromItem, scan};
 use crate::bind::query::select::filtered;
 use crate::bind::query::sorted;
 use crate::bind::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::bound::{Delete, Update};
-
-/// The target table, joined with the relations of `FROM` or `USING`.
-struct TargetRows {
-    plan: Plan,
-    names: Namespace,
-    /// Whether other relations are joined, so that a target row may appear several times.
-    joined: bool,
-}
 
 impl Binder<'_> {
     /// Binds an UPDATE; the parameters' types are filled in by the caller.
@@ -60,9 +52,8 @@ impl Binder<'_> {
                 return Err(syntax("syntax error at or near \"FROM\""));
             }
         };
-        let (table, victims) = self.bind_target_rows(table, from, "update")?;
+        let (table, (plan, names)) = self.bind_target_rows(table, from, "update")?;
         let schema = Arc::clone(table.schema());
-        let TargetRows { plan, names, joined } = victims;
         let level = Level::new(names, Clause::UpdateSet);
         let ((assigned, defaulted, predicate), level) = self.with_level(level, |binder| {
             let (assigned, defaulted) = binder.bind_all_assigned(assignments, &schema)?;
@@ -72,7 +63,7 @@ impl Binder<'_> {
         let values = assigned.iter().map(|(_, value)| value);
         let reads_derived = reads_derived_columns(&schema, values.chain(&predicate));
         let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
-        let plan = deduplicate_targets(plan, &schema, joined);
+        let plan = deduplicate_targets(plan, &schema, !from.is_empty());
         let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
         let returned = returning.iter().flat_map(|it| &it.expressions);
         let width = schema.columns.len();
@@ -116,17 +107,16 @@ impl Binder<'_> {
             return Err(syntax("syntax error in DELETE"));
         }
         let [table] = from.as_slice() else { return Err(syntax("syntax error at or near \",\"")) };
-        let (table, victims) =
-            self.bind_target_rows(table, using.as_deref().unwrap_or_default(), "delete from")?;
+        let using = using.as_deref().unwrap_or_default();
+        let (table, (plan, names)) = self.bind_target_rows(table, using, "delete from")?;
         let schema = Arc::clone(table.schema());
-        let TargetRows { plan, names, joined } = victims;
         let level = Level::new(names, Clause::Where);
         let (predicate, level) =
             self.with_level(level, |binder| binder.bind_clause(Clause::Where, selection.as_ref()))?;
         let overwrite = Overwrite::of(&schema, None, predicate.as_ref());
         let reads_derived = reads_derived_columns(&schema, predicate.iter());
         let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
-        let source = deduplicate_targets(plan, &schema, joined);
+        let source = deduplicate_targets(plan, &schema, !using.is_empty());
         let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
         let returned = returning.iter().flat_map(|it| &it.expressions);
         Ok(Delete {
@@ -146,7 +136,7 @@ impl Binder<'_> {
         table: &TableWithJoins,
         others: &[TableWithJoins],
         verb: &str,
-    ) -> Result<(Arc<dyn Relation>, TargetRows)> {
+    ) -> Result<(Arc<dyn Relation>, FromItem)> {
         let (
             TableFactor::Table {
                 name,
@@ -181,12 +171,11 @@ impl Binder<'_> {
         }
         let names = Namespace::of(victim);
         if others.is_empty() {
-            return Ok((relation, TargetRows { plan, names, joined: false }));
+            return Ok((relation, (plan, names)));
         }
         let other = self.bind_from(others)?;
         let constraint = ast::JoinConstraint::None;
-        let (plan, names) = self.join((plan, names), other, JoinKind::Inner, false, &constraint)?;
-        Ok((relation, TargetRows { plan, names, joined: true }))
+        Ok((relation, self.join((plan, names), other, JoinKind::Inner, false, &constraint)?))
     }
 
     /// Applies the `WHERE` condition to `plan`, and extracts the expected version from a `version = ..` conjunct.
