@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rotabase_executor::budget::PlanningBudget;
 use rotabase_values::error::{Result, SqlError};
 use sqlparser::ast::{Expr, Query, Spanned as _, TableFactor, TableVersion, Visit, Visitor};
-use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
+use sqlparser::tokenizer::{Span, TokenWithSpan};
 
 use crate::catalog::{Catalog, Entry};
 use crate::parse::constants::is_accidental_alias;
@@ -128,11 +128,6 @@ fn append(text: &mut String, more: &str) {
         text.push(' ');
     }
     text.push_str(more);
-}
-
-/// Whether a token is the unquoted word `keyword`.
-pub(crate) fn is_keyword(token: &TokenWithSpan, keyword: &str) -> bool {
-    matches!(&token.token, Token::Word(word) if word.quote_style.is_none() && word.value == keyword)
 }
 
 /// An AST visitor that collects the relation names that do not refer to a `WITH` query.

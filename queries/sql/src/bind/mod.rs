@@ -253,7 +253,7 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
 /// clause.
 fn finish_statement(binder: Binder<'_>, mut bound: Bound) -> Result<Bound> {
     let found = binder.parameters.finish()?;
-    let writes = binder.with.into_writes();
+    let writes = binder.with.writes;
     if !writes.is_empty() {
         return Ok(Bound::With(WritingWith { writes, body: Box::new(bound), parameters: found }));
     }

@@ -46,7 +46,7 @@ impl Binder<'_> {
         };
         check_columns(&columns)?;
         // A query that does not run must not run its data-modifying `WITH` queries either.
-        let writes = if source.is_some() { self.with.into_writes() } else { Vec::new() };
+        let writes = if source.is_some() { self.with.writes } else { Vec::new() };
         let parameters = self.parameters.finish()?;
         let body = Bound::Temporary(TemporaryStatement::CreateTable(Box::new(CreateTable {
             tag: node.tag(),

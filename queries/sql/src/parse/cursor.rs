@@ -76,12 +76,9 @@ fn direction(cursor: &mut TokenCursor<'_>) -> Result<FetchDirection> {
     if cursor.peek_nth(1).is_none() {
         return Ok(FetchDirection::Forward(1));
     }
-    let Some(word) = cursor.take_one_of(&[
-        "next", "prior", "first", "last", "absolute", "relative", "all", "forward", "backward",
-    ]) else {
-        return Ok(FetchDirection::Forward(1));
-    };
-    Ok(match word {
+    let start = cursor.clone();
+    Ok(match cursor.expect_word().unwrap_or_default() {
+        "next" => FetchDirection::Forward(1),
         "prior" => FetchDirection::Backward(1),
         "first" => FetchDirection::Absolute(1),
         "last" => FetchDirection::Absolute(-1),
@@ -90,7 +87,10 @@ fn direction(cursor: &mut TokenCursor<'_>) -> Result<FetchDirection> {
         "all" => FetchDirection::Forward(i64::MAX),
         "forward" => FetchDirection::Forward(count(cursor)),
         "backward" => FetchDirection::Backward(count(cursor)),
-        _ => FetchDirection::Forward(1),
+        _ => {
+            *cursor = start;
+            FetchDirection::Forward(1)
+        }
     })
 }
 

@@ -45,7 +45,7 @@ pub(super) fn ends_list(word: &str) -> bool {
 }
 
 /// Returns the lower-case text of a token if it is an unquoted word.
-pub(super) fn word_of(token: &TokenWithSpan) -> Option<&str> {
+pub(crate) fn word_of(token: &TokenWithSpan) -> Option<&str> {
     match &token.token {
         Token::Word(Word { value, quote_style: None, .. }) => Some(value),
         _ => None,

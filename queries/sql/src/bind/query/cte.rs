@@ -80,14 +80,14 @@ impl Binder<'_> {
     /// Binds a data-modifying CTE, which can read the CTEs in `before`.
     fn bind_writing_cte(&mut self, cte: &Cte, before: &[(usize, Arc<Plan>)]) -> Result<()> {
         let query = &cte.query;
-        let height = self.with.height();
+        let height = self.with.in_scope.len();
         let own = match &query.with {
             Some(with) => self.bind_with(with, WithContext::Nested)?,
             None => Vec::new(),
         };
         let ctes: Vec<_> = before.iter().chain(&own).cloned().collect();
         let statement = self.bind_write(&query.body, &ctes)?;
-        self.with.truncate_scope(height);
+        self.with.in_scope.truncate(height);
         let number = self.with.take_number();
         let state = match statement.columns() {
             None => CteState::WithoutReturning,
@@ -126,6 +126,7 @@ impl Binder<'_> {
 
     /// Binds a CTE of a `WITH RECURSIVE` clause, which may refer to itself.
     fn bind_recursive(&mut self, cte: &Cte, traversal: Traversal<'_>) -> Result<Plan> {
+        let (name, at) = (&cte.alias.name.value, self.text.at_ident(&cte.alias.name));
         let query = unparenthesized(&cte.query);
         let SetExpr::SetOperation {
             left: start,
@@ -134,14 +135,12 @@ impl Binder<'_> {
             right: step,
         } = &*query.body
         else {
-            let state = CteState::NotAUnion { position: self.text.at_ident(&cte.alias.name) };
+            let state = CteState::NotAUnion { position: at };
             let plan = self.with_forbidden(cte, state, |binder| binder.bind_query(query))?;
             return self.reject_traversal(cte, traversal).map(|()| plan);
         };
         if query.with.is_some() {
-            return Err(
-                unsupported("WITH in a recursive query").at(self.text.at_ident(&cte.alias.name))
-            );
+            return Err(unsupported("WITH in a recursive query").at(at));
         }
         let tail = Tail { untyped: Untyped::Text, ..Tail::default() };
         let start_plan = self.with_forbidden(cte, CteState::InNonRecursiveTerm, |binder| {
@@ -156,7 +155,7 @@ impl Binder<'_> {
         let inlining = Inlining::Never;
         let state =
             CteState::Ready { number, columns, fields: fields.clone(), unexpanded, inlining };
-        self.with.show(cte.alias.name.value.clone(), state);
+        self.with.show(name.clone(), state);
         let extended = tracking.extend_term(cte, step);
         let step_plan = self.bind_body(extended.as_ref().unwrap_or(step), &Tail::default());
         let reads = self.with.in_scope.pop().map_or(0, |entry| entry.reads);
@@ -166,21 +165,16 @@ impl Binder<'_> {
             return self.bind_query(query);
         }
         if reads > 1 {
-            let message = format!(
-                "recursive reference to query \"{}\" must not appear more than once",
-                cte.alias.name.value
-            );
-            return Err(SqlError::new(SqlState::INVALID_RECURSION, message)
-                .at(self.text.at_ident(&cte.alias.name)));
+            let message =
+                format!("recursive reference to query \"{name}\" must not appear more than once");
+            return Err(SqlError::new(SqlState::INVALID_RECURSION, message).at(at));
         }
         check_recursive_tail(query)?;
-        check_recursive_term(&step_plan, number, &cte.alias.name.value)
-            .map_err(|error| error.at(self.text.at_ident(&cte.alias.name)))?;
+        check_recursive_term(&step_plan, number, name).map_err(|error| error.at(at))?;
         if unexpanded > 0 && extended.is_none() {
             let message = format!(
-                "with a SEARCH or CYCLE clause, the recursive reference to WITH query \"{}\" must be at the top \
-                 level of its right-hand SELECT",
-                cte.alias.name.value
+                "with a SEARCH or CYCLE clause, the recursive reference to WITH query \"{name}\" must be at the top \
+                 level of its right-hand SELECT"
             );
             return Err(SqlError::unsupported(message));
         }

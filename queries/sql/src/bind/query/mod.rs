@@ -148,10 +148,10 @@ impl Binder<'_> {
             let plan = self.bind_body(body, &tail)?;
             return self.bind_locks(query, plan);
         };
-        let height = self.with.height();
+        let height = self.with.in_scope.len();
         let ctes = self.bind_with(with, place)?;
         let body = self.bind_body(body, &tail);
-        self.with.truncate_scope(height);
+        self.with.in_scope.truncate(height);
         Ok(self.bind_locks(query, body?)?.wrap(|body| PlanNode::With { ctes, body }))
     }
 
@@ -213,7 +213,7 @@ impl Binder<'_> {
     /// Binds a query's body together with its `ORDER BY` and limits.
     pub(crate) fn bind_body(&mut self, body: &SetExpr, tail: &Tail<'_>) -> Result<Plan> {
         // Name lookup searches all CTEs in scope, so the cost grows with their number.
-        self.budget.charge(QUERY_NODES + self.with.height() / QUERY_NODES)?;
+        self.budget.charge(QUERY_NODES + self.with.in_scope.len() / QUERY_NODES)?;
         match body {
             SetExpr::Select(select) => self.bind_select(select, tail),
             SetExpr::Query(inner) => self.bind_parenthesized(inner, tail),

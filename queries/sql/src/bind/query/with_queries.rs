@@ -18,7 +18,7 @@ pub(crate) struct WithQueries {
     /// The context of the next `WITH` clause, which determines whether it may modify data.
     place: WithContext,
     /// The data-modifying statements of the top-level `WITH` clause.
-    pub(super) writes: Vec<WritingCte>,
+    pub(crate) writes: Vec<WritingCte>,
 }
 
 impl WithQueries {
@@ -32,16 +32,6 @@ impl WithQueries {
         std::mem::take(&mut self.place)
     }
 
-    /// Returns the number of CTEs in scope.
-    pub(super) fn height(&self) -> usize {
-        self.in_scope.len()
-    }
-
-    /// Removes all CTEs after the first `height` from the scope.
-    pub(super) fn truncate_scope(&mut self, height: usize) {
-        self.in_scope.truncate(height);
-    }
-
     /// Returns the state for a view's query, which sees none of these CTEs but continues their numbering.
     pub(super) fn nested_for_view(&self) -> Self {
         Self { next_number: self.next_number, ..Self::default() }
@@ -50,11 +40,6 @@ impl WithQueries {
     /// Continues the CTE numbering from `other`, the state that [`Self::nested_for_view`] created for a view's query.
     pub(super) fn resume_numbering(&mut self, other: &Self) {
         self.next_number = other.next_number;
-    }
-
-    /// Returns the collected data-modifying statements.
-    pub(crate) fn into_writes(self) -> Vec<WritingCte> {
-        self.writes
     }
 
     pub(super) fn take_number(&mut self) -> usize {
