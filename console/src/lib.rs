@@ -39,8 +39,8 @@ use axum::response::Response;
 use axum::{Extension, Router, middleware};
 use parking_lot::RwLock;
 use rotabase_database::Database;
+use rotabase_database::internal::env::SystemRandom;
 use rotabase_database::internal::session::offload;
-use rotabase_engine::env::Random;
 use tower_http::compression::CompressionLayer;
 use tower_http::compression::predicate::{NotForContentType, Predicate as _, SizeAbove};
 
@@ -67,12 +67,8 @@ pub struct Console {
 
 impl Console {
     /// Creates the console that is served on `port`. Must be called within a Tokio runtime.
-    pub fn new(
-        database: Database,
-        options: ConsoleOptions,
-        random: Arc<dyn Random>,
-        port: u16,
-    ) -> Self {
+    pub fn new(database: Database, options: ConsoleOptions, port: u16) -> Self {
+        let random = Arc::new(SystemRandom::default());
         let files = Files::new(options.directory.clone());
         let live = Arc::new(Live::new(database.clone()));
         let shared = Arc::new(ConsoleState {

@@ -10,7 +10,7 @@ use rotabase_database::internal::backup::{
     ReshardProgress, RestoreOptions, RestoreTarget, RestoredDatabase, describe_effect, take,
     take_continuously, take_offline,
 };
-use rotabase_database::internal::env::{SystemClock, SystemRandom};
+use rotabase_database::internal::env::SystemClock;
 use rotabase_database::internal::{Reread, backup_error};
 use rotabase_engine::env::Clock as _;
 use rotabase_engine::position::{CATALOG_PAIR_PREFIX, SHARDS_MAX, catalog_revision};
@@ -175,7 +175,7 @@ async fn verify_database(place: &Location, database: &str) -> Result<(), CliErro
     let backup = Backup::open(place.clone(), Some(database)).await?;
     let found = backup.verify().await?;
 
-    let scratch = TemporaryDirectory::new("verify", &SystemRandom::default())?;
+    let scratch = TemporaryDirectory::new("verify")?;
     let options = RestoreOptions::new(scratch.path());
     let done = rotabase_database::backup::restore(&backup, &options).await?;
     print_changes(&done, "a restore reports: ")?;

@@ -9,9 +9,10 @@ use rotabase_database::internal::cluster::{is_marked_for_repair, is_member, miss
 use rotabase_database::internal::database::{
     DIRECTORY_MODE, Database, LOG_DIRECTORY, make_directory,
 };
+use rotabase_database::internal::env::SystemRandom;
 use rotabase_database::internal::{CREATION_MARKER, UNFINISHED_DIRECTORY};
 use rotabase_engine::db::Db;
-use rotabase_engine::env::Random;
+use rotabase_engine::env::Random as _;
 
 use super::error::CliError;
 use crate::config::{self, Config};
@@ -35,9 +36,9 @@ pub(super) struct TemporaryDirectory {
 
 impl TemporaryDirectory {
     /// Creates a directory for the subcommand `command` in the system's temporary directory.
-    pub(super) fn new(command: &str, random: &dyn Random) -> Result<Self, CliError> {
-        let path =
-            std::env::temp_dir().join(format!("rotabase-{command}-{:016x}", random.next_u64()));
+    pub(super) fn new(command: &str) -> Result<Self, CliError> {
+        let suffix = SystemRandom::default().next_u64();
+        let path = std::env::temp_dir().join(format!("rotabase-{command}-{suffix:016x}"));
         std::fs::DirBuilder::new()
             .mode(DIRECTORY_MODE)
             .create(&path)

@@ -2,14 +2,12 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use rotabase_console::Console;
 use rotabase_database::internal::database::{Database, SessionDefaults};
 use rotabase_database::internal::publish_certificates;
-use rotabase_engine::env::Random;
 use rotabase_wire::{ServerControl, Tls};
 
 use super::certificates::{Certificates, Presented};
@@ -49,7 +47,6 @@ pub(crate) struct Reloader {
     pub(crate) address: SocketAddr,
     /// Whether the server listens on `address`, or only on its Unix socket.
     pub(crate) has_tcp: bool,
-    pub(crate) random: Arc<dyn Random>,
     pub(crate) console: Option<Console>,
     /// The TLS configuration of the HTTP server.
     pub(crate) tls: HttpTls,
@@ -126,7 +123,7 @@ impl Reloader {
     }
 
     fn configure_ports(&self, config: &Config, presented: Presented) {
-        let server = server_config(config, &presented, self.random.as_ref());
+        let server = server_config(config, &presented);
         *self.tls.write() = server.tls.as_ref().map(Tls::of_http);
         self.control.configure(server);
 

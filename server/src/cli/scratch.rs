@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use rotabase_database::internal::cluster::CLUSTER_DIRECTORY;
 use rotabase_database::internal::database::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
-use rotabase_database::internal::env::SystemRandom;
 use rotabase_engine::db::WorkingCopy;
 use rotabase_queries::projection::past_directory;
 
@@ -27,7 +26,7 @@ impl<'d> Scratch<'d> {
     /// Copies `original` for the subcommand `command`.
     pub(super) fn of(original: &'d Path, command: &str) -> Result<Self, CliError> {
         let failed = CliError::of_path("read directory", original);
-        let directory = TemporaryDirectory::new(command, &SystemRandom::default())?;
+        let directory = TemporaryDirectory::new(command)?;
         let path = directory.path().canonicalize().map_err(failed)?;
 
         let projections = Path::new(PROJECTIONS_DIRECTORY);

@@ -10,10 +10,11 @@ use parking_lot::Mutex;
 use rotabase_console::{Console, ConsoleOptions, PasswordPolicy};
 use rotabase_database::internal::cluster::NodeType;
 use rotabase_database::internal::database::Database;
+use rotabase_database::internal::env::SystemRandom;
 use rotabase_database::internal::health::{DatabaseHealth, Health};
 use rotabase_database::internal::metrics::Metrics;
 use rotabase_engine::db::OpenDirectory;
-use rotabase_engine::env::Random;
+use rotabase_engine::env::Random as _;
 use rotabase_wire::{AuthMethod, AuthPolicy, Listeners, LocalListener, Server, ServerConfig, Tls};
 use tokio::net::TcpListener;
 use tokio::signal::unix::Signal;
@@ -75,13 +76,11 @@ impl Serving {
         config: &Config,
         source: &Source,
         certificates: Certificates,
-        random: Arc<dyn Random>,
     ) -> Result<Self, CliError> {
         // The listeners inherit the supervisor. Their connections do not.
         let supervisor = database.supervisor().clone();
-        supervisor
-            .task(Self::start_listeners(database, listeners, config, source, certificates, random))
-            .await
+        let started = Self::start_listeners(database, listeners, config, source, certificates);
+        supervisor.task(started).await
     }
 
     async fn start_listeners(
@@ -90,22 +89,20 @@ impl Serving {
         config: &Config,
         source: &Source,
         certificates: Certificates,
-        random: Arc<dyn Random>,
     ) -> Result<Self, CliError> {
         let metrics = Arc::new(Metrics::default());
         let database_health = start_health(&database, &metrics);
         let has_tcp = listeners.has_tcp();
         let http_listener = bind(config.http).await?;
         let port = http_listener.local_addr().map_or(0, |address| address.port());
-        let server_config = server_config(config, &certificates.presented(), random.as_ref());
+        let server_config = server_config(config, &certificates.presented());
         let tls = HttpTls::default();
-        let console = (config.console && database.node_type() == NodeType::Full).then(|| {
-            Console::new(database.clone(), console_options(config), Arc::clone(&random), port)
-        });
+        let console = (config.console && database.node_type() == NodeType::Full)
+            .then(|| Console::new(database.clone(), console_options(config), port));
         let backend = Arc::new(database.clone());
-        let server =
-            Server::start(listeners, backend, server_config, Arc::clone(&random), &metrics)
-                .map_err(|error| CliError::io("start the server", error))?;
+        let random = Arc::new(SystemRandom::default());
+        let server = Server::start(listeners, backend, server_config, random, &metrics)
+            .map_err(|error| CliError::io("start the server", error))?;
         let registry = Arc::downgrade(server.registry());
         let terminate = move |pid| registry.upgrade().is_some_and(|it| it.terminate_session(pid));
         database.serve(server.address(), Box::new(terminate));
@@ -116,7 +113,6 @@ impl Serving {
             database: database.clone(),
             address: server.address(),
             has_tcp,
-            random,
             console: console.clone(),
             tls: Arc::clone(&tls),
             certificates: Mutex::new(certificates),
@@ -237,14 +233,13 @@ impl ConsoleServer {
     pub(super) async fn start(
         database: &Database,
         config: &Config,
-        random: Arc<dyn Random>,
         reported_violations: Vec<String>,
     ) -> Result<Self, CliError> {
         let listener = bind(free_port(config.http)).await?;
         let port = listener.local_addr().map_or(0, |address| address.port());
         let options =
             ConsoleOptions { is_temporary: true, reported_violations, ..console_options(config) };
-        let console = Console::new(database.clone(), options, random, port);
+        let console = Console::new(database.clone(), options, port);
         let metrics = Arc::new(Metrics::default());
         let health = start_health(database, &metrics);
         let http =
@@ -327,12 +322,8 @@ async fn bind(address: SocketAddr) -> Result<TcpListener, CliError> {
 }
 
 /// Builds the protocol server's configuration.
-pub(super) fn server_config(
-    config: &Config,
-    certificates: &Presented,
-    random: &dyn Random,
-) -> ServerConfig {
-    let mut secret = [0; 32];
+pub(super) fn server_config(config: &Config, certificates: &Presented) -> ServerConfig {
+    let (mut secret, random) = ([0; 32], SystemRandom::default());
     for part in secret.as_chunks_mut::<8>().0 {
         part.copy_from_slice(&random.next_u64().to_be_bytes());
     }

@@ -6,13 +6,11 @@ use std::net::SocketAddr;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_database::internal::database::{
     Database, DatabaseConfig, LOG_DIRECTORY, needs_repair,
 };
-use rotabase_database::internal::env::{SystemClock, SystemRandom};
 use rotabase_engine::db::Db;
 
 use super::certificates::Certificates;
@@ -65,14 +63,13 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     let served = runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_end_of_input(arguments.stop_on_stdin_close)?;
         let hangups = hangups()?;
-        let random = Arc::new(SystemRandom::default());
         let mut asked_to_stop = std::pin::pin!(asked_to_stop);
         let database_config = DatabaseConfig {
             replica: replica.options(&mut certificates)?,
             peer,
             node_type: config.node_type,
             archive: config.archive_of(data)?,
-            ..database_config(data, &config, &random)
+            ..database_config(data, &config)
         };
         if Db::has_older_format(&data.join(LOG_DIRECTORY)) {
             // Opening the database raises its format, which a start that cannot serve must not do.
@@ -98,8 +95,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         directory::log_contents(data, was_there, join.as_deref(), &opened);
         probes.stop().await;
         let listeners = listen(&config, only_socket.as_deref()).await?;
-        let serving =
-            Serving::start(opened, listeners, &config, &source, certificates, random).await?;
+        let serving = Serving::start(opened, listeners, &config, &source, certificates).await?;
         addresses = Some(serving.addresses());
         let endpoints = serving.endpoints();
         announce(&if arguments.json { to_json(&endpoints) } else { endpoints.to_string() });
@@ -189,11 +185,7 @@ fn peer_addresses(
 }
 
 /// Builds the database configuration from the server's settings.
-pub(crate) fn database_config(
-    data: &Path,
-    config: &Config,
-    random: &Arc<SystemRandom>,
-) -> DatabaseConfig {
+pub(crate) fn database_config(data: &Path, config: &Config) -> DatabaseConfig {
     DatabaseConfig {
         memory_limit_bytes: config.memory_limit_bytes,
         storage_cache_bytes: config.storage_cache_bytes,
@@ -210,8 +202,6 @@ pub(crate) fn database_config(
         peer_round_trip_ms: config.peer_round_trip_ms,
         consistency: config.consistency,
         session_defaults: config.session_defaults.clone().into_iter().collect(),
-        clock: Arc::new(SystemClock),
-        random: Arc::<SystemRandom>::clone(random),
         ..DatabaseConfig::new(data)
     }
 }

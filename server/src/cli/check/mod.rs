@@ -12,11 +12,9 @@ mod text;
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use clap::Args;
 use rotabase_database::internal::database::Database;
-use rotabase_database::internal::env::SystemRandom;
 use rotabase_database::internal::roles::BOOTSTRAP_ROLE;
 use rotabase_database::internal::session::catch_panic;
 use rotabase_queries::error::{SqlError, SqlState};
@@ -69,11 +67,11 @@ pub(super) struct CheckArguments {
 }
 
 impl CheckArguments {
-    fn new_directory(&self, random: &SystemRandom) -> Result<TemporaryDirectory, CliError> {
+    fn new_directory(&self) -> Result<TemporaryDirectory, CliError> {
         match (&self.supervised_in, &self.data) {
             (Some(path), _) => TemporaryDirectory::of_parent(path),
             (None, Some(data)) => TemporaryDirectory::at(data),
-            (None, None) => TemporaryDirectory::new("check", random),
+            (None, None) => TemporaryDirectory::new("check"),
         }
     }
 }
@@ -138,8 +136,7 @@ impl Check {
         self.rules_file = arguments.rules.as_deref().map(read_rules).transpose()?;
         let runtime = runtime::new()?;
         let stop = runtime.block_on(async { stop_signal_or_hangup() })?;
-        let random = Arc::new(SystemRandom::default());
-        let mut directory = arguments.new_directory(&random)?;
+        let mut directory = arguments.new_directory()?;
         let flags = vec![
             ("log_level".to_owned(), "error".to_owned()),
             // A failed import becomes a finding.
@@ -149,9 +146,9 @@ impl Check {
         logging::start_for_errors(&config);
         directory::prepare(directory.path(), Some(&config))?;
         let result = runtime::block_on_statements(&runtime, || async {
-            let database = database_config(directory.path(), &config, &random);
+            let database = database_config(directory.path(), &config);
             let database = Database::open_for_server(database).await?;
-            let result = self.check_and_serve(arguments, &database, &config, random, stop).await;
+            let result = self.check_and_serve(arguments, &database, &config, stop).await;
             database.close().await;
             result
         });
@@ -168,7 +165,6 @@ impl Check {
         arguments: &CheckArguments,
         database: &Database,
         config: &Config,
-        random: Arc<SystemRandom>,
         stop: impl Future<Output = &'static str>,
     ) -> Result<(), CliError> {
         let mut stop = std::pin::pin!(stop);
@@ -204,7 +200,7 @@ impl Check {
             return self.print(arguments, None);
         }
         let violations = text::violations(self, arguments);
-        let console = ConsoleServer::start(database, config, random, violations).await?;
+        let console = ConsoleServer::start(database, config, violations).await?;
         if let Some(address) = self.findings.as_ref().and_then(Findings::board_address) {
             console.set_start_page(address);
         }

@@ -7,7 +7,6 @@ use std::io;
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
 
-use rotabase_database::internal::env::SystemRandom;
 use rustix::process::{Pid, Resource, Signal, getrlimit, kill_process};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -41,7 +40,7 @@ pub(super) fn run(arguments: &CheckArguments, is_printed: &mut bool) -> Result<i
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failed)?;
     let stop = runtime.block_on(async { stop_signal_or_hangup() })?;
-    let mut directory = arguments.new_directory(&SystemRandom::default())?;
+    let mut directory = arguments.new_directory()?;
 
     let mut child = start(directory.path(), arguments.json).map_err(failed)?;
     let output = child.stdout.take().map(|pipe| runtime.spawn_blocking(|| relay(pipe)));

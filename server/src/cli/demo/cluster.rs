@@ -3,11 +3,9 @@
 use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_database::internal::backup::Client;
-use rotabase_database::internal::env::SystemRandom;
 use rotabase_queries::error::SqlError;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask};
 use tokio::signal::unix::Signal;
@@ -45,14 +43,13 @@ pub(super) async fn run(
     root: &Path,
     config: &Config,
     day: i64,
-    random: &Arc<SystemRandom>,
 ) -> Result<(), CliError> {
     check_settings(config)?;
     let (asked_to_stop, restarts) = (stop_signal_or_hangup()?, restart_requests()?);
     // The first node starts with the schedule, and the others copy it when they join.
     let data = data_directory(root, &node_name(1));
     directory::prepare(&data, Some(config))?;
-    open_with_schedule(database_config(&data, config, random), day).await?.close().await;
+    open_with_schedule(database_config(&data, config), day).await?.close().await;
     let mut cluster = DemoCluster { arguments, root, config, servers: Vec::new() };
     let running = async {
         cluster.start_nodes().await?;

@@ -6,13 +6,11 @@ mod cluster;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use rotabase_database::internal::database::{Database, DatabaseConfig};
-use rotabase_database::internal::env::SystemRandom;
 use rotabase_database::internal::session::{Session, SessionApi as _};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::datetime::calendar;
@@ -93,8 +91,7 @@ fn today() -> i64 {
 pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
     let DemoArguments { day, nodes, replicas, server: arguments } = demo;
     let day = day.unwrap_or_else(today);
-    let random = Arc::new(SystemRandom::default());
-    let directory = TemporaryDirectory::new("demo", random.as_ref())?;
+    let directory = TemporaryDirectory::new("demo")?;
     let data = directory.path();
     let mut flags = arguments.settings();
     if arguments.log_level.is_none() {
@@ -110,17 +107,16 @@ pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
     }
     logging::start(&config)?;
     if nodes + replicas > 1 {
-        return runtime::new()?.block_on(cluster::run(demo, data, &config, day, &random));
+        return runtime::new()?.block_on(cluster::run(demo, data, &config, day));
     }
     directory::prepare(data, Some(&config))?;
     DescriptorBudget::now().fit(&mut config);
     runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_hangup()?;
-        let database = open_with_schedule(database_config(data, &config, &random), day).await?;
+        let database = open_with_schedule(database_config(data, &config), day).await?;
         let listeners = listen(&config, None).await?;
         let certificates = super::certificates::Certificates::load(&config)?;
-        let serving =
-            Serving::start(database, listeners, &config, &source, certificates, random).await?;
+        let serving = Serving::start(database, listeners, &config, &source, certificates).await?;
         announce(&serving.endpoints().to_string());
         announce(&format!("{SUGGESTIONS}\n{ROLES_AND_EXIT}"));
         serving.run(asked_to_stop, None).await
