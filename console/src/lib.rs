@@ -77,7 +77,6 @@ impl Console {
             key: token(random.as_ref()),
             random,
             cookie: format!("rotabase_{port}"),
-            start_page: RwLock::new("/".to_owned()),
             logins: Logins::default(),
             throttle: Throttle::default(),
             steps: Steps::default(),
@@ -100,11 +99,6 @@ impl Console {
     /// [`ConsoleOptions::proofs`] allows that.
     pub fn key(&self) -> &str {
         &self.shared.key
-    }
-
-    /// Sets the local address that a login leads to, unless the user has asked for another page.
-    pub fn set_start_page(&self, address: String) {
-        *self.shared.start_page.write() = address;
     }
 
     /// Returns the console's routes. Each request must have a [`Peer`] in its extensions.

@@ -92,8 +92,8 @@ pub(crate) async fn log_in(
     claim.user = claim.user.trim().to_owned();
     let is_page = accepts_html(&headers);
     let answer = if is_page {
-        let start_page = console.start_page.read().clone();
-        let next = if claim.next.is_empty() { &start_page } else { &claim.next };
+        let options = console.options();
+        let next = if claim.next.is_empty() { &options.start_page } else { &claim.next };
         Address::in_plan(local_redirect(next)).redirect()
     } else {
         Json(json!({ "user": claim.user })).into_response()

@@ -45,6 +45,8 @@ pub struct ConsoleOptions {
     pub is_temporary: bool,
     /// The violations in the report of `rotabase check`, which also covers legs without a rotation.
     pub reported_violations: Vec<String>,
+    /// The local address that a login leads to, unless the user has asked for another page. Empty for the board.
+    pub start_page: String,
 }
 
 /// The state that all requests share.
@@ -56,8 +58,6 @@ pub(crate) struct ConsoleState {
     pub(crate) key: String,
     /// The name of the login cookie. It includes the port, because browsers share cookies between ports.
     pub(crate) cookie: String,
-    /// The address that a login leads to by default.
-    pub(crate) start_page: RwLock<String>,
     pub(crate) logins: Logins,
     pub(crate) throttle: Throttle,
     pub(crate) steps: Steps,

@@ -234,11 +234,13 @@ impl ConsoleServer {
         database: &Database,
         config: &Config,
         reported_violations: Vec<String>,
+        start_page: String,
     ) -> Result<Self, CliError> {
         let listener = bind(free_port(config.http)).await?;
         let port = listener.local_addr().map_or(0, |address| address.port());
+        let usual = console_options(config);
         let options =
-            ConsoleOptions { is_temporary: true, reported_violations, ..console_options(config) };
+            ConsoleOptions { is_temporary: true, reported_violations, start_page, ..usual };
         let console = Console::new(database.clone(), options, port);
         let metrics = Arc::new(Metrics::default());
         let health = start_health(database, &metrics);
@@ -252,11 +254,6 @@ impl ConsoleServer {
     pub(super) fn url(&self) -> String {
         let http = SocketAddr::new(reachable(self.http.address().ip()), self.http.address().port());
         format!("http://{http}/?key={}", self.console.key())
-    }
-
-    /// Sets the address that a login leads to.
-    pub(super) fn set_start_page(&self, address: String) {
-        self.console.set_start_page(address);
     }
 
     pub(super) async fn stop(self) {
@@ -357,8 +354,7 @@ pub(super) fn console_options(config: &Config) -> ConsoleOptions {
         trusted_proxies: config.trusted_proxies().unwrap_or_default(),
         proofs: [config.auth_local, config.auth_remote].map(proof),
         directory: config.console_directory.clone(),
-        is_temporary: false,
-        reported_violations: Vec::new(),
+        ..ConsoleOptions::default()
     }
 }
 

@@ -200,10 +200,8 @@ impl Check {
             return self.print(arguments, None);
         }
         let violations = text::violations(self, arguments);
-        let console = ConsoleServer::start(database, config, violations).await?;
-        if let Some(address) = self.findings.as_ref().and_then(Findings::board_address) {
-            console.set_start_page(address);
-        }
+        let board = self.findings.as_ref().and_then(Findings::board_address).unwrap_or_default();
+        let console = ConsoleServer::start(database, config, violations, board).await?;
         let printed = self.print(arguments, None).and_then(|()| {
             let data = if arguments.data.is_some() { "" } else { " and removes its data" };
             let text = format!("\nconsole: {}\nCtrl-C stops the console{data}.\n", console.url());
