@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use rotabase_console::{Network, NetworkError};
 use rotabase_database::internal::backup::{ArchiveOptions, LocationError};
@@ -474,16 +473,6 @@ impl Config {
     /// The networks of the reverse proxies that the console trusts.
     pub(crate) fn trusted_proxies(&self) -> Result<Vec<Network>, NetworkError> {
         self.console_trusted_proxies.iter().map(|text| text.parse()).collect()
-    }
-
-    /// Returns the time limit for a client to authenticate.
-    pub fn authentication_timeout(&self) -> Duration {
-        Duration::from_secs(self.authentication_timeout_seconds)
-    }
-
-    /// Returns the time that a graceful shutdown waits for sessions to end.
-    pub fn shutdown_grace(&self) -> Duration {
-        Duration::from_secs(self.shutdown_grace_seconds)
     }
 }
 

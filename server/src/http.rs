@@ -103,7 +103,7 @@ impl HttpServer {
 
 impl Connected<IncomingStream<'_, LimitedListener>> for Client {
     fn connect_info(stream: IncomingStream<'_, LimitedListener>) -> Self {
-        stream.io().client().clone()
+        stream.io().client.clone()
     }
 }
 

@@ -280,7 +280,7 @@ impl Transport {
 /// A connection that fails when its deadline passes or a newer connection evicts it.
 pub(crate) struct LimitedStream {
     transport: Transport,
-    client: Client,
+    pub(crate) client: Client,
     late: Pin<Box<Sleep>>,
     idle_timeout: Duration,
     eviction: oneshot::Receiver<()>,
@@ -289,11 +289,6 @@ pub(crate) struct LimitedStream {
 }
 
 impl LimitedStream {
-    /// Returns the connection's client.
-    pub(crate) fn client(&self) -> &Client {
-        &self.client
-    }
-
     /// Fails if the connection has timed out or been evicted. Otherwise registers the task to be woken when either
     /// happens.
     fn check(&mut self, context: &mut Context<'_>) -> io::Result<()> {

@@ -1,6 +1,6 @@
 //! `rotabase cluster`: sends administrative requests to a cluster member's peer port.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -380,9 +380,4 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
         lines.push(line.trim_end().to_owned());
     }
     lines
-}
-
-/// Returns whether the data directory belongs to a cluster member but no peer address is configured.
-pub(crate) fn needs_peer(data: &Path, config: &Config) -> bool {
-    rotabase_database::internal::cluster::is_member(data) && config.peer.is_none()
 }

@@ -18,11 +18,14 @@ use rotabase_queries::projection::delete_projections;
 use rotabase_raft::{NodeType, committed_end, recorded_node_type};
 
 use super::error::CliError;
-use super::{directory, password, print, runtime};
+use super::{InitArguments, directory, password, print, runtime};
 use crate::config::Config;
 
 /// Creates a new, empty database with a cluster key, or completes one that still lacks its password.
-pub(crate) fn init(data: &Path, shards: u16, password: Option<&str>) -> Result<(), CliError> {
+pub(super) fn init(arguments: &InitArguments) -> Result<(), CliError> {
+    let (data, shards) = (arguments.data.data.as_path(), arguments.shards);
+    // Read the password first, so that a bad file leaves no database behind.
+    let password = arguments.password_file.as_deref().map(password::read).transpose()?;
     if directory::is_database(data) && !password::is_pending(data) {
         return Err(CliError::Directory(format!(
             "\"{}\" already holds a database",
@@ -41,7 +44,7 @@ pub(crate) fn init(data: &Path, shards: u16, password: Option<&str>) -> Result<(
         let config = DatabaseConfig { shards: Some(shards), ..DatabaseConfig::new(data) };
         let database = Database::open_for_server(config).await?;
         let shards = database.shards_count();
-        let protected = match password {
+        let protected = match &password {
             Some(password) => password::set(&database, password).await,
             None => Ok(()),
         };

@@ -138,14 +138,9 @@ impl Reloader {
         self.database.set_server_settings(setting_table::rows(&effective));
     }
 
-    /// Returns whether the HTTP server uses TLS.
-    pub(crate) fn is_encrypted(&self) -> bool {
-        self.tls.read().is_some()
-    }
-
     /// Returns the grace period that sessions get at shutdown.
     pub(crate) fn grace(&self) -> Duration {
-        self.running.lock().shutdown_grace()
+        Duration::from_secs(self.running.lock().shutdown_grace_seconds)
     }
 }
 

@@ -65,7 +65,6 @@ pub(crate) struct Serving {
     database_health: Arc<DatabaseHealth>,
     reloader: Arc<Reloader>,
     directory: OpenDirectory,
-    console: Option<Console>,
 }
 
 impl Serving {
@@ -113,7 +112,7 @@ impl Serving {
             database: database.clone(),
             address: server.address(),
             has_tcp,
-            console: console.clone(),
+            console,
             tls: Arc::clone(&tls),
             certificates: Mutex::new(certificates),
             presented: Mutex::default(),
@@ -124,7 +123,7 @@ impl Serving {
         let weak = Arc::downgrade(&reloader);
         database.set_reload_handler(Box::new(move || weak.upgrade().is_some_and(|it| it.reload())));
         let health: Arc<dyn Health> = Arc::<DatabaseHealth>::clone(&database_health);
-        let pages = console.as_ref().map_or_default(Console::router);
+        let pages = reloader.console.as_ref().map_or_default(Console::router);
         let http = HttpServer::start(http_listener, metrics, health, pages, tls)
             .map_err(|error| CliError::io("start the HTTP server", error))?;
         let port_file = source.data.join(HTTP_PORT_FILE);
@@ -136,7 +135,7 @@ impl Serving {
         tracing::info!(address = shown, http = %http_address, version = env!("CARGO_PKG_VERSION"), "accepting connections");
         build_info::warn_if_unfit();
         exposure::warn(config, address, &database);
-        Ok(Self { server, http, database, database_health, reloader, directory, console })
+        Ok(Self { server, http, database, database_health, reloader, directory })
     }
 
     /// Returns the PostgreSQL address and the HTTP address.
@@ -154,15 +153,13 @@ impl Serving {
             None => reachable(address.ip()).to_string(),
         };
         let http = SocketAddr::new(reachable(self.http.address().ip()), self.http.address().port());
-        let scheme = if self.reloader.is_encrypted() { "https" } else { "http" };
+        let scheme = if self.reloader.tls.read().is_some() { "https" } else { "http" };
+        let key = self.reloader.console.as_ref().map(Console::key);
         Endpoints {
             host,
             port: address.port(),
             metrics_url: format!("{scheme}://{http}/metrics"),
-            console_url: self
-                .console
-                .as_ref()
-                .map(|it| format!("{scheme}://{http}/?key={}", it.key())),
+            console_url: key.map(|key| format!("{scheme}://{http}/?key={key}")),
         }
     }
 
@@ -206,14 +203,14 @@ impl Serving {
     }
 
     async fn stop(self, repairs: bool) {
-        let Self { server, http, database, database_health, reloader, directory, console } = self;
+        let Self { server, http, database, database_health, reloader, directory } = self;
         if !server.shutdown(reloader.grace()).await {
             tracing::warn!("some sessions did not end in time");
         }
         let (address, config) = (http.address(), reloader.running.lock().clone());
         http.shutdown(HTTP_GRACE).await;
         let probes = if repairs { Probes::start(address, &config).await } else { Probes(None) };
-        drop((database_health, reloader, console));
+        drop((database_health, reloader));
         database.close().await;
         probes.stop().await;
         let _ = std::fs::remove_file(directory.stable_path().join(HTTP_PORT_FILE));
@@ -327,7 +324,7 @@ pub(super) fn server_config(config: &Config, certificates: &Presented) -> Server
     ServerConfig {
         connections_max: config.connections_max,
         connections_reserved: config.connections_reserved,
-        authentication_timeout: config.authentication_timeout(),
+        authentication_timeout: Duration::from_secs(config.authentication_timeout_seconds),
         message_bytes_max: config.message_bytes_max,
         keepalive: Duration::from_secs(config.keepalive_seconds),
         auth: AuthPolicy {

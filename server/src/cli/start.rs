@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use rotabase_database::internal::cluster::is_member;
 use rotabase_database::internal::database::{
     Database, DatabaseConfig, LOG_DIRECTORY, needs_repair,
 };
 use rotabase_engine::db::Db;
 
 use super::certificates::Certificates;
-use super::cluster::needs_peer;
 use super::error::CliError;
 use super::reload::Source;
 use super::serve::{Probes, Serving, check_listeners, listen};
@@ -173,7 +173,7 @@ fn peer_addresses(
                 "--join requires --peer, the address at which other nodes reach this node";
             return Err(CliError::Cluster(message.to_owned()));
         }
-        if needs_peer(data, config) {
+        if is_member(data) {
             let data = data.display();
             let message = format!("\"{data}\" belongs to a cluster node: start it with --peer");
             return Err(CliError::Cluster(message));

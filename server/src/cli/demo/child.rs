@@ -43,7 +43,7 @@ pub(super) struct ChildServer {
     arguments: Vec<OsString>,
     process: Option<Child>,
     /// `None` unless the process accepts connections.
-    endpoints: Option<Endpoints>,
+    pub(super) endpoints: Option<Endpoints>,
 }
 
 /// Returns the data directory of the server `name`.
@@ -116,17 +116,13 @@ impl ChildServer {
         Some((endpoints, http_port.trim().parse().ok()?))
     }
 
-    pub(super) fn endpoints(&self) -> Option<&Endpoints> {
-        self.endpoints.as_ref()
-    }
-
     pub(super) fn pid(&self) -> Option<u32> {
         self.process.as_ref().map(Child::id)
     }
 
     /// Returns the psql command, the process id and the console's URL of a server that accepts connections.
     pub(super) fn description(&self) -> Option<String> {
-        let (endpoints, pid) = (self.endpoints()?, self.pid()?);
+        let (endpoints, pid) = (self.endpoints.as_ref()?, self.pid()?);
         let mut text = format!("psql \"{}\"  # {}, pid {pid}", endpoints.conninfo(), self.name);
         text.extend(endpoints.console_url.iter().map(|url| format!("\nconsole: {url}")));
         Some(text)

@@ -151,7 +151,7 @@ impl DemoCluster<'_> {
         server.start()?;
         let (index, begun) = (self.servers.len(), Instant::now());
         self.servers.push(server);
-        while self.servers[index].endpoints().is_none() {
+        while self.servers[index].endpoints.is_none() {
             self.pause(begun, index, "accept connections").await?;
         }
         Ok(())
@@ -177,7 +177,7 @@ impl DemoCluster<'_> {
     /// Waits until every server shows the whole schedule.
     async fn wait_for_schedule(&mut self) -> Result<(), CliError> {
         for index in 0..self.servers.len() {
-            let Some(endpoints) = self.servers[index].endpoints() else { continue };
+            let Some(endpoints) = &self.servers[index].endpoints else { continue };
             let (conninfo, begun) = (endpoints.conninfo(), Instant::now());
             while let Err(error) = strong_read(&conninfo).await {
                 self.pause(begun, index, &format!("run a query ({error})")).await?;

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use rotabase_database::ssim::{SsimAttributes, SsimExportError, SsimWriter, leg_id};
+use rotabase_database::ssim::{SsimAttributes, SsimWriter, leg_id};
 use rotabase_engine::schedule::{
     BlockTime, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, Suffix, UtcTime,
 };
@@ -52,7 +52,8 @@ pub(in crate::cli) fn write(
         ssim.write(std::mem::take(&mut records))?;
         progress(schedule.legs.len());
     }
-    writer.finish(&mut records).map_err(export_error)?;
+    let finished = writer.finish(&mut records).map_err(std::io::Error::other);
+    finished.map_err(|error| CliError::io("write the SSIM file", error))?;
     ssim.write(records)
 }
 
@@ -73,10 +74,6 @@ impl Output {
     fn write(&mut self, bytes: impl AsRef<[u8]>) -> Result<(), CliError> {
         self.file.write_all(bytes.as_ref()).map_err(CliError::of_path("write", &self.path))
     }
-}
-
-fn export_error(error: SsimExportError) -> CliError {
-    CliError::io("write the SSIM file", std::io::Error::other(error))
 }
 
 /// Converts rows from `COPY`'s text format. No generated value needs quoting.
