@@ -6,23 +6,16 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::error::CliError;
 
-/// Installs the SIGHUP handler, so that the signal no longer terminates the process. Returns the stream of signals.
-pub(super) fn hangups() -> Result<Signal, CliError> {
-    signal(SignalKind::hangup()).map_err(|error| CliError::io("listen for signals", error))
-}
-
-/// Installs the handler of SIGUSR1, on which a demo cluster restarts its stopped servers. Returns the stream of signals.
-pub(super) fn restart_requests() -> Result<Signal, CliError> {
-    signal(SignalKind::user_defined1()).map_err(|error| CliError::io("listen for signals", error))
+/// Installs the handler of a signal, so that it no longer terminates the process. Returns the stream of signals.
+pub(super) fn catch(kind: SignalKind) -> Result<Signal, CliError> {
+    signal(kind).map_err(|error| CliError::io("listen for signals", error))
 }
 
 /// Installs the SIGTERM and SIGINT handlers immediately. The returned future yields the name of the first signal
 /// received.
 pub(super) fn stop_signal() -> Result<impl Future<Output = &'static str>, CliError> {
-    let catch =
-        || io::Result::Ok((signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?));
-    let (mut terminate, mut interrupt) =
-        catch().map_err(|error| CliError::io("listen for signals", error))?;
+    let mut terminate = catch(SignalKind::terminate())?;
+    let mut interrupt = catch(SignalKind::interrupt())?;
     Ok(async move {
         tokio::select! {
             _ = terminate.recv() => "SIGTERM",
@@ -33,7 +26,7 @@ pub(super) fn stop_signal() -> Result<impl Future<Output = &'static str>, CliErr
 
 /// Like [`stop_signal`], but also yields when the terminal closes, so that the caller can remove temporary data.
 pub(super) fn stop_signal_or_hangup() -> Result<impl Future<Output = &'static str>, CliError> {
-    let (stop, mut hangups) = (stop_signal()?, hangups()?);
+    let (stop, mut hangups) = (stop_signal()?, catch(SignalKind::hangup())?);
     Ok(async move {
         tokio::select! {
             name = stop => name,

@@ -13,12 +13,13 @@ use rotabase_database::internal::database::{
     Database, DatabaseConfig, LOG_DIRECTORY, needs_repair,
 };
 use rotabase_engine::db::Db;
+use tokio::signal::unix::SignalKind;
 
 use super::certificates::Certificates;
 use super::error::CliError;
 use super::reload::Source;
 use super::serve::{Probes, Serving, check_listeners, listen};
-use super::signals::{hangups, stop_signal_or_end_of_input};
+use super::signals::{catch, stop_signal_or_end_of_input};
 use super::{
     StartArguments, announce, directory, logging, password, peer_security, runtime, to_json,
 };
@@ -62,7 +63,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     let mut addresses = None;
     let served = runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_end_of_input(arguments.stop_on_stdin_close)?;
-        let hangups = hangups()?;
+        let hangups = catch(SignalKind::hangup())?;
         let mut asked_to_stop = std::pin::pin!(asked_to_stop);
         let database_config = DatabaseConfig {
             replica: replica.options(&mut certificates)?,

@@ -8,14 +8,14 @@ use std::time::Duration;
 use rotabase_database::internal::backup::Client;
 use rotabase_queries::error::SqlError;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask};
-use tokio::signal::unix::Signal;
+use tokio::signal::unix::{Signal, SignalKind};
 use tokio::time::{Instant, sleep};
 
 use super::child::{ChildServer, ClientAddresses, Transition, data_directory};
 use super::{DemoArguments, ROLES_AND_EXIT, open_with_schedule};
 use crate::cli::error::CliError;
 use crate::cli::serve::{free_port, reachable};
-use crate::cli::signals::{restart_requests, stop_signal_or_hangup};
+use crate::cli::signals::{catch, stop_signal_or_hangup};
 use crate::cli::start::database_config;
 use crate::cli::workload::{VALIDATION_SCRIPT, script_argument, shell_word};
 use crate::cli::{announce, demo_schedule, directory, notify, peer_security};
@@ -45,7 +45,7 @@ pub(super) async fn run(
     day: i64,
 ) -> Result<(), CliError> {
     check_settings(config)?;
-    let (asked_to_stop, restarts) = (stop_signal_or_hangup()?, restart_requests()?);
+    let (asked_to_stop, restarts) = (stop_signal_or_hangup()?, catch(SignalKind::user_defined1())?);
     // The first node starts with the schedule, and the others copy it when they join.
     let data = data_directory(root, &node_name(1));
     directory::prepare(&data, Some(config))?;

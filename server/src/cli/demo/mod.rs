@@ -6,14 +6,15 @@ mod cluster;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use rotabase_database::internal::database::{Database, DatabaseConfig};
+use rotabase_database::internal::env::SystemClock;
 use rotabase_database::internal::session::{Session, SessionApi as _};
+use rotabase_engine::env::Clock as _;
 use rotabase_queries::error::SqlError;
-use rotabase_queries::types::datetime::calendar;
+use rotabase_queries::types::datetime::{DAY, calendar};
 use rotabase_raft::cluster::control::MEMBERS_MAX;
 use tracing::instrument::WithSubscriber as _;
 use tracing::subscriber::NoSubscriber;
@@ -81,16 +82,10 @@ fn parse_day(text: &str) -> Result<i64, String> {
     Ok(calendar::days(year, month, day))
 }
 
-/// Returns the current UTC date in days since 2000-01-01.
-fn today() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_secs() / 86_400).unwrap_or(0) - calendar::UNIX_DAYS
-}
-
 /// Starts the demo and serves until a signal stops it.
 pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
     let DemoArguments { day, nodes, replicas, server: arguments } = demo;
-    let day = day.unwrap_or_else(today);
+    let day = day.unwrap_or_else(|| SystemClock.now_microseconds().div_euclid(DAY));
     let directory = TemporaryDirectory::new("demo")?;
     let data = directory.path();
     let mut flags = arguments.settings();
