@@ -18,7 +18,6 @@ use std::ops::RangeInclusive;
 
 use axum::Json;
 use axum::response::Response;
-use futures::future::BoxFuture;
 use rotabase_database::internal::session::Session;
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::types::Datum;
@@ -157,7 +156,8 @@ pub(crate) async fn answer(
 ) -> Result<Response> {
     let settings = body.plan.clone().settings();
     let condition = unassigned_condition(&body.filter)?;
-    Ok(request.work(settings, move |session| legs(session, body, condition)).await?.into_bytes())
+    let result = request.work(settings, move |session| Box::pin(legs(session, body, condition)));
+    Ok(result.await?.into_bytes())
 }
 
 /// Handles `/api/days`: returns the block minutes per rotation and day.
@@ -167,50 +167,47 @@ pub(crate) async fn handle_days(
 ) -> Result<Response> {
     let mut settings = body.plan.clone().settings();
     settings.extend(body.zone.clone().map(|zone| ("timezone".to_owned(), zone)));
-    Ok(request.work(settings, move |session| days(session, body)).await?.into_bytes())
+    Ok(request.work(settings, move |session| Box::pin(days(session, body))).await?.into_bytes())
 }
 
-fn legs(
+async fn legs(
     session: &mut Session,
     body: LegsRequest,
     condition: Option<String>,
-) -> BoxFuture<'_, SqlResult<Vec<u8>>> {
-    Box::pin(async move {
-        group_reads(session).await?;
-        let parameters = body.parameters();
-        let (mut rows, mut violations) = (Vec::new(), Vec::<TextRow>::new());
-        if !body.rotations.is_empty() {
-            rows = read(session, &format!("{LEGS} WHERE {OF_ROTATIONS}"), &parameters).await?;
-            for sql in &violation_queries() {
-                violations.extend(fetch::<TextRow>(session, sql, &parameters[..1]).await?);
-            }
+) -> SqlResult<Vec<u8>> {
+    group_reads(session).await?;
+    let parameters = body.parameters();
+    let (mut rows, mut violations) = (Vec::new(), Vec::<TextRow>::new());
+    if !body.rotations.is_empty() {
+        rows = read(session, &format!("{LEGS} WHERE {OF_ROTATIONS}"), &parameters).await?;
+        for sql in &violation_queries() {
+            violations.extend(fetch::<TextRow>(session, sql, &parameters[..1]).await?);
         }
-        let mut conflicts: Vec<TextRow> = Vec::new();
-        if violations.iter().any(|row| row[0].as_deref() == Some("maintenance")) {
-            conflicts =
-                fetch_optional(session, CONFLICTS, &parameters[..1]).await?.unwrap_or_default();
-        }
-        if body.open {
-            rows.extend(read(session, &open_legs_query(condition), &parameters[1..]).await?);
-        }
-        violations.extend(fetch::<TextRow>(session, DESIGNATORS, &parameters[1..]).await?);
-        let places = places(&body.rotations);
-        let mut codes = Codes::default();
-        let mut columns = Columns::new(&LEG_COLUMNS);
-        let in_minutes = rows.iter().all(|row| row[TIMES].iter().all(|at| minutes(at).is_some()));
-        for row in &rows {
-            put_leg(&mut columns, row, &places, &mut codes, in_minutes);
-        }
-        let head = json!({
-            "legs": rows.len(),
-            "in_minutes": in_minutes,
-            "codes": codes.names,
-            "rotations": body.rotations,
-            "violations": violations,
-            "maintenance_conflicts": conflicts,
-        });
-        Ok(columns.finish(&head))
-    })
+    }
+    let mut conflicts: Vec<TextRow> = Vec::new();
+    if violations.iter().any(|row| row[0].as_deref() == Some("maintenance")) {
+        conflicts = fetch_optional(session, CONFLICTS, &parameters[..1]).await?.unwrap_or_default();
+    }
+    if body.open {
+        rows.extend(read(session, &open_legs_query(condition), &parameters[1..]).await?);
+    }
+    violations.extend(fetch::<TextRow>(session, DESIGNATORS, &parameters[1..]).await?);
+    let places = places(&body.rotations);
+    let mut codes = Codes::default();
+    let mut columns = Columns::new(&LEG_COLUMNS);
+    let in_minutes = rows.iter().all(|row| row[TIMES].iter().all(|at| minutes(at).is_some()));
+    for row in &rows {
+        put_leg(&mut columns, row, &places, &mut codes, in_minutes);
+    }
+    let head = json!({
+        "legs": rows.len(),
+        "in_minutes": in_minutes,
+        "codes": codes.names,
+        "rotations": body.rotations,
+        "violations": violations,
+        "maintenance_conflicts": conflicts,
+    });
+    Ok(columns.finish(&head))
 }
 
 async fn read(
@@ -230,26 +227,24 @@ async fn read(
     Ok(reply.rows)
 }
 
-fn days(session: &mut Session, body: LegsRequest) -> BoxFuture<'_, SqlResult<Vec<u8>>> {
-    Box::pin(async move {
-        let rows: Vec<(String, i64, f64)> = fetch(session, DAYS, &body.parameters()).await?;
-        let first = rows.iter().map(|(_, day, _)| *day).min().unwrap_or(0);
-        let last = rows.iter().map(|(_, day, _)| *day).max();
-        let width = last.map_or(0, |last| usize::try_from(last - first + 1).unwrap_or(0));
-        let places = places(&body.rotations);
-        let mut minutes = vec![0_u16; body.rotations.len() * width];
-        for (rotation, day, block) in rows {
-            let Some(place) = places.get(&parse_id(&rotation)?) else { continue };
-            let at = usize::from(*place) * width + usize::try_from(day - first).unwrap_or(0);
-            minutes[at] = whole(block);
-        }
-        let mut columns = Columns::new(&DAY_COLUMNS);
-        for value in &minutes {
-            columns.put(0, &value.to_le_bytes());
-        }
-        let head = json!({ "first_day": first, "days": width, "rotations": body.rotations });
-        Ok(columns.finish(&head))
-    })
+async fn days(session: &mut Session, body: LegsRequest) -> SqlResult<Vec<u8>> {
+    let rows: Vec<(String, i64, f64)> = fetch(session, DAYS, &body.parameters()).await?;
+    let first = rows.iter().map(|(_, day, _)| *day).min().unwrap_or(0);
+    let last = rows.iter().map(|(_, day, _)| *day).max();
+    let width = last.map_or(0, |last| usize::try_from(last - first + 1).unwrap_or(0));
+    let places = places(&body.rotations);
+    let mut minutes = vec![0_u16; body.rotations.len() * width];
+    for (rotation, day, block) in rows {
+        let Some(place) = places.get(&parse_id(&rotation)?) else { continue };
+        let at = usize::from(*place) * width + usize::try_from(day - first).unwrap_or(0);
+        minutes[at] = whole(block);
+    }
+    let mut columns = Columns::new(&DAY_COLUMNS);
+    for value in &minutes {
+        columns.put(0, &value.to_le_bytes());
+    }
+    let head = json!({ "first_day": first, "days": width, "rotations": body.rotations });
+    Ok(columns.finish(&head))
 }
 
 /// Rounds minutes to a `u16`, saturating.

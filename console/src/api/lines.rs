@@ -2,7 +2,6 @@
 //! assignments, maintenance periods and ground time rules. The browser sorts the lines and packs unassigned rotations into them.
 
 use axum::Json;
-use futures::future::BoxFuture;
 use rotabase_database::internal::HouseRule;
 use rotabase_database::internal::session::{Reply, Session};
 use rotabase_queries::error::SqlError;
@@ -67,51 +66,49 @@ pub(crate) async fn answer(
     let condition = condition(&body.filter)?;
     let unassigned = unassigned_condition(&body.filter)?;
     let settings = body.plan.clone().settings();
-    request.work(settings, move |session| read(session, body, condition, unassigned)).await
+    request.work(settings, |session| Box::pin(read(session, body, condition, unassigned))).await
 }
 
-fn read(
+async fn read(
     session: &mut Session,
     body: LinesRequest,
     condition: Option<String>,
     unassigned: Option<String>,
-) -> BoxFuture<'_, SqlResult<Value>> {
-    Box::pin(async move {
-        group_reads(session).await?;
-        let filter = condition.as_ref().map_or_else(String::new, |it| format!(" AND {it}"));
-        let in_view = format!(
+) -> SqlResult<Value> {
+    group_reads(session).await?;
+    let filter = condition.as_ref().map_or_else(String::new, |it| format!(" AND {it}"));
+    let in_view = format!(
             "SELECT rotation_id, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60,
                 min(departure_time)
              FROM legs WHERE departure_time >= $1 AND departure_time < $2{filter} GROUP BY 1"
         );
-        let sums = match [body.from, body.to] {
-            days @ [Some(_), Some(_)] => rows(&ask(session, &in_view, &days).await?),
-            _ => Vec::new(),
-        };
-        let airplanes = match ask_optional(session, AIRPLANES, &[]).await? {
-            Some(airplanes) => airplanes,
-            None => ask(session, ASSIGNED_AIRPLANES, &[]).await?,
-        };
-        let is_denied = ask(session, MAY_READ_ROTATIONS, &[]).await?.rows.is_empty();
-        let rotations = if is_denied { ROTATIONS_OF_LEGS } else { ROTATIONS };
-        let rotations = session.run_text(rotations, &[], ROTATIONS_MAX).await?.pop();
-        let rotations = rotations
-            .ok_or_else(|| SqlError::internal("the query for rotations returned no result"))?;
-        Ok(json!({
-            "airports": ask_optional(session, AIRPORTS, &[]).await?.as_ref().map_or_default(rows),
-            "airplanes": rows(&airplanes),
-            "periods": ask_optional(session, PERIODS, &[]).await?.as_ref().map(rows),
-            "rules": ask_optional(session, RULES, &[]).await?.as_ref().map(rows),
-            "flown": rows(&ask(session, ASSIGNMENTS, &[]).await?),
-            "rotations": rows(&rotations),
-            "has_more": rotations.has_more,
-            "in_view": sums,
-            "violations": rows(&ask(session, VIOLATIONS, &[]).await?),
-            "has_house_rules": !HouseRule::all(session).is_empty(),
-            "condition": condition,
-            "unassigned_condition": unassigned,
-        }))
-    })
+    let sums = match [body.from, body.to] {
+        days @ [Some(_), Some(_)] => rows(&ask(session, &in_view, &days).await?),
+        _ => Vec::new(),
+    };
+    let airplanes = match ask_optional(session, AIRPLANES, &[]).await? {
+        Some(airplanes) => airplanes,
+        None => ask(session, ASSIGNED_AIRPLANES, &[]).await?,
+    };
+    let is_denied = ask(session, MAY_READ_ROTATIONS, &[]).await?.rows.is_empty();
+    let rotations = if is_denied { ROTATIONS_OF_LEGS } else { ROTATIONS };
+    let rotations = session.run_text(rotations, &[], ROTATIONS_MAX).await?.pop();
+    let rotations = rotations
+        .ok_or_else(|| SqlError::internal("the query for rotations returned no result"))?;
+    Ok(json!({
+        "airports": ask_optional(session, AIRPORTS, &[]).await?.as_ref().map_or_default(rows),
+        "airplanes": rows(&airplanes),
+        "periods": ask_optional(session, PERIODS, &[]).await?.as_ref().map(rows),
+        "rules": ask_optional(session, RULES, &[]).await?.as_ref().map(rows),
+        "flown": rows(&ask(session, ASSIGNMENTS, &[]).await?),
+        "rotations": rows(&rotations),
+        "has_more": rotations.has_more,
+        "in_view": sums,
+        "violations": rows(&ask(session, VIOLATIONS, &[]).await?),
+        "has_house_rules": !HouseRule::all(session).is_empty(),
+        "condition": condition,
+        "unassigned_condition": unassigned,
+    }))
 }
 
 /// Converts rows to JSON arrays. Timestamps become milliseconds since 1970.
