@@ -20,14 +20,12 @@ use crate::sessions::{
 
 const TITLE: &str = "Log in · Rotabase";
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
 pub(super) struct PageParams {
-    #[serde(default)]
     key: String,
-    #[serde(default)]
     next: String,
     /// Non-empty if the browser's previous login has ended.
-    #[serde(default)]
     ended: String,
 }
 

@@ -87,6 +87,8 @@ pub(super) struct Filter {
     pub(super) sort: String,
     /// The page number, starting at 0.
     pub(super) page: usize,
+    /// The id of the change that the user has just saved.
+    pub(super) saved: String,
 }
 
 impl Filter {
@@ -97,7 +99,7 @@ impl Filter {
 
     /// Adds the filter to the address of a page.
     pub(super) fn on(&self, page: Address) -> Address {
-        let Self { kind, airport, airplane, rotation, time, find, series, sort, page: _ } = self;
+        let Self { kind, airport, airplane, rotation, time, find, series, sort, .. } = self;
         page.and([
             ("kind", kind.as_str()),
             ("airport", airport),

@@ -7,18 +7,11 @@ use axum::response::Response;
 use maud::{Html, html};
 use serde::Deserialize;
 
+use super::page::PageParams;
 use crate::changes::{Action, FIXES};
 use crate::error::Result;
 use crate::pages::common::{Reader, key_field, layout};
 use crate::sessions::AuthenticatedRequest;
-
-/// The query parameters that identify a violation.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(super) struct PageParams {
-    kind: String,
-    leg: String,
-}
 
 /// The form that applies a fix.
 #[derive(Debug, Default, Deserialize)]

@@ -21,20 +21,12 @@ use crate::sessions::{AuthenticatedRequest, Rights, array};
 const VALUES: usize = 8;
 const VALUES_MAX: usize = 500;
 
-/// The query parameter with the id of the change that the user has just saved.
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-pub(super) struct Saved {
-    saved: String,
-}
-
 pub(super) async fn page(
     Reader(request): Reader,
     times: Times,
     Query(filter): Query<Filter>,
-    Query(Saved { saved }): Query<Saved>,
 ) -> Response {
-    let saved = saved::message(&request, &saved).await;
+    let saved = saved::message(&request, &filter.saved).await;
     let body = Box::pin(body(&request, times, &filter, &saved)).await;
     layout::answer(&request, "/violations", "Violations", html! {}, body).await
 }
@@ -255,9 +247,9 @@ fn row(request: &AuthenticatedRequest, series: &Series, filter: &Filter, rights:
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct PageParams {
-    kind: String,
+    pub(super) kind: String,
     rotation: String,
-    leg: String,
+    pub(super) leg: String,
     other: String,
 }
 
