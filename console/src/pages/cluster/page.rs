@@ -211,16 +211,12 @@ fn shards(shards: &[Shard], nodes: &[Node]) -> Html {
     listing::table("Shards", "rows sortable", &headings, &body)
 }
 
-/// Returns the label for a part of `rotabase.storage`.
-fn part_label(part: &str) -> String {
-    wording::capitalised(if part == "past" { "history" } else { part })
-}
-
 fn storage(rows: Vec<(String, u64)>) -> Html {
     let total: u64 = rows.iter().map(|(_, bytes)| bytes).sum();
+    let label = |part: &str| wording::capitalised(if part == "past" { "history" } else { part });
     let headings = html! { th { "Part" } th.number { "Size" } };
     let body = html! {
-        @for (part, bytes) in &rows { tr { td { (part_label(part)) } td.number { (size(*bytes)) } } }
+        @for (part, bytes) in &rows { tr { td { (label(part)) } td.number { (size(*bytes)) } } }
         tr { td { b { "Total" } } td.number { b { (size(total)) } } }
     };
     listing::table("Storage", "rows", &headings, &body)

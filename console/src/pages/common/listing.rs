@@ -53,9 +53,7 @@ pub(crate) fn table(label: &str, classes: &str, headings: &Html, body: &Html) ->
 
 /// Renders the links to the adjacent pages. `read` is the number of rows that a query with [`limit`] returned.
 pub(crate) fn pages(address: &Address, page: usize, read: usize) -> Html {
-    let number = |row: usize| {
-        grouped(u64::try_from(page.saturating_mul(ROWS).saturating_add(row)).unwrap_or(u64::MAX))
-    };
+    let number = |row: usize| grouped(page.saturating_mul(ROWS).saturating_add(row));
     html! {
         @if page > 0 || read > ROWS {
             nav.pages aria-label="Rows" {

@@ -143,11 +143,6 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter, times: Times) -> 
         Times::Utc => "One row per series. Periods, days and times are in UTC.",
         Times::Local => "One row per series. Periods, days and times are local.",
     };
-    let saved = if filter.saved.is_empty() {
-        html! {}
-    } else {
-        saved::message(request, &filter.saved).await
-    };
     let headings = html! {
         @for column in COLUMNS { (listing::heading(&filter.address(request), &filter.sort, column, column.0 == "legs")) }
         (listing::unseen_heading("Actions"))
@@ -158,7 +153,7 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter, times: Times) -> 
     Ok(html! {
         main.page {
             (layout::title("Flights", subtitle, &buttons))
-            (saved)
+            (saved::message(request, &filter.saved).await)
             (filters(request, filter))
             @if !rows.is_empty() { (listing::table("Flight series", "rows series", &headings, &body)) }
             @else if filter.is_set() || filter.page > 0 { p.empty.box { "No flights match the filter." } }
