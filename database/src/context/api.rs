@@ -122,6 +122,8 @@ pub(crate) struct StatementLog {
     pub(crate) durations: bool,
     /// The duration from which a statement is logged with its text (`log_min_duration_statement`).
     pub(crate) slower_than: Option<Duration>,
+    /// `log_parameter_max_length_on_error`, with the maximum for -1.
+    pub(crate) error_parameter_bytes: usize,
 }
 
 impl StatementLog {

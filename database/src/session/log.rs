@@ -123,7 +123,7 @@ impl Session {
 
     /// Logs a statement that failed before or after its execution, unless `log_min_error_statement` disables that.
     pub(crate) fn log_failure(&self, text: &str, error: &SqlError) {
-        if self.context.settings.error_log().is_on {
+        if self.context.settings.logs_errors() {
             write_failure(self.entry.activity(), "", text, error, None);
         }
     }

@@ -5,7 +5,6 @@
 //! running statements share.
 
 mod described;
-mod error_log;
 mod idempotency_key;
 mod reverted_scenario;
 
@@ -37,7 +36,7 @@ use crate::node::settings::{CONSISTENCY, find, find_unless_custom, is_fixed, sup
 pub(crate) const SCENARIO: &str = "rotabase.scenario";
 
 /// The settings of one session.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each flag is the value of one setting")]
 pub(crate) struct SessionSettings {
     shared: Arc<Settings>,
@@ -48,10 +47,10 @@ pub(crate) struct SessionSettings {
     replaced: BTreeMap<String, String>,
     statement_timeout: Option<Duration>,
     log: StatementLog,
-    error_log: error_log::ErrorLog,
+    logs_errors: bool,
     tracks_statements: bool,
     message_level: MessageLevel,
-    consistency: Consistency,
+    consistency: Option<Consistency>,
     read_after: Option<Positions>,
     read_after_catalog: u64,
     correlation: Option<String>,
@@ -106,28 +105,10 @@ impl SessionSettings {
         let mut settings = Self {
             shared: Arc::new(shared),
             defaults: Arc::new(all),
-            saved: None,
-            replaced: BTreeMap::new(),
-            statement_timeout: None,
-            log: StatementLog::default(),
-            error_log: error_log::ErrorLog::default(),
+            logs_errors: true,
             tracks_statements: true,
-            message_level: MessageLevel::default(),
-            consistency: Consistency::Session,
-            read_after: None,
-            read_after_catalog: 0,
-            correlation: None,
-            note: None,
-            idempotency_key: None,
-            scenario: None,
-            pinned_scenario: None,
-            reverted_scenario: None,
-            verdict: false,
-            read_only: false,
-            serializable: false,
-            as_of: None,
             now,
-            reported: Vec::new(),
+            ..Self::default()
         };
 
         // Apply the time zone first, because timestamps in other options are parsed in it.
@@ -383,6 +364,11 @@ impl SessionSettings {
         self.log
     }
 
+    /// Returns whether `log_min_error_statement` is `error` or lower.
+    pub(crate) fn logs_errors(&self) -> bool {
+        self.logs_errors
+    }
+
     /// `pg_stat_statements.track`.
     pub(crate) fn tracks_statements(&self) -> bool {
         self.tracks_statements
@@ -435,7 +421,7 @@ impl SessionSettings {
 
     /// `rotabase.consistency`.
     pub(crate) fn consistency(&self) -> Consistency {
-        self.consistency
+        self.consistency.unwrap_or(Consistency::Session)
     }
 
     /// Sets a value without any check, and notes the change if the setting is reported.
@@ -502,11 +488,11 @@ impl SessionSettings {
             "client_min_messages" => self.message_level = MessageLevel::named(value),
             name if name.starts_with("log_") => self.parse_log(name, value),
             CONSISTENCY => {
-                self.consistency = match value {
+                self.consistency = Some(match value {
                     "eventual" => Consistency::Eventual,
                     "strong" => Consistency::Strong,
                     _ => Consistency::Session,
-                };
+                });
             }
             "default_transaction_read_only" => self.read_only = value == "on",
             "default_transaction_isolation" => self.serializable = value == "serializable",
@@ -536,7 +522,12 @@ impl SessionSettings {
             ("log_statement", _) => self.log.statements = Logged::Nothing,
             ("log_duration", value) => self.log.durations = value == "on",
             ("log_min_duration_statement", value) => self.log.slower_than = duration(value),
-            _ => self.error_log.parse(name, value),
+            ("log_min_error_statement", "log" | "fatal" | "panic") => self.logs_errors = false,
+            ("log_min_error_statement", _) => self.logs_errors = true,
+            ("log_parameter_max_length_on_error", value) => {
+                self.log.error_parameter_bytes = value.parse().unwrap_or(usize::MAX);
+            }
+            _ => {}
         }
     }
 

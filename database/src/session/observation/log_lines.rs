@@ -25,7 +25,6 @@ pub(super) struct LogLines {
     /// Whether `line` has already been logged.
     was_shown: bool,
     parameters: Vec<(Datum, PgType)>,
-    error_parameter_bytes: usize,
     settings: Arc<Settings>,
 }
 
@@ -51,7 +50,6 @@ impl LogLines {
                 .cloned()
                 .zip(prepared.parameters.iter().copied())
                 .collect(),
-            error_parameter_bytes: settings.error_log().parameter_bytes,
             settings: settings.shared(),
         };
 
@@ -102,7 +100,7 @@ pub(super) fn log_error(
     duration: Duration,
     error: &SqlError,
 ) {
-    let parameters = lines.and_then(|it| it.parameters(it.error_parameter_bytes));
+    let parameters = lines.and_then(|it| it.parameters(it.log.error_parameter_bytes));
     let prefix = format!("{}  ", shown(duration));
     write_failure(session, &prefix, statement.commented_text(), error, parameters.as_deref());
 }
@@ -114,7 +112,7 @@ impl Session {
         log.shows(Effect::Change)
             || log.durations
             || log.slower_than == Some(Duration::ZERO)
-            || self.context.settings.error_log().parameter_bytes > 0
+            || log.error_parameter_bytes > 0
     }
 
     /// Logs that a suspended portal continues, if `log_statement` selects its statement.

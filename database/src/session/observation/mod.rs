@@ -82,13 +82,12 @@ impl Session {
         self.follow();
 
         let settings = &self.context.settings;
-        let error_log = settings.error_log();
-        let needs_lines = settings.statement_log().is_on() || error_log.parameter_bytes > 0;
+        let needs_lines = settings.statement_log().is_on();
         let named =
             prepared.statement.statement.executes().and_then(|name| self.statements.get(name).ok());
         Observation {
             role: settings.tracks_statements().then(|| role_oid(settings.identity().0)),
-            logs_errors: error_log.is_on,
+            logs_errors: settings.logs_errors(),
             executed: named.map(|it| Arc::clone(&it.statement.statement)),
             lines: needs_lines.then(|| Box::new(LogLines::begin(self, prepared, parameters))),
             begun: Instant::now(),
