@@ -205,7 +205,9 @@ impl SessionCatalog {
         local: bool,
     ) -> Result<()> {
         let Some(value) = value else {
-            self.reset_role(name);
+            if let Some(roles) = self.changed_role_setting(name) {
+                roles.reset();
+            }
             return if local { settings.reset_local(name) } else { settings.reset(name) };
         };
 
@@ -222,13 +224,6 @@ impl SessionCatalog {
             roles.select(role);
         }
         Ok(())
-    }
-
-    /// Records a RESET of `role` or `session_authorization`. Ignores other settings.
-    fn reset_role(&mut self, setting: &str) {
-        if let Some(roles) = self.changed_role_setting(setting) {
-            roles.reset();
-        }
     }
 
     fn changed_role_setting(&mut self, setting: &str) -> Option<&mut RoleSetting> {

@@ -55,8 +55,8 @@ pub(crate) struct CursorKind {
 
 /// An open cursor.
 pub(crate) struct Cursor {
-    columns: Arc<[OutputColumn]>,
-    kind: CursorKind,
+    pub(super) columns: Arc<[OutputColumn]>,
+    pub(super) kind: CursorKind,
     /// The rows that have not been read yet.
     source: RowCursor,
     /// All rows read so far, if the cursor buffers them.
@@ -102,25 +102,6 @@ impl Cursor {
             last: None,
             failed: false,
         }
-    }
-
-    pub(crate) fn columns(&self) -> &Arc<[OutputColumn]> {
-        &self.columns
-    }
-
-    /// Returns the result formats to use when the protocol executes the cursor as a portal.
-    pub(crate) fn formats(&self) -> &Formats {
-        &self.kind.formats
-    }
-
-    /// Returns the command tag for execution as a portal, without the row count.
-    pub(crate) fn tag(&self) -> &'static str {
-        self.kind.tag
-    }
-
-    /// Returns whether the cursor outlives its transaction.
-    pub(crate) fn is_held(&self) -> bool {
-        self.kind.hold
     }
 
     /// Materialises all remaining rows, so that a held cursor no longer depends on its transaction.

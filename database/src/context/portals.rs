@@ -218,7 +218,7 @@ impl<S> Portals<S> {
                 Ok((portal.prepared.columns.clone(), &portal.formats))
             }
             PortalOrCursor::Cursor(cursor) => {
-                Ok((Some(Arc::clone(cursor.columns())), cursor.formats()))
+                Ok((Some(Arc::clone(&cursor.columns)), &cursor.kind.formats))
             }
         }
     }
@@ -234,7 +234,7 @@ impl<S> Portals<S> {
                 hidden_tables: std::mem::take(&mut portal.hidden_tables),
             })),
             PortalOrCursor::Cursor(cursor) => {
-                Ok(Taken::Cursor(cursor.formats().clone(), cursor.tag()))
+                Ok(Taken::Cursor(cursor.kind.formats.clone(), cursor.kind.tag))
             }
         }
     }
@@ -331,7 +331,7 @@ impl<S> Portals<S> {
 impl<S> NamedPortal<S> {
     /// Returns whether this is a cursor declared WITH HOLD.
     fn is_held(&self) -> bool {
-        matches!(&self.held, PortalOrCursor::Cursor(cursor) if cursor.is_held())
+        matches!(&self.held, PortalOrCursor::Cursor(cursor) if cursor.kind.hold)
     }
 }
 

@@ -28,10 +28,10 @@ pub struct SessionStatement {
 }
 
 impl SessionStatement {
-    /// Wraps a statement of a simple query, which is bound when it is executed.
-    pub(crate) fn unbound(statement: ParsedStatement) -> Self {
+    /// Wraps a statement without a bound form, such as that of a simple query, which is bound when it is executed.
+    pub(crate) fn unbound(statement: impl Into<Arc<ParsedStatement>>) -> Self {
         Self {
-            statement: Arc::new(statement),
+            statement: statement.into(),
             bound: None,
             declared: Vec::new(),
             again: Mutex::default(),

@@ -65,9 +65,7 @@ impl Database {
         let start = SessionStart { user, database, settings, pid, peer, tls, may_follow };
         Session::new(self.clone(), start).inspect(Session::log_connection)
     }
-}
 
-impl Database {
     /// Returns whether any role with the LOGIN attribute has a password.
     #[doc(hidden)]
     pub fn has_passwords(&self) -> bool {

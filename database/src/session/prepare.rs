@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::evaluate;
 use rotabase_queries::plan::{Expr, OutputColumn, is_quick_expression};
@@ -157,13 +156,10 @@ impl Session {
             command: bound.bound.tag(),
             requires_units: statement.requires_units(),
             statement: SessionStatement {
-                statement,
                 bound: Some(bound),
                 declared,
-                again: Mutex::default(),
                 prepared_at: self.context.now(),
-                from_sql: false,
-                template: None,
+                ..SessionStatement::unbound(statement)
             },
         }
     }

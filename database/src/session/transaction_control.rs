@@ -120,9 +120,7 @@ impl Session {
             Status::Open => {
                 let modes = self.context.transaction.open().map(|txn| txn.modes);
                 self.commit_open(statement).await?;
-                if chain {
-                    self.chain(modes);
-                }
+                self.chain(modes.filter(|_| chain));
             }
         }
         Ok(Execution::Done("COMMIT".to_owned()))
@@ -174,9 +172,7 @@ impl Session {
         let modes = txn.map(|txn| Modes { read_only: txn.stays_read_only(), ..txn.modes });
         self.context.transaction.discard();
         self.transaction_ended(false);
-        if chain {
-            self.chain(modes);
-        }
+        self.chain(modes.filter(|_| chain));
         Ok(())
     }
 

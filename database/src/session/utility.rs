@@ -40,7 +40,7 @@ impl Session {
             Utility::SetSessionCharacteristics(modes) => set_characteristics(context, *modes)?,
             Utility::Set(set) if set.name == REPLICA_REPORT => record_report(context, set)?,
             Utility::Set(set) => settings::set(context, set)?,
-            Utility::Reset(name) => settings::reset(context, name)?,
+            Utility::Reset(name) => settings::change(context, name, None, false)?,
             Utility::ResetAll => {
                 context.settings.reset_all()?;
                 follow_defaults(context);

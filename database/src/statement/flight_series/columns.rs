@@ -24,17 +24,13 @@ pub(super) struct SeriesColumn {
     ty: PgType,
     not_null: bool,
     comment: &'static str,
-    compute: fn(&SeriesRow) -> Datum,
+    pub(super) compute: fn(&SeriesRow) -> Datum,
 }
 
 impl SeriesColumn {
     pub(super) fn definition(&self) -> Column {
         let Self { name, ty, not_null, comment, .. } = *self;
         Column { not_null, comment, ..Column::required(name, ty) }
-    }
-
-    pub(super) fn value(&self, row: &SeriesRow) -> Datum {
-        (self.compute)(row)
     }
 
     const fn nullable(self) -> Self {

@@ -176,7 +176,7 @@ impl RowScan for SeriesScan {
                 rows.reverse();
             }
             for row in &rows {
-                out.extend(self.columns.iter().map(|column| COLUMNS[*column].value(row)));
+                out.extend(self.columns.iter().map(|column| (COLUMNS[*column].compute)(row)));
             }
             return Ok(true);
         }

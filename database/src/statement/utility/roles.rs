@@ -99,7 +99,8 @@ pub(super) async fn alter_role(
             objects.check_role(&name)?;
             let role = objects.role_mut(&name)?;
             if seen.as_ref().is_some_and(|seen| options.reverts(seen, role)) {
-                return Err(concurrent_change(&name));
+                let detail = format!("Another transaction has altered role \"{name}\".");
+                return Err(sqlstate::transaction_conflict(detail));
             }
 
             options.apply(role);
@@ -107,10 +108,6 @@ pub(super) async fn alter_role(
         })
     };
     context.define(statement, subjects, authority.guard(change)).await
-}
-
-fn concurrent_change(name: &str) -> SqlError {
-    sqlstate::transaction_conflict(format!("Another transaction has altered role \"{name}\"."))
 }
 
 pub(super) async fn rename_role(

@@ -58,11 +58,6 @@ fn check_may_ignore_local(name: &str) -> Result<()> {
     .with_hint("Run BEGIN first."))
 }
 
-/// Executes RESET of one setting.
-pub(crate) fn reset(context: &mut StatementContext, name: &str) -> Result<()> {
-    change(context, name, None, false)
-}
-
 /// Adds a hint if `error` is about the unknown setting `name`.
 fn with_name_hint(context: &StatementContext, error: SqlError, name: &str) -> SqlError {
     if error.state != SqlState::UNDEFINED_OBJECT
