@@ -50,11 +50,13 @@ pub(super) fn repair_routing(
     restrictions: Restrictions,
     cancel: Cancel,
 ) -> Result<ComputedChange> {
+    let hint = "A leg that loses its airplane costs 100. With 500, a ferry flight costs as much \
+                as five such legs.";
     let wanted = Repair {
         window: window(procedure, "repair", arguments)?,
         max_delay: max_delay(arguments.get(3))?,
         registrations: codes("registrations", arguments.get(4), registration)?,
-        ferry_cost: ferry_cost(arguments.get(5))?,
+        ferry_cost: ferry_cost(arguments.get(5), hint)?.unwrap_or(FERRY_COST_DEFAULT),
     };
     let new_id = rotation_ids(context);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
@@ -166,16 +168,14 @@ fn max_delay(argument: Option<&Datum>) -> Result<i64> {
     })
 }
 
-fn ferry_cost(argument: Option<&Datum>) -> Result<i64> {
+/// Returns the argument `ferry_cost`, unless it is null. `hint` is for the error about a cost that is not positive.
+pub(super) fn ferry_cost(argument: Option<&Datum>, hint: &str) -> Result<Option<i64>> {
     match argument {
         Some(Datum::Int4(cost)) if *cost <= 0 => Err(invalid("ferry_cost must be positive")
             .with_detail(format!("The argument is {cost}."))
-            .with_hint(
-                "A leg that loses its airplane costs 100. With 500, a ferry flight costs as much \
-                 as five such legs.",
-            )),
-        Some(Datum::Int4(cost)) => Ok(i64::from(*cost)),
-        _ => Ok(FERRY_COST_DEFAULT),
+            .with_hint(hint)),
+        Some(Datum::Int4(cost)) => Ok(Some(i64::from(*cost))),
+        _ => Ok(None),
     }
 }
 

@@ -15,7 +15,7 @@ use rotabase_sheets::tables::POSITION_DESCRIPTION;
 
 use super::chain::links;
 use super::restrictions::{cautions, first_cautions};
-use super::routing::{assumed_position, computation, window};
+use super::routing::{assumed_position, computation, ferry_cost, window};
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, rotation_ids};
 use crate::context::notices::TypedNotice;
 use crate::context::outcome::{
@@ -59,7 +59,9 @@ pub(super) fn plan_season(
         }
     }
     let (window, new_id) = (window(procedure, "plan", &arguments)?, rotation_ids(context));
-    let options = SeasonOptions { replan, ferry_cost: ferry_cost(&arguments[4])? };
+    let hint = "A leg without an airplane costs 100. Pass 40 to allow two ferry flights that \
+                give one more leg an airplane.";
+    let options = SeasonOptions { replan, ferry_cost: ferry_cost(arguments.get(4), hint)? };
 
     let config = &context.database.shared().config;
     let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
@@ -161,21 +163,6 @@ fn is_position(snapshot: &Snapshot, period: &Period) -> Result<bool> {
         }
         ChildRow::Rule(_) => false,
     }))
-}
-
-fn ferry_cost(argument: &Datum) -> Result<Option<i64>> {
-    match argument {
-        Datum::Int4(cost) if *cost < 1 => {
-            Err(error!(INVALID_PARAMETER_VALUE, "ferry_cost must be positive")
-                .with_detail(format!("The argument is {cost}."))
-                .with_hint(
-                    "A leg without an airplane costs 100. Pass 40 to allow two ferry flights that \
-                     give one more leg an airplane.",
-                ))
-        }
-        Datum::Int4(cost) => Ok(Some(i64::from(*cost))),
-        _ => Ok(None),
-    }
 }
 
 fn outcome(legs: &[Leg], options: SeasonOptions, report: &SeasonReport) -> SeasonOutcome {
