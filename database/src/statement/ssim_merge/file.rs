@@ -69,9 +69,8 @@ pub(crate) fn load(
     let legs = summary.legs - report.skipped_legs;
     output.outcome(Outcome::Import(outcome(&report, legs, output)));
     warn(report, output);
-    for notice in deviations.into_iter().chain(offsets) {
-        output.input_notice(notice);
-    }
+    output.input_notice(deviations);
+    output.input_notice(offsets);
     Ok(legs)
 }
 
@@ -107,9 +106,7 @@ fn parse(
             output.notice(Severity::Notice, incomplete_days(scope));
         }
     }
-    if let Some(warning) = parsed.skipped_warning() {
-        output.notice(Severity::Warning, warning);
-    }
+    output.notice(Severity::Warning, parsed.skipped_warning());
     Ok(parsed)
 }
 

@@ -80,11 +80,7 @@ pub(super) fn notify_leftovers(Leftovers { data, text }: &Leftovers, output: &mu
     };
     let hint =
         "To apply it, use the action that changes it, or RPL. Put a line // before each action.";
-    let notices = [
-        list("some schedule data in the messages was ignored", data).map(|it| it.with_hint(hint)),
-        list("text without schedule data was ignored", text),
-    ];
-    for notice in notices.into_iter().flatten() {
-        output.input_notice(notice);
-    }
+    let ignored = list("some schedule data in the messages was ignored", data);
+    output.input_notice(ignored.map(|it| it.with_hint(hint)));
+    output.input_notice(list("text without schedule data was ignored", text));
 }

@@ -51,9 +51,7 @@ impl<'a> MergeOutput<'a> {
             "Check the times. An arrival that precedes its departure \
              is read as one on the next day.",
         );
-        if let Some(warning) = warning.filter(|_| output.trace.is_none()) {
-            output.input_notice(warning);
-        }
+        output.input_notice(warning.filter(|_| output.trace.is_none()));
     }
 }
 
@@ -108,9 +106,7 @@ pub(super) fn outcome(report: &MergeReport, legs: u64, output: &CommandSink) -> 
 
 /// Sends the messages of a merge. A role that cannot read `legs` gets only the number of changes that ASMs suppress.
 pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
-    if let Some(notice) = skipped_flights_notice(&report) {
-        output.input_notice(notice);
-    }
+    output.input_notice(skipped_flights_notice(&report));
     if output.effects.may_read_legs() {
         let omissions = &report.omissions;
         if let Some(notice) = omissions.cancelled_notice() {
@@ -122,9 +118,7 @@ pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
                 .notice_with_cause(notice, NoticeCause::KeptUnfiledLegs(omissions.unfiled.clone()));
         }
 
-        if let Some(notice) = edits_notice(&report) {
-            output.notice(Severity::Notice, notice);
-        }
+        output.notice(Severity::Notice, edits_notice(&report));
         for warning in report.warnings {
             match report.boundary.as_ref().filter(|it| it.0 == warning) {
                 Some((_, lines)) => {

@@ -207,9 +207,10 @@ impl CommandSink {
         Ok(true)
     }
 
-    /// Queues a notice, which the client gets if the statement succeeds.
-    pub(crate) fn notice(&mut self, severity: Severity, error: SqlError) {
-        self.notices.push(Notice { severity, error }.into());
+    /// Queues a notice, if there is one. The client gets it if the statement succeeds.
+    pub(crate) fn notice(&mut self, severity: Severity, error: impl Into<Option<SqlError>>) {
+        let notice = error.into().map(|error| Notice { severity, error });
+        self.notices.extend(notice.map(TypedNotice::from));
     }
 
     /// Queues a notice or a warning, depending on its SQLSTATE, with the values that it names.
@@ -218,8 +219,10 @@ impl CommandSink {
     }
 
     /// Queues a notice that describes only the input, so that a role without the SELECT privilege gets it too.
-    pub(crate) fn input_notice(&mut self, error: SqlError) {
-        self.input_notice_with_cause(error, None);
+    pub(crate) fn input_notice(&mut self, error: impl Into<Option<SqlError>>) {
+        if let Some(error) = error.into() {
+            self.input_notice_with_cause(error, None);
+        }
     }
 
     /// Like [`Self::input_notice`], with the values that the notice names.

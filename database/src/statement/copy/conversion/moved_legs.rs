@@ -128,12 +128,11 @@ impl MovedLegs {
                 }
             };
         }
-        if let Some(warning) = opened.warning(
+        let warning = opened.warning(
             "no rotation, because of an overlap",
             "Correct the times, or assign these legs to another airplane.",
-        ) {
-            converter.output.input_notice(warning);
-        }
+        );
+        converter.output.input_notice(warning);
         Ok(unmoved)
     }
 }

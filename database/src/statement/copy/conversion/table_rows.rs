@@ -235,9 +235,7 @@ impl TableRows {
             (existing.changed, existing.kept) =
                 (existing.changed - unmoved, existing.kept + unmoved);
             counts = ExistingCounts { changed: existing.changed, kept: existing.kept };
-            if let Some(notice) = existing.notice() {
-                converter.output.notice(Severity::Notice, notice);
-            }
+            converter.output.notice(Severity::Notice, existing.notice());
         }
         for warning in self.suspicious_legs.warnings().chain(self.ids.and_then(RowIds::warning)) {
             converter.output.input_notice(warning);

@@ -60,7 +60,5 @@ pub(super) fn report(restored: &[(u64, FlightDesignator)], converter: &mut CopyC
         "a cancellation that this file reverts",
         "To keep the cancellations, use a new export.",
     );
-    if let Some(notice) = notice {
-        converter.output.notice(Severity::Notice, notice);
-    }
+    converter.output.notice(Severity::Notice, notice);
 }

@@ -75,8 +75,6 @@ impl LaterLegs {
             "An edited timetable cancels only legs that existed when it was exported. To cancel \
              later ones, export the timetable again and edit that file.",
         );
-        if let Some(notice) = notice {
-            converter.output.notice(Severity::Notice, notice);
-        }
+        converter.output.notice(Severity::Notice, notice);
     }
 }

@@ -325,8 +325,7 @@ impl<'r> Timetable<'r> {
             let flights = std::mem::take(&mut self.unchecked_flights);
             converter.output.notice_with_cause(notice, NoticeCause::UncheckedEdits(flights));
         }
-        for notice in cancelled.into_iter().chain(kept) {
-            converter.output.notice(Severity::Notice, notice);
-        }
+        converter.output.notice(Severity::Notice, cancelled);
+        converter.output.notice(Severity::Notice, kept);
     }
 }
