@@ -3,7 +3,6 @@
 //! An SSIM file and messages are one part each, which stays spooled. The crate `rotabase_sheets` reads a CSV file or a workbook
 //! into typed rows, with one part for each sheet ([`SheetInput`]). The flights share one part, unless they are a planner's edits.
 
-use std::io::Read;
 use std::sync::Arc;
 
 use rotabase_merge::CompleteSheet;
@@ -22,7 +21,7 @@ use rotabase_sheets::{
 
 use super::conversion::sheets::sheet::SheetInput;
 use super::conversion::sheets::{complete, workbook};
-use super::formats::spool::{Spooled, disk_error};
+use super::formats::spool::{Spooled, read_head};
 use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges};
 use super::storing::sheet_lookup::SheetLookup;
 use crate::context::notices::TypedNotice;
@@ -49,12 +48,12 @@ pub(super) async fn read(
     statement: &running::StatementGuard,
 ) -> Result<CompleteCopy> {
     let encoding = encoding_of(context, &copy.options);
-    let recognised = Format::of(&head_of(spooled.reader()?)?, encoding);
+    let recognised = Format::of(&read_head(spooled.reader()?, HEAD_BYTES)?, encoding);
     let format = load.format.as_deref().and_then(Format::find).unwrap_or(recognised);
     context.import_report = Some(Report::new(format));
     if recognised != Format::Workbook {
         // Invalid bytes can hide the file's type, so their error precedes those about its options.
-        head_of(TextFile::new(spooled.reader()?, encoding))?;
+        read_head(TextFile::new(spooled.reader()?, encoding), HEAD_BYTES)?;
     } else if !is_binary(load) {
         return Err(error!(BAD_COPY_FILE_FORMAT, "the file is a workbook")
             .with_hint("Omit FORMAT, or use FORMAT xlsx."));
@@ -91,20 +90,14 @@ fn encoding_of(context: &StatementContext, options: &CopyOptions) -> Encoding {
     options.encoding.unwrap_or(context.settings.shared().encoding)
 }
 
-fn head_of(input: impl Read) -> Result<Vec<u8>> {
-    let mut head = Vec::new();
-    let limit = u64::try_from(HEAD_BYTES).unwrap_or(u64::MAX);
-    input.take(limit).read_to_end(&mut head).map_err(|error| disk_error(&error))?;
-    Ok(head)
-}
-
 /// Points to `COPY schedule` if another COPY has rejected its input, and that input is a file for another target.
 pub(super) fn with_file_type(error: SqlError, part: &CopyPart) -> SqlError {
     let PartInput::Spooled(spooled) = &part.input else { return error };
     if !error.state.0.starts_with("22") {
         return error;
     }
-    let Ok(head) = spooled.reader().and_then(head_of) else { return error };
+    let head = spooled.reader().and_then(|input| read_head(input, HEAD_BYTES));
+    let Ok(head) = head else { return error };
 
     // A long row that begins with a digit resembles a record of SSIM, but has delimiters.
     let mut first_line = head.iter().take_while(|byte| **byte != b'\n');

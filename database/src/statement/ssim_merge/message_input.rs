@@ -12,7 +12,7 @@ use rotabase_ssim::{
 };
 
 use crate::context::cause::{Cause, LastCause};
-use crate::statement::copy::formats::spool::disk_error;
+use crate::statement::copy::formats::spool::read_head;
 
 /// The maximum size of the input, which is parsed in memory.
 const INPUT_BYTES_MAX: usize = 32 << 20;
@@ -23,9 +23,7 @@ pub(crate) fn read_messages(
     options: MessageOptions,
     skips_errors: bool,
 ) -> Result<Messages> {
-    let mut input = Vec::new();
-    let limit = u64::try_from(INPUT_BYTES_MAX + 1).unwrap_or(u64::MAX);
-    reader.take(limit).read_to_end(&mut input).map_err(|error| disk_error(&error))?;
+    let input = read_head(reader, INPUT_BYTES_MAX + 1)?;
     if input.starts_with(b"1AIRLINE STANDARD SCHEDULE") {
         let message = "the input is an SSIM file, not an SSM or ASM message";
         return Err(SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, message)

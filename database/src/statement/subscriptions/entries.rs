@@ -57,8 +57,7 @@ pub(crate) fn copy_entries(
     let columns = Arc::clone(&subscribe.columns);
     let (binary, width) = (copy.options.format == CopyFormat::Binary, columns.len());
     let mut encoder = Encoder::new(copy.options.clone(), columns, context.settings.shared());
-    let mut begun = CopyRows::default();
-    encoder.header(&mut begun)?;
+    let begun = encoder.header()?;
     let pid = context.settings.shared().backend_pid;
     let id = context.database.shared().config.random.next_u64();
 
@@ -258,15 +257,14 @@ impl ReplicationStream {
         payload: &[u8],
         mut out: CopyRows,
     ) -> Result<CopyRows> {
-        let header = [
+        let values = vec![
+            Datum::Int4(NO_SHARD),
             at.map_or(Datum::Null, Datum::Int8),
             Datum::Int4(kind.number()),
             Datum::Null,
             Datum::Null,
+            Datum::Bytea(payload.into()),
         ];
-        let mut values = vec![Datum::Int4(NO_SHARD)];
-        values.extend(header);
-        values.push(Datum::Bytea(payload.into()));
         let batch = Batch { width: values.len(), rows: 1, values };
         self.encoder.rows(&batch, &mut out)?;
         Ok(out)

@@ -70,8 +70,7 @@ pub(crate) async fn copy_subscription(
     let (settings, clock) = (context.settings.shared(), &database.shared().config.clock);
     let entry = database.shared().copies.begin(settings.backend_pid, "events", "COPY TO");
     let mut encoder = Encoder::new(copy.options.clone(), Arc::clone(&subscribe.columns), settings);
-    let (mut first, mut first_rows) = (Batch::default(), CopyRows::default());
-    encoder.header(&mut first_rows)?;
+    let (mut first, mut first_rows) = (Batch::default(), encoder.header()?);
     if subscribe.since.is_some() {
         rows.append_checkpoint(clock.now_microseconds(), &mut first);
         encoder.rows(&first, &mut first_rows)?;

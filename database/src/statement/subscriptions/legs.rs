@@ -70,8 +70,7 @@ pub(crate) async fn copy_leg_changes(
     let settings = context.settings.shared();
     let entry = database.shared().copies.begin(settings.backend_pid, "legs", "COPY TO");
     let mut encoder = Encoder::new(copy.options.clone(), Arc::clone(&subscribe.columns), settings);
-    let mut header = CopyRows::default();
-    encoder.header(&mut header)?;
+    let header = encoder.header()?;
     let producer = Some(Box::new(RowProducer { changes, encoder }));
     let feed = LegFeed { producer, database: database.clone(), privilege };
     let mut source = RoundStream::new(feed, header, database, wakeups, entry, statement);

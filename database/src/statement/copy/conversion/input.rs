@@ -22,7 +22,7 @@ use crate::node::copy_progress::Entry;
 use crate::statement::copy::formats::header::{InputHead, InputShape};
 use crate::statement::copy::formats::parser::RecordParser;
 use crate::statement::copy::formats::record::Record;
-use crate::statement::copy::formats::spool::disk_error;
+use crate::statement::copy::formats::spool::{disk_error, read_head};
 use crate::statement::ssim_merge;
 use crate::statement::ssim_merge::{CompleteFlights, LoadOptions};
 
@@ -159,10 +159,7 @@ impl CopyConverter {
         let mut beginning = InputHead::default();
         if options.format != CopyFormat::Binary {
             reader = Box::new(self.text(reader).of_copy(table));
-            let mut head = Vec::new();
-            let limit = u64::try_from(READ_BYTES).unwrap_or(u64::MAX);
-            let read = (&mut reader).take(limit).read_to_end(&mut head);
-            read.map_err(|error| disk_error(&error))?;
+            let head = read_head(&mut reader, READ_BYTES)?;
             beginning = InputHead::of(&head, options);
             reader = Box::new(std::io::Cursor::new(head).chain(reader));
         }

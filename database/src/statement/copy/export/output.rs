@@ -98,7 +98,6 @@ struct EncodedRows {
 }
 
 /// The section of the output that is being written.
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum Section {
     Header,
     Rows,
@@ -119,33 +118,28 @@ impl EncodedRows {
     }
 
     async fn step(&mut self) -> Result<CopyStep> {
-        let mut out = CopyRows::default();
-        if self.section == Section::Header {
-            self.encoder.header(&mut out)?;
-            self.section = Section::Rows;
+        let mut out = match self.section {
+            Section::Header => self.encoder.header()?,
+            Section::Rows => CopyRows::default(),
+            Section::Trailer => return Ok(CopyStep::Done(format!("COPY {}", self.count))),
+        };
+        self.section = Section::Rows;
+        let rest = match self.rest.take() {
+            Some(rest) => Some(rest),
+            None => self.next_batch().await?.map(|batch| (batch, 0)),
+        };
+        if let Some((batch, first)) = rest {
+            let is_large = self.encoder.conversion.is_some();
+            let mut encode = || self.encoder.rows_from(&batch, first, &mut out);
+            let next = if is_large { offload::run(encode) } else { encode() }?;
+            self.count += u64::try_from(next - first).unwrap_or(u64::MAX);
+            self.entry.rows(self.count);
+            self.rest = (next < batch.rows).then_some((batch, next));
+        } else {
+            self.encoder.trailer(&mut out);
+            self.section = Section::Trailer;
         }
-        if self.section == Section::Rows {
-            let rest = match self.rest.take() {
-                Some(rest) => Some(rest),
-                None => self.next_batch().await?.map(|batch| (batch, 0)),
-            };
-            match rest {
-                Some((batch, first)) => {
-                    let is_large = self.encoder.conversion.is_some();
-                    let mut encode = || self.encoder.rows_from(&batch, first, &mut out);
-                    let next = if is_large { offload::run(encode) } else { encode() }?;
-                    self.count += u64::try_from(next - first).unwrap_or(u64::MAX);
-                    self.entry.rows(self.count);
-                    self.rest = (next < batch.rows).then_some((batch, next));
-                }
-                None => {
-                    self.encoder.trailer(&mut out);
-                    self.section = Section::Trailer;
-                }
-            }
-            return Ok(CopyStep::Rows(out));
-        }
-        Ok(CopyStep::Done(format!("COPY {}", self.count)))
+        Ok(CopyStep::Rows(out))
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Batch, Settings};
 use rotabase_queries::plan::OutputColumn;
-use rotabase_queries::sql::{CopyColumns, CopyFormat, CopyHeader, CopyOptions};
+use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyOptions};
 use rotabase_queries::types::binary::{self, recode};
 use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::functions::estimate::sent_growth;
@@ -13,6 +13,7 @@ use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_sheets::formula;
 
 use super::binary::SIGNATURE;
+use super::field::applies_to;
 use crate::context::api::CopyRows;
 use crate::node::running::Conversion;
 
@@ -72,22 +73,22 @@ impl Encoder {
         self.options.format == CopyFormat::Binary
     }
 
-    /// Writes the header line, if the options request one.
-    pub(crate) fn header(&mut self, out: &mut CopyRows) -> Result<()> {
+    /// Begins the output with the header line, if the options request one.
+    pub(crate) fn header(&mut self) -> Result<CopyRows> {
+        let mut out = CopyRows::default();
         if self.options.format == CopyFormat::Binary || self.options.header == CopyHeader::None {
-            return Ok(());
+            return Ok(out);
         }
-        let start = out.bytes.len();
         for (at, column) in Arc::clone(&self.columns).iter().enumerate() {
-            self.separate(at, out);
+            self.separate(at, &mut out);
             self.field.clear();
             self.field.extend_from_slice(column.name.as_bytes());
             let needs_quotes = self.is_for_spreadsheets && protect(&mut self.field, PgType::Name);
-            self.escaped(needs_quotes, out);
+            self.escaped(needs_quotes, &mut out);
         }
-        self.end_line(start, out)?;
+        self.end_line(0, &mut out)?;
         out.ends.push(out.bytes.len());
-        Ok(())
+        Ok(out)
     }
 
     pub(crate) fn rows(&mut self, batch: &Batch, out: &mut CopyRows) -> Result<()> {
@@ -108,10 +109,10 @@ impl Encoder {
     ) -> Result<usize> {
         let mut next = first;
         for row in batch.iter().skip(first) {
-            match self.options.format {
-                CopyFormat::Binary => self.binary_row(row, out)?,
-                CopyFormat::Text | CopyFormat::Csv => self.text_row(row, out)?,
+            if self.is_binary() {
+                self.begin_binary_row(row.len(), out)?;
             }
+            self.rest_of_row(0, row, out)?;
             out.ends.push(out.bytes.len());
             next += 1;
             if out.bytes.len() >= SENT_TOGETHER_BYTES {
@@ -121,17 +122,23 @@ impl Encoder {
         Ok(next)
     }
 
-    /// Appends a row without its first column to `out.bytes`. [`Self::row_with_tail`] completes the row.
-    pub(crate) fn tail(&mut self, values: &[Datum], out: &mut CopyRows) -> Result<()> {
+    /// Appends the `values` of the columns from index `first` to `out.bytes`, and ends the row. If `first` is 1,
+    /// [`Self::row_with_tail`] completes the row.
+    pub(crate) fn rest_of_row(
+        &mut self,
+        first: usize,
+        values: &[Datum],
+        out: &mut CopyRows,
+    ) -> Result<()> {
         if self.options.format == CopyFormat::Binary {
-            return self.binary_fields(1, values, out);
+            return self.binary_fields(first, values, out);
         }
         let start = out.bytes.len();
-        self.text_fields(1, values, out)?;
+        self.text_fields(first, values, out)?;
         self.end_line(start, out)
     }
 
-    /// Writes a row that consists of `first`, whose text must be ASCII, and a result of [`Self::tail`].
+    /// Writes a row that consists of `first`, whose text must be ASCII, and a result of [`Self::rest_of_row`].
     pub(crate) fn row_with_tail(
         &mut self,
         first: Datum,
@@ -164,11 +171,6 @@ impl Encoder {
         }
     }
 
-    fn binary_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
-        self.begin_binary_row(row.len(), out)?;
-        self.binary_fields(0, row, out)
-    }
-
     fn begin_binary_row(&mut self, width: usize, out: &mut CopyRows) -> Result<()> {
         self.sign(out);
         let count =
@@ -199,12 +201,6 @@ impl Encoder {
         Ok(())
     }
 
-    fn text_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
-        let start = out.bytes.len();
-        self.text_fields(0, row, out)?;
-        self.end_line(start, out)
-    }
-
     /// Appends the `values` of the columns from index `first`.
     fn text_fields(&mut self, first: usize, values: &[Datum], out: &mut CopyRows) -> Result<()> {
         let mut meter = meter(self.conversion.as_ref());
@@ -222,7 +218,7 @@ impl Encoder {
             }
             text::write_metered(value, column.ty, &self.settings, &mut self.field, &mut meter)?;
             let needs_quotes = self.is_for_spreadsheets && protect(&mut self.field, column.ty);
-            self.escaped(needs_quotes || self.force_quote(at), out);
+            self.escaped(needs_quotes || applies_to(&self.options.force_quote, at), out);
         }
         Ok(())
     }
@@ -236,14 +232,6 @@ impl Encoder {
             encoding.encode(&String::from_utf8_lossy(&utf8), &mut out.bytes)?;
         }
         Ok(())
-    }
-
-    fn force_quote(&self, at: usize) -> bool {
-        match &self.options.force_quote {
-            CopyColumns::None => false,
-            CopyColumns::All => true,
-            CopyColumns::Some(columns) => columns.contains(&at),
-        }
     }
 
     fn separate(&self, at: usize, out: &mut CopyRows) {

@@ -1,6 +1,7 @@
 //! Parses one field of COPY input. Like a cast, it draws on the node's memory before it builds a large value.
 
 use rotabase_queries::error::Result;
+use rotabase_queries::sql::CopyColumns;
 use rotabase_queries::types::binary::{self, recode};
 use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::text::{self, Expansion, ReadContext};
@@ -31,4 +32,13 @@ pub(crate) fn read_binary(
         meter.count(binary::expansion(ty, field).bytes)?;
     }
     recode::read_metered(ty, field, encoding, meter)
+}
+
+/// Returns whether an option such as `FORCE_NULL` applies to the field at index `at`.
+pub(crate) fn applies_to(option: &CopyColumns, at: usize) -> bool {
+    match option {
+        CopyColumns::None => false,
+        CopyColumns::All => true,
+        CopyColumns::Some(positions) => positions.contains(&at),
+    }
 }

@@ -89,7 +89,7 @@ pub(crate) struct Format {
     pub(crate) quote: u8,
     /// The CSV character that escapes a quote within a quoted field.
     pub(crate) escape: u8,
-    /// Whether the first line is a header, which is skipped.
+    /// Whether the next record is a header, which is skipped.
     pub(crate) header: bool,
 }
 
@@ -116,7 +116,6 @@ pub(crate) struct Records {
     line: u64,
     /// The input bytes of the current record so far, checked against [`RECORD_BYTES_MAX`].
     record_bytes: usize,
-    skip_header: bool,
     /// Whether the current field contains a quote, in which case it is not NULL.
     quoted: bool,
     /// The current field before unescaping, which is compared with the NULL string.
@@ -149,14 +148,12 @@ enum RecordState {
 
 impl Records {
     pub(crate) fn new(format: Format) -> Self {
-        let skip_header = format.header;
         Self {
             format,
             record: Record::default(),
             state: RecordState::RecordStart,
             line: 1,
             record_bytes: 0,
-            skip_header,
             quoted: false,
             raw: Vec::new(),
         }
@@ -176,12 +173,8 @@ impl Records {
                 self.record.extend(&bytes[..run]);
                 self.raw.extend_from_slice(&bytes[..run]);
                 bytes = &bytes[run..];
-                if bytes.is_empty() {
-                    break;
-                }
             }
-            let byte = bytes[0];
-            bytes = &bytes[1..];
+            let Some(&byte) = bytes.split_off_first() else { break };
             self.count(1)?;
             if self.format.csv { self.csv_byte(byte, take)? } else { self.text_byte(byte, take)? }
         }
@@ -399,7 +392,7 @@ impl Records {
     fn end_record(&mut self, take: &mut dyn FnMut(&Record) -> Result<()>) -> Result<()> {
         self.end_field();
         self.record_bytes = 0;
-        if std::mem::take(&mut self.skip_header) {
+        if std::mem::take(&mut self.format.header) {
             return Ok(());
         }
         take(&self.record)

@@ -1,7 +1,7 @@
 //! Buffers COPY input: in memory while it is small, and otherwise in a temporary file.
 
 use std::fs::File;
-use std::io::{Cursor, Seek, SeekFrom, Write};
+use std::io::{Cursor, Read, Seek, SeekFrom, Write};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -95,6 +95,14 @@ impl Spooled {
         });
         Ok(Box::new(begun.map_err(|error| disk_error(&error))?))
     }
+}
+
+/// Reads up to `bytes_max` bytes from the start of `input`.
+pub(crate) fn read_head(input: impl Read, bytes_max: usize) -> Result<Vec<u8>> {
+    let mut head = Vec::new();
+    let limit = u64::try_from(bytes_max).unwrap_or(u64::MAX);
+    input.take(limit).read_to_end(&mut head).map_err(|error| disk_error(&error))?;
+    Ok(head)
 }
 
 pub(crate) fn disk_error(error: &std::io::Error) -> SqlError {

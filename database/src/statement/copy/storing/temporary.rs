@@ -6,9 +6,7 @@ use std::sync::Arc;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Evaluator, ExecContext, evaluate};
 use rotabase_queries::relation::{Column, RelationSchema};
-use rotabase_queries::sql::{
-    CopyColumns, CopyFormat, CopyHeader, CopyOptions, CopyTarget, TemporaryCopy,
-};
+use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyOptions, CopyTarget, TemporaryCopy};
 use rotabase_queries::temporary::TableWriter;
 use rotabase_queries::types::context::Meter;
 use rotabase_queries::types::datetime::interval;
@@ -21,7 +19,7 @@ use crate::node::copy_progress::Entry;
 use crate::node::running;
 use crate::statement::copy::conversion::converter::located;
 use crate::statement::copy::conversion::input::split;
-use crate::statement::copy::formats::field::{read_binary, read_text};
+use crate::statement::copy::formats::field::{applies_to, read_binary, read_text};
 use crate::statement::copy::formats::header::{InputHead, InputShape};
 use crate::statement::copy::formats::parser::RecordParser;
 use crate::statement::copy::formats::record::Record;
@@ -151,11 +149,7 @@ fn field(
         let read = |bytes| read_binary(column.ty, bytes, read_context.settings.encoding, meter);
         return record.field(at).map_or(Ok(Datum::Null), read);
     }
-    let is_in = |columns: &CopyColumns| match columns {
-        CopyColumns::None => false,
-        CopyColumns::All => true,
-        CopyColumns::Some(positions) => positions.contains(&at),
-    };
+    let is_in = |option| applies_to(option, at);
     let mut read = |value: &str| {
         if column.ty == PgType::Interval {
             // The fields of `interval minute` determine the unit of a bare number.

@@ -53,8 +53,7 @@ pub(crate) async fn copy_view_changes(
     let (settings, columns) = (context.settings.shared(), subscribe.columns.len());
     let entry = database.shared().copies.begin(settings.backend_pid, "", "COPY TO");
     let mut encoder = Encoder::new(copy.options.clone(), Arc::clone(&subscribe.columns), settings);
-    let mut header = CopyRows::default();
-    encoder.header(&mut header)?;
+    let header = encoder.header()?;
     let mut feed = ViewFeed {
         query: ViewQuery::new(context, view, &subscribe.columns[1..], &statement),
         rows: Some(ViewRows::new(encoder, columns - 1, &context.resources.memory_pool)?),

@@ -67,7 +67,7 @@ impl ViewRows {
     /// Creates the empty state for a view with `width` columns.
     pub(super) fn new(mut encoder: Encoder, width: usize, pool: &Arc<MemoryPool>) -> Result<Self> {
         let mut nulls = CopyRows::default();
-        encoder.tail(&vec![Datum::Null; width], &mut nulls)?;
+        encoder.rest_of_row(1, &vec![Datum::Null; width], &mut nulls)?;
         Ok(Self {
             encoder,
             nulls: nulls.bytes.into(),
@@ -90,7 +90,7 @@ impl ViewRows {
         while let Some(batch) = cursor.next()? {
             for values in batch.iter() {
                 encoded.bytes.clear();
-                self.encoder.tail(values, &mut encoded)?;
+                self.encoder.rest_of_row(1, values, &mut encoded)?;
                 self.count_row(&encoded.bytes, op)?;
             }
         }
