@@ -71,8 +71,7 @@ impl Schedule {
 
     /// Returns the index of the day's first leg of `aircraft_type` that departs from `airport` after a turnaround.
     pub(super) fn turn(&self, airport: &str, day: i64, aircraft_type: &str) -> Option<usize> {
-        let places = 1..self.legs.len();
-        let mut turns = places.filter(|place| {
+        (1..self.legs.len()).find(|place| {
             let [before, leg] = [&self.legs[place - 1], &self.legs[*place]];
             leg.from == airport
                 && leg.day == day
@@ -81,8 +80,7 @@ impl Schedule {
                 && leg.rotation == before.rotation
                 && before.to == airport
                 && leg.departure - before.arrival < 240
-        });
-        turns.next()
+        })
     }
 
     /// Returns the ground time in minutes before the leg at index `place`.

@@ -43,9 +43,13 @@ pub(super) trait Requester: Send + 'static {
     fn request(&mut self) -> impl Future<Output = Result<(), String>> + Send;
 }
 
-/// The measurements of a run.
+/// The measurements of a run. The rate, the lag and the saturation are set when it ends.
+#[derive(Default)]
 pub(super) struct Outcome {
+    /// The requests that completed in the measured time.
+    completed: u32,
     pub(super) completed_per_second: f64,
+    /// The latencies of the requests that started in the measured time.
     pub(super) latencies: Latencies,
     pub(super) failures: u32,
     pub(super) first_error: Option<String>,
@@ -58,7 +62,7 @@ pub(super) struct Outcome {
 pub(super) struct Run {
     pub(super) measured: Range<Instant>,
     schedule: Option<Schedule>,
-    tally: Mutex<Tally>,
+    tally: Mutex<Outcome>,
 }
 
 impl Run {
@@ -111,11 +115,9 @@ impl Run {
         let seconds = (self.measured.end - self.measured.start).as_secs_f64();
         Outcome {
             completed_per_second: f64::from(tally.completed) / seconds,
-            latencies: tally.latencies,
-            failures: tally.failures,
-            first_error: tally.first_error,
             lag_ms: lags.into_iter().flatten().max().map(|lag| lag.as_secs_f64() * 1000.0),
             driver_saturated: busy_share > BUSY_SHARE_MAX || lateness > Some(LATENESS_MAX),
+            ..tally
         }
     }
 
@@ -203,17 +205,7 @@ async fn fail_requests(run: Arc<Run>, server: usize, error: SqlError) {
     }
 }
 
-#[derive(Default)]
-struct Tally {
-    /// The requests that completed in the measured time.
-    completed: u32,
-    /// The latencies of those that started in it.
-    latencies: Latencies,
-    failures: u32,
-    first_error: Option<String>,
-}
-
-impl Tally {
+impl Outcome {
     fn add_failure(&mut self, describe: impl FnOnce() -> String) {
         self.failures = self.failures.saturating_add(1);
         self.first_error.get_or_insert_with(describe);
