@@ -82,13 +82,9 @@ impl End {
         })
     }
 
-    /// Returns the number of minutes from the local midnight of the day of origin.
-    fn local_minutes(&self) -> i64 {
-        self.day_offset * 1440 + self.minutes
-    }
-
+    /// Returns the number of minutes from midnight UTC on the day of origin.
     fn utc_minutes(&self) -> i64 {
-        self.local_minutes() - self.utc_offset
+        self.day_offset * 1440 + self.minutes - self.utc_offset
     }
 
     /// Renders the time in the chosen mode, with its distance from the series' date, and then in the other mode.
@@ -163,11 +159,6 @@ impl FromRow for Series {
 }
 
 impl Series {
-    /// Returns the block time in minutes.
-    fn block_time(&self) -> i64 {
-        self.arrival.utc_minutes() - self.departure.utc_minutes()
-    }
-
     /// Renders the cells of [`COLUMNS`]. A click on the row follows `link`.
     pub(super) fn cells(
         &self,
@@ -177,6 +168,7 @@ impl Series {
     ) -> Html {
         let Self { period: [first, last], departure, arrival, .. } = self;
         let unassigned = self.leg_ids.split(',').filter(|id| unassigned.contains(*id)).count();
+        let block_minutes = arrival.utc_minutes() - departure.utc_minutes();
         let flight = html! { b { (self.flight.concat()) } };
         html! {
             td.tight {
@@ -189,7 +181,7 @@ impl Series {
             td.tight { (departure.airport) "–" (arrival.airport) }
             td.tight { (departure.render(times, departure)) }
             td.tight { (arrival.render(times, departure)) }
-            td { (time::duration(self.block_time())) }
+            td { (time::duration(block_minutes)) }
             td { (or_blank(&self.aircraft_type)) }
             td { (self.service_type) }
             td.number {
