@@ -148,7 +148,7 @@ fn verify_projection_files(scratch: &Scratch, log: &LogStore) -> Result<u64, Cli
     };
 
     let Some(cause) = cause else { return Ok(0) };
-    scratch.print(&format!("projections: {cause}"))?;
+    scratch.print(&format!("projections: {cause}, in {}", root.display()))?;
     Ok(1)
 }
 

@@ -208,4 +208,5 @@ fn verify_fails_for_projections_that_do_not_open() {
 
     let report = offline(&["verify"], &data);
     assert!(!report.success && report.out.contains("projections: Corruption"), "{report:?}");
+    assert!(report.out.contains(data.join("projections").to_str().unwrap()), "{report:?}");
 }
