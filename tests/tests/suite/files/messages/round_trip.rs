@@ -75,7 +75,9 @@ fn set_details(random: &SplitMix, flight: u64) -> String {
     let message = format!(
         "SSM|LT|CON|RB{flight:03} {elements}|00XXX00 00XXX00 {days}|J 320 {cabin}|{segments}"
     );
-    copy_in(&message, "(ON_ERROR ignore)")
+    // The message conflicts with an earlier edit that has renumbered a leg of the flight.
+    let answer = if flight.is_multiple_of(2) { "KEEP" } else { "ACCEPT" };
+    copy_in(&message, &format!("(ON_ERROR ignore, {answer} 'all')"))
 }
 
 /// Starts a server with random flights. Two thirds have details, and one has passenger times around midnight.
