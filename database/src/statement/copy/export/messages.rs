@@ -170,7 +170,7 @@ impl MessageExport {
                 let before = self.legs(&self.past, flight, &mut published_then)?;
                 let after = self.legs(now, flight, &mut published_now)?;
                 let Some(mut versions) = self.versions(&before, &after) else { continue };
-                blank_ended_onward(&mut versions, &after, &mut review)?;
+                blank_ended_onward(&mut versions, &after, &self.past, &mut review)?;
                 for (row, _) in &after {
                     unwritable.add(&row.leg);
                 }
@@ -304,22 +304,29 @@ impl MessageExport {
 }
 
 /// Removes the onward flights that no longer operate from both versions of a leg, so that they cause no message of their
-/// own. `after` has the legs of `versions.after`.
+/// own. One that had ended only at `past` is sent again, because a file of that time omitted it. `after` has the legs of
+/// `versions.after`.
 fn blank_ended_onward(
     versions: &mut FlightVersions,
     after: &[(LegRow, Published)],
+    past: &Snapshot,
     review: &mut Review<'_>,
 ) -> Result<()> {
-    let mut ended = BTreeMap::new();
+    let mut named = BTreeMap::new();
     for ((row, published), (_, attributes)) in after.iter().zip(&mut versions.after) {
-        if let Some(blanked) = review.without_ended_onward(&row.leg, row.rotation(), published)? {
+        let blanked = review.without_ended_onward(&row.leg, row.rotation(), published)?;
+        named.extend(published.onward.map(|onward| (row.leg.id, (onward, blanked.is_some()))));
+        if let Some(blanked) = blanked {
             *attributes = blanked.attributes;
-            ended.insert(row.leg.id, published.onward);
         }
     }
 
+    let mut past = OnwardCheck::new(past);
     for (leg, attributes) in &mut versions.before {
-        if ended.get(&leg.id) == Some(&attributes.onward_flight()) {
+        if let Some(&(onward, has_ended)) = named.get(&leg.id)
+            && attributes.onward_flight() == Some(onward)
+            && (has_ended || past.has_ended(leg, None, onward)?)
+        {
             *attributes = attributes.without_onward_flight();
         }
     }

@@ -7,7 +7,7 @@ use rotabase_engine::schedule::{
     DayOfOrigin, FlightDesignator, FlightId, Leg, LegId, OnwardFlight, RotationId, Suffix, UtcTime,
 };
 use rotabase_merge::filed_legs;
-use rotabase_queries::error::Result;
+use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::{Days, Snapshot};
 use rotabase_queries::relation::Bound;
@@ -18,11 +18,14 @@ use rotabase_queries::types::datetime::{DAY, MINUTE};
 /// The longest time from a leg's departure to that of its onward flight: two days in the air, and a layover below ten.
 const ONWARD_DISTANCE_MAX: i64 = 12 * DAY;
 
+/// The number of days after its day of origin on which a later leg is looked for as a former onward flight.
+const FLIGHT_DAYS: i32 = 3;
+
 /// The maximum number of cached timetables.
 const TIMETABLES_MAX: usize = 32;
 
 /// The maximum number of present and former legs that are examined for one onward flight.
-const FORMER_LEGS_MAX: usize = 64;
+const FORMER_LEGS_MAX: usize = 320;
 
 /// The reason why an onward flight is wrong.
 #[derive(Clone, Copy, Debug)]
@@ -91,12 +94,25 @@ impl<'s> OnwardCheck<'s> {
             return Ok(true);
         }
 
-        // The carrier's own cancellation leaves no filing.
+        // The carrier's own changes leave no filing, nor do the legs that were entered by hand.
         let day = expected.likely_designators()[0].day_of_origin.0;
-        let days = Days { first: day, last: day };
-        let ids =
-            self.snapshot.legs_ever_of_flight(onward.flight, days, FORMER_LEGS_MAX, &|| false)?;
-        let rows = self.snapshot.legs(&Vec::from_iter(ids.unwrap_or_default()))?;
+        let legs_ever = |first, last| {
+            let days = Days { first, last };
+            self.snapshot.legs_ever_of_flight(onward.flight, days, FORMER_LEGS_MAX, &|| false)
+        };
+        let ids = legs_ever(day.saturating_sub(FLIGHT_DAYS), day.saturating_add(1))?;
+        let Some(ids) = ids.filter(|it| !it.is_empty()) else { return Ok(false) };
+        let mut has_operated = false;
+        self.snapshot.visit_former_values::<SqlError>(Some(&ids), &|| false, &mut |former| {
+            has_operated |= expected.matches(former);
+            Ok(())
+        })?;
+        if has_operated {
+            return Ok(true);
+        }
+
+        // A flight that has lost all its legs of the day has ended, whatever their times were.
+        let rows = self.snapshot.legs(&Vec::from_iter(legs_ever(day, day)?.unwrap_or_default()))?;
         let is_left = |it: &Leg| {
             it.designator.flight == onward.flight && it.designator.day_of_origin.0 == day
         };

@@ -72,6 +72,29 @@ fn cancelled_onward_flights_are_written_blank() {
 }
 
 #[test]
+fn an_onward_flight_that_leaves_from_another_airport_is_written_blank() {
+    let server = with_shuttle();
+    apply(&server, "SSM|RPL|RB002|03NOV26 03NOV26 2|J 320 Y.Y180|FCO1000 FRA1200");
+
+    let file = copy_out(&server, &format!("{FILE} WHERE flight_number = 1"));
+    let records = fields(&file, '3', 29, 35).into_iter().zip(fields(&file, '3', 138, 146));
+    let blank = records.filter(|(_, onward)| onward.is_empty());
+    assert_eq!(blank.map(|(days, _)| days.replace(' ', "")).collect::<String>(), "2", "{file}");
+}
+
+#[test]
+fn messages_restore_the_onward_flight_that_a_retimed_leg_reaches_again() {
+    let server = with_shuttle();
+    server.rows("DELETE FROM legs WHERE flight_number = 2 AND day_of_origin = '2026-11-04'");
+    let since = mark(&server);
+    server.rows(&shift(120, "flight_number = 1 AND day_of_origin = '2026-11-04'"));
+
+    let messages =
+        copy_out(&server, &format!("COPY schedule_messages TO STDOUT (SINCE '{since}')"));
+    assert!(messages.contains("6/RB002"), "{messages}");
+}
+
+#[test]
 fn messages_report_the_legs_whose_onward_flight_they_cancel() {
     let server = with_shuttle();
     server.rows("DELETE FROM legs WHERE flight_number = 2 AND day_of_origin = '2026-11-06'");
