@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, DayOfOrigin, FlightId,
 use super::clock::{self, Converted, UtcOffsets};
 use super::elements::{AIRCRAFT_OWNER, NAMED_IN_SEGMENT, NIL, OPERATING_CARRIER};
 use super::instruction::{Action, Element, Kind, OVERLAP_REMARK, SegmentLine};
-use super::moves::distant_move;
+use super::moves::may_be_distant_move;
 use super::sent_leg::{SentLeg, is_addressable, is_one_departure, stated_operator};
 use super::syntax::STATIONS_MAX;
 use crate::operation::needs_arrival_day;
@@ -264,7 +264,7 @@ fn needs_days(before: &[SentLeg], after: &[SentLeg]) -> bool {
     let [old, new] = [before, after].map(|legs| legs.iter().map(|it| it.leg).collect::<Vec<_>>());
     new.iter().any(|leg| {
         let minutes = clock::minutes(leg.block.arrival()) - clock::minutes(leg.block.departure());
-        needs_arrival_day(minutes, [0; 2]) || distant_move(leg, &old, &new).is_some()
+        needs_arrival_day(minutes, [0; 2]) || may_be_distant_move(leg, &old, &new)
     })
 }
 

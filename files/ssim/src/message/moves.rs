@@ -12,7 +12,7 @@ use super::instruction::{CallDay, Instruction};
 const MOVE_MINUTES_MAX: u64 = 18 * 60;
 
 /// Returns the minutes by which `leg`, one of the `new` legs of a departure, has moved, if it needs a day for that.
-pub(super) fn distant_move(leg: &Leg, old: &[Leg], new: &[Leg]) -> Option<i64> {
+fn distant_move(leg: &Leg, old: &[Leg], new: &[Leg]) -> Option<i64> {
     let airport = |leg: &Leg| leg.designator.departure_airport;
     let shift = |old: &Leg| minutes(leg.block.departure()) - minutes(old.block.departure());
     let is_rerouted = |old: &&Leg| {
@@ -22,6 +22,13 @@ pub(super) fn distant_move(leg: &Leg, old: &[Leg], new: &[Leg]) -> Option<i64> {
     let same = old.iter().filter(|old| airport(old) == airport(leg));
     let before = same.min_by_key(|old| shift(old).abs()).or_else(|| old.iter().find(is_rerouted));
     before.map(shift).filter(|it| it.unsigned_abs() > MOVE_MINUTES_MAX)
+}
+
+/// Returns whether a receiver can find a [`distant_move`] of `leg`. Its leg sequences and departures can differ from the
+/// sender's, so each leg of `old` is tested on its own and under the sequence of `leg`.
+pub(super) fn may_be_distant_move(leg: &Leg, old: &[Leg], new: &[Leg]) -> bool {
+    let mut candidates = old.iter().map(|old| Leg { leg_sequence: leg.leg_sequence, ..*old });
+    candidates.any(|old| distant_move(leg, &[old], new).is_some())
 }
 
 /// Compares the legs of the departure on `date` before and after an instruction.
