@@ -303,9 +303,8 @@ impl MessageExport {
     }
 }
 
-/// Removes the onward flights that no longer operate from both versions of a leg, so that they cause no message of their
-/// own. One that had ended only at `past` is sent again, because a file of that time omitted it. `after` has the legs of
-/// `versions.after`.
+/// Removes ended onward flights from both versions of a leg, so that they cause no message. One that had ended only at
+/// `past` is sent again, because a file of that time omitted it. `after` has the legs of `versions.after`.
 fn blank_ended_onward(
     versions: &mut FlightVersions,
     after: &[(LegRow, Published)],

@@ -107,16 +107,12 @@ impl<'s> OnwardCheck<'s> {
             has_operated |= expected.matches(former);
             Ok(())
         })?;
-        if has_operated {
-            return Ok(true);
-        }
 
         // A flight that has lost all its legs of the day has ended, whatever their times were.
         let rows = self.snapshot.legs(&Vec::from_iter(legs_ever(day, day)?.unwrap_or_default()))?;
-        let is_left = |it: &Leg| {
-            it.designator.flight == onward.flight && it.designator.day_of_origin.0 == day
-        };
-        Ok(!rows.is_empty() && !rows.iter().flatten().any(|it| is_left(&it.leg)))
+        let mut stored = rows.iter().flatten().map(|it| it.leg.designator);
+        let is_left = stored.any(|it| it.flight == onward.flight && it.day_of_origin.0 == day);
+        Ok(has_operated || !(rows.is_empty() || is_left))
     }
 
     /// Returns the departure that the onward flight of a leg denotes, if it exists.
