@@ -25,9 +25,6 @@ use inputs::Input;
 use leg::{DAY, Leg, StoredLegs, assert_same, stored_legs};
 use receivers::Receivers;
 
-const REGISTER_AIRPORTS: &str = "INSERT INTO airports (code, time_zone)
-    SELECT code, time_zone FROM unregistered_airports LEFT JOIN known_airports USING (code)";
-
 const ADD_FLEET: &str = "INSERT INTO airplanes (registration, aircraft_type)
     SELECT 'TBD-' || row_number() OVER (ORDER BY aircraft_type), aircraft_type
     FROM fleet_requirements, generate_series(1, coalesce(airplanes_needed, busy_at_peak))";
@@ -82,6 +79,7 @@ async fn run(name: String, [first, next]: [Input; 2], random: SplitMix) {
     assert!(job.check("fix").await < before, "{name}: the fix has ended no violation");
 
     job.filed = load(&job.planner, next, &name).await;
+    register_airports(&job.planner).await;
     let before = job.check("next week").await;
     job.planner.run("CALL plan_season()").await;
     assert!(job.check("second plan").await <= before, "{name}: the plan has added violations");
@@ -93,6 +91,16 @@ async fn load(planner: &TestClient, input: Input, name: &str) -> Vec<Leg> {
     let loaded = planner.copy(input.statement, &input.file).await;
     loaded.unwrap_or_else(|error| panic!("{name}: {error:?}"));
     input.legs
+}
+
+/// Registers the airports that the latest input has introduced. Planning needs their minimum ground times.
+async fn register_airports(planner: &TestClient) {
+    let insert = format!(
+        "INSERT INTO airports (code, time_zone, minimum_ground_time)
+         SELECT code, time_zone, interval '{GROUND_TIME} minutes'
+         FROM unregistered_airports LEFT JOIN known_airports USING (code)"
+    );
+    planner.run(&insert).await;
 }
 
 struct Job {
@@ -115,8 +123,7 @@ impl Job {
     async fn start(name: String, server: &Server, input: Input, random: SplitMix) -> Self {
         let planner = TestClient::to(server).await;
         let filed = load(&planner, input, &name).await;
-        let minimums = format!("UPDATE airports SET minimum_ground_time = '{GROUND_TIME} minutes'");
-        planner.run_all(&[REGISTER_AIRPORTS, &minimums]).await;
+        register_airports(&planner).await;
 
         let receivers = Receivers::start(&planner, &random).await;
         let original = stored_legs(&planner).await;

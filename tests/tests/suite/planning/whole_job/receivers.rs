@@ -7,9 +7,9 @@ use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 
-use super::REGISTER_AIRPORTS;
 use super::leg::{Leg, StoredLegs, assert_same, stored_legs};
 use super::loader::Loader;
+use super::register_airports;
 use crate::suite::files::messages::unsent;
 
 const OPTIONS: &str = "CONFIGURATIONS '320=C12Y156', TERMINALS 'DEL=3'";
@@ -47,7 +47,7 @@ impl Receivers {
         let server = Server::start();
         let partner = TestClient::to(&server).await;
         partner.copy("COPY ssim FROM STDIN (STRICT)", &file).await.unwrap();
-        partner.run(REGISTER_AIRPORTS).await;
+        register_airports(&partner).await;
 
         let (utc, local) = Default::default();
         Self {

@@ -15,7 +15,7 @@ use super::inputs::{self, Input};
 use super::leg::{DAY, Leg, StoredLegs, assert_same, stored_legs};
 use super::receivers::Receivers;
 use super::restrictions::Restrictions;
-use super::{ADD_FLEET, REGISTER_AIRPORTS, load, seeds, sql_times};
+use super::{ADD_FLEET, load, register_airports, seeds, sql_times};
 
 const CYCLES: i64 = 6;
 
@@ -47,10 +47,12 @@ async fn run(name: &str, mut file: String, random: SplitMix) {
     let filed = load(&planner, Input::ssim(file.clone()), name).await;
     let start = filed.iter().map(|leg| leg.times[0]).min().unwrap() / DAY * DAY;
 
-    let base =
-        format!("INSERT INTO airports (code, time_zone) VALUES ('{REMOTE_BASE}', 'Europe/Berlin')");
-    let minimums = format!("UPDATE airports SET minimum_ground_time = '{GROUND_TIME} minutes'");
-    planner.run_all(&[&base, REGISTER_AIRPORTS, &minimums, ADD_FLEET, &call(start, "NULL")]).await;
+    let base = format!(
+        "INSERT INTO airports (code, time_zone, minimum_ground_time)
+         VALUES ('{REMOTE_BASE}', 'Europe/Berlin', '{GROUND_TIME} minutes')"
+    );
+    register_airports(&planner).await;
+    planner.run_all(&[&base, ADD_FLEET, &call(start, "NULL")]).await;
     let mut receivers = Receivers::start(&planner, &random).await;
     receivers.partner.run(&base).await;
 
