@@ -17,8 +17,7 @@ pub(super) fn check_numbers(sheet: &Sheet<'_>, legs: &[DatedLeg], rows: &Rows) {
     let Some(field) = sheet.field(ColumnId::LegSequence).filter(|_| !sheet.is_export()) else {
         return;
     };
-    let is_reversed = |[leg, next]: &[&DatedLeg; 2]| matches!((&leg.sequence, &next.sequence), (Value::Stated(own), Value::Stated(other)) if own < other);
-    let Some(stop) = reversed_stops(legs).into_iter().find(is_reversed) else { return };
+    let Some(stop) = reversed_stops(legs).into_iter().find(is_in_sequence) else { return };
 
     let [leg, next] = stop.map(|it| rows.lines[index(it.row)]);
     let text = format!(
@@ -32,7 +31,11 @@ pub(super) fn check_numbers(sheet: &Sheet<'_>, legs: &[DatedLeg], rows: &Rows) {
     );
 }
 
-/// Returns the pairs of a leg and an earlier leg of its flight and day that leaves its destination.
+fn is_in_sequence([leg, next]: &[&DatedLeg; 2]) -> bool {
+    matches!((&leg.sequence, &next.sequence), (Value::Stated(own), Value::Stated(other)) if own < other)
+}
+
+/// Returns the pairs of a leg and an earlier leg of its flight and day that leaves its destination, and continues no other leg.
 fn reversed_stops(legs: &[DatedLeg]) -> Vec<[&DatedLeg; 2]> {
     let mut legs: Vec<&DatedLeg> = legs.iter().filter(|leg| !leg.is_origin_stated).collect();
     legs.sort_unstable_by_key(|leg| (leg.flight, leg.origin, leg.times, leg.airports));
@@ -42,7 +45,8 @@ fn reversed_stops(legs: &[DatedLeg]) -> Vec<[&DatedLeg; 2]> {
     {
         for (at, &leg) in flight.iter().enumerate() {
             let earlier = &flight[at.saturating_sub(PRECEDING_LEGS_MAX)..at];
-            let Some(&next) = earlier.iter().find(|it| it.airports[0] == leg.airports[1]) else {
+            let mut before_stop = earlier.iter().take_while(|it| it.airports[1] != leg.airports[1]);
+            let Some(&next) = before_stop.find(|it| it.airports[0] == leg.airports[1]) else {
                 continue;
             };
 
@@ -83,6 +87,8 @@ fn shared_stop(flight: &[DatedLeg]) -> Option<[&DatedLeg; 3]> {
             });
 
         let later = arrived.next()?;
-        Some([leg, arrived.find(|it| it.origin != later.origin)?, later])
+        // The leg is joined to the later one, which is right if the leg sequences exclude the other.
+        let fits = |it: &DatedLeg| is_in_sequence(&[it, leg]) || !is_in_sequence(&[later, leg]);
+        Some([leg, arrived.find(|it| it.origin != later.origin && fits(it))?, later])
     })
 }
