@@ -9,7 +9,7 @@ use rotabase_engine::schedule::Leg;
 use rotabase_ssim::is_retimed_across_midnight;
 
 use crate::coverage::{FlightDate, first_legs};
-use crate::filing::FileLeg;
+use crate::filing::{FileLeg, on_day};
 use crate::flight::is_elsewhere;
 use crate::known::StoredFlight;
 use crate::options::MergeOptions;
@@ -72,15 +72,16 @@ pub(crate) fn retimings(
         // If the UTC dates change too, each leg of a daily series would match the flight of an adjacent night.
         for step in [-1, 1].into_iter().filter(|_| new.is_none()) {
             let next = |it: &FlightDate| FlightDate { day: it.day + step, utc: it.utc + step };
-            let continues = |old: &FlightDate, new: &FlightDate| {
-                filed
-                    .get(old)
-                    .zip(stated.get(new))
-                    .is_some_and(|(old, new)| !is_elsewhere(old, new))
+            let continues = |old: &Leg, new: &FlightDate| {
+                stated.get(new).is_some_and(|it| !is_elsewhere(old, it))
             };
+            let own = |new: &FlightDate| on_day(&stored.filed, new.day).iter().map(|it| &it.leg);
             let series = std::iter::successors(Some(*date), |it| Some(next(it)))
                 .map(|old| (old, next(&old)))
-                .take_while(|(old, new)| continues(old, new) && !continues(new, new));
+                .take_while(|(old, new)| filed.get(old).is_some_and(|it| continues(it, new)))
+                .take_while(|(_, new)| {
+                    !own(new).chain(filed.get(new)).any(|it| continues(it, new))
+                });
             let series: Vec<_> = series.collect();
             let Some((_, end)) = series.last().filter(|_| filed.contains_key(&next(date))) else {
                 continue;

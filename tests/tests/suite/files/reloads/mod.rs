@@ -142,6 +142,12 @@ async fn a_file_cancels_all_legs_of_a_split_itinerary_at_once() {
     check_seed(&Server::start(), 1085, Flights::Night).await;
 }
 
+/// In this seed, a deleted flight loses its first leg, and the second one resembles the cancelled flight of the night before.
+#[tokio::test]
+async fn a_former_later_leg_is_not_a_retimed_night_flight() {
+    check_seed(&Server::start(), 1108, Flights::AnyTime).await;
+}
+
 #[tokio::test]
 #[ignore = "slow"]
 async fn the_laws_hold_for_many_seeds() {
