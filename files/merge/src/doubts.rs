@@ -253,6 +253,7 @@ impl FlightCase<'_, '_> {
                 };
                 if self.decide(ConflictKind::Unfiled, [&now, &new], cause)? == Some(Keep) {
                     self.merged.withhold(now.id);
+                    self.merged.operate(self.import.snapshot.leg(now.id)?, now);
                     let unknown = &mut self.merged.compared.tally.counts.unknown;
                     *unknown = unknown.saturating_sub(1);
                 }
@@ -481,15 +482,20 @@ impl FlightCase<'_, '_> {
         }
 
         // The stored leg that had matched `new` is that of another night, which the file omits or has under the next day.
-        if let Some(displaced) = displaced {
-            let filed = self.merged.compared.filed.iter().filter(|it| it.record > 0);
-            let is_repeated = filed.map(|it| &it.leg).any(|it| !is_elsewhere(it, &displaced.leg));
-            if is_repeated || self.import.replaces(self.flight) {
-                self.claimed.insert(displaced.leg.id, self.flight);
-                self.merged.remove(displaced);
-            } else if decision == Accept {
-                self.merged.refile(displaced.leg.id)?;
-            }
+        let Some(displaced) = displaced else { return Ok(()) };
+        let FlightMerge { filed, changes, .. } = &self.merged.compared;
+        let repeats = |it: &Leg| !is_elsewhere(it, &displaced.leg);
+        let is_cancelled = if filed.iter().any(|it| it.record > 0 && repeats(&it.leg)) {
+            // `KEEP` can have withheld the file's leg of that night too.
+            decision == Accept || changes.iter().any(|(_, it)| repeats(it.leg()))
+        } else {
+            self.import.replaces(self.flight) && before.iter().any(|it| it.leg.id == new.id)
+        };
+        if is_cancelled {
+            self.claimed.insert(new.id, self.flight);
+            self.merged.displace(displaced, self.import.snapshot)?;
+        } else if decision == Accept {
+            self.merged.refile(new.id)?;
         }
         Ok(())
     }

@@ -62,7 +62,7 @@ pub(crate) enum Doubt {
     AdHoc { old: Leg, new: Leg },
     /// A leg is new in the night of a deleted one, or moves there by over 12 hours.
     Revived { deleted: Leg, new: Leg },
-    /// The file changes a leg that has no filing.
+    /// The file changes a leg that has no filing. If that leg has returned, `now` includes the changes that it has missed.
     Unfiled { now: Leg, new: Leg },
 }
 
@@ -330,14 +330,16 @@ impl Merger<'_> {
     fn check_match(&mut self, known: &KnownLeg<'_>, now: &LegRow, [merged, file]: [&Leg; 2]) {
         let keeps_edit = differs(merged, file);
         let Some(filed) = known.filed else {
+            let returned = self.stored.returned.get(&file.id);
+            let own = returned.map_or(now.leg, |it| it.with_missed_changes(now.leg, file));
             // A type that the leg lacks contradicts no edit.
             let has_other_type =
-                now.leg.aircraft_type.is_some_and(|it| Some(it) != merged.aircraft_type);
+                own.aircraft_type.is_some_and(|it| Some(it) != merged.aircraft_type);
             let has_origin = self.origin(file.id).is_some();
             if has_origin && keeps_edit && !has_same_route(&now.leg, merged) {
                 self.result.doubts.push(Doubt::EditCarried { now: *now, new: *file });
-            } else if !has_origin && (movement(&now.leg) != movement(merged) || has_other_type) {
-                self.result.doubts.push(Doubt::Unfiled { now: now.leg, new: *file });
+            } else if !has_origin && (movement(&own) != movement(merged) || has_other_type) {
+                self.result.doubts.push(Doubt::Unfiled { now: own, new: *file });
             }
             return;
         };

@@ -2,13 +2,14 @@
 
 use rotabase_engine::schedule::{FilingLayer, FlightId, Leg, LegId};
 use rotabase_projection::{LegRow, Snapshot};
+use rotabase_ssim::leg_id_bounds;
 use rotabase_values::error::Result;
 use rustc_hash::FxHashSet;
 
 use crate::conflicts::Decision;
 use crate::filed_runs::has_same_route;
 use crate::filing::{self, FileLeg, on_day};
-use crate::flight::{FlightMerge, LegChange};
+use crate::flight::{FlightMerge, LegChange, free_id};
 use crate::import::{Import, MergedFlight};
 use crate::known::slot;
 
@@ -122,13 +123,22 @@ impl MergedFlight {
             decrement(&mut self.compared.tally.counts.absent);
         }
         self.unfile(&stored.leg);
-        self.remove(stored);
-    }
-
-    /// Cancels a stored leg that has no other change. If it is filed, it then counts as deleted.
-    pub(crate) fn remove(&mut self, stored: LegRow) {
         self.compared.tally.counts.cancelled += 1;
         self.compared.changes.push((0, LegChange::Cancelled(stored)));
+    }
+
+    /// Cancels a stored leg. The file's leg gets another id, or `overruled_edits()` would see a planner's deletion.
+    pub(crate) fn displace(&mut self, stored: LegRow, snapshot: &Snapshot) -> Result<()> {
+        let (first, last) = leg_id_bounds(&stored.leg.designator.flight);
+        let filed = &mut self.compared.filed;
+        let mut ids: FxHashSet<LegId> = filed.iter().map(|it| it.leg.id).collect();
+        ids.extend(snapshot.legs_between(first, last)?.iter().map(|row| row.leg.id));
+        for file in filed.iter_mut().filter(|it| it.leg.id == stored.leg.id) {
+            file.leg.id = free_id(&file.leg, &mut ids);
+        }
+        self.compared.tally.counts.cancelled += 1;
+        self.compared.changes.push((0, LegChange::Cancelled(stored)));
+        Ok(())
     }
 
     /// Removes a leg from the filing, with the basic leg that its ASM supersedes.

@@ -241,7 +241,7 @@ impl Airline {
         if part.0.is_empty() {
             return;
         }
-        let sheet = part.sheet(&self.database.carrier, mode, period, has_sequences);
+        let sheet = part.sheet(&self.database.carrier, mode, period, has_sequences, false);
         let sheet = without_title(&sheet);
 
         let (before, baseline) = (Before::read(&self.database).await, self.baseline().await);
@@ -476,7 +476,10 @@ impl Airline {
     }
 
     pub(super) fn mode(&self) -> Mode {
-        *self.random.pick(&[Mode::Local, Mode::Utc])
+        let mode = *self.random.pick(&[Mode::Local, Mode::Utc]);
+        // A shared stop needs a sheet with days of origin, whose period is in local dates.
+        let has_days = self.formats != Formats::Ssim && self.timetable.has_shared_stop();
+        if has_days { Mode::Local } else { mode }
     }
 
     fn file(&self, mode: Mode, periods: &[Dates]) -> String {
@@ -495,7 +498,7 @@ impl Airline {
 
         let carrier = &self.database.carrier;
         if is_sheet {
-            timetable.sheet(carrier, mode, periods[0], has_sequences)
+            timetable.sheet(carrier, mode, periods[0], has_sequences, timetable.has_shared_stop())
         } else {
             timetable.file(carrier, mode, periods)
         }

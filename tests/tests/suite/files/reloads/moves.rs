@@ -5,7 +5,9 @@ use rotabase_tests::server::Server;
 
 use super::database::{Database, Legs, Report, values};
 use super::edit::{Action, Edit};
-use super::timetable::{CLOCK_CHANGE, DAY, Dates, Mode, Timetable, UNEDITED, between, flight};
+use super::timetable::{
+    CLOCK_CHANGE, DAY, Dates, Leg, Mode, Timetable, UNEDITED, between, date, flight,
+};
 
 /// 31 October 2026. The days in this file are those of November.
 const ZERO: i64 = CLOCK_CHANGE + 6;
@@ -74,12 +76,14 @@ impl Series {
     ) -> (Legs, Vec<String>) {
         let (first, second) = ((from, split), (split + 1, to));
         let original = self.legs().await;
-        let (mut results, mut warnings) = (Vec::new(), Vec::new());
+        let (mut results, mut warnings, mut whole_conflicts) = (Vec::new(), Vec::new(), None);
         for periods in [&[(from, to)][..], &[first, second], &[second, first]] {
             self.database.run("BEGIN").await;
             let (mut legs, mut warned) = (original.clone(), String::new());
             for &(from, to) in periods {
-                warned += &self.load(timetable, (from, to), options).await.moves;
+                let report = self.load(timetable, (from, to), options).await;
+                warned += &report.moves;
+                whole_conflicts.get_or_insert(report.conflicts);
                 let before = std::mem::replace(&mut legs, self.legs().await);
                 let [before, after] = [before, legs.clone()].map(|mut legs| {
                     legs.retain(|_, leg| !(from..=to).contains(&(leg.day - ZERO)));
@@ -90,6 +94,34 @@ impl Series {
             self.database.run("ROLLBACK").await;
             results.push(legs);
             warnings.push(warned);
+        }
+
+        // Law 3 does not cover the conflict about a cancelled day to which a leg has moved. `KEEP` spares the leg, but
+        // the conflict ends once a part has changed the flight, because that files the leg under its new day.
+        if options == REPLACE {
+            let filed = self.database.filed().await;
+            let is_in_conflict = |(id, leg): &(&String, &Leg)| {
+                timetable.0.iter().all(|it| !it[0].has_day_of(leg))
+                    && filed.iter().any(|it| it.0 != **id && it.1.has_day_of(leg))
+                    && filed.iter().any(|it| it.0 == **id && it.1.day != leg.day)
+            };
+            let (whole, parts) = results.split_first_mut().unwrap();
+            for (id, leg) in whole.iter().filter(is_in_conflict) {
+                for legs in &mut *parts {
+                    legs.entry(id.clone()).or_insert_with(|| leg.clone());
+                }
+            }
+
+            // Nor does it cover a deleted leg that may return on the other side of the split, which no part can notice.
+            let conflicts = whole_conflicts.unwrap_or_default();
+            let is_withheld = |leg: &Leg| {
+                [split, split + 1].contains(&(leg.day - ZERO))
+                    && conflicts
+                        .contains(&format!("deleted, and the file adds RB1/{}", date(leg.day)))
+            };
+            for legs in parts {
+                legs.retain(|id, leg| original.contains_key(id) || !is_withheld(leg));
+            }
         }
 
         // The id of a new leg depends on the ids that are free.
@@ -437,6 +469,21 @@ async fn a_returned_leg_without_a_filing_gets_its_missed_changes_from_the_first_
     for _ in 0..2 {
         it.load(&file, (1, 5), REPLACE).await;
         assert_eq!(it.legs().await, once);
+    }
+}
+
+#[tokio::test]
+async fn a_returned_leg_in_conflict_gets_its_missed_changes_from_the_first_load() {
+    let it = Series::moved(&[1]).await;
+    it.planner((2, 2), Action::ChangeType("321")).await;
+    it.load(&timetable(&[], NOON), (1, 5), REPLACE).await;
+    it.planner((2, 2), Action::Move(-1)).await;
+
+    let mut expected = timetable(&[1], NOON + 10);
+    edit((1, 1), Action::ChangeType("321")).apply(&mut expected);
+    for _ in 0..2 {
+        it.load(&timetable(&[1], NOON + 10), (1, 5), REPLACE).await;
+        assert_eq!(it.database.values().await, expected.legs());
     }
 }
 

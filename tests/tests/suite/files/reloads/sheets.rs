@@ -9,6 +9,9 @@ use super::{check_seeds, many_seeds};
 /// The beginning of a sheet's title, which continues with its period.
 const TITLE: &str = "Schedule for ";
 
+/// The longest stop of a through flight in a sheet, in minutes.
+const STOP_MAX: i64 = 360;
+
 /// The files that a carrier sends. Exports are always SSIM files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Formats {
@@ -41,58 +44,70 @@ impl Timetable {
         }
     }
 
-    /// Returns whether two flights with one number are at a stop together. Their sheet then fits two timetables, which differ
-    /// in the days of origin of the later legs.
+    /// Returns whether two flights with one number arrive at an airport in time for the same leg. Their sheet then fits two
+    /// timetables, which differ in that leg's day of origin.
     pub(super) fn has_shared_stop(&self) -> bool {
-        let stops: Vec<&[Leg]> = self.0.iter().flat_map(|it| it.windows(2)).collect();
-        let place = |stop: &[Leg]| (stop[0].number, stop[0].airports[1].clone());
-        let meets = |one: &[Leg], other: &[Leg]| {
-            one[0].day != other[0].day
-                && place(one) == place(other)
-                && (one[0].times[1]..=one[1].times[0]).contains(&other[0].times[1])
-        };
-        stops.iter().any(|one| stops.iter().any(|other| meets(one, other)))
+        let legs = || self.0.iter().flatten().filter(|it| it.number < UNEDITED);
+        legs().any(|leg| {
+            let arrived = legs().filter(|it| {
+                (it.number, &it.airports[1]) == (leg.number, &leg.airports[0])
+                    && (0..=STOP_MAX).contains(&(leg.times[0] - it.times[1]))
+            });
+            arrived.count() > 1
+        })
     }
 
-    /// Returns a sheet of legs without days of origin and itinerary variations. It states the UTC offsets,
-    /// because the generated airports change their clocks together.
+    /// Returns a sheet of legs without itinerary variations. It states the UTC offsets, because the generated airports
+    /// change their clocks together. Its dates are those of the departures, unless it `has_days` of origin.
     pub(super) fn sheet(
         &self,
         carrier: &str,
         mode: Mode,
         (from, to): Dates,
         has_sequences: bool,
+        has_days: bool,
     ) -> String {
         let sequence = |cell: &str| if has_sequences { format!(",{cell}") } else { String::new() };
         let mut sheet = format!(
-            "{TITLE}{}-{}\nCarrier,Flight,Suffix,Date,From,To,STD ({mode}),STA ({mode}),Type,\
+            "{TITLE}{}-{}\nCarrier,Flight,Suffix,{},From,To,STD ({mode}),STA ({mode}),Type,\
              departure_utc_offset,arrival_utc_offset{}\n",
             date(from),
             date(to),
+            if has_days { "Day of origin" } else { "Date" },
             sequence("leg_sequence"),
             mode = mode.code()
         );
         for leg in self.0.iter().filter(|it| (from..=to).contains(&mode.date(&it[0]))).flatten() {
-            writeln!(sheet, "{carrier},{}{}", row(mode, leg), sequence(&leg.sequence.to_string()))
-                .unwrap();
+            writeln!(
+                sheet,
+                "{carrier},{}{}",
+                row(mode, leg, has_days),
+                sequence(&leg.sequence.to_string())
+            )
+            .unwrap();
         }
         sheet
     }
 }
 
-fn row(mode: Mode, leg: &Leg) -> String {
+fn row(mode: Mode, leg: &Leg, has_day: bool) -> String {
     let times =
         [0, 1].map(|end| leg.times[end] + if mode == Mode::Utc { 0 } else { leg.offsets[end] });
     let clock = |minutes: i64| format!("{:02}:{:02}", minutes % DAY / 60, minutes % 60);
     let offset = |it: i64| format!("{}{}", if it < 0 { '-' } else { '+' }, clock(it.abs()));
     let suffix = char::from(u8::try_from(leg.number / 10_000).unwrap().max(b' '));
+    let day = if has_day { leg.day } else { times[0] / DAY };
+    let day_offset = |minutes: i64| match minutes / DAY - day {
+        days if has_day && days != 0 => format!("{days:+}"),
+        _ => String::new(),
+    };
 
     format!(
         "{},{suffix},{},{},{},{},{}",
         leg.number % 10_000,
-        date(times[0] / DAY),
+        date(day),
         leg.airports.join(","),
-        times.map(clock).join(","),
+        times.map(|it| clock(it) + &day_offset(it)).join(","),
         leg.aircraft_type,
         leg.offsets.map(offset).join(",")
     )
@@ -120,6 +135,14 @@ async fn the_laws_hold_for_a_few_seeds() {
 #[tokio::test]
 async fn a_new_utc_offset_gives_an_equal_departure_another_day() {
     check_seeds(292..293, Formats::Sheets).await;
+}
+
+/// In these seeds, `KEEP` withholds a leg that had matched the stored leg of another night.
+#[tokio::test]
+async fn a_displaced_leg_stays_or_is_listed_as_overruled() {
+    check_seeds(25..26, Formats::Sheets).await;
+    check_seeds(204..205, Formats::Sheets).await;
+    check_seeds(223..224, Formats::WithPartial).await;
 }
 
 /// The seed delays a through flight by a day, so that it meets the next day's flight at its stop.
