@@ -108,7 +108,7 @@ impl<'s> OnwardCheck<'s> {
             Ok(())
         })?;
 
-        // A flight that has lost all its legs of the day has ended, whatever their times were.
+        // A flight that has lost all its legs of the day has ended, regardless of their times.
         let rows = self.snapshot.legs(&Vec::from_iter(legs_ever(day, day)?.unwrap_or_default()))?;
         let mut stored = rows.iter().flatten().map(|it| it.leg.designator);
         let is_left = stored.any(|it| it.flight == onward.flight && it.day_of_origin.0 == day);
