@@ -345,7 +345,7 @@ async fn a_leg_that_is_delayed_out_of_the_period_is_not_cancelled() {
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn random_moves_obey_the_laws_of_periods_without_exception() {
+async fn random_moves_obey_the_laws_of_periods() {
     let mut it = Series::new(&[], NOON).await;
     for seed in 0..rotabase_test_size::sized(5, 150) {
         println!("seed {seed}");
