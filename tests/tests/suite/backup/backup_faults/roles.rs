@@ -89,7 +89,7 @@ fn a_restore_between_two_runs_undoes_a_dropped_view_a_renamed_role_and_a_dropped
              WHERE grantee = 'own' AND table_name = 'airports';
          SET ROLE anna; TABLE v; TABLE w;",
     );
-    assert_eq!(shown, "planners\nSELECT\n1\n0\n");
+    assert_eq!(shown, "planners\nSELECT\nSET\n1\n0\n");
 }
 
 #[test]
