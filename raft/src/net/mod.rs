@@ -6,7 +6,7 @@
 //!
 //! Each node opens two connections to every peer: one for heartbeats and votes, and one for data. A response returns on
 //! its request's connection. The writer sends all queued messages as one frame ([`outbox`]), so the heartbeats of many
-//! shards need few packets. The control node and the data node share the network, each in its own [`Space`]. This
+//! shards need few packets. The control node and the data node share the network, each in its own [`space`]. This
 //! module does not interpret statements or log entries.
 //!
 //! # Guarantees
