@@ -41,7 +41,7 @@ impl Objects {
         changed.map(|(name, _)| name).collect()
     }
 
-    /// Returns a copy with the role names of `earlier`, and with its grants on the views that have since disappeared.
+    /// Returns a copy whose roles and grants use the names of `earlier`. Logs a warning for each dropped view.
     fn aligned_with(&self, earlier: &Self) -> Self {
         let mut aligned = self.clone();
         aligned.roles.entry(PUBLIC_ROLE.to_owned()).or_default();
@@ -54,10 +54,22 @@ impl Objects {
             }
         }
 
-        let is_gone = |it: &str| earlier.views.contains_key(it) && !self.views.contains_key(it);
-        for (name, kept) in &mut aligned.roles {
-            let grants = earlier.roles.get(name).into_iter().flat_map(|it| it.grants.clone());
-            kept.grants.extend(grants.filter(|(relation, _)| is_gone(relation)));
+        // Grants are stored by name, which another view may have taken. They therefore move in two steps.
+        let mut displaced = Vec::new();
+        for (name, view) in &earlier.views {
+            let mut same = self.views.values().filter(|it| it.identity == view.identity);
+            match same.find(|it| it.identity.is_some() || it.name == *name) {
+                Some(same) if same.name == *name => continue,
+                Some(renamed) => aligned.rename_grants(&renamed.name, &format!("{name}\0")),
+                None => tracing::warn!(
+                    "view \"{name}\" was dropped between the backup runs around the recovery target, \
+                     so the restore omits its grants, which may have been revoked; grant them again"
+                ),
+            }
+            displaced.push(name);
+        }
+        for name in displaced {
+            aligned.rename_grants(&format!("{name}\0"), name);
         }
         aligned
     }

@@ -87,9 +87,35 @@ fn a_restore_between_two_runs_undoes_a_dropped_view_a_renamed_role_and_a_dropped
              OR rolname = 'own' AND (rolcanlogin OR pg_has_role('ben', 'own', 'MEMBER'));
          SELECT privilege_type FROM information_schema.table_privileges
              WHERE grantee = 'own' AND table_name = 'airports';
-         SET ROLE anna; TABLE v; TABLE w;",
+         TABLE v; SELECT has_table_privilege('anna', 'v', 'SELECT'); SET ROLE anna; TABLE w;",
     );
-    assert_eq!(shown, "planners\nSELECT\nSET\n1\n0\n");
+    assert_eq!(shown, "planners\nSELECT\n1\nf\nSET\n0\n");
+}
+
+#[test]
+fn a_restore_between_two_runs_has_only_the_grants_that_both_have_on_the_same_view() {
+    let site = Site::new();
+    let (server, backup) = (site.create("plan", &[]), site.path("backup"));
+    for view in ["dropped", "recreated", "renamed", "revoked"] {
+        server.run(&format!("CREATE VIEW {view} AS SELECT 1;"));
+    }
+    server.run("CREATE ROLE anna; GRANT SELECT ON dropped, recreated, renamed, revoked TO anna;");
+    back_up(&server, &backup).expect_success();
+    server.run("REVOKE SELECT ON dropped, recreated, revoked FROM anna;");
+    let time = server.run("SELECT now();");
+    server.run(
+        "DROP VIEW dropped, recreated; CREATE VIEW recreated AS SELECT 2;
+         GRANT SELECT ON recreated TO anna;
+         ALTER VIEW revoked RENAME TO other; ALTER VIEW renamed RENAME TO revoked;",
+    );
+    back_up(&server, &backup).expect_success();
+
+    let printed = restore(&backup, &site.path("new"), &["--until", time.trim()]);
+    assert!(printed.success && printed.err.contains("view \"dropped\""), "{printed:?}");
+    let shown = site
+        .start("new", &[])
+        .run("SELECT table_name FROM information_schema.table_privileges WHERE grantee = 'anna';");
+    assert_eq!(shown, "renamed\n");
 }
 
 #[test]
