@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use rotabase_executor::plan::references::{columns, has_subquery};
+use rotabase_executor::plan::references::columns;
 use rotabase_executor::plan::{Expr, OutputColumn, Plan};
 use rotabase_executor::relation::Relation;
 use rotabase_executor::subscription::Selection;
@@ -84,6 +84,8 @@ pub struct Returning {
     /// One expression per output column. The input row has the table's columns with their values after the write. For
     /// UPDATE and DELETE, the columns of `FROM` or `USING` follow, at the same positions as in the source plan.
     pub expressions: Vec<Expr>,
+    /// The values that UPDATE or `DO UPDATE` assigns to the columns which the expressions refer to.
+    pub assigned: Vec<Expr>,
     /// The output columns.
     pub columns: Arc<[OutputColumn]>,
     /// The CTEs that the expressions can refer to, by number.
@@ -96,13 +98,9 @@ impl Returning {
         self.expressions.iter().any(|it| columns(it).contains(&column))
     }
 
-    /// Returns whether an expression refers to a column that is assigned from a subquery, or from an input column at or
-    /// after position `width`.
-    pub fn shows_copied(&self, assignments: &[(usize, Expr)], width: usize) -> bool {
-        assignments.iter().any(|(column, value)| {
-            (has_subquery(value) || columns(value).last().is_some_and(|it| *it >= width))
-                && self.reads_column(*column)
-        })
+    /// Returns the input columns whose values reach the result, directly or through an assignment.
+    pub fn source_columns(&self) -> impl Iterator<Item = usize> {
+        self.expressions.iter().chain(&self.assigned).flat_map(columns)
     }
 }
 
@@ -184,8 +182,6 @@ pub struct Update {
     pub columns: Vec<usize>,
     /// The assigned columns that are set to `DEFAULT`.
     pub defaulted: Vec<usize>,
-    /// Whether `RETURNING` shows a column that is assigned from a subquery or from `FROM`.
-    pub returns_copied: bool,
     /// The rows to update. Each has the table's current columns, then the columns of `FROM`, then one new value for
     /// each of `columns`, coerced to that column's type. Only a temporary row can repeat.
     pub source: Plan,

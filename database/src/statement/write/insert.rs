@@ -5,7 +5,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ExecContext;
 use rotabase_queries::plan::{Expr, is_quick_expression};
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::sql::{ConflictAction, Insert, Returning, dump};
+use rotabase_queries::sql::{ConflictAction, Insert, dump};
 use rotabase_queries::tables::{KeyCheck, Target};
 use rotabase_queries::types::Datum;
 
@@ -45,9 +45,7 @@ impl WriteRun<'_> {
             Some(snapshot) => exec_context_on(self.context, snapshot, self.statement, parameters),
             None => exec_context(self.context, self.statement, parameters)?,
         };
-        // RETURNING shows the values that the query has read, unless it has only generated columns.
-        let shows_input = |it: &Returning| insert.columns.iter().any(|at| it.reads_column(*at));
-        if self.mode.is_locking() && !planned.literal && insert.returning.iter().any(shows_input) {
+        if self.mode.is_locking() && !planned.literal && returns_input(target, insert) {
             exec.reads = returned_reads(self.context);
         }
         let past = PastReads::of_write(&bound.bound, planned);
@@ -117,6 +115,13 @@ impl WriteRun<'_> {
         self.report_values(&changes, &exec.snapshot);
         changes.into_execution(self.context, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
     }
+}
+
+/// Returns whether RETURNING shows a value of the INSERT's query, directly or through an assignment from `excluded`.
+fn returns_input(target: Target, insert: &Insert) -> bool {
+    let Some(returning) = &insert.returning else { return false };
+    let shows = |at: usize| returning.source_columns().any(|it| it == target.columns().len() + at);
+    insert.columns.iter().any(|&at| returning.reads_column(at) || shows(at))
 }
 
 /// Returns whether an INSERT may have to derive UTC offsets from airport time zones.

@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{AggregateId, RotationId, Schedule};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::{Batch, Cancel, Evaluator, ExecContext, Part, is_derived_from_legs};
 use rotabase_queries::plan::Expr;
-use rotabase_queries::plan::references::{columns, has_subquery};
+use rotabase_queries::plan::references::has_subquery;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation;
 use rotabase_queries::sql::{ConflictAction, Returning, dump};
@@ -190,8 +190,7 @@ impl StatementCommands {
     /// Records a read of the times of a rotation's legs for each row whose RETURNING shows a summary of them.
     fn note_summaries(&self, context: &mut StatementContext, returning: &Returning) -> Result<()> {
         let Some(source) = &self.source else { return Ok(()) };
-        let mut returned = returning.expressions.iter().flat_map(columns);
-        if returned.any(|it| is_derived_from_legs(self.target, it))
+        if returning.source_columns().any(|it| is_derived_from_legs(self.target, it))
             && let Some(reads) = returned_reads(context)
         {
             let committed = source.committed();

@@ -7,7 +7,7 @@ use rotabase_engine::schedule::Command;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{ExecContext, evaluate};
 use rotabase_queries::plan::Expr;
-use rotabase_queries::plan::references::columns;
+use rotabase_queries::plan::references::has_subquery;
 use rotabase_queries::projection::TimeZones;
 use rotabase_queries::sql::{Bound, Delete, Returning, Update};
 use rotabase_queries::tables::{KeyCheck, Target};
@@ -72,9 +72,9 @@ impl<'a> UpdateOrDelete<'a> {
     /// Returns whether RETURNING shows columns of joined tables, or values that were assigned from other rows.
     fn returns_other_rows(&self) -> bool {
         let width = self.target.columns().len();
-        let returned = self.returning.into_iter().flat_map(|it| &it.expressions);
-        self.update.is_some_and(|it| it.returns_copied)
-            || returned.flat_map(columns).any(|it| it >= width)
+        self.returning.is_some_and(|it| {
+            it.assigned.iter().any(has_subquery) || it.source_columns().any(|at| at >= width)
+        })
     }
 
     /// Builds the commands for one row of the statement's plan.

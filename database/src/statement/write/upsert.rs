@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{ExecContext, evaluate};
-use rotabase_queries::plan::references::columns;
+use rotabase_queries::plan::references::{columns, has_subquery};
 use rotabase_queries::sql::{ConflictAction, Insert};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
@@ -42,9 +42,8 @@ impl WriteRun<'_> {
         refuse_repeated_keys(target, &rows)?;
 
         let mut exec = exec.clone();
-        if let ConflictAction::Update { assignments, .. } = action
-            && self.mode.is_locking()
-            && insert.returning.iter().any(|it| it.shows_copied(assignments, usize::MAX))
+        if self.mode.is_locking()
+            && insert.returning.iter().any(|it| it.assigned.iter().any(has_subquery))
         {
             exec.reads = returned_reads(self.context);
         }

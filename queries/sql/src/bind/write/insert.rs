@@ -86,7 +86,12 @@ impl Binder<'_> {
             }
             Some(_) => return Err(syntax("syntax error at or near \"DUPLICATE\"")),
         };
-        let returning = self.bind_returning(insert.returning.as_deref(), Namespace::of(named))?;
+        let assignments = match on_conflict.as_ref().map(|it| &it.action) {
+            Some(ConflictAction::Update { assignments, .. }) => assignments.as_slice(),
+            _ => &[],
+        };
+        let returning =
+            self.bind_returning(insert.returning.as_deref(), Namespace::of(named), assignments)?;
         let parameters = Vec::new();
         Ok(Insert { table, columns, source, defaulted, on_conflict, returning, parameters })
     }
@@ -310,6 +315,7 @@ impl Binder<'_> {
         &mut self,
         items: Option<&[SelectItem]>,
         names: Namespace,
+        assignments: &[(usize, Expr)],
     ) -> Result<Option<Returning>> {
         let Some(items) = items else { return Ok(None) };
         let level = Level::new(names, Clause::Returning);
@@ -319,7 +325,11 @@ impl Binder<'_> {
         }
         let columns = targets.iter().map(crate::bind::query::target::Target::column).collect();
         let expressions = targets.into_iter().map(|target| target.expr).collect();
-        Ok(Some(Returning { expressions, columns, ctes: Vec::new() }))
+        let mut returning =
+            Returning { expressions, assigned: Vec::new(), columns, ctes: Vec::new() };
+        let shown = assignments.iter().filter(|(column, _)| returning.reads_column(*column));
+        returning.assigned = shown.map(|(_, value)| value.clone()).collect();
+        Ok(Some(returning))
     }
 }
 

@@ -64,13 +64,10 @@ impl Binder<'_> {
         let reads_derived = reads_derived_columns(&schema, values.chain(&predicate));
         let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
         let plan = deduplicate_targets(plan, &schema, !from.is_empty());
-        let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
+        let returning = self.bind_returning(returning.as_deref(), level.namespace, &assigned)?;
         let returned = returning.iter().flat_map(|it| &it.expressions);
-        let width = schema.columns.len();
-        let returns_copied = returning.iter().any(|it| it.shows_copied(&assigned, width));
         let (columns, values) = assigned.into_iter().unzip();
         Ok(Update {
-            returns_copied,
             overwrite,
             reads_derived: reads_derived || reads_derived_columns(&schema, returned),
             table,
@@ -117,7 +114,7 @@ impl Binder<'_> {
         let reads_derived = reads_derived_columns(&schema, predicate.iter());
         let (plan, expected_version) = self.apply_condition(plan, predicate, &schema)?;
         let source = deduplicate_targets(plan, &schema, !using.is_empty());
-        let returning = self.bind_returning(returning.as_deref(), level.namespace)?;
+        let returning = self.bind_returning(returning.as_deref(), level.namespace, &[])?;
         let returned = returning.iter().flat_map(|it| &it.expressions);
         Ok(Delete {
             overwrite,
