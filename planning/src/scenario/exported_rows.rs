@@ -18,9 +18,11 @@ use crate::undo::state::State;
 /// Returns the former and current entries for the `stored` row that can have shown the revision `read` of its import `given`.
 pub(super) fn versions(
     plan: &Snapshot,
-    (target, key): (Target, RowKey),
+    target: Target,
+    key: RowKey,
     stored: &[Datum],
-    (given, read): (&InsertRow, i64),
+    given: &InsertRow,
+    read: i64,
     cancel: &Cancel,
 ) -> Result<Vec<EntryVersion>> {
     let mut versions = plan.entry_versions(key)?;

@@ -74,7 +74,7 @@ pub fn may_be_stale_export(
     };
 
     let (plan, mut may_lose_edit) = (snapshot.plan(), false);
-    for version in exported_rows::versions(plan, (target, key), stored, (given, read), cancel)? {
+    for version in exported_rows::versions(plan, target, key, stored, given, read, cancel)? {
         let rows = match (&version.entry.before, &version.entry.after) {
             (None, Some(added)) if added.revision() == read && revision > 1 => {
                 Some([added.clone(), added.clone()])
