@@ -6,23 +6,28 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{AirportCode, Leg, LegEnd, RowKey, RowState};
+use rotabase_engine::schedule::{AirportCode, Leg, LegEnd, RowKey, RowState, ScenarioEntry};
 use rotabase_planning::scenario::committed_rows;
 use rotabase_queries::entry_cache::EntryCache;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::projection::{Snapshot, TimeZones};
 use rotabase_queries::tables::zone_offsets;
 
+/// A time after all commits.
+const NEVER: Timestamp = Timestamp(u64::MAX);
+
 /// Compares the UTC offsets of legs with the histories of their airports.
 pub(super) struct FormerZones<'s> {
     snapshot: &'s Snapshot,
     zones: TimeZones,
+    entries: EntryCache,
     airports: BTreeMap<AirportCode, Vec<(Timestamp, Option<RowState>)>>,
 }
 
 impl<'s> FormerZones<'s> {
     pub(super) fn new(snapshot: &'s Snapshot) -> Result<Self> {
-        Ok(Self { snapshot, zones: snapshot.time_zones()?, airports: BTreeMap::new() })
+        let entries = EntryCache::unbudgeted();
+        Ok(Self { snapshot, zones: snapshot.time_zones()?, entries, airports: BTreeMap::new() })
     }
 
     /// Fails with 22000 if an offset contradicts the stored zone, but was the default at some time since it was last changed.
@@ -33,43 +38,77 @@ impl<'s> FormerZones<'s> {
             }
 
             if !self.airports.contains_key(&airport) {
-                let (key, entries) = (RowKey::Airport(airport), EntryCache::default());
                 // The history begins without the airport.
-                let mut rows = vec![(Timestamp(0), None)];
-                rows.extend(committed_rows(self.snapshot, key, &entries)?);
+                let (key, mut rows) = (RowKey::Airport(airport), vec![(Timestamp(0), None)]);
+                rows.extend(committed_rows(self.snapshot, key, &self.entries)?);
                 self.airports.insert(airport, rows);
             }
             let rows = &self.airports[&airport];
-            let created = self.snapshot.legs_created([leg.id])?[0].unwrap_or(Timestamp(u64::MAX));
-            let default = |row: &Option<RowState>| match row {
+            let is_default = |row: &Option<RowState>| match row {
                 Some(RowState::Airport { time_zone: Some(zone), .. }) => {
-                    TimeZones::offset_in(zone, time)
+                    TimeZones::offset_in(zone, time) == Some(offset)
                 }
-                _ => zone_offsets(airport, time, None).known.or(Some(0)),
+                _ => zone_offsets(airport, time, None).known.unwrap_or(0) == offset,
             };
-            let was_default = |since: Timestamp| {
-                let first = rows.partition_point(|(at, _)| *at <= since) - 1;
-                rows[first..].iter().any(|(_, row)| default(row) == Some(offset))
-            };
-            // The first test spares most legs a read of the log.
-            if was_default(created) && self.before_last_change(leg, end)?.is_none_or(was_default) {
+            let Some(last) = rows.iter().rposition(|it| is_default(&it.1)) else { continue };
+            let until = rows.get(last + 1).map_or(NEVER, |it| it.0);
+            if self.was_set_before(leg, end, until, is_default)? {
                 return Err(outdated(leg, airport));
             }
         }
         Ok(())
     }
 
-    /// Returns the time just before the last commit that changed the airport or the offset of one end of a leg.
-    fn before_last_change(&self, leg: &Leg, end: usize) -> Result<Option<Timestamp>> {
-        let mut ends = Vec::new();
-        for (at, row) in committed_rows(self.snapshot, RowKey::Leg(leg.id), &EntryCache::default())?
-        {
-            if let Some(RowState::Leg(_, leg)) = row {
-                ends.push((at, LegEnd::both(&leg)[end]));
-            }
+    /// Returns whether one end of a leg got its airport and offset while that offset was the default, or earlier. It was
+    /// the plan's default `until` that commit. The log does not keep the order of a commit's statements, so a leg that
+    /// this commit inserts counts as later.
+    fn was_set_before(
+        &self,
+        leg: &Leg,
+        end: usize,
+        until: Timestamp,
+        is_default: impl Fn(&Option<RowState>) -> bool,
+    ) -> Result<bool> {
+        let (plan, key) = (self.snapshot.plan(), RowKey::Leg(leg.id));
+        let versions = plan.entry_versions(key)?;
+        let is_older = until == NEVER || plan.legs_created([leg.id])?[0].unwrap_or(NEVER) < until;
+        // This test spares most legs a read of the log.
+        if !is_older && versions.is_empty() {
+            return Ok(false);
         }
-        ends.dedup_by_key(|(_, it)| (it.airport, it.offset));
-        Ok(ends.last().map(|(at, _)| Timestamp(at.0.saturating_sub(1))))
+
+        let value = |leg: &Leg| LegEnd::both(leg).map(|it| (it.airport, it.offset))[end];
+        let has_value = |row: &Option<RowState>| match row {
+            Some(RowState::Leg(_, it)) => value(it) == value(leg),
+            _ => false,
+        };
+        let rows = committed_rows(self.snapshot, key, &self.entries)?;
+        let stored = rows.iter().rev().filter(|it| it.1.is_some());
+        let commit = stored.take_while(|it| has_value(&it.1)).last().map(|it| it.0);
+        let mut set_at = commit.unwrap_or(NEVER);
+        let sets = |it: &ScenarioEntry| has_value(&it.after) && !has_value(&it.before);
+        let Some(last) = versions.iter().rposition(|it| it.ended_at == commit && sets(&it.entry))
+        else {
+            return Ok(is_older && set_at <= until);
+        };
+
+        // The value comes from a scenario, so it dates from the first of the successive entries that set it.
+        let scenario = versions[last].created_at;
+        for it in versions[..=last].iter().rev().filter(|it| it.created_at == scenario) {
+            let ended_at = it.ended_at.unwrap_or(NEVER);
+            if ended_at < set_at || !sets(&it.entry) {
+                set_at = set_at.max(ended_at);
+                break;
+            }
+            set_at = it.since.max(scenario);
+        }
+
+        // The scenario itself may have replaced the zone by then.
+        let mut zones = plan.entry_versions(RowKey::Airport(value(leg).0))?;
+        zones.retain(|it| it.created_at == scenario && it.since <= set_at);
+        let zone = zones.last().filter(|it| it.ended_at.is_none_or(|at| at > set_at));
+        let keeps = |it: &ScenarioEntry| !is_default(&it.before) || is_default(&it.after);
+        Ok(set_at < until && zone.is_none_or(|it| keeps(&it.entry)))
     }
 }
 
