@@ -24,9 +24,6 @@ const FLIGHT_DAYS: i32 = 3;
 /// The maximum number of cached timetables.
 const TIMETABLES_MAX: usize = 32;
 
-/// The maximum number of present and former legs that are examined for one onward flight.
-const FORMER_LEGS_MAX: usize = 320;
-
 /// The reason why an onward flight is wrong.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum OnwardFault {
@@ -90,29 +87,28 @@ impl<'s> OnwardCheck<'s> {
         {
             return Ok(false);
         }
-        if self.timetable(expected.flight)?.filed.iter().any(|it| expected.matches(it)) {
+        let Timetable { stored, filed } = self.timetable(expected.flight)?;
+        if filed.iter().any(|it| expected.matches(it)) {
             return Ok(true);
         }
 
-        // The carrier's own changes leave no filing, nor do the legs that were entered by hand.
+        // A flight that has lost all its legs of the day has ended, regardless of their times.
         let day = expected.likely_designators()[0].day_of_origin.0;
-        let legs_ever = |first, last| {
-            let days = Days { first, last };
-            self.snapshot.legs_ever_of_flight(onward.flight, days, FORMER_LEGS_MAX, &|| false)
+        let is_of_day = |it: &Leg| {
+            it.designator.flight == onward.flight && it.designator.day_of_origin.0 == day
         };
-        let ids = legs_ever(day.saturating_sub(FLIGHT_DAYS), day.saturating_add(1))?;
+        let is_left = stored.iter().any(is_of_day);
+
+        // The carrier's own changes leave no filing, nor do the legs that were entered by hand.
+        let days = Days { first: day.saturating_sub(FLIGHT_DAYS), last: day.saturating_add(1) };
+        let ids = self.snapshot.legs_ever_of_flight(onward.flight, days, usize::MAX, &|| false)?;
         let Some(ids) = ids.filter(|it| !it.is_empty()) else { return Ok(false) };
-        let mut has_operated = false;
+        let mut has_ended = false;
         self.snapshot.visit_former_values::<SqlError>(Some(&ids), &|| false, &mut |former| {
-            has_operated |= expected.matches(former);
+            has_ended |= expected.matches(former) || (!is_left && is_of_day(former));
             Ok(())
         })?;
-
-        // A flight that has lost all its legs of the day has ended, regardless of their times.
-        let rows = self.snapshot.legs(&Vec::from_iter(legs_ever(day, day)?.unwrap_or_default()))?;
-        let mut stored = rows.iter().flatten().map(|it| it.leg.designator);
-        let is_left = stored.any(|it| it.flight == onward.flight && it.day_of_origin.0 == day);
-        Ok(has_operated || !(rows.is_empty() || is_left))
+        Ok(has_ended)
     }
 
     /// Returns the departure that the onward flight of a leg denotes, if it exists.

@@ -83,6 +83,21 @@ fn an_onward_flight_that_leaves_from_another_airport_is_written_blank() {
 }
 
 #[test]
+fn an_onward_flight_with_many_former_legs_is_written_blank() {
+    let server = with_airports();
+    apply(&server, "SSM|NEW|RB001|02NOV26 02NOV26 1|J 320 Y.Y180|FRA0800 MUC0900 6/RB002");
+    server.rows(
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+             departure_time, arrival_time)
+         SELECT 'RB', 2, '2026-11-02', 'MUC', 'FRA', '2026-11-02 10:00Z', '2026-11-02 11:00Z'
+         FROM generate_series(1, 321)",
+    );
+    server.rows("DELETE FROM legs WHERE flight_number = 2");
+
+    assert_eq!(fields(&copy_out(&server, FILE), '3', 138, 146), [""]);
+}
+
+#[test]
 fn messages_restore_the_onward_flight_that_a_retimed_leg_reaches_again() {
     let server = with_shuttle();
     server.rows("DELETE FROM legs WHERE flight_number = 2 AND day_of_origin = '2026-11-04'");
