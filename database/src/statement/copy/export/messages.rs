@@ -1,7 +1,7 @@
 //! `COPY schedule_messages TO STDOUT`: writes the difference between the schedule at two points in time as SSM and ASM.
 //!
 //! The log yields the flights that may have changed, so the cost does not depend on the size of the schedule. Only a
-//! cancellation or a retiming reads the other legs of its dates, because onward flights have no index.
+//! new, cancelled or retimed leg reads the other legs of its dates, because onward flights have no index.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,7 +21,7 @@ use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_ssim::{ExportDefaults, FlightVersions, MessageWriter, SsimAttributes};
 
 use super::message_receiver::{add_former_legs, unsent_notice};
-use super::onward::{FormerDepartures, OnwardCheck};
+use super::onward::{OnwardCheck, inbound_legs};
 use super::review::Review;
 use super::spooled::{Written, export};
 use super::unwritable::Unwritable;
@@ -150,27 +150,34 @@ struct MessageExport {
 
 impl MessageExport {
     fn write(&self, spool: &mut Spool, entry: &Entry) -> Result<Written> {
-        let (now, cancel) = (&self.end, &self.exec.eval.cancel);
-        let flights =
-            now.flights_changed_since(&self.past, self.since, &|| cancel.check().is_err())?;
+        let (past, now, cancel) = (&self.past, &self.end, &self.exec.eval.cancel);
+        let flights = now.flights_changed_since(past, self.since, &|| cancel.check().is_err())?;
         cancel.check()?;
 
+        // The receiver may lack an onward flight that operates again, although its inbound leg is unchanged.
+        let (mut onward_then, mut restored) = (OnwardCheck::new(past), BTreeSet::new());
+        for (row, onward) in inbound_legs(&flights, [now, past], &self.defaults, cancel)? {
+            cancel.check()?;
+            if onward_then.has_ended(&row.leg, None, onward)? {
+                restored.insert(row.leg.designator.flight);
+            }
+        }
+
         // The receiver's legs are taken to come from an export with the same options.
-        let mut published_then =
-            PublishedAttributes::new(&self.past, cancel, self.defaults.clone());
+        let mut published_then = PublishedAttributes::new(past, cancel, self.defaults.clone());
         let mut published_now = PublishedAttributes::new(now, cancel, self.defaults.clone());
         let mut review = Review::new(now, cancel)?;
         let mut changed_flights = Listed::default();
         let mut unwritable = Unwritable::of_messages();
         let (written, unsent) = with_offsets(&self.exec.snapshot, |offsets| {
             let mut writer = MessageWriter::new(self.utc, offsets);
-            let mut former = FormerDepartures::default();
-            for flight in flights {
+            for &flight in flights.union(&restored) {
                 cancel.check()?;
-                let before = self.legs(&self.past, flight, &mut published_then)?;
+                let before = self.legs(past, flight, &mut published_then)?;
                 let after = self.legs(now, flight, &mut published_now)?;
-                let Some(mut versions) = self.versions(&before, &after) else { continue };
-                blank_ended_onward(&mut versions, &after, &self.past, &mut review)?;
+                let versions = self.versions(&before, &after, restored.contains(&flight));
+                let Some(mut versions) = versions else { continue };
+                blank_ended_onward(&mut versions, &after, past, &mut review)?;
                 for (row, _) in &after {
                     unwritable.add(&row.leg);
                 }
@@ -184,18 +191,17 @@ impl MessageExport {
                     }
                 }
                 self.review_delays(&before, &after, &mut review)?;
-
-                let departure = |leg: &Leg| (leg.designator, leg.block.departure());
-                let kept: BTreeSet<_> = after.iter().map(|(row, _)| departure(&row.leg)).collect();
-                for (row, _) in &before {
-                    if !kept.contains(&departure(&row.leg)) {
-                        former.add(&row.leg);
-                    }
-                }
             }
 
-            self.review_inbound_legs(&former, &writer, &mut review)?;
-            add_former_legs(&mut writer, &self.exec, &self.past, self.asm_until)?;
+            // A leg that gets no message can still name a cancelled or retimed leg as its onward flight.
+            for (row, onward) in inbound_legs(&flights, [past, now], &self.defaults, cancel)? {
+                cancel.check()?;
+                let (flight, day) = (row.leg.designator.flight, row.leg.designator.day_of_origin);
+                if !writer.changed_days(flight).contains(&day) && self.is_selected(now, &row)? {
+                    review.add_onward(&row.leg, row.rotation(), onward)?;
+                }
+            }
+            add_former_legs(&mut writer, &self.exec, past, self.asm_until)?;
             Ok(writer.finish_with_unsent())
         })?;
         if !written.missing_zones.is_empty() {
@@ -233,42 +239,19 @@ impl MessageExport {
         Ok(())
     }
 
-    /// Reviews the legs that get no message, but name a cancelled or retimed leg as their onward flight.
-    fn review_inbound_legs(
-        &self,
-        former: &FormerDepartures,
-        writer: &MessageWriter<'_>,
-        review: &mut Review<'_>,
-    ) -> Result<()> {
-        let cancel = &self.exec.eval.cancel;
-        let mut published = PublishedAttributes::new(&self.end, cancel, self.defaults.clone());
-        for (flight, ids) in former.inbound_legs(&self.end, cancel)? {
-            cancel.check()?;
-            let reviewed_days = writer.changed_days(flight);
-            for row in self.end.legs(&ids)?.into_iter().flatten() {
-                let Some(onward) = published.of(&row.leg)?.onward else { continue };
-                if !reviewed_days.contains(&row.leg.designator.day_of_origin)
-                    && former.has_onward(&row.leg, onward)
-                    && self.is_selected(&self.end, &row)?
-                {
-                    review.add_onward(&row.leg, row.rotation(), onward)?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the two versions of a flight, unless they are equal.
+    /// Returns the two versions of a flight, unless they are equal and no onward flight needs to be restored.
     fn versions(
         &self,
         before: &[(LegRow, Published)],
         after: &[(LegRow, Published)],
+        restores_onward: bool,
     ) -> Option<FlightVersions> {
         let [before, after] = [before, after].map(|legs| {
             legs.iter().map(|(row, it)| (row.leg, it.attributes.clone())).collect::<Vec<_>>()
         });
         let mut pairs = before.iter().zip(&after);
-        if before.len() == after.len()
+        if !restores_onward
+            && before.len() == after.len()
             && pairs.all(|(old, new)| old.0.eq_as_filed(&new.0) && old.1 == new.1)
         {
             return None;

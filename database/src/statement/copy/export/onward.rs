@@ -9,11 +9,14 @@ use rotabase_engine::schedule::{
 use rotabase_merge::filed_legs;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::projection::{Days, Snapshot};
+use rotabase_queries::projection::{Days, LegRow, Snapshot};
 use rotabase_queries::relation::Bound;
 use rotabase_queries::tables::FlightCursor;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::datetime::{DAY, MINUTE};
+use rotabase_ssim::ExportDefaults;
+
+use crate::statement::published::PublishedAttributes;
 
 /// The longest time from a leg's departure to that of its onward flight: two days in the air, and a layover below ten.
 const ONWARD_DISTANCE_MAX: i64 = 12 * DAY;
@@ -202,49 +205,52 @@ impl<'s> OnwardCheck<'s> {
     }
 }
 
-/// The legs before a set of messages cancels or retimes them, by flight without its operational suffix.
-#[derive(Default)]
-pub(super) struct FormerDepartures(BTreeMap<FlightId, Vec<Leg>>);
-
-impl FormerDepartures {
-    pub(super) fn add(&mut self, leg: &Leg) {
-        let flight = FlightId { suffix: Suffix::NONE, ..leg.designator.flight };
-        self.0.entry(flight).or_default().push(*leg);
+/// Returns the legs of the snapshot `without` whose onward flight is a departure of `flights` that only `with` has.
+pub(super) fn inbound_legs(
+    flights: &BTreeSet<FlightId>,
+    [with, without]: [&Snapshot; 2],
+    defaults: &ExportDefaults,
+    cancel: &Cancel,
+) -> Result<Vec<(LegRow, OnwardFlight)>> {
+    let unsuffixed = |flight: FlightId| FlightId { suffix: Suffix::NONE, ..flight };
+    let departure = |row: &LegRow| (row.leg.designator, row.leg.block.departure());
+    let mut missing: BTreeMap<FlightId, Vec<Leg>> = BTreeMap::new();
+    for &flight in flights {
+        cancel.check()?;
+        let kept: BTreeSet<_> = without.legs_of_flight(flight)?.iter().map(departure).collect();
+        for row in with.legs_of_flight(flight)?.iter().filter(|it| !kept.contains(&departure(it))) {
+            missing.entry(unsuffixed(flight)).or_default().push(row.leg);
+        }
     }
 
-    /// Returns the legs of the same carriers that can have one of these legs as their onward flight.
-    pub(super) fn inbound_legs(
-        &self,
-        snapshot: &Snapshot,
-        cancel: &Cancel,
-    ) -> Result<BTreeMap<FlightId, Vec<LegId>>> {
-        let legs = || self.0.values().flatten();
-        let times = || legs().map(|it| it.block.departure().0);
-        let Some((first, last)) = times().min().zip(times().max()) else {
-            return Ok(BTreeMap::new());
-        };
-        let period = (UtcTime(first.saturating_sub(ONWARD_DISTANCE_MAX)), UtcTime(last));
-        let stations: BTreeSet<_> =
-            legs().map(|it| (it.carrier(), it.designator.departure_airport)).collect();
-
-        let mut inbound: BTreeMap<FlightId, Vec<LegId>> = BTreeMap::new();
-        snapshot.visit_departures(period, &mut |ids| {
-            for row in snapshot.legs(ids)?.into_iter().flatten() {
-                if stations.contains(&(row.leg.carrier(), row.leg.arrival_airport)) {
-                    inbound.entry(row.leg.designator.flight).or_default().push(row.leg.id);
-                }
+    let legs = || missing.values().flatten();
+    let times = || legs().map(|it| it.block.departure().0);
+    let Some((first, last)) = times().min().zip(times().max()) else { return Ok(Vec::new()) };
+    let period = (UtcTime(first.saturating_sub(ONWARD_DISTANCE_MAX)), UtcTime(last));
+    let stations: BTreeSet<_> = legs().map(|it| it.designator.departure_airport).collect();
+    let mut arrivals: BTreeMap<FlightId, Vec<LegId>> = BTreeMap::new();
+    without.visit_departures(period, &mut |ids| {
+        for row in without.legs(ids)?.into_iter().flatten() {
+            if stations.contains(&row.leg.arrival_airport) {
+                arrivals.entry(row.leg.designator.flight).or_default().push(row.leg.id);
             }
-            cancel.check()
-        })?;
-        Ok(inbound)
-    }
+        }
+        cancel.check()
+    })?;
 
-    /// Returns whether the onward flight of `leg` denotes one of these legs.
-    pub(super) fn has_onward(&self, leg: &Leg, onward: OnwardFlight) -> bool {
-        let expected = Expected::new(leg, onward);
-        let flight = FlightId { suffix: Suffix::NONE, ..onward.flight };
-        self.0.get(&flight).is_some_and(|legs| legs.iter().any(|it| expected.matches(it)))
+    let mut published = PublishedAttributes::new(without, cancel, defaults.clone());
+    let mut inbound = Vec::new();
+    for ids in arrivals.values() {
+        cancel.check()?;
+        for row in without.legs(ids)?.into_iter().flatten() {
+            let Some(onward) = published.of(&row.leg)?.onward else { continue };
+            let Some(legs) = missing.get(&unsuffixed(onward.flight)) else { continue };
+            if legs.iter().any(|it| Expected::new(&row.leg, onward).matches(it)) {
+                inbound.push((row, onward));
+            }
+        }
     }
+    Ok(inbound)
 }
 
 /// The departure that a leg's onward flight denotes.

@@ -110,6 +110,31 @@ fn messages_restore_the_onward_flight_that_a_retimed_leg_reaches_again() {
 }
 
 #[test]
+fn messages_restore_an_onward_flight_that_operates_again() {
+    let (sender, partner) = (with_shuttle(), with_airports());
+    let since_start = mark(&sender);
+    apply(&sender, "SSM|CNL|RB002|03NOV26 03NOV26 2");
+    let export = |since: &str, condition: &str| {
+        copy_out(
+            &sender,
+            &format!("COPY schedule_messages TO STDOUT (SINCE '{since}') {condition}"),
+        )
+    };
+    apply(&partner, &export("2000-01-01", ""));
+    let onward_flights = "SELECT count(onward_flight) FROM leg_details
+        JOIN legs ON id = leg_id WHERE flight_number = 1";
+    assert_eq!(partner.rows(onward_flights), "6");
+
+    let since = mark(&sender);
+    apply(&sender, "SSM|NEW|RB002|03NOV26 03NOV26 2|J 320 Y.Y180|MUC1000 FRA1100 6/RB001");
+    apply(&partner, &export(&since, ""));
+    assert_eq!(partner.rows(onward_flights), "7");
+
+    assert!(export(&since, "WHERE flight_number = 1").contains("6/RB002"));
+    assert!(!export(&since_start, "").contains("6/RB002"));
+}
+
+#[test]
 fn messages_report_the_legs_whose_onward_flight_they_cancel() {
     let server = with_shuttle();
     server.rows("DELETE FROM legs WHERE flight_number = 2 AND day_of_origin = '2026-11-06'");
