@@ -6,7 +6,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AirportCode, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{AirportCode, Carrier, FlightId, Leg, LegId};
 use rotabase_projection::LegRow;
 use rotabase_ssim::{RETIMING_MICROSECONDS_MAX, is_far_apart};
 use rotabase_values::datetime::DAY;
@@ -31,6 +31,9 @@ use Decision::{Accept, Keep};
 /// The maximum number of flights through which the return of one renumbered leg displaces others.
 const DISPLACEMENTS_MAX: usize = 16;
 
+/// A file that continues this many days after a dump's legs extends the season. Fewer days may have been deleted.
+const EXTENSION_DAYS_MIN: i32 = 7;
+
 /// Decides the conflicts of one import.
 pub(crate) struct Arbiter<'a> {
     import: &'a Import<'a>,
@@ -38,6 +41,8 @@ pub(crate) struct Arbiter<'a> {
     claimed: FxHashMap<LegId, FlightId>,
     /// The deleted legs that the file omits.
     dropped_deletions: Vec<Leg>,
+    /// The latest [`FlightMerge::last_legacy_day`] of each carrier.
+    last_legacy_days: BTreeMap<Carrier, i32>,
 }
 
 /// The conflicts of one flight.
@@ -51,7 +56,12 @@ struct FlightCase<'c, 'a> {
 
 impl<'a> Arbiter<'a> {
     pub(crate) fn new(import: &'a Import<'a>) -> Self {
-        Self { import, claimed: FxHashMap::default(), dropped_deletions: Vec::new() }
+        Self {
+            import,
+            claimed: FxHashMap::default(),
+            dropped_deletions: Vec::new(),
+            last_legacy_days: BTreeMap::new(),
+        }
     }
 
     /// Returns whether a conflict concerns a stored leg.
@@ -80,6 +90,10 @@ impl<'a> Arbiter<'a> {
         case.deleted_unfiled_legs()?;
         case.dropped_legs()?;
         self.dropped_deletions.append(&mut merged.compared.dropped_deletions);
+        if let Some(matched) = merged.compared.last_legacy_day {
+            let last = self.last_legacy_days.entry(flight.carrier).or_insert(matched);
+            *last = matched.max(*last);
+        }
         Ok(())
     }
 
@@ -109,6 +123,7 @@ impl<'a> Arbiter<'a> {
             }
         }
 
+        self.decide_lost_deletions(flights, conflicts)?;
         for (flight, merged) in flights {
             for omitted in merged.compared.omitted.clone() {
                 let filed = merged.compared.omitted_as_filed.get(&omitted.id);
@@ -119,6 +134,31 @@ impl<'a> Arbiter<'a> {
                     .collect();
                 if let Some(new) = same_slot.iter().find(|it| it.flight() != omitted.flight()) {
                     self.case(*flight, merged, conflicts).omitted(&omitted, Some(new))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Decides about the new legs of a file that matches legs from a dump. A dump has no filings, so a new leg can be one
+    /// that a planner had deleted, renumbered or moved. The file's next version finds the matched legs filed.
+    fn decide_lost_deletions(
+        &mut self,
+        flights: &mut BTreeMap<FlightId, MergedFlight>,
+        conflicts: &mut Conflicts,
+    ) -> Result<()> {
+        for (carrier, last) in std::mem::take(&mut self.last_legacy_days) {
+            let extends =
+                |it: &Leg| it.carrier() == carrier && day(it) >= last + EXTENSION_DAYS_MIN;
+            let is_extended = flights.values().flat_map(MergedFlight::scheduled).any(extends);
+            for (_, merged) in flights.iter_mut().filter(|(it, _)| it.carrier == carrier) {
+                let added = merged.scheduled().filter(|it| !is_extended || day(it) <= last);
+                for new in added.copied().collect::<Vec<_>>() {
+                    let (kind, leg) = (ConflictKind::Returning, without_id(&new));
+                    let cause = || format!("{leg} is new, or was deleted before a dump.");
+                    if conflicts.decide(kind, &[new.flight()], day(&new), cause)? == Some(Keep) {
+                        merged.withhold(new.id);
+                    }
                 }
             }
         }
@@ -249,7 +289,7 @@ impl FlightCase<'_, '_> {
             Doubt::Revived { deleted, new } => self.returning(&deleted, &new)?,
             Doubt::Unfiled { now, new } => {
                 let cause = |now, new| {
-                    format!("{now} has no filing, and differs from {new} in route, times or type.")
+                    format!("Unfiled {now} differs from {new} in route, times, type or service.")
                 };
                 if self.decide(ConflictKind::Unfiled, [&now, &new], cause)? == Some(Keep) {
                     self.merged.withhold(now.id);

@@ -88,6 +88,8 @@ pub(crate) struct FlightMerge {
     pub(crate) omitted_as_filed: FxHashMap<LegId, Leg>,
     /// The deleted legs that the file omits on its dates.
     pub(crate) dropped_deletions: Vec<Leg>,
+    /// The last day of origin on which the file matches one of the [`StoredFlight::legacy`] legs, without `OVERWRITE`.
+    pub(crate) last_legacy_day: Option<i32>,
     pub(crate) doubts: Vec<Doubt>,
     /// The rotations that the rows of a sheet give to changed legs.
     pub(crate) assigned: FxHashMap<LegId, RotationId>,
@@ -280,6 +282,9 @@ impl Merger<'_> {
             }
             if known.filed.is_none() {
                 leg.designator.day_of_origin = file.leg.designator.day_of_origin;
+                if known.is_imported && !self.options.overwrite {
+                    self.result.last_legacy_day = Some(file.day());
+                }
             }
 
             let was_filed = known.filed.is_some() || self.origin(id).is_some();
@@ -335,10 +340,15 @@ impl Merger<'_> {
             // A type that the leg lacks contradicts no edit.
             let has_other_type =
                 own.aircraft_type.is_some_and(|it| Some(it) != merged.aircraft_type);
+            // An entered leg can have defaults in these fields, whereas an imported one has a file's values or edits.
+            let service = |it: &Leg| (it.service_type, it.operating_carrier);
+            let may_lose_edit =
+                known.is_imported && own.revision > 1 && service(&own) != service(merged);
+            let is_changed = movement(&own) != movement(merged) || has_other_type || may_lose_edit;
             let has_origin = self.origin(file.id).is_some();
             if has_origin && keeps_edit && !has_same_route(&now.leg, merged) {
                 self.result.doubts.push(Doubt::EditCarried { now: *now, new: *file });
-            } else if !has_origin && (movement(&own) != movement(merged) || has_other_type) {
+            } else if !has_origin && is_changed {
                 self.result.doubts.push(Doubt::Unfiled { now: own, new: *file });
             }
             return;
