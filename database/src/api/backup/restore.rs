@@ -190,9 +190,14 @@ fn choose_catalog(restored: &mut RestoreSummary) -> Result<Option<Objects>> {
     let mut objects: Objects = roles::parse(selected.text.as_bytes())?;
     if let Some(successor) = selected.successor {
         for role in objects.restrict_to(&roles::parse(successor.as_bytes())?) {
+            let change = if role == roles::PUBLIC_ROLE {
+                "PUBLIC lost privileges".to_owned()
+            } else {
+                format!("role \"{role}\" was dropped, lost privileges or changed its login")
+            };
             tracing::warn!(
-                "role \"{role}\" was dropped, lost privileges or changed its login between the \
-                 backup runs around the recovery target, so the restore includes that change"
+                "{change} between the backup runs around the recovery target, so the restore \
+                 includes that change"
             );
         }
     }

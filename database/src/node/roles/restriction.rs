@@ -3,7 +3,9 @@
 //! The backup does not record whether a change between them precedes the target. The earlier roles could revive a revoked
 //! grant, and the later ones could keep a mistaken grant. A role therefore gets only the privileges that it has in both.
 
-use super::{Attribute, BOOTSTRAP_ROLE, Objects, PUBLIC_ROLE, Privilege, Role};
+use std::collections::BTreeSet;
+
+use super::{Attribute, BOOTSTRAP_ROLE, Objects, PUBLIC_ROLE, Privilege, Role, StoredView};
 
 impl Objects {
     /// Removes the roles and privileges that `later` lacks, and takes its passwords. Returns the changed roles' names.
@@ -41,7 +43,7 @@ impl Objects {
         changed.map(|(name, _)| name).collect()
     }
 
-    /// Returns a copy whose roles and grants use the names of `earlier`. Logs a warning for each dropped view.
+    /// Returns a copy whose roles and grants use the names of `earlier`. Logs a warning for each view that loses its grants.
     fn aligned_with(&self, earlier: &Self) -> Self {
         let mut aligned = self.clone();
         aligned.roles.entry(PUBLIC_ROLE.to_owned()).or_default();
@@ -53,17 +55,21 @@ impl Objects {
                 let _ = aligned.rename_role(&new, name);
             }
         }
+        // If another login has taken a role's name, the name may have belonged to either role at the target.
+        for (name, role) in &mut aligned.roles {
+            role.login &=
+                self.roles.get(name).is_none_or(|it| !it.login || it.identity == role.identity);
+        }
 
         // Grants are stored by name, which another view may have taken. They therefore move in two steps.
-        let mut displaced = Vec::new();
+        let (redefined, mut displaced) = (aligned.redefined_views(earlier), Vec::new());
         for (name, view) in &earlier.views {
-            let mut same = self.views.values().filter(|it| it.identity == view.identity);
-            match same.find(|it| it.identity.is_some() || it.name == *name) {
+            match self.same_view(view).filter(|_| !redefined.contains(name)) {
                 Some(same) if same.name == *name => continue,
                 Some(renamed) => aligned.rename_grants(&renamed.name, &format!("{name}\0")),
                 None => tracing::warn!(
-                    "view \"{name}\" was dropped between the backup runs around the recovery target, \
-                     so the restore omits its grants, which may have been revoked; grant them again"
+                    "view \"{name}\" was dropped or changed between the backup runs around the recovery target, \
+                     or may read a changed view, so the restore omits its grants; check it and grant them again"
                 ),
             }
             displaced.push(name);
@@ -72,6 +78,37 @@ impl Objects {
             aligned.rename_grants(&format!("{name}\0"), name);
         }
         aligned
+    }
+
+    fn same_view(&self, earlier: &StoredView) -> Option<&StoredView> {
+        let mut same = self.views.values().filter(|it| it.identity == earlier.identity);
+        same.find(|it| it.identity.is_some() || it.name == earlier.name)
+    }
+
+    /// Returns the views of `earlier` that have another definition or owner here, and those whose queries name them.
+    fn redefined_views(&self, earlier: &Self) -> BTreeSet<String> {
+        let is_redefined = |old: &&StoredView| {
+            self.same_view(old).is_some_and(|new| {
+                // Dropping a role requires a new owner for its views, which is no restriction of their readers.
+                let is_reassigned = new.owner != old.owner && self.roles.contains_key(&old.owner);
+                is_reassigned || new.query != old.query || new.columns != old.columns
+            })
+        };
+        let words = |text: &str| -> BTreeSet<String> {
+            text.split(|it: char| !it.is_alphanumeric() && it != '_')
+                .map(str::to_lowercase)
+                .collect()
+        };
+        let mut pending: Vec<_> = earlier.views.values().filter(is_redefined).collect();
+        let mut redefined = BTreeSet::new();
+        while let Some(view) = pending.pop() {
+            if redefined.insert(view.name.clone()) {
+                let name = words(&view.name);
+                pending
+                    .extend(earlier.views.values().filter(|it| name.is_subset(&words(&it.query))));
+            }
+        }
+        redefined
     }
 }
 

@@ -119,6 +119,35 @@ fn a_restore_between_two_runs_has_only_the_grants_that_both_have_on_the_same_vie
 }
 
 #[test]
+fn a_restore_between_two_runs_withholds_changed_views_and_swapped_logins() {
+    let site = Site::new();
+    let (server, backup) = (site.create("plan", &[]), site.path("backup"));
+    server.run(
+        "CREATE ROLE anna; CREATE ROLE x LOGIN; CREATE ROLE y LOGIN; CREATE ROLE own SUPERUSER;
+         CREATE VIEW narrowed AS SELECT code FROM airports; CREATE VIEW kept AS SELECT 1;
+         CREATE VIEW nested AS SELECT code FROM narrowed; CREATE VIEW reassigned AS SELECT 1;
+         GRANT SELECT ON narrowed, kept, nested, reassigned TO anna;",
+    );
+    back_up(&server, &backup).expect_success();
+    server.run(
+        "CREATE OR REPLACE VIEW narrowed AS SELECT code FROM airports WHERE code = 'FRA';
+         ALTER VIEW reassigned OWNER TO own;
+         ALTER ROLE x RENAME TO z; ALTER ROLE y RENAME TO x; ALTER ROLE z RENAME TO y;",
+    );
+    let time = server.run("SELECT now();");
+    server.run("CREATE ROLE ben;");
+    back_up(&server, &backup).expect_success();
+
+    let printed = restore(&backup, &site.path("new"), &["--until", time.trim()]);
+    assert!(printed.success && printed.err.contains("view \"narrowed\""), "{printed:?}");
+    let shown = site.start("new", &[]).run(
+        "SELECT table_name FROM information_schema.table_privileges WHERE grantee = 'anna';
+         SELECT rolcanlogin FROM pg_roles WHERE rolname IN ('x', 'y');",
+    );
+    assert_eq!(shown, "kept\nf\nf\n");
+}
+
+#[test]
 fn an_older_catalog_that_the_operator_installs_gets_a_new_revision() {
     let site = Site::new();
     let (server, file) = (site.create("plan", &[]), site.path("plan/catalog.json"));
