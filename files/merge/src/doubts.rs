@@ -31,9 +31,6 @@ use Decision::{Accept, Keep};
 /// The maximum number of flights through which the return of one renumbered leg displaces others.
 const DISPLACEMENTS_MAX: usize = 16;
 
-/// A file that continues this many days after a dump's legs extends the season. Fewer days may have been deleted.
-const EXTENSION_DAYS_MIN: i32 = 7;
-
 /// Decides the conflicts of one import.
 pub(crate) struct Arbiter<'a> {
     import: &'a Import<'a>,
@@ -41,8 +38,8 @@ pub(crate) struct Arbiter<'a> {
     claimed: FxHashMap<LegId, FlightId>,
     /// The deleted legs that the file omits.
     dropped_deletions: Vec<Leg>,
-    /// The latest [`FlightMerge::last_legacy_day`] of each carrier.
-    last_legacy_days: BTreeMap<Carrier, i32>,
+    /// The carriers for which the file matches a leg from a dump, without `OVERWRITE`.
+    legacy_carriers: BTreeSet<Carrier>,
 }
 
 /// The conflicts of one flight.
@@ -60,7 +57,7 @@ impl<'a> Arbiter<'a> {
             import,
             claimed: FxHashMap::default(),
             dropped_deletions: Vec::new(),
-            last_legacy_days: BTreeMap::new(),
+            legacy_carriers: BTreeSet::new(),
         }
     }
 
@@ -90,9 +87,8 @@ impl<'a> Arbiter<'a> {
         case.deleted_unfiled_legs()?;
         case.dropped_legs()?;
         self.dropped_deletions.append(&mut merged.compared.dropped_deletions);
-        if let Some(matched) = merged.compared.last_legacy_day {
-            let last = self.last_legacy_days.entry(flight.carrier).or_insert(matched);
-            *last = matched.max(*last);
+        if merged.compared.matches_legacy_leg && !self.import.overwrites(flight) {
+            self.legacy_carriers.insert(flight.carrier);
         }
         Ok(())
     }
@@ -147,13 +143,9 @@ impl<'a> Arbiter<'a> {
         flights: &mut BTreeMap<FlightId, MergedFlight>,
         conflicts: &mut Conflicts,
     ) -> Result<()> {
-        for (carrier, last) in std::mem::take(&mut self.last_legacy_days) {
-            let extends =
-                |it: &Leg| it.carrier() == carrier && day(it) >= last + EXTENSION_DAYS_MIN;
-            let is_extended = flights.values().flat_map(MergedFlight::scheduled).any(extends);
+        for carrier in std::mem::take(&mut self.legacy_carriers) {
             for (_, merged) in flights.iter_mut().filter(|(it, _)| it.carrier == carrier) {
-                let added = merged.scheduled().filter(|it| !is_extended || day(it) <= last);
-                for new in added.copied().collect::<Vec<_>>() {
+                for new in merged.scheduled().copied().collect::<Vec<_>>() {
                     let (kind, leg) = (ConflictKind::Returning, without_id(&new));
                     let cause = || format!("{leg} is new, or was deleted before a dump.");
                     if conflicts.decide(kind, &[new.flight()], day(&new), cause)? == Some(Keep) {

@@ -88,8 +88,8 @@ pub(crate) struct FlightMerge {
     pub(crate) omitted_as_filed: FxHashMap<LegId, Leg>,
     /// The deleted legs that the file omits on its dates.
     pub(crate) dropped_deletions: Vec<Leg>,
-    /// The last day of origin on which the file matches one of the [`StoredFlight::legacy`] legs, without `OVERWRITE`.
-    pub(crate) last_legacy_day: Option<i32>,
+    /// Whether the file matches one of the [`StoredFlight::legacy`] legs.
+    pub(crate) matches_legacy_leg: bool,
     pub(crate) doubts: Vec<Doubt>,
     /// The rotations that the rows of a sheet give to changed legs.
     pub(crate) assigned: FxHashMap<LegId, RotationId>,
@@ -282,9 +282,7 @@ impl Merger<'_> {
             }
             if known.filed.is_none() {
                 leg.designator.day_of_origin = file.leg.designator.day_of_origin;
-                if known.is_imported && !self.options.overwrite {
-                    self.result.last_legacy_day = Some(file.day());
-                }
+                self.result.matches_legacy_leg |= known.is_imported;
             }
 
             let was_filed = known.filed.is_some() || self.origin(id).is_some();
