@@ -104,6 +104,8 @@ pub(crate) fn merge_flights<'a>(
             changes_legs |= !merged.compared.changes.is_empty()
                 || merged.compared.doubts.iter().any(may_change);
             has_filed_flight |= import.has_rows_of(flight) && !merged.before.is_empty();
+            // The legs of a dump were filed in the database that it comes from.
+            has_filed_flight |= merged.compared.matches_legacy_leg;
             file.compare(flight, &merged);
             if !changes_legs && merged.filing.is_some() && import.is_export(flight) {
                 repeated.push((flight, merged));
