@@ -30,10 +30,11 @@ impl<'s> FormerZones<'s> {
         Ok(Self { snapshot, zones: snapshot.time_zones()?, entries, airports: BTreeMap::new() })
     }
 
-    /// Fails with 22000 if an offset contradicts the stored zone, but was the default at some time since it was last changed.
+    /// Fails with 22000 if an offset contradicts the current zone, but was the default at some time since it was last changed.
     pub(super) fn check(&mut self, leg: &Leg) -> Result<()> {
         for (end, LegEnd { airport, time, offset }) in LegEnd::both(leg).into_iter().enumerate() {
-            if self.zones.offset(airport, time)?.is_none_or(|it| it == offset) {
+            let known = || zone_offsets(airport, time, None).known;
+            if self.zones.offset(airport, time)?.or_else(known).is_none_or(|it| it == offset) {
                 continue;
             }
 
