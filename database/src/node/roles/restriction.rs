@@ -89,9 +89,7 @@ impl Objects {
     fn redefined_views(&self, earlier: &Self) -> BTreeSet<String> {
         let is_redefined = |old: &&StoredView| {
             self.same_view(old).is_some_and(|new| {
-                // Dropping a role requires a new owner for its views, which is no restriction of their readers.
-                let is_reassigned = new.owner != old.owner && self.roles.contains_key(&old.owner);
-                is_reassigned || new.query != old.query || new.columns != old.columns
+                new.owner != old.owner || new.query != old.query || new.columns != old.columns
             })
         };
         let words = |text: &str| -> BTreeSet<String> {

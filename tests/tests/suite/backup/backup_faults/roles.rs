@@ -87,9 +87,10 @@ fn a_restore_between_two_runs_undoes_a_dropped_view_a_renamed_role_and_a_dropped
              OR rolname = 'own' AND (rolcanlogin OR pg_has_role('ben', 'own', 'MEMBER'));
          SELECT privilege_type FROM information_schema.table_privileges
              WHERE grantee = 'own' AND table_name = 'airports';
-         TABLE v; SELECT has_table_privilege('anna', 'v', 'SELECT'); SET ROLE anna; TABLE w;",
+         TABLE v; SELECT has_table_privilege('anna', it, 'SELECT') FROM unnest(ARRAY['v', 'w']) it;
+         GRANT SELECT ON w TO planners; SET ROLE anna; TABLE w;",
     );
-    assert_eq!(shown, "planners\nSELECT\n1\nf\nSET\n0\n");
+    assert_eq!(shown, "planners\nSELECT\n1\nf\nf\nGRANT\nSET\n0\n");
 }
 
 #[test]
