@@ -418,13 +418,14 @@ fn query_tag(query: &ast::Query) -> &'static str {
     }
 }
 
-/// Returns whether a statement can store a duration: it is a CALL, or contains an INSERT, UPDATE or DELETE.
+/// Returns whether a statement can store a duration: it is a CALL or a CREATE TABLE, or contains a write.
 pub(super) fn requires_units(node: &Node) -> bool {
     match node {
         Node::Query(query) => contains_write(query),
         Node::Explain(_, explained) => requires_units(explained),
         Node::Unparsed(tag) => *tag != "SELECT",
-        _ => matches!(node, Node::Insert(_) | Node::Update(_) | Node::Delete(_) | Node::Call(_)),
+        Node::Insert(_) | Node::Update(_) | Node::Delete(_) => true,
+        _ => matches!(node, Node::Call(_) | Node::CreateTable(_)),
     }
 }
 

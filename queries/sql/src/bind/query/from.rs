@@ -363,6 +363,7 @@ impl Binder<'_> {
         settings.search_path = vec![view.schema.clone(), PUBLIC.to_owned()];
         let mut inner = Binder::without_text(self.catalog.for_view(view), &settings, self.budget);
         inner.parameters = Parameters::forbidden();
+        inner.requires_units = self.requires_units;
         inner.with = self.with.nested_for_view();
         inner.view = ViewContext {
             depth: self.view.depth + 1,
