@@ -117,16 +117,27 @@ fn deleted_rows(
     let events = read::own_rows(&plan, &until(subject_of(key), Timestamp(u64::MAX)))?;
     let commits = events.chunk_by(|one, next| one.first.timestamp == next.first.timestamp).count();
     if i64::try_from(commits).ok() > now.as_ref().map(RowState::revision) {
-        rows.extend(committed_rows(&plan, key, entries)?.into_iter().map(|(_, row)| row));
+        let committed = committed_rows(&plan, key, HistorySteps::Commits, entries)?;
+        rows.extend(committed.into_iter().map(|(_, row)| row));
     }
     rows.retain(|row| *row != now);
     Ok(rows.into_iter().flatten().filter(|it| it.revision() == revision).collect())
 }
 
-/// Returns a row of the plan after each commit that concerns it, oldest first. It is `None` while it is deleted.
+/// The points of its history at which a row is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HistorySteps {
+    /// After each commit.
+    Commits,
+    /// After each event, which includes the values that a transaction has replaced again.
+    Events,
+}
+
+/// Returns a row of the plan after each step, with the commit's time, oldest first. It is `None` while it is deleted.
 pub fn committed_rows(
     snapshot: &Snapshot,
     key: RowKey,
+    steps: HistorySteps,
     entries: &EntryCache,
 ) -> Result<Vec<(Timestamp, Option<RowState>)>> {
     let (plan, subject) = (snapshot.committed_plan(), subject_of(key));
@@ -135,11 +146,12 @@ pub fn committed_rows(
     let records = entries.records(&**feed, &read::own_rows(&plan, &history)?)?;
 
     let (mut state, mut rows) = (HistoricalState::unknown(subject), Vec::new());
-    for commit in records.chunk_by(|one, next| one.1.timestamp == next.1.timestamp) {
-        for (_, record) in commit {
+    let joins = steps == HistorySteps::Commits;
+    for step in records.chunk_by(|one, next| joins && one.1.timestamp == next.1.timestamp) {
+        for (_, record) in step {
             state.apply(record);
         }
-        rows.push((commit[0].1.timestamp, State::of(state.clone()).row(key)));
+        rows.push((step[0].1.timestamp, State::of(state.clone()).row(key)));
     }
     Ok(rows)
 }

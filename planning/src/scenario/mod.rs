@@ -42,7 +42,7 @@ use conflict::Reason;
 pub use deleted_imports::{deleted_imports, replaced_deletions};
 pub use designators::backdated_entries;
 pub use edits::{Edits, Writes, check_size, drop_entry, record_edits};
-pub use exports::{committed_rows, may_be_stale_export};
+pub use exports::{HistorySteps, committed_rows, may_be_stale_export};
 use placements::is_placed;
 use rotabase_engine::schedule::{Leg, RowKey, RowState, ScenarioEntry, ScenarioId};
 use rotabase_executor::tables::CommandRequest;

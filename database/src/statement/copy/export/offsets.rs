@@ -7,10 +7,11 @@ use std::collections::BTreeMap;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AirportCode, Leg, LegEnd, RowKey, RowState, ScenarioEntry};
+use rotabase_planning::scenario::HistorySteps::{Commits, Events};
 use rotabase_planning::scenario::committed_rows;
 use rotabase_queries::entry_cache::EntryCache;
 use rotabase_queries::error::{Result, SqlError, error};
-use rotabase_queries::projection::{Snapshot, TimeZones};
+use rotabase_queries::projection::{EntryVersion, Snapshot, TimeZones};
 use rotabase_queries::tables::zone_offsets;
 
 /// A time after all commits.
@@ -21,7 +22,14 @@ pub(super) struct FormerZones<'s> {
     snapshot: &'s Snapshot,
     zones: TimeZones,
     entries: EntryCache,
-    airports: BTreeMap<AirportCode, Vec<(Timestamp, Option<RowState>)>>,
+    airports: BTreeMap<AirportCode, AirportHistory>,
+}
+
+/// The rows that an airport has had.
+struct AirportHistory {
+    /// The plan's rows, with the times of their commits.
+    rows: Vec<(Timestamp, Option<RowState>)>,
+    entries: Vec<EntryVersion>,
 }
 
 impl<'s> FormerZones<'s> {
@@ -41,19 +49,23 @@ impl<'s> FormerZones<'s> {
             if !self.airports.contains_key(&airport) {
                 // The history begins without the airport.
                 let (key, mut rows) = (RowKey::Airport(airport), vec![(Timestamp(0), None)]);
-                rows.extend(committed_rows(self.snapshot, key, &self.entries)?);
-                self.airports.insert(airport, rows);
+                rows.extend(committed_rows(self.snapshot, key, Events, &self.entries)?);
+                let entries = self.snapshot.plan().entry_versions(key)?;
+                self.airports.insert(airport, AirportHistory { rows, entries });
             }
-            let rows = &self.airports[&airport];
+            let AirportHistory { rows, entries } = &self.airports[&airport];
             let is_default = |row: &Option<RowState>| match row {
                 Some(RowState::Airport { time_zone: Some(zone), .. }) => {
                     TimeZones::offset_in(zone, time) == Some(offset)
                 }
                 _ => zone_offsets(airport, time, None).known.unwrap_or(0) == offset,
             };
-            let Some(last) = rows.iter().rposition(|it| is_default(&it.1)) else { continue };
-            let until = rows.get(last + 1).map_or(NEVER, |it| it.0);
-            if self.was_set_before(leg, end, until, is_default)? {
+            let until = match rows.iter().rposition(|it| is_default(&it.1)) {
+                Some(last) => rows.get(last + 1).map_or(NEVER, |it| it.0),
+                None if entries.iter().any(|it| is_default(&it.entry.after)) => Timestamp(0),
+                None => continue,
+            };
+            if self.was_set_before(leg, end, until, entries, is_default)? {
                 return Err(outdated(leg, airport));
             }
         }
@@ -62,17 +74,18 @@ impl<'s> FormerZones<'s> {
 
     /// Returns whether one end of a leg got its airport and offset while that offset was the default, or earlier. It was
     /// the plan's default `until` that commit. The log does not keep the order of a commit's statements, so a leg that
-    /// this commit inserts counts as later.
+    /// this commit writes counts as earlier. `zones` has the airport's entries in all scenarios.
     fn was_set_before(
         &self,
         leg: &Leg,
         end: usize,
         until: Timestamp,
+        zones: &[EntryVersion],
         is_default: impl Fn(&Option<RowState>) -> bool,
     ) -> Result<bool> {
         let (plan, key) = (self.snapshot.plan(), RowKey::Leg(leg.id));
         let versions = plan.entry_versions(key)?;
-        let is_older = until == NEVER || plan.legs_created([leg.id])?[0].unwrap_or(NEVER) < until;
+        let is_older = plan.legs_created([leg.id])?[0].unwrap_or(NEVER) <= until;
         // This test spares most legs a read of the log.
         if !is_older && versions.is_empty() {
             return Ok(false);
@@ -83,7 +96,7 @@ impl<'s> FormerZones<'s> {
             Some(RowState::Leg(_, it)) => value(it) == value(leg),
             _ => false,
         };
-        let rows = committed_rows(self.snapshot, key, &self.entries)?;
+        let rows = committed_rows(self.snapshot, key, Commits, &self.entries)?;
         let stored = rows.iter().rev().filter(|it| it.1.is_some());
         let commit = stored.take_while(|it| has_value(&it.1)).last().map(|it| it.0);
         let mut set_at = commit.unwrap_or(NEVER);
@@ -104,12 +117,15 @@ impl<'s> FormerZones<'s> {
             set_at = it.since.max(scenario);
         }
 
-        // The scenario itself may have replaced the zone by then.
-        let mut zones = plan.entry_versions(RowKey::Airport(value(leg).0))?;
-        zones.retain(|it| it.created_at == scenario && it.since <= set_at);
-        let zone = zones.last().filter(|it| it.ended_at.is_none_or(|at| at > set_at));
-        let keeps = |it: &ScenarioEntry| !is_default(&it.before) || is_default(&it.after);
-        Ok(set_at < until && zone.is_none_or(|it| keeps(&it.entry)))
+        // The scenario itself may have replaced the plan's zone by then, or have had the offset's zone since.
+        let (mut was_replaced, mut was_default) = (false, false);
+        for it in zones.iter().filter(|it| it.created_at == scenario) {
+            let ended_at = it.ended_at.unwrap_or(NEVER);
+            let [before, after] = [&it.entry.before, &it.entry.after].map(&is_default);
+            was_replaced |= before && !after && it.since < set_at && set_at < ended_at;
+            was_default |= !before && after && set_at <= ended_at;
+        }
+        Ok(was_default || (set_at < until && !was_replaced))
     }
 }
 
