@@ -24,7 +24,7 @@ use rotabase_tests::tool;
 use tokio::task::JoinHandle;
 
 /// The commit of the last release.
-const RELEASED: &str = "8d74f22f";
+const RELEASED: &str = "d60a5314";
 
 /// The extra time that a client may wait for an acknowledgement while a node joins or is drained.
 const GAP_MAX: Duration = Duration::from_secs(5);

@@ -67,6 +67,14 @@ releases! {
     v0_1_5: "64858fa0", ["restored"];
     v0_1_6: "4d79f345", ["restored", "resharded"];
     v0_1_7: "8d74f22f", ["restored", "resharded"];
+    v0_2_0: "d60a5314", ["restored", "resharded"];
+}
+
+/// The commit of release 0.2.0.
+pub(super) const FIRST_OF_0_2: &str = "d60a5314";
+
+fn is_before_0_2(release: &str) -> bool {
+    !RELEASES.iter().skip_while(|it| **it != FIRST_OF_0_2).any(|it| *it == release)
 }
 
 #[tokio::test]
@@ -120,6 +128,32 @@ fn without_fleet_entries(csv: &str) -> String {
     csv.lines().filter(is_kept).collect::<Vec<_>>().join("\n")
 }
 
+/// Removes the intended differences between the rows that the server has `shown`, and those that a release has `saved`
+/// in the file at `path`.
+fn comparable(release: &str, path: &Path, shown: String, mut saved: String) -> [String; 2] {
+    if path.ends_with("backup-until.expected/questions/schema_and_database.csv") {
+        // These rows are those of the running server. PUBLIC lacks TEMPORARY in the next backup run, and the backup does
+        // not record when it lost the privilege, so a restore withholds it.
+        saved = saved.replace("viewer,f,t,", "viewer,f,f,");
+    }
+    if !is_before_0_2(release) {
+        return [shown, saved];
+    }
+
+    saved = saved.replace(",OpenLegCancelled,", ",OpenLegRemoved,");
+    if path.ends_with("roles.csv") {
+        saved = without_removed_settings(&saved);
+    }
+
+    [without_leg_defaults(&shown), saved].map(|csv| match path.file_stem().unwrap().to_str() {
+        Some("entries") => without_fleet_entries(&csv),
+        _ if !BEFORE_0_1_4.contains(&release) => csv,
+        Some("flight_series") => without_variations(&csv),
+        Some("schedule_findings") => without_corrected_warnings(&csv),
+        _ => csv,
+    })
+}
+
 /// Compares the relations and the queries of `expected` with the server's rows. Returns the number of rows.
 async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize {
     let client = server.connect().await;
@@ -136,11 +170,7 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
         let scenario = path.parent().unwrap().strip_prefix(&scenarios).unwrap_or(Path::new(""));
         let set = format!("SET rotabase.scenario = '{}'", scenario.display());
         client.batch_execute(&set).await.unwrap();
-        let mut rows = read(&path).replace(",OpenLegCancelled,", ",OpenLegRemoved,");
-        if path.ends_with("backup-until.expected/questions/schema_and_database.csv") {
-            // PUBLIC lacks TEMPORARY in the next backup run, so a restore since 0.2 withholds it.
-            rows = rows.replace("viewer,f,t,", "viewer,f,f,");
-        }
+        let rows = read(&path);
         let query = std::fs::read_to_string(path.with_extension("sql")).unwrap_or_else(|_| {
             let columns = rows.lines().next().unwrap().replace(',', "\", \"");
             format!("SELECT \"{columns}\" FROM {}", path.file_stem().unwrap().display())
@@ -152,15 +182,7 @@ async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize 
             assert_airport_codes_are_kept(&rows, &shown);
             continue;
         }
-        let shown = without_leg_defaults(&shown);
-        let rows = if path.ends_with("roles.csv") { without_removed_settings(&rows) } else { rows };
-        let [shown, rows] = [shown, rows].map(|csv| match path.file_stem().unwrap().to_str() {
-            Some("entries") => without_fleet_entries(&csv),
-            _ if !BEFORE_0_1_4.contains(&release) => csv,
-            Some("flight_series") => without_variations(&csv),
-            Some("schedule_findings") => without_corrected_warnings(&csv),
-            _ => csv,
-        });
+        let [shown, rows] = comparable(release, &path, shown, rows);
         assert!(lines(&shown) == lines(&rows), "{} has other rows", path.display());
         compared += rows.lines().count();
     }
@@ -237,7 +259,10 @@ async fn compare_feed(server: &Server, release: &str, expected: &Path) {
     let positions = with_extension(&expected.join("feed"), "position");
     assert!(!positions.is_empty());
     for path in positions {
-        let mut shown = feed_after(server, read(&path).trim()).await.map(without_related_values);
+        let mut shown = feed_after(server, read(&path).trim()).await;
+        if is_before_0_2(release) {
+            shown = shown.map(without_related_values);
+        }
         if let Ok(saved) = std::fs::read_to_string(path.with_extension("rows")) {
             let mut saved: Vec<String> = saved.lines().map(str::to_owned).collect();
             if release == "91ed30c" {
@@ -296,7 +321,7 @@ impl Fixture {
     fn check_writes(&self, server: &Server) {
         let script = format!("\\cd '{}'\n\\i write.sql\n", self.expected.display());
         let printed = server.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], &script);
-        // The releases reported every duplicate of a key as stored.
+        // Releases before 0.2 reported every duplicate of a key as stored.
         let expected = read(&self.expected.join("write.txt"))
             .replace("which changed nothing, again: 23505", "which changed nothing, again: 55000");
         assert_eq!(printed.expect_success(), expected);
