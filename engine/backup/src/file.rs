@@ -28,9 +28,9 @@ use sha2::{Digest as _, Sha256};
 use crate::catalog::Catalog;
 use crate::error::BackupError;
 
-/// The format of the data files and manifests that this release writes. Format 1 has the same layout, but only the
-/// entries, roles and views that releases before 0.2 can read.
-pub(crate) const FORMAT: u32 = 2;
+/// The format of the data files and manifests that this release writes. Formats 1 and 2 have the same layout, but only
+/// the entries, roles and views that 0.1 and 0.2 can read.
+pub(crate) const FORMAT: u32 = 3;
 
 const MAGIC: [u8; 8] = *b"rotabase";
 

@@ -43,7 +43,7 @@ const NEXT_NOTE_FILE: &str = "DURABLE.dbtmp";
 
 /// The directory format that this release writes. Raise it for any change that older releases would misread: they check
 /// it before modifying the directory, and reject an unknown value.
-pub(super) const FORMAT: u8 = 4;
+pub(super) const FORMAT: u8 = 5;
 
 /// The oldest directory format. A directory without a `DURABLE` file has it too.
 const OLDEST_FORMAT: u8 = 1;

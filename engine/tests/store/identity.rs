@@ -79,7 +79,7 @@ fn a_directory_of_another_format_is_refused() {
 fn directory_of_a_later_version_is_rejected_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     drop(open(directory.path()));
-    let mut note = vec![5, 1];
+    let mut note = vec![6, 1];
     seal(b"DURABLE", &mut note);
     std::fs::write(directory.path().join("DURABLE"), note).unwrap();
     let files = || {
@@ -89,6 +89,6 @@ fn directory_of_a_later_version_is_rejected_unchanged() {
     };
     let before = files();
     let text = refusal(directory.path(), &options());
-    assert!(text.contains("another version") && text.contains("format 5"), "{text}");
+    assert!(text.contains("another version") && text.contains("format 6"), "{text}");
     assert!(files() == before, "something has changed");
 }

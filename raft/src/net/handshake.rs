@@ -23,10 +23,10 @@ use crate::replica::type_config::NodeId;
 /// Raise it for a change to a message, or for a new kind of event, after a release. To allow a rolling upgrade, keep
 /// the former version supported, and use the change only once [`crate::Node::protocol_level`] has risen. A
 /// message does not carry its version, so append a variant instead of changing one.
-pub const PROTOCOL_VERSION: u16 = 14;
+pub const PROTOCOL_VERSION: u16 = 15;
 
 /// The oldest supported version. A cluster with an earlier one must stop for its upgrade.
-pub const PROTOCOL_VERSION_OLDEST: u16 = 14;
+pub const PROTOCOL_VERSION_OLDEST: u16 = 15;
 
 /// An inclusive range of supported protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

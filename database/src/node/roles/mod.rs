@@ -11,9 +11,9 @@
 //! The first member of `catalog.json` is `checksum`: the SHA-256, in Base64, of the text after that member's comma.
 //! Files of releases before 0.1.3 have none.
 //!
-//! Every serialized catalog has `version` 2, also in a backup, a replication stream or a cluster's log. Version 1 has the
-//! same members, and a later version is rejected. A stream sends its catalog before any log entry, so the version also
-//! stops older replicas and backups before they store an entry.
+//! Every serialized catalog has `version` 3, also in a backup, a replication stream or a cluster's log. Versions 1 and 2
+//! have the same members, and a later version is rejected. A stream sends its catalog before any log entry, so the version
+//! also stops older replicas and backups before they store an entry.
 //!
 //! A role in `catalog.json` has the optional lists `acl` and `revoked_defaults` for the grants that `grants` cannot
 //! hold. An entry of `acl` has `object`, `privilege`, and optionally `grantor` and `is_option`.
@@ -67,7 +67,7 @@ pub const OBJECTS_MAX: usize = 10_000;
 pub(crate) const CATALOG_FILE: &str = "catalog.json";
 
 /// The version of the catalog's format that this release writes, and the newest that it reads.
-const FORMAT_VERSION: u32 = 2;
+const FORMAT_VERSION: u32 = 3;
 
 /// The name of the log's metadata record with the revision of the last catalog file.
 const SAVED_REVISION: &str = "catalog";

@@ -12,10 +12,13 @@ use rotabase_tests::command::{back_up, init, offline, rebuild, rotabase, text, v
 use rotabase_tests::files::{contents, read};
 use rotabase_tests::server::Server;
 
-use super::released::Fixture;
+use super::released::{FIRST_OF_0_2, Fixture};
 
-/// The commit of release 0.1.7.
-const LAST_OF_0_1: &str = "8d74f22f";
+/// The formats that this release writes, and those of the fixtures. Backups have the number of the catalog.
+const STORE: u8 = 5;
+const CATALOG: u64 = 3;
+const OLDER_STORE: u8 = 4;
+const OLDER_CATALOG: u64 = 2;
 
 const WITH_ARCHIVE: [&str; 2] = ["--set", "log_archive=archive"];
 const INSERT: &str = "INSERT INTO rotations (name) VALUES ('new');";
@@ -52,17 +55,18 @@ fn new_database_has_the_current_formats_after_a_crash() {
     server.run("CREATE ROLE planner;");
     server.kill();
 
-    assert_eq!([store_format(&data, "log"), store_format(&data, "cluster")], [4, 4]);
-    assert_eq!(catalog_format(&data), 2);
+    assert_eq!([store_format(&data, "log"), store_format(&data, "cluster")], [STORE; 2]);
+    assert_eq!(catalog_format(&data), CATALOG);
 }
 
 #[test]
 fn only_a_successful_start_raises_the_format_of_a_directory() {
-    let fixture = Fixture::new(LAST_OF_0_1, "archived");
+    let fixture = Fixture::new(FIRST_OF_0_2, "archived");
     let (data, backup) = (&*fixture.data, fixture.data.with_file_name("backup"));
     let catalog = data.join("catalog.json");
     let assert_is_kept = |after: &str| {
-        assert_eq!((store_format(data, "log"), catalog_format(data)), (3, 1), "{after}");
+        let formats = (store_format(data, "log"), catalog_format(data));
+        assert_eq!(formats, (OLDER_STORE, OLDER_CATALOG), "{after}");
         assert!(!data.join("cluster").exists(), "{after}");
     };
 
@@ -71,6 +75,8 @@ fn only_a_successful_start_raises_the_format_of_a_directory() {
     let lines: Vec<_> = stored.lines().filter(|line| !line.contains("\"checksum\"")).collect();
     fs::write(&catalog, lines.join("\n")).unwrap();
     fs::write(data.join("rotabase.toml"), "").unwrap();
+    // A member's start creates a missing key.
+    fs::remove_file(data.join("cluster.key")).unwrap();
 
     assert_start_is_refused(data, &["--peer", "127.0.0.1:0"], "Set log_archive");
     assert_is_kept("a member's start without the archive");
@@ -99,17 +105,18 @@ fn only_a_successful_start_raises_the_format_of_a_directory() {
     verify(data);
     offline(&["backup", "--to", text(&backup)], data).expect_success();
     assert_is_kept("verify and backup");
-    assert_eq!((manifest_format(&backup), manifest_format(&data.join("archive"))), (2, 1));
+    assert_eq!(manifest_format(&backup), CATALOG);
+    assert_eq!(manifest_format(&data.join("archive")), OLDER_CATALOG);
 
     let mut server = Server::start_on(data, &[]);
     server.wait_for_log("a format that older releases cannot open");
     server.kill();
-    assert_eq!((store_format(data, "log"), catalog_format(data)), (4, 2));
+    assert_eq!((store_format(data, "log"), catalog_format(data)), (STORE, CATALOG));
 }
 
 #[test]
 fn recover_and_rebuild_raise_the_format_but_a_dry_run_does_not() {
-    let fixture = Fixture::new(LAST_OF_0_1, "cluster5");
+    let fixture = Fixture::new(FIRST_OF_0_2, "cluster5");
     let [recovered, rebuilt] = ["node1", "node2"].map(|node| fixture.data.join(node));
     let formats = |data| ["log", "cluster"].map(|store| store_format(data, store));
     let before = formats(&recovered);
@@ -117,16 +124,16 @@ fn recover_and_rebuild_raise_the_format_but_a_dry_run_does_not() {
     assert_start_is_refused(&recovered, &[], "--peer");
     let printed = offline(&["recover"], &recovered);
     assert!(format!("{printed:?}").contains("--yes"), "{printed:?}");
-    assert_eq!((formats(&recovered), catalog_format(&recovered)), (before, 1));
+    assert_eq!((formats(&recovered), catalog_format(&recovered)), (before, OLDER_CATALOG));
 
     offline(&["recover", "--yes"], &recovered).expect_success();
     rebuild(&rebuilt);
-    assert_eq!([store_format(&recovered, "log"), store_format(&rebuilt, "log")], [4, 4]);
+    assert_eq!([store_format(&recovered, "log"), store_format(&rebuilt, "log")], [STORE; 2]);
 }
 
 #[test]
 fn refused_member_keeps_the_format_of_both_logs() {
-    let fixture = Fixture::new(LAST_OF_0_1, "cluster5");
+    let fixture = Fixture::new(FIRST_OF_0_2, "cluster5");
     let data = &fixture.data.join("node2");
 
     // A start does not open the projections of an older version.
@@ -166,46 +173,47 @@ fn replica_directory_is_refused_before_it_gets_a_system_shard() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn continued_backup_gets_the_current_format_and_restores_whole() {
-    let fixture = Fixture::new(LAST_OF_0_1, "archived");
+    let fixture = Fixture::new(FIRST_OF_0_2, "archived");
     let location = fixture.data.join("archive");
     let before = contents(&location);
     let server = Server::start_on(&fixture.data, &WITH_ARCHIVE);
     back_up(&server, &location).expect_success();
 
-    assert_eq!(manifest_format(&location), 2);
+    assert_eq!(manifest_format(&location), CATALOG);
     let mut added = contents(&location);
     added.retain(|name, _| {
         !before.contains_key(name) && name.extension().is_some_and(|it| it == "rows")
     });
-    let is_current = |file: &Vec<u8>| String::from_utf8_lossy(file).contains(r#"{"format":2,"#);
+    let current = format!(r#"{{"format":{CATALOG},"#);
+    let is_current = |file: &Vec<u8>| String::from_utf8_lossy(file).contains(&current);
     assert!(!added.is_empty() && added.values().all(is_current));
 
     let restored = fixture.data.with_file_name("restored");
     offline(&["restore", "--from", text(&location)], &restored).expect_success();
-    assert_eq!((store_format(&restored, "log"), catalog_format(&restored)), (4, 2));
+    assert_eq!((store_format(&restored, "log"), catalog_format(&restored)), (STORE, CATALOG));
     fixture.check_reads(&Server::start_on(&restored, &[])).await;
 }
 
 #[test]
 fn restore_raises_the_formats_of_the_directory_but_not_of_the_backup() {
-    let fixture = Fixture::new(LAST_OF_0_1, "backup");
+    let fixture = Fixture::new(FIRST_OF_0_2, "backup");
     let before = contents(&fixture.data);
     let server = fixture.restore(&[]);
 
-    assert_eq!((store_format(server.data(), "log"), catalog_format(server.data())), (4, 2));
+    assert_eq!((store_format(server.data(), "log"), catalog_format(server.data())), (STORE, CATALOG));
     assert!(contents(&fixture.data) == before, "the backup has changed");
 }
 
-/// Replicas and backups of 0.1 stop at that catalog, so they store no entry.
+/// Replicas and backups of older releases stop at that catalog, so they store no entry.
 #[tokio::test]
-async fn stream_of_an_upgraded_database_sends_a_catalog_of_format_2_before_any_entry() {
-    let fixture = Fixture::new(LAST_OF_0_1, "alone");
+async fn stream_of_an_upgraded_database_sends_a_current_catalog_before_any_entry() {
+    let fixture = Fixture::new(FIRST_OF_0_2, "alone");
     let server = Server::start_on(&fixture.data, &[]);
     let client = server.connect().await;
     let stream = client.copy_out("COPY (SUBSCRIBE TO rotabase.entries) TO STDOUT").await.unwrap();
     let rows: Vec<_> = stream.take(2).try_collect().await.unwrap();
 
-    let start = br#"{"version":2,"#.iter().fold("\\\\x".to_owned(), |mut hex, byte| {
+    let start = format!(r#"{{"version":{CATALOG},"#).bytes().fold("\\\\x".to_owned(), |mut hex, byte| {
         write!(hex, "{byte:02x}").unwrap();
         hex
     });

@@ -222,7 +222,7 @@ fn a_catalog_of_a_later_format_is_refused_and_kept() {
     let site = Site::new();
     stop(site.create("plan", &[]));
     let (file, later) =
-        (site.path("plan/catalog.json"), r#"{"version": 3, "roles": {}, "new": 1}"#);
+        (site.path("plan/catalog.json"), r#"{"version": 4, "roles": {}, "new": 1}"#);
     std::fs::write(&file, later).unwrap();
 
     let error = site.try_start("plan", &[]).unwrap_err();
