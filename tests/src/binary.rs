@@ -10,12 +10,21 @@ use crate::tool;
 /// The environment variable that names another server binary. A relative path starts at the workspace's root.
 pub const VARIABLE: &str = "ROTABASE";
 
+/// The error is kept too, so that a failing build runs once and not once per test.
+static BINARY: OnceLock<Result<PathBuf, String>> = OnceLock::new();
+
 /// Returns the path of the server: the one that [`VARIABLE`] names, or else the workspace's in the Cargo profile of
 /// this program. If Cargo started this program, the first call rebuilds the workspace's server, so it is never stale.
 pub fn binary() -> PathBuf {
-    // The error is kept too, so that a failing build runs once and not once per test.
-    static BINARY: OnceLock<Result<PathBuf, String>> = OnceLock::new();
-    BINARY.get_or_init(select).clone().unwrap_or_else(|error| panic!("{error}"))
+    let selected = BINARY.get_or_init(|| select(&profile_directory()));
+    selected.clone().unwrap_or_else(|error| panic!("{error}"))
+}
+
+/// Selects the server that [`binary`] returns, in an optimised Cargo profile instead of that of this program.
+pub fn select_profile(profile: &str) -> Result<PathBuf, String> {
+    let selected = select(&target_directory().join(profile));
+    BINARY.set(selected.clone()).expect("no server has been selected yet");
+    selected
 }
 
 /// Returns whether the server is a development build, which is several times slower than a release.
@@ -43,7 +52,7 @@ pub fn target_directory() -> PathBuf {
     profile_directory().parent().expect("target/<profile>").to_owned()
 }
 
-fn select() -> Result<PathBuf, String> {
+fn select(profile_directory: &Path) -> Result<PathBuf, String> {
     // Cargo sets this variable to the directory of a member, which is `tests` or `benches`.
     let workspace = std::env::var_os("CARGO_MANIFEST_DIR").map(|it| Path::new(&it).join(".."));
     if let Some(named) = std::env::var_os(VARIABLE).filter(|it| !it.is_empty()) {
@@ -52,9 +61,9 @@ fn select() -> Result<PathBuf, String> {
         return found
             .ok_or_else(|| format!("{VARIABLE} names {}, which is not a file", named.display()));
     }
-    let path = profile_directory().join("rotabase");
+    let path = profile_directory.join("rotabase");
     match workspace {
-        Some(workspace) => build(&workspace).map(|()| path),
+        Some(workspace) => build(&workspace, profile_directory).map(|()| path),
         None if path.is_file() => Ok(path),
         None => Err(format!("{} does not exist: build it, or set {VARIABLE}", path.display())),
     }
@@ -67,10 +76,10 @@ fn profile_directory() -> PathBuf {
     directories.find(|it| !it.ends_with("deps")).expect("a directory").to_owned()
 }
 
-fn build(workspace: &Path) -> Result<(), String> {
+fn build(workspace: &Path, profile_directory: &Path) -> Result<(), String> {
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.args(["build", "--bin", "rotabase", "--target-dir"]).arg(target_directory());
-    if let Some(profile) = profile_directory().file_name().filter(|name| *name != "debug") {
+    if let Some(profile) = profile_directory.file_name().filter(|name| *name != "debug") {
         cargo.arg("--profile").arg(profile);
     }
     // Cargo sets these variables for this program. Build scripts that watch them would run again.

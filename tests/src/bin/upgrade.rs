@@ -3,20 +3,21 @@
 //!
 //! One run kills all nodes amid two-phase commits, and starts the workspace's binary. Another replaces one node at a time
 //! by mistake, although the releases cannot connect. Then write nodes join, and the full nodes are drained. No
-//! acknowledged write may be lost. The released binary is built once from its commit, as a development build, which takes
-//! a fraction of the time and keeps its assertions. `--released` names one that is already built.
+//! acknowledged write may be lost, and the released binary must refuse the upgraded data without changing it. That binary
+//! is built once from its commit, as a development build, which takes a fraction of the time and keeps its assertions.
+//! `--released` names one that is already built.
 //!
 //! By default the released binary creates a cluster of three nodes, once with 16 shards and once with one, which checks
 //! keys in another way. `--cluster` instead starts a copy of a stopped cluster, whose data directories are
 //! `DIRECTORY/node1` and so on, at the given peer addresses.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use rotabase_tests::binary::target_directory;
 use rotabase_tests::cluster::{eventually, free_port};
+use rotabase_tests::files::{contents, in_repository};
 use rotabase_tests::key_retries::KeyRetries;
 use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::{Server, binary};
@@ -73,12 +74,6 @@ impl Node {
     }
 }
 
-/// Returns the root directory of the workspace.
-fn workspace() -> PathBuf {
-    let tests = std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
-    Path::new(&tests).parent().expect("a crate of the workspace").to_owned()
-}
-
 fn must(command: &mut Command) {
     let status = command.status().unwrap_or_else(|error| panic!("{command:?}: {error}"));
     assert!(status.success(), "{command:?}: {status}");
@@ -86,25 +81,11 @@ fn must(command: &mut Command) {
 
 /// Returns the released binary, building it first if needed.
 fn released() -> PathBuf {
-    let target = target_directory().join(format!("released-{RELEASED}"));
-    let program = target.join("debug/rotabase");
-    if program.is_file() {
-        return program;
-    }
-    let git = || {
-        let mut git = Command::new("git");
-        git.arg("-C").arg(workspace()).arg("worktree");
-        git
-    };
-    // Inside this workspace, its Cargo configuration would apply too.
-    let directory = tempfile::tempdir().expect("a temporary directory");
-    let sources = directory.path().join("released");
-    must(git().args(["add", "--detach"]).arg(&sources).arg(RELEASED));
-    let mut cargo = Command::new("cargo");
-    cargo.args(["build", "--bin", "rotabase", "--target-dir"]).arg(&target);
-    must(cargo.current_dir(&sources));
-    must(git().args(["remove", "--force"]).arg(&sources));
-    program
+    let mut script = Command::new(in_repository("scripts/server_of.sh"));
+    let output = script.args([RELEASED, "dev"]).stderr(Stdio::inherit()).output();
+    let output = output.expect("the script runs");
+    assert!(output.status.success(), "could not build the release {RELEASED}");
+    String::from_utf8_lossy(&output.stdout).trim_end().into()
 }
 
 /// Returns the words of each node's line and of each shard's line in the output of `rotabase cluster status`.
@@ -222,6 +203,24 @@ fn assert_remedy_is_named(to: &Path, node: &Node, older: usize) {
     });
 }
 
+/// Asserts that the released binary neither opens nor changes the directory of an upgraded, stopped node, or its backup.
+fn assert_data_is_refused(from: &Path, to: &Path, node: &Node) {
+    let [backup, restored] = ["backup", "restored"].map(|name| node.data.with_file_name(name));
+    must(Command::new(to).args(["backup", "--data"]).arg(&node.data).arg("--to").arg(&backup));
+    let before = [contents(&node.data), contents(&backup)];
+
+    let arguments = ["--peer", &node.peer];
+    let started = Server::try_launch(Command::new(from), "127.0.0.1", 0, &node.data, &arguments);
+    let error = started.expect_err("the released binary opened an upgraded directory");
+    assert!(error.contains("format"), "{error}");
+
+    let mut restore = Command::new(from);
+    restore.args(["restore", "--from"]).arg(&backup).arg("--data").arg(restored);
+    let printed = tool::run(&mut restore, "");
+    assert!(!printed.success && printed.err.contains("later version"), "{printed:?}");
+    assert!([contents(&node.data), contents(&backup)] == before, "a refusal has changed a file");
+}
+
 /// Kills all nodes at once, and upgrades them. The first one stays down until the others have served.
 async fn kill_and_upgrade(to: &Path, nodes: &mut [Node], log: &WriteLog) {
     let began = Instant::now();
@@ -336,6 +335,7 @@ async fn upgrade(from: &Path, to: &Path, origin: Origin<'_>, procedure: Procedur
         tool::run(Command::new(to).arg("verify").arg("--data").arg(&node.data), "")
             .expect_success();
     }
+    assert_data_is_refused(from, to, &nodes[0]);
 }
 
 fn main() -> ExitCode {
