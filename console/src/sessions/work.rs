@@ -3,26 +3,27 @@
 //! A browser can abort a request at any time, but a session must not be dropped in the middle of a statement.
 //! Statements therefore run in their own task, and are cancelled when the request is dropped.
 
+use std::any::Any;
 use std::sync::Arc;
 
 use axum::Json;
 use axum::body::{Body, Bytes};
 use axum::http::HeaderValue;
 use axum::response::{IntoResponse, Response};
-use futures::StreamExt as _;
 use futures::future::BoxFuture;
+use futures::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
 use rotabase_database::internal::pin_read_only;
 use rotabase_database::internal::session::{
-    CancelHandle, CopyOut, CopyStep, Session, SessionApi as _, TypedNotice, offload,
+    CancelHandle, CopyOut, CopyStep, Reply, Session, SessionApi as _, TypedNotice, offload,
 };
 use rotabase_queries::error::{SqlError, error};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
 use super::request::{AuthenticatedRequest, POSITION};
-use super::row::FromRow;
-use super::statements::{SCENARIO, Settings, bound, fetch, may_write, settings};
+use super::row::{FromRow, decode};
+use super::statements::{SCENARIO, Settings, ask, bound, fetch, may_write, settings};
 use crate::error::{HttpError, Result, SqlResult};
 
 /// The maximum number of COPY output chunks buffered for the browser.
@@ -30,6 +31,13 @@ const PIECES_MAX: usize = 4;
 
 /// [`Session::copy_out`] or [`Session::csv_out`].
 type StartCopy = for<'s> fn(&'s mut Session, &'s str) -> BoxFuture<'s, SqlResult<CopyOut>>;
+
+/// A result whose type only the caller knows. With a type parameter instead, the task and all statements around the
+/// caller's would be compiled again for each type of row.
+type Erased = Box<dyn Any + Send>;
+
+type ErasedWork =
+    Box<dyn for<'s> FnOnce(&'s mut Session) -> BoxFuture<'s, SqlResult<Erased>> + Send>;
 
 /// The role's privileges on a table.
 #[derive(Clone, Copy)]
@@ -50,6 +58,16 @@ impl<T> SessionResult<T> {
     pub(crate) fn map<U>(self, make: impl FnOnce(T) -> U) -> SessionResult<U> {
         SessionResult { value: make(self.value), position: self.position, notices: self.notices }
     }
+}
+
+impl SessionResult<Erased> {
+    fn downcast<T: 'static>(self) -> SessionResult<T> {
+        self.map(|value| *value.downcast().expect("the caller has erased this type"))
+    }
+}
+
+fn erase<T: Send + 'static>(result: SqlResult<T>) -> SqlResult<Erased> {
+    Ok(Box::new(result?))
 }
 
 impl SessionResult<Vec<u8>> {
@@ -94,6 +112,24 @@ impl AuthenticatedRequest {
         settings: Settings,
         work: impl for<'s> FnOnce(&'s mut Session) -> BoxFuture<'s, SqlResult<T>> + Send + 'static,
     ) -> Result<SessionResult<T>> {
+        let work: ErasedWork = Box::new(|session| work(session).map(erase).boxed());
+        Ok(self.run_erased(settings, work).await?.downcast())
+    }
+
+    /// Boxes the future, which would otherwise become part of every handler's.
+    fn run_erased(
+        &self,
+        settings: Settings,
+        work: ErasedWork,
+    ) -> BoxFuture<'_, Result<SessionResult<Erased>>> {
+        Box::pin(self.run_in_task(settings, work))
+    }
+
+    async fn run_in_task(
+        &self,
+        settings: Settings,
+        work: ErasedWork,
+    ) -> Result<SessionResult<Erased>> {
         let place = self.login.places.clone().acquire_owned().await;
         let place = place.map_err(|_| HttpError::logged_out())?;
         let mut session = self.login.take(&self.console.database, self.peer.address)?;
@@ -142,10 +178,8 @@ impl AuthenticatedRequest {
         sql: String,
         parameters: Vec<Option<String>>,
     ) -> Result<SessionResult<Vec<T>>> {
-        let result = self.work(settings, move |session| {
-            Box::pin(async move { fetch(session, &sql, &parameters).await })
-        });
-        result.await
+        let work = query_work(sql, parameters, |reply, session| erase(decode::<T>(reply, session)));
+        Ok(self.run_erased(settings, work).await?.downcast())
     }
 
     /// Runs one statement and returns its rows. Times are in UTC.
@@ -230,6 +264,16 @@ impl AuthenticatedRequest {
         let pieces = futures::stream::iter(first).chain(rest);
         Ok(Body::from_stream(pieces.map(|it| it.map_err(|refusal| refusal.error))))
     }
+}
+
+fn query_work(
+    sql: String,
+    parameters: Vec<Option<String>>,
+    decode: fn(&Reply, &Session) -> SqlResult<Erased>,
+) -> ErasedWork {
+    Box::new(move |session| {
+        Box::pin(async move { decode(&ask(session, &sql, &parameters).await?, session) })
+    })
 }
 
 async fn give(mut copy: CopyOut, out: &mpsc::Sender<Result<Bytes>>) -> SqlResult<()> {

@@ -57,10 +57,33 @@ use crate::node::write_node::time_zones::TimeZoneCopies;
 /// connection and event stream are dropped. That drop blocks until the files are closed.
 #[derive(Clone, Debug)]
 pub struct Database {
-    pub(crate) shared: Arc<DatabaseState>,
+    pub(crate) shared: Arc<dyn OpaqueState>,
     /// `None` in the server and in the database's own tasks. Declared last, so that `shared` is released before the
     /// database closes.
     pub(crate) owner: Option<Arc<Owner>>,
+}
+
+/// Hides the fields of [`DatabaseState`] from the compiler's proofs of `Send` and `Sync`.
+///
+/// The compiler caches no such proof for a type that contains a lifetime, even `'static`. It would visit thousands of types
+/// again for every future that holds a database or a session, also in the console and in embedding programs. A trait
+/// object declares both traits instead, at the price of an indirect call per access.
+pub(crate) trait OpaqueState: std::fmt::Debug + Send + Sync {
+    fn fields(&self) -> &DatabaseState;
+}
+
+impl OpaqueState for DatabaseState {
+    fn fields(&self) -> &DatabaseState {
+        self
+    }
+}
+
+impl std::ops::Deref for dyn OpaqueState {
+    type Target = DatabaseState;
+
+    fn deref(&self) -> &DatabaseState {
+        self.fields()
+    }
 }
 
 /// The state that all sessions of a database share.
@@ -399,7 +422,7 @@ impl Database {
         }
     }
 
-    pub(crate) fn shared(&self) -> &Arc<DatabaseState> {
+    pub(crate) fn shared(&self) -> &Arc<dyn OpaqueState> {
         &self.shared
     }
 

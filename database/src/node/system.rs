@@ -23,6 +23,7 @@ use rotabase_raft::cluster::voter_placement::Placement;
 use rotabase_raft::cluster::{ClusterStatus, MemberStatus};
 use rotabase_raft::type_config::NodeId;
 
+use super::handle::OpaqueState;
 use super::storage::signed;
 use super::{Consistency, Database, DatabaseState, channels, storage};
 use crate::node::replica::{ReplicationStreams, progress};
@@ -49,7 +50,7 @@ struct Configuration {
 /// afterwards.
 #[derive(Clone, Default)]
 pub(crate) struct RunningSystem {
-    shared: Arc<OnceLock<Weak<DatabaseState>>>,
+    shared: Arc<OnceLock<Weak<dyn OpaqueState>>>,
     /// The listen address and the session terminator that a server registers. An embedded database has neither.
     served: Arc<OnceLock<(SocketAddr, Terminate)>>,
     configuration: Arc<RwLock<Configuration>>,
@@ -113,7 +114,7 @@ impl RunningSystem {
     }
 
     /// Attaches the opened database. Panics if called twice.
-    pub(crate) fn attach(&self, shared: &Arc<DatabaseState>) {
+    pub(crate) fn attach(&self, shared: &Arc<dyn OpaqueState>) {
         assert!(
             self.shared.set(Arc::downgrade(shared)).is_ok(),
             "system state is already attached to a database"
@@ -140,7 +141,7 @@ impl RunningSystem {
         Ok(Arc::clone(&shared.advisory))
     }
 
-    fn state(&self) -> Result<Arc<DatabaseState>> {
+    fn state(&self) -> Result<Arc<dyn OpaqueState>> {
         let shared = self.shared.get().and_then(Weak::upgrade);
         shared.ok_or_else(|| SqlError::internal("the database is closed"))
     }
