@@ -5,6 +5,7 @@
 //! `hint`. Lines that start with `!` give Rotabase's response where it deliberately differs.
 
 mod limits;
+mod suggestions;
 mod templates;
 mod utility;
 

@@ -3,5 +3,7 @@
 
 pub(crate) mod client_queries;
 mod database;
+mod names;
 mod psql;
+mod setting_units;
 mod system;

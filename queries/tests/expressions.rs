@@ -72,3 +72,18 @@ fn pathological_regexes_terminate() {
         assert_eq!(rows, [expected], "{expression}");
     }
 }
+
+#[test]
+fn only_a_time_without_a_numeric_offset_needs_the_clock() {
+    // The plan keeps the text of a literal that is parsed at execution.
+    let needs_clock = |literal: &str| {
+        let plan = common::plan(&common::catalog(), &format!("SELECT '{literal}'::timetz"));
+        format!("{:?}", plan.unwrap()).contains(&format!("{literal:?}"))
+    };
+    for literal in ["10:00+02", "10:00:00.5 -03:30"] {
+        assert!(!needs_clock(literal), "{literal}");
+    }
+    for literal in ["10:00", "10:00 MSK", "10:00 Etc/GMT-3", "now"] {
+        assert!(needs_clock(literal), "{literal}");
+    }
+}

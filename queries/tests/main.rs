@@ -10,6 +10,7 @@ mod expressions;
 mod hostile;
 mod join_work;
 mod nesting;
+mod operands;
 mod random_select;
 mod read_ahead;
 mod rewrites;

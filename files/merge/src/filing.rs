@@ -9,11 +9,13 @@ use rotabase_values::error::{Result, SqlError};
 
 /// A dated leg from an SSIM file. After matching, its id is that of the corresponding stored leg.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FileLeg {
-    pub(crate) leg: Leg,
-    pub(crate) attributes: Arc<[u8]>,
+pub struct FileLeg {
+    /// The values that a stored leg also has.
+    pub leg: Leg,
+    /// The encoded layer, seats, code shares and other filed data.
+    pub attributes: Arc<[u8]>,
     /// The number of the record that it comes from, or 0 for a leg from a filing.
-    pub(crate) record: u64,
+    pub record: u64,
 }
 
 impl FileLeg {
@@ -88,7 +90,7 @@ pub(crate) fn malformed(reason: impl std::fmt::Display) -> SqlError {
 }
 
 /// Expands all layers of a filing into dated legs, ordered by day.
-pub(crate) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
+pub fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
     let mut legs = Vec::new();
     for run in filing.legs().map_err(malformed)? {
         let leg = |leg| FileLeg { leg, attributes: Arc::clone(&run.attributes), record: 0 };
@@ -104,6 +106,6 @@ pub fn filed_legs(filing: &Filing) -> Result<Vec<Leg>> {
 }
 
 /// Builds a filing from dated legs, which must be ordered by day.
-pub(crate) fn of(legs: &[FileLeg]) -> Filing {
+pub fn of(legs: &[FileLeg]) -> Filing {
     Filing::of_dated(legs.iter().map(|file| (&file.leg, &file.attributes)))
 }

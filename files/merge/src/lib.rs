@@ -57,8 +57,6 @@ mod rotation;
 mod sheet;
 mod sheet_doubts;
 mod sheet_flight;
-#[cfg(test)]
-mod tests;
 mod violations;
 mod warnings;
 mod wiped;
@@ -79,3 +77,10 @@ pub use rotabase_executor::tables::affected_edits::EditOutcome;
 pub use sheet::{CompleteSheet, SheetMerge, SheetSurvey};
 pub use sheet_flight::{Assignment, SheetLeg};
 pub use wording::describe;
+
+/// The items that only the tests need.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::filing::{FileLeg, dated, of as filing_of};
+    pub use crate::rotation::{Replanned, RotationLegChange, replan};
+}

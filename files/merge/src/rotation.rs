@@ -10,22 +10,24 @@ use rotabase_executor::tables::legs::add_leg;
 
 /// An import's change to one leg of a rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct RotationLegChange {
-    pub(crate) record: u64,
-    pub(crate) before: Leg,
+pub struct RotationLegChange {
+    /// The number of the record that causes the change.
+    pub record: u64,
+    /// The stored values.
+    pub before: Leg,
     /// The new values, or `None` if the leg is cancelled.
-    pub(crate) after: Option<Leg>,
+    pub after: Option<Leg>,
 }
 
 /// The result of applying changes to a rotation.
 #[derive(Debug, Default)]
-pub(crate) struct Replanned {
+pub struct Replanned {
     /// The commands, each with the number of the record that caused it.
-    pub(crate) requests: Vec<(u64, CommandRequest)>,
+    pub requests: Vec<(u64, CommandRequest)>,
     /// The rotation's final legs.
-    pub(crate) legs: Vec<Leg>,
+    pub legs: Vec<Leg>,
     /// The legs that became open because they would overlap others.
-    pub(crate) released: Vec<Leg>,
+    pub released: Vec<Leg>,
 }
 
 /// A set of non-overlapping block times, keyed by departure.
@@ -54,7 +56,7 @@ impl OccupiedTimes {
 
 /// Applies `changes` to a rotation that has `legs`. If two legs would overlap, the re-timed one becomes open, or the
 /// later one if both were re-timed. It loses its pin.
-pub(crate) fn replan(
+pub fn replan(
     rotation: RotationId,
     legs: &[Leg],
     mut changes: Vec<RotationLegChange>,

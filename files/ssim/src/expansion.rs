@@ -40,24 +40,26 @@ impl SsimRecord {
 
 /// A period of operation: the dates on which a leg departs from its own departure airport.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Period {
-    pub(super) from: i32,
-    pub(super) to: i32,
+pub struct Period {
+    /// The first date, in days since 2000-01-01.
+    pub from: i32,
+    /// The last date, inclusive.
+    pub to: i32,
     /// The days of operation as a bit set, with Monday as the lowest bit.
-    pub(super) days: u8,
+    pub days: u8,
     /// Whether the leg operates only every second week, counted from `from`.
-    pub(super) fortnightly: bool,
+    pub fortnightly: bool,
 }
 
 impl Period {
     /// Whether the leg departs on `day`.
-    pub(super) fn operates(&self, day: i32) -> bool {
+    pub fn operates(&self, day: i32) -> bool {
         let week = (day - self.from) / 7;
         self.days >> DayOfOrigin(day).weekday() & 1 == 1 && !(self.fortnightly && week % 2 == 1)
     }
 
     /// Returns the departure dates in ascending order.
-    pub(super) fn dates(&self) -> impl DoubleEndedIterator<Item = i32> {
+    pub fn dates(&self) -> impl DoubleEndedIterator<Item = i32> {
         let period = *self;
         (self.from..=self.to).filter(move |day| period.operates(*day))
     }
@@ -80,7 +82,7 @@ impl Period {
     }
 
     /// Returns a day of operation (0 is Monday) that does not occur within the period.
-    pub(super) fn day_that_never_occurs(&self) -> Option<u8> {
+    pub fn day_that_never_occurs(&self) -> Option<u8> {
         let missing = self.days & !self.occurring_days();
         (0..7).find(|index| missing >> index & 1 == 1)
     }

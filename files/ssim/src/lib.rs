@@ -109,3 +109,14 @@ pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};
 #[doc(hidden)]
 pub use skipped::SkippedRecords;
 pub use writer::{CarrierOptions, SsimExportError, SsimLeftOut, SsimWriter, SsimWritten};
+
+/// The items that only the tests need. Any release may change or remove them.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::expansion::Period;
+    pub use crate::series::cover;
+    pub use crate::value::{
+        Limit, OPEN_DATE, arrival_time, date, date_text, days, days_moved, days_text,
+        flight_number, limit, time, time_text, variation, variation_text,
+    };
+}

@@ -4,11 +4,11 @@ use rotabase_calendar::MONTH_CODES;
 use rotabase_engine::schedule::DayOfOrigin;
 
 /// The value of a date field that means "no limit".
-pub(super) const OPEN_DATE: [u8; 7] = *b"00XXX00";
+pub const OPEN_DATE: [u8; 7] = *b"00XXX00";
 
 /// The start or end of a period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Limit {
+pub enum Limit {
     /// `00XXX00`: the limit is that of the carrier record.
     Open,
     /// A date, in days since 2000-01-01.
@@ -33,7 +33,7 @@ pub(super) fn digits(bytes: &[u8]) -> Option<u32> {
 }
 
 /// Parses a date such as `29MAR26` into days since 2000-01-01. The years 70 to 99 mean 1970 to 1999.
-pub(super) fn date(bytes: [u8; 7]) -> Option<i32> {
+pub fn date(bytes: [u8; 7]) -> Option<i32> {
     let [d1, d2, m1, m2, m3, y1, y2] = bytes;
     let day = u8::try_from(digits(&[d1, d2])?).ok()?;
     let month = MONTH_CODES.iter().position(|month| *month == [m1, m2, m3])?;
@@ -43,12 +43,12 @@ pub(super) fn date(bytes: [u8; 7]) -> Option<i32> {
 }
 
 /// Parses a date or `00XXX00`.
-pub(super) fn limit(bytes: [u8; 7]) -> Option<Limit> {
+pub fn limit(bytes: [u8; 7]) -> Option<Limit> {
     if bytes == OPEN_DATE { Some(Limit::Open) } else { date(bytes).map(Limit::Day) }
 }
 
 /// Formats a date. Returns `None` outside the years 1970 to 2069.
-pub(super) fn date_text(day: i32) -> Option<[u8; 7]> {
+pub fn date_text(day: i32) -> Option<[u8; 7]> {
     let (year, month, day) = DayOfOrigin(day).calendar();
     if !(1970..2070).contains(&year) {
         return None;
@@ -72,7 +72,7 @@ pub(super) fn two_digits(number: u32) -> [u8; 2] {
 }
 
 /// Parses a time from `0000` to `2359` into minutes of the day.
-pub(super) fn time(bytes: [u8; 4]) -> Option<i32> {
+pub fn time(bytes: [u8; 4]) -> Option<i32> {
     let [h1, h2, m1, m2] = bytes;
     let (hour, minute) = (digits(&[h1, h2])?, digits(&[m1, m2])?);
     (hour < 24 && minute < 60)
@@ -80,18 +80,18 @@ pub(super) fn time(bytes: [u8; 4]) -> Option<i32> {
 }
 
 /// Like [`time`], but also accepts `2400`.
-pub(super) fn arrival_time(bytes: [u8; 4]) -> Option<i32> {
+pub fn arrival_time(bytes: [u8; 4]) -> Option<i32> {
     if bytes == *b"2400" { Some(1440) } else { time(bytes) }
 }
 
 /// Formats up to 1440 minutes of the day as `HHMM`.
-pub(super) fn time_text(minutes: u32) -> [u8; 4] {
+pub fn time_text(minutes: u32) -> [u8; 4] {
     let ([h1, h2], [m1, m2]) = (two_digits(minutes / 60), two_digits(minutes % 60));
     [h1, h2, m1, m2]
 }
 
 /// Parses a UTC variation from `-1200` to `+1400` into minutes.
-pub(super) fn variation(bytes: [u8; 5]) -> Option<i32> {
+pub fn variation(bytes: [u8; 5]) -> Option<i32> {
     let [sign, h1, h2, m1, m2] = bytes;
     let (hours, minutes) = (digits(&[h1, h2])?, digits(&[m1, m2])?);
     if minutes > 59 {
@@ -107,7 +107,7 @@ pub(super) fn variation(bytes: [u8; 5]) -> Option<i32> {
 }
 
 /// Formats a UTC variation. Returns `None` outside `-1200` to `+1400`.
-pub(super) fn variation_text(minutes: i32) -> Option<[u8; 5]> {
+pub fn variation_text(minutes: i32) -> Option<[u8; 5]> {
     if !(-720..=840).contains(&minutes) {
         return None;
     }
@@ -117,7 +117,7 @@ pub(super) fn variation_text(minutes: i32) -> Option<[u8; 5]> {
 
 /// Parses days of operation such as `1 3 5 7` into a bit set, with Monday as the lowest bit. Returns `None` if a digit
 /// is out of position or no day is set.
-pub(super) fn days(bytes: [u8; 7]) -> Option<u8> {
+pub fn days(bytes: [u8; 7]) -> Option<u8> {
     let mut days = 0;
     for (index, byte) in (0..7_u8).zip(bytes) {
         if byte == b'1' + index {
@@ -145,18 +145,18 @@ pub(super) fn loose_days(bytes: [u8; 7]) -> Option<u8> {
 }
 
 /// Formats a bit set as days of operation.
-pub(super) fn days_text(days: u8) -> [u8; 7] {
+pub fn days_text(days: u8) -> [u8; 7] {
     [0, 1, 2, 3, 4, 5, 6].map(|index| if days >> index & 1 == 1 { b'1' + index } else { b' ' })
 }
 
 /// Shifts each day of operation by `by` days.
-pub(super) fn days_moved(days: u8, by: i32) -> u8 {
+pub fn days_moved(days: u8, by: i32) -> u8 {
     let by = by.rem_euclid(7);
     (days << by | days >> (7 - by)) & 0x7f
 }
 
 /// Parses a right-aligned flight number of 1 to 4 digits, padded with blanks or zeros.
-pub(super) fn flight_number(bytes: [u8; 4]) -> Option<u32> {
+pub fn flight_number(bytes: [u8; 4]) -> Option<u32> {
     let blanks = bytes.iter().take_while(|byte| **byte == b' ').count();
     digits(&bytes[blanks..]).filter(|number| blanks < 4 && *number > 0)
 }
@@ -182,52 +182,5 @@ pub(super) fn date_variation_text(days: i32) -> Option<u8> {
         -1 => Some(b'A'),
         0..=7 => u8::try_from(days).ok().map(|days| b'0' + days),
         _ => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_parse_according_to_the_standard() {
-        assert_eq!(date(*b"29MAR26"), Some(9584));
-        assert_eq!(date(*b"30FEB26"), None);
-        assert_eq!(date(*b"00NOV26"), None);
-        assert_eq!(date(*b"02XYZ26"), None);
-        assert_eq!(date(*b" 2NOV26"), None);
-        assert_eq!(date(*b"31DEC99"), Some(-1));
-        assert_eq!(limit(OPEN_DATE), Some(Limit::Open));
-        assert_eq!((time(*b"2359"), time(*b"2400"), time(*b"1260")), (Some(1439), None, None));
-        assert_eq!((arrival_time(*b"2400"), arrival_time(*b"2401")), (Some(1440), None));
-        assert_eq!(
-            (variation(*b"+0530"), variation(*b"-1200"), variation(*b"+1401")),
-            (Some(330), Some(-720), None)
-        );
-        assert_eq!((variation(*b" 0100"), variation(*b"+0160")), (None, None));
-        assert_eq!(
-            (days(*b"1 3 5 7"), days(*b"       "), days(*b"21     ")),
-            (Some(0b101_0101), None, None)
-        );
-        assert_eq!(
-            (flight_number(*b"  83"), flight_number(*b"0083"), flight_number(*b"83  ")),
-            (Some(83), Some(83), None)
-        );
-        assert_eq!((flight_number(*b"0000"), flight_number(*b"    ")), (None, None));
-        assert_eq!(days_moved(0b100_0001, 1), 0b000_0011);
-        assert_eq!(days_moved(0b000_0011, -1), 0b100_0001);
-    }
-
-    #[test]
-    fn formatted_values_parse_back() {
-        for day in [-10_957, -1, 0, 9584, 25_000] {
-            assert_eq!(date(date_text(day).unwrap()), Some(day));
-        }
-        assert_eq!(date_text(-10_958), None);
-        for minutes in [-720, -210, 0, 345, 840] {
-            assert_eq!(variation(variation_text(minutes).unwrap()), Some(minutes));
-        }
-        assert_eq!(days(days_text(0b101_0101)), Some(0b101_0101));
-        assert_eq!(time_text(1440), *b"2400");
     }
 }

@@ -77,3 +77,9 @@ pub use utility::*;
 pub use view_references::{
     pin_built_in_columns, pin_columns, reads_view, rename_view_in, sees_new_column,
 };
+
+/// The items that only the tests need.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::parse::operand::parse_simple_operand;
+}

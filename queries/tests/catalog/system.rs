@@ -1,8 +1,9 @@
 //! Tests of the `reg*` types, privilege functions, settings and runtime views.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rotabase_queries::catalog::{RoleRow, SystemState};
+use rotabase_queries::catalog::{Entry, RoleRow, SystemState, with_system_relations};
 use rotabase_queries::error::SqlState;
 use rotabase_queries::exec::RequestedSetting;
 
@@ -178,4 +179,20 @@ fn pg_dump_sees_a_restorable_catalog() {
     assert_eq!(dump.rows(views), [&built_in[..], &["planned"]].concat());
     let needed = "SELECT refobjid::regclass FROM pg_depend WHERE deptype = 'n' AND objid = 'planned'::regclass";
     assert_eq!(dump.rows(needed), ["legs"]);
+}
+
+#[test]
+fn relation_and_index_oids_are_unique() {
+    let (catalog, mut oids) = (with_system_relations(Vec::new()), BTreeSet::new());
+    for entry in catalog.schemas().flat_map(|schema| catalog.entries(schema)) {
+        assert!(oids.insert(entry.oid()), "{}", entry.name());
+        let Entry::Relation(relation) = entry else { continue };
+
+        assert!(!relation.schema().columns.is_empty());
+        for (position, index) in relation.schema().indexes.iter().enumerate() {
+            assert!(oids.insert(index.oid), "{}", index.name);
+            assert!(position == 0 || !index.primary, "the primary key is the first index");
+        }
+    }
+    assert!(oids.len() > 200, "only {} OIDs were compared", oids.len());
 }

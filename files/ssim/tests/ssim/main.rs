@@ -5,8 +5,11 @@
 mod attributes;
 mod deviations;
 mod faults;
+mod leg_ids;
 mod meaning;
 mod message_samples;
 mod messages;
+mod periods;
 mod round_trip;
 mod samples;
+mod values;

@@ -289,35 +289,3 @@ fn data_type(text: &str) -> Result<PgType> {
     let found = if array { found.and_then(PgType::array) } else { found };
     found.ok_or_else(undefined)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parses_sql_type_names() {
-        for (text, ty) in [
-            ("int4", PgType::Int4),
-            ("integer[]", PgType::Int4Array),
-            ("int8[]", PgType::Int8Array),
-            ("float4[3][]", PgType::Float4Array),
-            ("numeric(10,2)", PgType::Numeric),
-            ("timestamp(3) with time zone", PgType::TimestampTz),
-            ("pg_catalog.\"char\"", PgType::Char),
-            ("\"char\"[]", PgType::CharArray),
-            ("char", PgType::Bpchar),
-        ] {
-            assert_eq!(data_type(text).map(PgType::oid), Ok(ty.oid()), "{text}");
-        }
-        assert!(data_type("nothing").is_err());
-        assert!(data_type("a)b(").is_err());
-    }
-
-    #[test]
-    fn parses_function_and_operator_signatures() {
-        let oid = procedure("pg_get_viewdef(oid)").unwrap();
-        assert_eq!(all_functions().by_oid(oid).unwrap().callee.name(), "pg_get_viewdef");
-        assert_eq!(operator("=(integer,int4)"), Ok(96));
-        assert!(procedure("pg_get_viewdef").is_err());
-    }
-}

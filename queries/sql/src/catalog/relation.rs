@@ -25,8 +25,31 @@ pub(crate) struct SystemRelation {
 
 /// Returns all virtual relations.
 pub(crate) fn all() -> Vec<Arc<dyn Relation>> {
+    debug_assert_eq!(unused_generator(), None, "a row generator names no relation");
+
     let relation = |place| -> Arc<dyn Relation> { Arc::new(SystemRelation::at(place)) };
     (0..shapes::all().len()).map(relation).collect()
+}
+
+/// Returns the row generators of a schema.
+fn generators(schema: &str) -> impl Iterator<Item = &'static RowGenerator> + use<> {
+    static OWN: &[&[RowGenerator]] = &[rotabase::GENERATORS];
+    let groups = match schema {
+        "pg_catalog" => pg::GENERATORS,
+        "information_schema" => information_schema::GENERATORS,
+        _ => OWN,
+    };
+    groups.iter().copied().flatten()
+}
+
+/// Returns the name of a generator without a relation. A misspelled name would leave the intended relation empty.
+fn unused_generator() -> Option<&'static str> {
+    let has_relation = |schema: &str, name: &str| {
+        shapes::all().iter().any(|shape| shape.schema.name == name && shape.schema.schema == schema)
+    };
+    ["pg_catalog", "information_schema", "rotabase"].into_iter().find_map(|schema| {
+        generators(schema).map(|maker| maker.name).find(|name| !has_relation(schema, name))
+    })
 }
 
 /// Returns the rows of a `pg_catalog` relation, projected to the named columns. A column that it lacks is null.
@@ -53,12 +76,7 @@ impl SystemRelation {
     /// Creates the relation for the shape at index `place`.
     fn at(place: usize) -> Self {
         let shape = &shapes::all()[place];
-        let makers: &[&[RowGenerator]] = match shape.schema.schema {
-            "pg_catalog" => pg::GENERATORS,
-            "information_schema" => information_schema::GENERATORS,
-            _ => &[rotabase::GENERATORS],
-        };
-        let maker = makers.iter().copied().flatten().find(|maker| maker.name == shape.schema.name);
+        let maker = generators(shape.schema.schema).find(|maker| maker.name == shape.schema.name);
         Self { shape, place, maker }
     }
 
@@ -107,29 +125,5 @@ impl Relation for SystemRelation {
             _ if self.maker.is_some() => 100,
             _ => 10,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_row_generator_names_an_existing_relation() {
-        let check = |schema: &str, makers: &[RowGenerator]| {
-            for maker in makers {
-                let found = |shape: &Shape| {
-                    shape.schema.schema == schema && shape.schema.name == maker.name
-                };
-                assert!(shapes::all().iter().any(found), "{maker:?}");
-            }
-        };
-        for makers in pg::GENERATORS {
-            check("pg_catalog", makers);
-        }
-        for makers in information_schema::GENERATORS {
-            check("information_schema", makers);
-        }
-        check("rotabase", rotabase::GENERATORS);
     }
 }

@@ -90,23 +90,3 @@ fn read_index(columns: &[Column], text: &'static str) -> Option<Index> {
     let (unique, primary) = (kind != "plain", kind == "primary");
     ordered.then(|| Index { unique, primary, ..Index::plain(oid, name, &places) })
 }
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn relation_and_index_oids_are_unique() {
-        let mut oids = BTreeSet::new();
-        for shape in all() {
-            assert!(oids.insert(shape.schema.oid), "{:?}", shape.schema.name);
-            assert!(!shape.schema.columns.is_empty());
-            for (place, index) in shape.schema.indexes.iter().enumerate() {
-                assert!(oids.insert(index.oid), "{}", index.name);
-                assert!(place == 0 || !index.primary, "the primary key is the first index");
-            }
-        }
-    }
-}

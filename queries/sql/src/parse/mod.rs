@@ -19,7 +19,7 @@ pub(crate) mod lex;
 pub(crate) mod limits;
 mod lock;
 mod names;
-mod operand;
+pub(crate) mod operand;
 pub(crate) mod position;
 pub(crate) mod rewrite;
 mod role;

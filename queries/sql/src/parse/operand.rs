@@ -10,7 +10,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
 /// Parses a literal, a parameter or the first name of a column reference. Consumes nothing and returns `None` for any
 /// other operand.
-pub(super) fn parse_simple_operand(parser: &mut Parser) -> Option<Expr> {
+pub fn parse_simple_operand(parser: &mut Parser) -> Option<Expr> {
     let TokenWithSpan { token, span } = parser.peek_token_ref();
     let literal = |value: Value| Expr::Value(value.with_span(*span));
     let operand = match token {
@@ -44,33 +44,5 @@ fn ends_operand(parser: &Parser, ahead: usize) -> bool {
         Token::Eq | Token::Neq | Token::Lt | Token::LtEq | Token::Gt | Token::GtEq => true,
         Token::Plus | Token::Minus | Token::Mul | Token::Div | Token::StringConcat => true,
         _ => false,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use sqlparser::dialect::PostgreSqlDialect;
-
-    use super::*;
-
-    #[test]
-    fn a_simple_operand_equals_the_one_that_sqlparser_returns() {
-        let parser = |text: &str| Parser::new(&PostgreSqlDialect {}).try_with_sql(text).unwrap();
-        let operands = "1 1.5 'a' $1 NULL a _a \"a\" xml \"null\" t.a t.date t.a.b t. date";
-        let followers = "|, b|)|::int|= 1|- 1|* 2|b|AS b|AND b|'x'|(1)|[1]|[] 'x'|ARRAY 'x'|-> 'k'";
-        let mut compared = 0;
-        for operand in operands.split(' ') {
-            for follower in followers.split('|') {
-                let text = format!("{operand} {follower}");
-                let (mut ours, mut theirs) = (parser(&text), parser(&text));
-                let Some(found) = parse_simple_operand(&mut ours) else { continue };
-                // `Debug` includes the locations, which `==` ignores.
-                let expected = theirs.parse_prefix().unwrap();
-                assert_eq!(format!("{found:?}"), format!("{expected:?}"), "{text}");
-                assert_eq!(ours.peek_token(), theirs.peek_token(), "{text}");
-                compared += 1;
-            }
-        }
-        assert!(compared > 120, "only {compared} operands were compared");
     }
 }

@@ -863,6 +863,57 @@ fn ignored_tests_have_a_known_reason_and_a_distinct_name() {
     }
 }
 
+/// Returns the sources of a crate's library and executables whose tables in its manifest contain `setting`.
+fn sources_with(crate_name: &str, setting: &str) -> Vec<(PathBuf, String)> {
+    let directory = root().join(crate_name);
+    let manifest = std::fs::read_to_string(directory.join("Cargo.toml")).expect("a manifest");
+    let mut found = Vec::new();
+    for table in manifest.split("\n[").filter(|table| table.lines().any(|line| line == setting)) {
+        let is_selected = |path: &Path| match table.split_once("\npath = \"") {
+            Some((_, rest)) => path.ends_with(rest.split('"').next().unwrap_or_default()),
+            None => !path.starts_with(directory.join("src/bin")),
+        };
+        found.extend(sources_of(crate_name).into_iter().filter(|(path, _)| is_selected(path)));
+    }
+    found
+}
+
+/// With `test = false`, Cargo would never run an inline test, or shrink a limit for one.
+#[test]
+fn crates_without_a_test_build_have_no_inline_tests() {
+    let crates = MAY_USE.iter().chain(TOOLS_MAY_USE);
+    let sources: Vec<_> = crates.flat_map(|(name, _)| sources_with(name, "test = false")).collect();
+    assert!(!sources.is_empty(), "some crates have no test build");
+
+    for (path, text) in sources {
+        for line in text.lines().map(str::trim_start).filter(|line| !line.starts_with("//")) {
+            // The text within quotes and after a comment sign is no code.
+            let code: String = line.split('"').step_by(2).collect();
+            let code = code.split("//").next().unwrap_or_default();
+            let is_marked = ["#[", "#![", "cfg!("].iter().any(|it| code.contains(it));
+            let mut words = code.split(|it: char| !it.is_alphanumeric() && it != '_');
+            let names_test = words.any(|word| ["test", "property_test"].contains(&word));
+            assert!(!(is_marked && names_test), "{} has no test build: {line}", path.display());
+        }
+    }
+}
+
+/// With `doctest = false`, Cargo would never compile an example.
+#[test]
+fn crates_without_doc_tests_have_no_examples() {
+    let crates = MAY_USE.iter().chain(TOOLS_MAY_USE);
+    for (path, text) in crates.flat_map(|(name, _)| sources_with(name, "doctest = false")) {
+        let fences = text.lines().filter_map(|line| {
+            let comment = line.trim_start().strip_prefix("//")?.strip_prefix(['/', '!'])?;
+            comment.trim_start().strip_prefix("```")
+        });
+        for language in fences.step_by(2) {
+            let is_data = ["text", "json", "sql", "sh", "toml"].contains(&language);
+            assert!(is_data, "{} has an example that would never run", path.display());
+        }
+    }
+}
+
 #[test]
 fn sources_have_no_todo_markers() {
     for (name, _) in MAY_USE {

@@ -383,18 +383,3 @@ pub(crate) fn retype(mut expr: Expr, to: PgType) -> Expr {
     }
     expr
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_time_without_a_numeric_offset_needs_the_clock() {
-        for literal in ["10:00+02", "10:00:00.5 -03:30"] {
-            assert!(!needs_clock(literal, PgType::TimeTz), "{literal}");
-        }
-        for literal in ["10:00", "10:00 MSK", "10:00 America/Port-au-Prince", "now"] {
-            assert!(needs_clock(literal, PgType::TimeTz), "{literal}");
-        }
-    }
-}

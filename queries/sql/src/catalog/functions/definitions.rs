@@ -238,19 +238,3 @@ fn describe(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     };
     text_or_null(found)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn types_are_named_with_their_modifiers() {
-        let of = |ty: PgType, typmod| with_modifier(ty, typmod);
-        assert_eq!(of(Varchar, Some(7)), "character varying(3)");
-        assert_eq!(of(Numeric, Some((10 << 16) + 2 + 4)), "numeric(10,2)");
-        assert_eq!(of(TimestampTz, Some(3)), "timestamp(3) with time zone");
-        assert_eq!(of(Int4, Some(-1)), "integer");
-        assert_eq!(of(Bpchar, Some(-1)), "bpchar");
-        assert_eq!(of(Bpchar, None), "character");
-    }
-}

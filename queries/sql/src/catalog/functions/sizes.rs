@@ -115,28 +115,3 @@ fn size_bytes(text: &str) -> Result<i64> {
     };
     number.mul(&Number::from(1_i64 << (10 * power)))?.to_integer(Int8)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::{pretty, size_bytes};
-
-    #[test]
-    fn size_formatting_matches_postgresql() {
-        for (bytes, text) in [
-            (0, "0 bytes"),
-            (10239, "10239 bytes"),
-            (10240, "10 kB"),
-            (10_485_247, "10239 kB"),
-            (10_485_248, "10 MB"),
-            (-20_000_000, "-19 MB"),
-            (i64::MAX, "8192 PB"),
-        ] {
-            assert_eq!(pretty(&bytes.into()).unwrap(), text);
-        }
-    }
-
-    #[test]
-    fn sizes_accept_the_unit_b_of_postgresql_18() {
-        assert_eq!(size_bytes("640 B").unwrap(), 640);
-    }
-}
