@@ -11,7 +11,7 @@ use tempfile::TempDir;
 pub use crate::binary::binary;
 use crate::cluster::{eventually, poll};
 use crate::tool::{self, ProgramOutput};
-use crate::{client, command};
+use crate::{client, command, files};
 
 /// The timeout for a server to start and for a client to finish.
 pub const DEADLINE: Duration = Duration::from_secs(60);
@@ -86,6 +86,16 @@ impl Server {
         let data = directory.path().join("data");
         command::init(&data, shards);
         let mut server = Self::start_on(&data, arguments);
+        server.directory_kept = Some(directory);
+        server
+    }
+
+    /// Starts a server on a temporary copy of a data directory.
+    pub fn start_on_copy(original: &Path) -> Self {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let data = directory.path().join("data");
+        files::copy_directory(original, &data);
+        let mut server = Self::start_on(&data, &[]);
         server.directory_kept = Some(directory);
         server
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 
 use super::expectation::Outcome;
-use super::parse::{self, Statement, Step};
+use super::parse::{self, Statement, Step, Transcript};
 use super::{Variables, check, input_of, outcome_of};
 use crate::client::TestClient;
 
@@ -25,8 +25,10 @@ pub async fn run(file: &Path, conninfos: &[String]) -> Vec<CaseResult> {
         nodes.push(Node { conninfo, observer: TestClient::open(conninfo).await });
     }
 
+    let Transcript { setup, cases } = parse::transcript(file);
     let mut results = Vec::new();
-    for (name, steps) in parse::cases(file) {
+    for (name, steps) in cases {
+        let steps = [&setup[..], &steps].concat();
         results.push((name, run_case(&steps, &nodes).await));
         nodes.rotate_left(1);
     }

@@ -3,56 +3,46 @@
 mod expectation;
 pub mod interleaving;
 mod parse;
+mod prepared_server;
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
 
 use futures::TryStreamExt as _;
 use tokio_postgres::SimpleQueryMessage;
 
 use self::expectation::{Outcome, fields};
-use self::parse::{Statement, Step};
+use self::parse::{Statement, Transcript};
+use self::prepared_server::{PreparedServer, ShardedTemplate};
 use crate::client::{TestClient, type_letter};
-use crate::server::Server;
 
-/// Sessions take turns, so a statement that waits for another session's lock would never end.
-const STATEMENT_LIMIT: Duration = Duration::from_secs(180);
+/// Runs the cases of a transcript, and returns the number of servers that they needed. Panics with the first mismatch of
+/// every case that fails.
+pub async fn run(file: &Path) -> usize {
+    let Transcript { setup, cases } = parse::transcript(file);
+    let template = ShardedTemplate::default();
+    let mut unchanged: Option<PreparedServer> = None;
+    let (mut servers, mut failures) = (0, Vec::new());
 
-/// Runs each case of a transcript on a new server. Panics with the first mismatch of every case that fails.
-pub async fn run(file: &Path) {
-    let cases = parse::cases(file);
-    assert!(!cases.is_empty(), "{} has no case", file.display());
-    let mut failures = Vec::new();
     for (name, steps) in cases {
-        if let Err(failure) = run_case(&steps).await {
+        let result = async {
+            let server = match unchanged.take().filter(|server| server.suits(&setup, &steps)) {
+                Some(server) => server,
+                None => {
+                    servers += 1;
+                    PreparedServer::start(&setup, &steps, &template).await?
+                }
+            };
+            server.run(&steps).await?;
+            unchanged = server.is_unchanged().await.then_some(server);
+            Ok::<_, String>(())
+        };
+        if let Err(failure) = result.await {
             failures.push(format!("== {name}\n{failure}"));
         }
     }
     assert!(failures.is_empty(), "\n{}", failures.join("\n\n"));
-}
-
-async fn run_case(steps: &[Step]) -> Result<(), String> {
-    let is_sharded = steps.iter().any(|step| matches!(step, Step::Sharded));
-    let server = if is_sharded { Server::start_sharded() } else { Server::start() };
-    let (mut sessions, mut variables) = (BTreeMap::new(), Variables::default());
-    for step in steps {
-        match step {
-            Step::Sharded => {}
-            Step::Define(name, text) => variables.set(name, text),
-            Step::Run(statement) => {
-                if !sessions.contains_key(&statement.session) {
-                    sessions.insert(&statement.session, TestClient::to(&server).await);
-                }
-                let result =
-                    run_statement(&sessions[&statement.session], statement, &mut variables);
-                let result = tokio::time::timeout(STATEMENT_LIMIT, result).await;
-                let result = result.unwrap_or_else(|_| Err("the statement has not ended".into()));
-                result.map_err(|failure| format!("{}: {failure}", statement.location))?;
-            }
-        }
-    }
-    Ok(())
+    servers
 }
 
 async fn run_statement(
@@ -162,7 +152,7 @@ async fn execute(
 }
 
 /// The texts that `\define`, `\for` and `save` have named.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Variables(BTreeMap<String, String>);
 
 impl Variables {

@@ -34,8 +34,14 @@ struct Entry {
     expected: Vec<String>,
 }
 
-/// Returns the name and the steps of each case. The steps before the first case begin every case.
-pub(super) fn cases(file: &Path) -> Vec<(String, Vec<Step>)> {
+pub(super) struct Transcript {
+    /// The steps before the first case.
+    pub(super) setup: Vec<Step>,
+    /// The name and the steps of each case.
+    pub(super) cases: Vec<(String, Vec<Step>)>,
+}
+
+pub(super) fn transcript(file: &Path) -> Transcript {
     let entries = entries(file);
     let name = |entry: &Entry| entry.text.strip_prefix("== ").map(str::to_owned);
     let mut bodies = entries.split(|entry| name(entry).is_some());
@@ -44,17 +50,15 @@ pub(super) fn cases(file: &Path) -> Vec<(String, Vec<Step>)> {
     let mut cases = Vec::new();
     for (name, body) in entries.iter().filter_map(name).zip(bodies) {
         let Some(table) = body.first().and_then(|it| it.text.strip_prefix("\\each ")) else {
-            cases.push((name, [setup.clone(), steps(body)].concat()));
+            cases.push((name, steps(body)));
             continue;
         };
         for (line, row) in table.lines().skip(1).zip(definitions(table, &body[0].location)) {
-            cases.push((
-                format!("{name}: {line}"),
-                [setup.clone(), row, steps(&body[1..])].concat(),
-            ));
+            cases.push((format!("{name}: {line}"), [row, steps(&body[1..])].concat()));
         }
     }
-    cases
+    assert!(!cases.is_empty(), "{} has no case", file.display());
+    Transcript { setup, cases }
 }
 
 /// Returns the variables that each row of a table defines. Its first line has their names.

@@ -6,3 +6,4 @@ mod manual;
 mod packages;
 mod scripts;
 mod tidy;
+mod transcript_servers;
