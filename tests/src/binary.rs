@@ -69,11 +69,12 @@ fn select(profile_directory: &Path) -> Result<PathBuf, String> {
     }
 }
 
-/// Returns `target/<profile>`, which contains this program either directly or in `deps`.
+/// Returns `target/<profile>`, which contains a program directly, and a test in `build/<package>/<hash>/out`.
 fn profile_directory() -> PathBuf {
     let own = std::env::current_exe().expect("a program knows its path");
-    let mut directories = own.ancestors().skip(1);
-    directories.find(|it| !it.ends_with("deps")).expect("a directory").to_owned()
+    let directory = own.parent().expect("a directory");
+    let depth = if directory.ends_with("out") { 4 } else { 0 };
+    directory.ancestors().nth(depth).expect("a directory of Cargo").to_owned()
 }
 
 fn build(workspace: &Path, profile_directory: &Path) -> Result<(), String> {

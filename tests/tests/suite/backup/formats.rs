@@ -200,7 +200,10 @@ fn restore_raises_the_formats_of_the_directory_but_not_of_the_backup() {
     let before = contents(&fixture.data);
     let server = fixture.restore(&[]);
 
-    assert_eq!((store_format(server.data(), "log"), catalog_format(server.data())), (STORE, CATALOG));
+    assert_eq!(
+        (store_format(server.data(), "log"), catalog_format(server.data())),
+        (STORE, CATALOG)
+    );
     assert!(contents(&fixture.data) == before, "the backup has changed");
 }
 
@@ -213,10 +216,11 @@ async fn stream_of_an_upgraded_database_sends_a_current_catalog_before_any_entry
     let stream = client.copy_out("COPY (SUBSCRIBE TO rotabase.entries) TO STDOUT").await.unwrap();
     let rows: Vec<_> = stream.take(2).try_collect().await.unwrap();
 
-    let start = format!(r#"{{"version":{CATALOG},"#).bytes().fold("\\\\x".to_owned(), |mut hex, byte| {
-        write!(hex, "{byte:02x}").unwrap();
-        hex
-    });
+    let start =
+        format!(r#"{{"version":{CATALOG},"#).bytes().fold("\\\\x".to_owned(), |mut hex, byte| {
+            write!(hex, "{byte:02x}").unwrap();
+            hex
+        });
     let second = String::from_utf8_lossy(&rows[1]);
     assert!(second.rsplit('\t').next().unwrap().starts_with(&start), "{second}");
 }

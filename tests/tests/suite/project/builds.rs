@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use rotabase_tests::binary::is_development_build;
+use rotabase_tests::binary::{is_development_build, target_directory};
 use rotabase_tests::files::in_repository;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
@@ -52,6 +52,15 @@ fn plain_cargo_runs_the_server_and_omits_only_the_black_box_tests() {
     let programs: Vec<_> = packages.iter().filter_map(|it| it["default_run"].as_str()).collect();
     assert_eq!(programs, ["rotabase"]);
     assert!(packages_with_features(&[]).is_subset(&packages_with_features(&["--workspace"])));
+}
+
+/// Without `ROTABASE`, a test builds the server there.
+#[test]
+fn a_test_finds_the_target_directory() {
+    let printed = tool::run(cargo().args(["metadata", "--no-deps", "--format-version=1"]), "");
+    let metadata: serde_json::Value = serde_json::from_str(&printed.expect_success()).unwrap();
+    let expected = std::fs::canonicalize(metadata["target_directory"].as_str().unwrap());
+    assert_eq!(target_directory(), expected.unwrap());
 }
 
 /// The engine's build script depends on this crate, so its warnings precede the compilation.
