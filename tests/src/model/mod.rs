@@ -58,14 +58,21 @@ pub type Failure = String;
 ///
 /// Panics at the first failure, with the seed that replays it.
 pub async fn for_each_seed(default: Range<u64>, test: impl AsyncFn(u64) -> Result<(), Failure>) {
-    let seeds = std::env::var(SEEDS_VARIABLE).map_or(default, |text| {
-        parse_seeds(&text).unwrap_or_else(|| panic!("{SEEDS_VARIABLE} must be N or A..B: {text}"))
-    });
-    for seed in seeds {
+    for seed in selected_seeds(default) {
         if let Err(failure) = test(seed).await {
-            panic!("{failure}\n\nReplay this test with {SEEDS_VARIABLE}={seed}");
+            panic!("{}", with_replay(&failure, seed));
         }
     }
+}
+
+fn selected_seeds(default: Range<u64>) -> Range<u64> {
+    std::env::var(SEEDS_VARIABLE).map_or(default, |text| {
+        parse_seeds(&text).unwrap_or_else(|| panic!("{SEEDS_VARIABLE} must be N or A..B: {text}"))
+    })
+}
+
+fn with_replay(failure: &str, seed: u64) -> Failure {
+    format!("{failure}\n\nReplay this test with {SEEDS_VARIABLE}={seed}")
 }
 
 fn parse_seeds(text: &str) -> Option<Range<u64>> {

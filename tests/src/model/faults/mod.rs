@@ -49,12 +49,13 @@ mod workload;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::{Instant, SystemTime};
 
-use super::Failure;
 use super::generator::{LEG_IDS, ROTATION_IDS};
 use super::sql::Ids;
 use super::statement::Label;
+use super::{Failure, selected_seeds, with_replay};
 use crate::net::Net;
 use crate::random::SplitMix;
 use check::Checker;
@@ -72,7 +73,11 @@ const FAULTS: [Fault; 10] = {
 /// The number of faults from which a run must have checked every kind of answer.
 const FAULTS_FOR_ALL_KINDS: u32 = 30;
 
+/// The number of seeds that run at once. A cluster mostly waits for timeouts, so four fit on two cores.
+const CLUSTERS_MAX: usize = 4;
+
 struct Run {
+    seed: u64,
     servers: Servers,
     ids: Arc<Ids>,
     checker: Checker,
@@ -84,8 +89,36 @@ struct Run {
     wrong_answers: Vec<Failure>,
 }
 
-/// Runs `faults` rounds of a seed against a new cluster. It blocks its thread, so the runtime needs a worker thread.
-pub async fn run(seed: u64, faults: u32) -> Result<(), Failure> {
+/// Runs `faults` rounds of each selected seed, each against a new cluster.
+///
+/// # Panics
+///
+/// If a seed fails, once the seeds that run beside it have ended.
+pub fn run_seeds(faults: u32) {
+    let seeds: Vec<u64> = selected_seeds(0..1).collect();
+    for seeds in seeds.chunks(CLUSTERS_MAX) {
+        let threads: Vec<_> = seeds.iter().map(|seed| (*seed, spawn(*seed, faults))).collect();
+        let mut failures = Vec::new();
+        for (seed, thread) in threads {
+            let result = thread.join().unwrap_or_else(|_| Err("the seed panicked".to_owned()));
+            failures.extend(result.err().map(|failure| with_replay(&failure, seed)));
+        }
+        assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    }
+}
+
+/// A seed blocks its thread, so its runtime needs a worker thread for the clients.
+fn spawn(seed: u64, faults: u32) -> JoinHandle<Result<(), Failure>> {
+    let thread = std::thread::Builder::new().name(format!("seed {seed}"));
+    let spawned = thread.spawn(move || {
+        let mut runtime = tokio::runtime::Builder::new_multi_thread();
+        let runtime = runtime.worker_threads(1).enable_all().build().expect("a runtime");
+        runtime.block_on(run(seed, faults))
+    });
+    spawned.expect("a thread")
+}
+
+async fn run(seed: u64, faults: u32) -> Result<(), Failure> {
     let net = Net::new().expect("root can create network namespaces");
     let random = SplitMix::new(seed);
     let [legs, rotations] = [LEG_IDS, ROTATION_IDS].map(|count| {
@@ -95,6 +128,7 @@ pub async fn run(seed: u64, faults: u32) -> Result<(), Failure> {
         (0..).zip(ids).collect()
     });
     let mut run = Run {
+        seed,
         servers: Servers::start(net),
         ids: Arc::new(Ids { legs, rotations, ..Ids::default() }),
         checker: Checker::default(),
@@ -104,7 +138,7 @@ pub async fn run(seed: u64, faults: u32) -> Result<(), Failure> {
         wrong_answers: Vec::new(),
     };
     let result = run.rounds(&random, faults).await;
-    report(&format!("writes during faults: {:?}\nanswers: {:?}", run.progress, run.answers));
+    run.report(&format!("writes during faults: {:?}\nanswers: {:?}", run.progress, run.answers));
     let failures: Vec<Failure> = run.wrong_answers.into_iter().chain(result.err()).collect();
     if !failures.is_empty() {
         return Err(format!("{}\n\nMODEL_FAULTS={faults}", failures.join("\n")));
@@ -167,17 +201,17 @@ impl Run {
         }
         let title = format!("round {number}, {fault:?} of server {}", history.victim);
         let [from, to] = [history.fault.start, history.fault.end].map(|it| it - began);
-        report(&format!("{title} from {from:.2?} to {to:.2?} of {:.2?}", began.elapsed()));
+        self.report(&format!("{title} from {from:.2?} to {to:.2?} of {:.2?}", began.elapsed()));
         let lines = history.operations.iter().map(|it| it.describe(history.began, &self.ids));
         self.servers.save(&format!("round{number}.txt"), &lines.collect::<Vec<_>>().join("\n"));
         for finding in self.checker.check(history, end, &self.ids) {
-            report(&format!("WRONG: {}\n{}", finding.summary, finding.evidence));
+            self.report(&format!("WRONG: {}\n{}", finding.summary, finding.evidence));
             self.wrong_answers.push(format!("{title}: {}", finding.summary));
         }
         self.servers.check_processes()
     }
-}
 
-fn report(text: &str) {
-    println!("{text}");
+    fn report(&self, text: &str) {
+        println!("seed {}: {text}", self.seed);
+    }
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use super::report;
 use crate::cluster::{Cluster, host, poll};
 use crate::command;
 use crate::model::Failure;
@@ -172,7 +171,7 @@ impl Servers {
     /// Writes a file that is kept with the logs.
     pub(super) fn save(&self, name: &str, text: &str) {
         if let Err(error) = std::fs::write(self.cluster.directory().join(name), text) {
-            report(&format!("could not write {name}: {error}"));
+            println!("could not write {name}: {error}");
         }
     }
 
@@ -213,6 +212,6 @@ impl Drop for Servers {
         for (number, log) in &self.logs {
             self.save(&format!("node{number}.log"), log);
         }
-        report(&format!("histories, logs and data are in {}", self.cluster.directory().display()));
+        println!("histories, logs and data are in {}", self.cluster.directory().display());
     }
 }

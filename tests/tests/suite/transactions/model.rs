@@ -143,10 +143,10 @@ async fn concurrent_ssim_loads_succeed_and_keep_leg_ids_unique() {
 }
 
 /// `MODEL_FAULTS` sets the number of faults for each seed.
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[test]
 #[ignore = "slow, needs root"]
-async fn answers_are_right_under_faults() {
+fn answers_are_right_under_faults() {
     let count = std::env::var("MODEL_FAULTS")
         .map_or(10, |text| text.parse().expect("MODEL_FAULTS must be a number"));
-    for_each_seed(0..1, async |seed| faults::run(seed, count).await).await;
+    faults::run_seeds(count);
 }
