@@ -1,11 +1,8 @@
 # The setup and the timed steps that .ci/run and .ci/release share. This file is sourced from the repository root.
 # shellcheck shell=bash
 
-if [ -n "${CI:-}" ]; then
-    # A CI job starts from a new clone, and compiles each crate once. A host that is reused keeps the dependencies.
-    export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$HOME/.cache/rotabase/target}
-    export CARGO_INCREMENTAL=0
-fi
+# A CI job compiles each crate at most once.
+if [ -n "${CI:-}" ]; then export CARGO_INCREMENTAL=0; fi
 target=${CARGO_TARGET_DIR:-$PWD/target}
 export CARGO_TERM_COLOR=never
 # A CI host may provide the outside sample files beside the clone.
@@ -21,16 +18,25 @@ step() { # title, command …
     shift
     echo "== $title"
     step_result=passed
-    "$@" || [ "$step_result" = skipped ] || { step_result=FAILED; failures=$((failures + 1)); }
+    "$@" || [ "$step_result" = skipped ] || step_result=FAILED
     step_seconds=$((SECONDS - began))
-    summary+=("$(printf '%6d s  %s  %s' "$step_seconds" "$step_result" "$title")")
+    add_to_summary "$title" "$step_result" "$step_seconds"
     echo "== ${summary[-1]}"
+}
+
+add_to_summary() { # title, result, seconds
+    case $2 in
+        passed) ;;
+        skipped) skips=$((skips + 1)) ;;
+        *) failures=$((failures + 1)) ;;
+    esac
+    summary+=("$(printf '%6d s  %s  %s' "$3" "$2" "$1")")
 }
 
 # Marks the running step as impossible on this host. It fails, so that the step ends.
 skip() { # reason
     echo "This step is skipped, because $1."
-    step_result=skipped skips=$((skips + 1))
+    step_result=skipped
     return 1
 }
 

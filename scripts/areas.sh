@@ -31,7 +31,7 @@ select_area() {
             ;;
         project)
             crates+=(rotabase-{benches,fuzz,probe,test-size,unify})
-            packages+=(openssl python3-{asyncpg,psycopg})
+            packages+=(openssl python3-{asyncpg,psycopg} rsync)
             ;;
         sql)
             crates+=(rotabase-{calendar,executor,queries,sql,values})

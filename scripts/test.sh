@@ -94,7 +94,7 @@ else
     includes_slow=$is_full_size
     selected_crates=(--workspace)
     selection=(${filter:+--filterset "$filter"})
-    packages=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} xz-utils
+    packages=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} rsync xz-utils
         "${BROWSER_PACKAGES[@]}" "${JAVA_PACKAGES[@]}")
     if $includes_slow; then packages+=(haproxy nginx "${SPREADSHEET_PACKAGES[@]}"); fi
 fi

@@ -2,6 +2,7 @@
 
 mod areas;
 mod ci;
+mod mirror;
 
 use std::os::unix::fs::symlink;
 use std::path::Path;
