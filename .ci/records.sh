@@ -2,7 +2,7 @@
 # repository root, after steps.sh.
 # shellcheck shell=bash
 
-# Each step has a file with one line: the tree, the commit, the result and the duration in seconds.
+# Each step has a file with one line: the tree, the commit, the result, the duration in seconds and the tested server.
 records=${target:?}/release-steps
 
 # The tree of a result that is valid for no tree.
@@ -29,10 +29,12 @@ identify_sources() {
     fi
 }
 
-# Like `step`, and records the result. An interrupted step remains "unfinished".
+# Like `step`, and records the result. An interrupted step remains "unfinished". A step that tests a server names its
+# kind in `step_server`.
 recorded_step() { # name, command …
+    step_server=-
     mkdir -p "$records"
-    echo "$tree $commit unfinished 0" > "$records/$1"
+    echo "$tree $commit unfinished 0 -" > "$records/$1"
     step "$@"
 
     # After an edit, this step and the later ones may have tested parts of both versions.
@@ -40,33 +42,40 @@ recorded_step() { # name, command …
         echo "The sources have changed during the run, so --resume will repeat this step and the later ones."
         tree=$NO_TREE commit=${commit%+}+
     fi
-    echo "$tree $commit ${step_result:?} ${step_seconds:?}" > "$records/$1"
+    echo "$tree $commit ${step_result:?} ${step_seconds:?} $step_server" > "$records/$1"
+}
+
+# Adds the recorded result of a step that ran in another process to the summary.
+summarise_record() { # name
+    local result seconds
+    read -r _ _ result seconds _ < "$records/$1"
+    add_to_summary "$1" "$result" "$seconds"
 }
 
 is_current() { # tree
     [ "$1" != "$NO_TREE" ] && [ "$1" = "$tree" ]
 }
 
-# Succeeds if the last run of a step has passed on the current tree.
-has_passed() { # name
-    local its_tree result
-    [ -f "$records/$1" ] && read -r its_tree _ result _ < "$records/$1" &&
-        [ "$result" = passed ] && is_current "$its_tree"
+# Succeeds if the last run of a step has passed on the current tree, with no server or with one of the given kind.
+has_passed() { # name, kind of server
+    local its_tree result server
+    [ -f "$records/$1" ] && read -r its_tree _ result _ server < "$records/$1" &&
+        [ "$result" = passed ] && is_current "$its_tree" && [[ $server = - || $server = "$2" ]]
 }
 
 print_records() { # names …
-    local row='%-11s %-10s %-11s %8s  %s\n' name its_tree its_commit result seconds which
+    local row='%-11s %-10s %-11s %8s  %-9s %s\n' name its_tree its_commit result seconds server which
     identify_sources
 
     # shellcheck disable=SC2059 # The format is a constant.
     {
-        printf "$row" step commit result duration tree
+        printf "$row" step commit result duration server tree
         for name in "$@"; do
-            if [ -f "$records/$name" ] && read -r its_tree its_commit result seconds < "$records/$name"; then
+            if [ -f "$records/$name" ] && read -r its_tree its_commit result seconds server < "$records/$name"; then
                 if is_current "$its_tree"; then which=current; else which=other; fi
-                printf "$row" "$name" "$its_commit" "$result" "$seconds s" "$which"
+                printf "$row" "$name" "$its_commit" "$result" "$seconds s" "$server" "$which"
             else
-                printf "$row" "$name" - "not run" - -
+                printf "$row" "$name" - "not run" - - -
             fi
         done
     }

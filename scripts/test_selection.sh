@@ -9,6 +9,14 @@ ignored_tests() {
         reason && match($0, /fn [a-z0-9_]+/) { print substr($0, RSTART + 3, RLENGTH - 3), reason; reason = "" }'
 }
 
+# Prints the names of the tests that can do more under `--slow`: the slow ones, and those of the files that use `sized`.
+tests_with_full_sizes() {
+    ignored_tests | awk '$2 ~ /^slow/ { print $1 }'
+    grep -rlE --include='*.rs' --exclude-dir=target '\bsized\(' . | xargs --no-run-if-empty cat | awk '
+        /#\[(tokio::)?test/ { is_test = 1 }
+        is_test && match($0, /fn [a-z0-9_]+/) { print substr($0, RSTART + 3, RLENGTH - 3); is_test = 0 }'
+}
+
 # Succeeds if this host has a prerequisite, which is `root` or a path that starts with `$SAMPLE_FILES/`.
 has_prerequisite() {
     if [ "$1" = root ]; then

@@ -2,7 +2,7 @@
 //!
 //! Run them with `cargo bench --bench micro [-- FILTER]`.
 //!
-//! `cargo run --release -p rotabase-benches` runs the end-to-end benchmarks.
+//! `cargo measure` runs the end-to-end benchmarks.
 
 mod engine;
 mod sql;

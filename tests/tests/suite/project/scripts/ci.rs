@@ -1,5 +1,6 @@
 //! Tests of `.ci/run`, `.ci/release` and the checks that the repository implements for them.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
@@ -10,7 +11,7 @@ use tempfile::TempDir;
 use super::write_stub;
 
 /// The programs that only record their call, and fail if it starts with `FAILING`.
-const RECORDED: [&str; 15] = [
+const RECORDED: [&str; 16] = [
     ".ci/dependent",
     ".ci/lint-scripts",
     ".ci/wheel",
@@ -24,17 +25,22 @@ const RECORDED: [&str; 15] = [
     "packaging/build-portable",
     "packaging/helm/test",
     "scripts/run.sh",
+    "scripts/simulate.sh",
     "scripts/test.sh",
     "target/tools/tidy",
 ];
 
-/// Also runs the command in `MEANWHILE`.
+/// Also runs the command in `MEANWHILE`. The portable build leaves a server.
 const RECORDER: &str = r#"call="${0##*/} $*"; echo "$call [${ROTABASE#"$PWD"/}]" >> calls
     mkdir -p target/nextest/default; echo '<testcase ' > target/nextest/default/junit.xml
     eval "$MEANWHILE"
-    case $call in "${FAILING:-none}"*) exit 1;; esac"#;
+    case $call in
+        "${FAILING:-none}"*) exit 1;;
+        build-portable*) install -D "$0" target/portable/build/release/rotabase;;
+    esac"#;
 
 const PORTABLE: &str = "target/portable/build/release/rotabase";
+const TUNING: &str = "target/tuning/rotabase";
 
 /// A Git repository with a copy of the scripts, on a host that has all packages.
 struct Checkout(TempDir);
@@ -87,10 +93,19 @@ fn run(command: &str, failing: &str) -> (ProgramOutput, Vec<String>) {
     Checkout::new().run(command, failing)
 }
 
-/// Returns the nextest profiles of the calls of the test script.
+/// Returns the nextest profiles of the calls of the test script. That of the simulation comes first, because it can run
+/// beside the others.
 fn profiles(calls: &[String]) -> Vec<&str> {
     let arguments = calls.iter().filter_map(|it| it.strip_prefix("test.sh --slow --profile "));
-    arguments.filter_map(|it| it.split(' ').next()).collect()
+    let mut profiles: Vec<_> = arguments.filter_map(|it| it.split(' ').next()).collect();
+    profiles.sort_by_key(|profile| *profile != "simulation");
+    profiles
+}
+
+/// Returns the servers that the calls have tested.
+fn servers(calls: &[String]) -> BTreeSet<&str> {
+    let named = calls.iter().filter_map(|call| call.strip_suffix(']')?.rsplit_once(" ["));
+    named.map(|(_, server)| server).filter(|server| !server.is_empty()).collect()
 }
 
 #[test]
@@ -112,15 +127,25 @@ fn a_failed_check_ends_the_run_before_the_next_compilation() {
 }
 
 #[test]
-fn core_simulates_first_builds_one_optimised_server_and_continues_after_a_failure() {
+fn core_tests_the_tuning_server_and_continues_after_a_failure() {
     let (printed, calls) = run(".ci/release console soak core", "test.sh --slow --profile soak");
     assert!(!printed.success && printed.out.contains("FAILED  soak"), "{printed:?}");
 
     assert_eq!(profiles(&calls), ["simulation", "faults", "soak", "console"]);
-    assert_eq!(calls.len(), 5, "{calls:#?}");
-    assert_eq!(calls[1], "cargo build --release --bin rotabase []");
-    for call in &calls[2..] {
-        assert!(call.ends_with(" [target/release/rotabase]"), "{call}");
+    assert!(calls.contains(&"cargo build --profile tuning --bin rotabase []".to_owned()));
+    assert_eq!(servers(&calls), [TUNING].into());
+}
+
+#[test]
+fn new_seeds_run_beside_the_faults_and_their_failure_fails_the_run() {
+    // The seeds end only after the faults have begun.
+    let waiting = r#"MEANWHILE='case $call in simulate.sh*)
+        timeout 60 sh -c "until grep -q profile.faults calls; do sleep 0.1; done" || exit 1;; esac'"#;
+    for (failing, result) in [("", "passed"), ("simulate.sh", "FAILED")] {
+        let (printed, _) = run(&format!("{waiting} .ci/release core"), failing);
+        let (_, summary) = printed.out.split_once("== steps").unwrap();
+        assert!(summary.contains(&format!("{result}  simulation")), "{printed:?}");
+        assert_eq!(printed.success, failing.is_empty(), "{printed:?}");
     }
 }
 
@@ -133,13 +158,39 @@ fn black_box_steps_test_the_portable_server_unless_it_is_outdated() {
     assert!(calls.iter().all(|call| call.ends_with(&format!("[{PORTABLE}]"))), "{calls:#?}");
 
     let edited = format!("touch Cargo.toml; touch -d '1 hour ago' {PORTABLE}");
-    let (printed, calls) = checkout.run(&format!("{edited}; .ci/release soak wheel"), "");
-    assert!(calls[1].ends_with("[target/release/rotabase]"), "{calls:#?}");
-    assert!(printed.out.contains("FAILED  wheel"), "{printed:?}");
+    let (_, calls) = checkout.run(&format!("{edited}; .ci/release soak"), "");
+    assert_eq!(servers(&calls), [TUNING].into());
 }
 
 #[test]
-fn a_release_runs_every_listed_step_and_the_packaging_last() {
+fn a_release_tests_no_other_server_than_the_portable_one() {
+    let checkout = Checkout::new();
+    let (printed, calls) = checkout.run("ROTABASE=other .ci/release soak wheel", "build-portable");
+    assert!(printed.out.contains("FAILED  soak") && printed.out.contains("FAILED  wheel"));
+    assert_eq!(calls.len(), 1, "{calls:#?}");
+
+    // Of the steps that have passed, only the simulation has tested no server.
+    checkout.run(".ci/release core", "").0.expect_success();
+    let (_, calls) = checkout.run(".ci/release --resume portable core", "");
+    assert_eq!(profiles(&calls), ["faults", "soak"]);
+    assert_eq!(servers(&calls), [PORTABLE].into());
+}
+
+#[test]
+fn the_step_tests_selects_the_slow_and_the_sized_tests_of_the_crates() {
+    let checkout = Checkout::new();
+    let test = |attribute: &str, name: &str| format!("#[{attribute}]\nfn {name}() {{}}\n");
+    let slow = test("test", "quick") + "#[test]\n" + &test("ignore = \"slow\"", "slow");
+    let sized = test("tokio::test", "larger") + "fn helper() { sized(1, 2) }\n";
+    std::fs::write(checkout.0.path().join("slow.rs"), slow).unwrap();
+    std::fs::write(checkout.0.path().join("sized.rs"), sized).unwrap();
+
+    let (_, calls) = checkout.run(".ci/release tests", "");
+    assert!(calls[1].contains(" or test(/(^|::)(larger|slow)$/))"), "{calls:#?}");
+}
+
+#[test]
+fn a_release_runs_every_listed_step_on_the_portable_server() {
     let checkout = Checkout::new();
     let (listed, calls) = checkout.run(".ci/release --list", "");
     assert!(calls.is_empty(), "{calls:#?}");
@@ -155,7 +206,9 @@ fn a_release_runs_every_listed_step_and_the_packaging_last() {
         assert!(printed.success && !calls.is_empty(), "{name}: {printed:?}");
     }
 
-    assert_eq!(profiles(&all_calls)[..4], ["simulation", "faults", "soak", "release"]);
+    assert!(all_calls[0].starts_with("build-portable"), "{all_calls:#?}");
+    assert_eq!(servers(&all_calls), [PORTABLE].into());
+    assert_eq!(profiles(&all_calls)[..5], ["simulation", "faults", "soak", "planted", "release"]);
     for check in ["--bin upgrade", "packaging/monitoring/alerts_test.yaml", "test /"] {
         assert!(all_calls.iter().any(|call| call.contains(check)), "{check}: {all_calls:#?}");
     }
