@@ -20,7 +20,7 @@ const VALUE_STEPS: u32 = 5;
 /// The colours of the series.
 const COLOURS: [Colour; 3] = [Colour::Blue, Colour::Orange, Colour::Green];
 
-/// A chart with up to three lines.
+/// A chart with up to three lines, and a dashed one at 1.
 #[derive(Debug)]
 pub(crate) struct LineChart {
     pub(crate) title: &'static str,
@@ -28,8 +28,6 @@ pub(crate) struct LineChart {
     pub(crate) axis: &'static str,
     pub(crate) series: Vec<Series>,
     pub(crate) caption: &'static str,
-    /// The value of the straight, dashed line for a number of servers.
-    pub(crate) reference: fn(u32) -> f64,
 }
 
 /// One line of a chart.
@@ -50,10 +48,9 @@ fn draw_plot(chart: &LineChart) -> String {
     let points = || chart.series.iter().flat_map(|series| &series.points);
     let counts: BTreeSet<u32> = points().map(|(count, _)| *count).chain([1]).collect();
     let count_max = counts.last().map_or(2, |count| 2.max(*count));
-    let [first, last] = [1, count_max].map(chart.reference);
 
     // A step of a multiple of 0.25 keeps the labels short.
-    let highest = points().map(|(_, value)| *value).fold(last, f64::max);
+    let highest = points().map(|(_, value)| *value).fold(1.0, f64::max);
     let step = (highest / f64::from(VALUE_STEPS) * 4.0).ceil() / 4.0;
     let x = |count: u32| {
         LEFT + 20.0 + (RIGHT - LEFT - 40.0) * f64::from(count - 1) / f64::from(count_max - 1)
@@ -65,7 +62,7 @@ fn draw_plot(chart: &LineChart) -> String {
         svg += &svg::grid_line((LEFT, y(value)), (RIGHT, y(value)));
         svg += &text((LEFT - 6.0, y(value) + 4.0), "end", Colour::Muted, &format!("{value:.2}"));
     }
-    svg += &svg::reference_line((x(1), y(first)), (x(count_max), y(last)));
+    svg += &svg::reference_line((x(1), y(1.0)), (x(count_max), y(1.0)));
     for count in counts {
         svg += &text((x(count), BOTTOM + 16.0), "middle", Colour::Muted, &count.to_string());
     }

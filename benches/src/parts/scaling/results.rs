@@ -66,7 +66,6 @@ fn chart(measurements: &[Measurement]) -> LineChart {
         axis: "nodes",
         series: vec![full, write, query],
         caption: "CPU time of the busiest node, relative to a single node (dashed)",
-        reference: |_| 1.0,
     }
 }
 
