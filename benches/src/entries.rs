@@ -17,7 +17,7 @@
 //! | `-- @reinsert CONDITION` | Saves the matching legs before each round, and inserts them again after it. |
 //! | `-- @alternatives` | The following queries are equivalent to the timed one. Each system runs its fastest form. Those in `scans.sql` are only for DuckDB. |
 //! | `-- @bulk` | The timed writes change many legs each, so PostgreSQL uses statement triggers instead of row triggers. |
-//! | `-- @compare COLUMN` | Only this column must be equal on both systems, because the order has ties. |
+//! | `-- @compare COLUMN` | Only this column must be equal on both systems, because the order has ties. The columns `changed_at`, `recorded_at` and `transaction_id` are never compared. |
 //!
 //! `docs/reference/benchmarks.md` describes `@fixed` and `@database`, which belong to the part `jobs`.
 

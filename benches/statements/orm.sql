@@ -64,14 +64,12 @@ GROUP BY r.id, r.name ORDER BY r.name LIMIT 25 OFFSET {round};
 SELECT id, name, legs FROM rotations ORDER BY name LIMIT 25 OFFSET {round};
 
 -- @statement lazy loading for 25 airplanes
-BEGIN;
 -- @for-each
 SELECT rotation_id FROM airplanes WHERE rotation_id IS NOT NULL ORDER BY md5(registration || '{leg}') LIMIT 25;
 SELECT r1_0.id, r1_0.name FROM rotations r1_0 WHERE r1_0.id = '{rotation_id}';
 SELECT l1_0.id, l1_0.flight_number, l1_0.departure_time, l1_0.arrival_time FROM legs l1_0
 WHERE l1_0.rotation_id = '{rotation_id}' AND l1_0.day_of_origin = '{day}';
 -- @end
-COMMIT;
 
 -- @statement unit of work: load, change and refresh a leg
 BEGIN;

@@ -20,6 +20,7 @@ SELECT sample.id AS leg, carrier, flight_number AS flight, departure_airport AS 
           AND arrival_airport <> sample.arrival_airport AND arrival_airport NOT IN (TABLE hubs)
         ORDER BY md5(id::text) LIMIT 1) AS other_airport,
        md5(sample.id::text)::uuid AS new_id,
+       'planner_' || row_number() OVER (ORDER BY md5(sample.id::text)) % 8 AS planner,
        row_number() OVER (ORDER BY md5(sample.id::text)) AS round
 FROM sample
 JOIN rotations ON rotations.id = sample.rotation_id

@@ -1,9 +1,13 @@
 //! Loads one generated season into Rotabase and PostgreSQL, so that statements can be compared on the same rows.
 
+use std::path::Path;
+use std::process::Command;
+
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
+use tempfile::TempDir;
 
-use super::season::Season;
+use super::season::{Season, TARGETS};
 use super::{postgres, rules};
 use crate::connection::Connection;
 use crate::options::Options;
@@ -39,10 +43,8 @@ impl LoadedSeason {
         let postgres = Connection::open(&postgres_server.conninfo());
         postgres::create_schema(&postgres, || {
             for (table, order) in TABLES {
-                let columns = postgres.query(&format!("TABLE {table}")).columns.join(", ");
-                let query = format!("SELECT {columns} FROM {table} ORDER BY {order}");
-                let rows = rotabase.copy_out(&format!("COPY ({query}) TO STDOUT"));
-                postgres.copy_in(&format!("COPY {table} FROM STDIN (FREEZE)"), &rows);
+                let clauses = format!("ORDER BY {order}");
+                postgres::copy_from_rotabase(&rotabase, &postgres, table, &clauses);
             }
         });
         postgres::run_script(&postgres, "search_indexes");
@@ -64,5 +66,27 @@ impl LoadedSeason {
     /// Returns the sessions in the order of the fields.
     pub(crate) fn sessions(&self) -> [&Connection; 3] {
         [&self.rotabase, &self.postgres, &self.with_triggers]
+    }
+}
+
+/// A session on another build of Rotabase, with the season of a [`LoadedSeason`].
+pub(crate) struct Baseline {
+    // Field order matters: the server stops after the connection, and before its directory is deleted.
+    pub(crate) session: Connection,
+    pub(crate) server: Server,
+    _directory: TempDir,
+}
+
+impl Baseline {
+    /// Imports the season with `binary`, so that each build reads data that it has stored itself.
+    pub(crate) fn load(options: &Options, binary: &Path) -> Self {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let data = directory.path().join("data");
+        let server = Server::try_launch(Command::new(binary), "127.0.0.1", 0, &data, &[]);
+        let server = server.unwrap_or_else(|log| panic!("the baseline did not start: {log}"));
+
+        Season::with_long_rotations(options.legs).load(&server, &TARGETS);
+        process::flush_disk();
+        Self { session: Connection::open(&server.conninfo()), server, _directory: directory }
     }
 }

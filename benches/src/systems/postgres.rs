@@ -83,6 +83,20 @@ pub(crate) fn create_schema<T>(session: &Connection, load: impl FnOnce() -> T) -
     result
 }
 
+/// Fills a table that the open transaction has created with the rows of Rotabase's table of the same name. `clauses`
+/// follow the query's FROM.
+pub(crate) fn copy_from_rotabase(
+    rotabase: &Connection,
+    session: &Connection,
+    table: &str,
+    clauses: &str,
+) {
+    let columns = session.query(&format!("TABLE {table}")).columns.join(", ");
+    let query = format!("SELECT {columns} FROM {table} {clauses}");
+    let rows = rotabase.copy_out(&format!("COPY ({query}) TO STDOUT"));
+    session.copy_in(&format!("COPY {table} FROM STDIN (FREEZE)"), &rows);
+}
+
 /// Computes the violations, and makes the triggers maintain them.
 pub(crate) fn maintain_violations(session: &Connection) {
     run_script(session, "violations");
@@ -102,9 +116,9 @@ pub(crate) fn copy_with_violations(server: &Postgres, session: &Connection) -> S
 /// Reads all tables and indexes into the shared buffers.
 pub(crate) fn prewarm(session: &Connection) {
     session.query(
-        "CREATE EXTENSION IF NOT EXISTS pg_prewarm;
+        "CREATE EXTENSION IF NOT EXISTS pg_prewarm SCHEMA public;
          SELECT pg_prewarm(oid) FROM pg_class
-         WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'i')",
+         WHERE relnamespace::regnamespace::name = ANY (current_schemas(false)) AND relkind IN ('r', 'i')",
     );
 }
 

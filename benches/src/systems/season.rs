@@ -8,7 +8,8 @@ use rotabase_tests::tool;
 use tempfile::TempDir;
 
 /// The COPY targets of a whole season, in the order in which they are loaded.
-const TARGETS: [&str; 5] = ["airports", "airplanes", "ssim", "leg_rotations", "airplane_rotations"];
+pub(crate) const TARGETS: [&str; 5] =
+    ["airports", "airplanes", "ssim", "leg_rotations", "airplane_rotations"];
 
 /// The columns of `legs` that a client can write. Rotabase maintains the others.
 pub(crate) const WRITABLE_COLUMNS: &str = "id, rotation_id, carrier, flight_number, suffix, day_of_origin, \

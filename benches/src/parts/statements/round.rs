@@ -1,58 +1,97 @@
 //! Runs the rounds of an entry on every system.
 
-use super::compare;
-use super::sql;
+use std::collections::BTreeMap;
+
+use super::sessions::{CATCH_UP, Sessions, System, expand};
+use super::{compare, sql};
 use crate::connection::{Connection, Response};
-use crate::entries::{Entry, Step};
+use crate::entries::Entry;
 use crate::placeholders::{self, Parameters};
 use crate::prepared::Call;
-use crate::systems::loaded_season::LoadedSeason;
 use crate::systems::rules::{POSTGRES_VIOLATIONS, ROTABASE_VIOLATIONS};
 use crate::systems::season::WRITABLE_COLUMNS;
 
-/// Waits until Rotabase's projections contain all earlier writes.
-const CATCH_UP: &str = "SELECT 1 FROM airports LIMIT 1";
+/// The untimed statements around a read. A write runs only alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Mode {
+    Alone,
+    /// Between BEGIN and COMMIT, which psycopg and most ORMs send by default.
+    InTransaction,
+    /// After a committed UPDATE of an unrelated leg, as on a database that planners are editing.
+    AfterUpdate,
+}
 
-/// The names of the systems. The last one runs only writes.
-const SYSTEMS: [&str; 3] = ["Rotabase", "PostgreSQL", "PostgreSQL with violation triggers"];
+impl Mode {
+    pub(super) const ALL: [Self; 3] = [Self::Alone, Self::InTransaction, Self::AfterUpdate];
+
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Alone => "alone",
+            Self::InTransaction => "between BEGIN and COMMIT",
+            Self::AfterUpdate => "after an unrelated UPDATE",
+        }
+    }
+}
+
+/// The milliseconds of an entry in one mode, on each system.
+pub(super) type Times = BTreeMap<System, f64>;
 
 /// Sends an entry's statements to all systems and compares the responses.
 pub(super) struct Runner<'a> {
     entry: &'a Entry,
-    /// The sessions, in the order of [`SYSTEMS`].
-    sessions: Vec<&'a Connection>,
-    /// The form that each system runs: 0 for the original, or the number of an alternative.
-    pub(super) rotabase_form: usize,
-    pub(super) postgres_form: usize,
-    /// The system that runs first. It changes with every round.
-    first: usize,
+    pub(super) sessions: &'a Sessions<'a>,
+    /// The statement that precedes a read in [`Mode::AfterUpdate`].
+    unrelated_update: &'a str,
+    /// The form that each system runs: the number of an alternative, or else 0 for the original.
+    pub(super) forms: BTreeMap<System, usize>,
+    /// The number of rounds so far.
+    rounds: usize,
 }
 
 impl<'a> Runner<'a> {
-    pub(super) fn new(season: &'a LoadedSeason, entry: &'a Entry) -> Self {
-        let mut sessions = season.sessions().to_vec();
-        if !entry.is_write() {
-            sessions.pop();
-        }
-        Self { entry, sessions, rotabase_form: 0, postgres_form: 0, first: 0 }
+    pub(super) fn new(
+        sessions: &'a Sessions<'a>,
+        entry: &'a Entry,
+        unrelated_update: &'a str,
+    ) -> Self {
+        Self { entry, sessions, unrelated_update, forms: BTreeMap::new(), rounds: 0 }
     }
 
-    pub(super) fn forms(&self) -> usize {
+    pub(super) fn form_count(&self) -> usize {
         1 + self.entry.alternatives.len()
     }
 
-    /// Returns the timed statements in one of the entry's forms.
-    pub(super) fn calls(&self, form: usize, values: &Parameters) -> Result<Vec<Call>, String> {
+    /// Returns a session's timed statements in one of the entry's forms.
+    pub(super) fn calls(
+        &self,
+        session: &Connection,
+        form: usize,
+        values: &Parameters,
+    ) -> Result<Vec<Call>, String> {
         match form {
-            0 => self.expand(&self.entry.measure, values, sql::bind),
+            0 => expand(session, &self.entry.measure, values, sql::bind),
             _ => Ok(vec![sql::bind(&self.entry.alternatives[form - 1], values)?]),
         }
     }
 
-    /// Prepares, times and restores the entry. Returns the milliseconds of each system.
-    pub(super) fn round(&mut self, values: &Parameters) -> Result<Vec<f64>, String> {
-        self.first = (self.first + 1) % self.sessions.len();
-        self.change_untimed(&self.entry.prepare, values)?;
+    /// Times the entry in each of its modes.
+    pub(super) fn round(&mut self, values: &Parameters) -> Result<BTreeMap<Mode, Times>, String> {
+        self.rounds += 1;
+        if self.entry.is_write() {
+            return Ok([(Mode::Alone, self.write(values)?)].into());
+        }
+
+        // The modes share their values, so that their times are comparable. The first one warms the caches for the
+        // others, and therefore changes with every round.
+        let calls = self.calls_of_systems(values)?;
+        let mut modes = Mode::ALL;
+        modes.rotate_left(self.rounds % Mode::ALL.len());
+        modes.into_iter().map(|mode| Ok((mode, self.time(mode, &calls)?))).collect()
+    }
+
+    /// Prepares, times and restores a write.
+    fn write(&self, values: &Parameters) -> Result<Times, String> {
+        self.sessions.change(&self.entry.prepare, values)?;
 
         let mut saved = Vec::new();
         if let Some(condition) = &self.entry.reinsert {
@@ -60,89 +99,82 @@ impl<'a> Runner<'a> {
             let copy =
                 format!("COPY (SELECT {WRITABLE_COLUMNS} FROM legs WHERE {condition}) TO STDOUT");
             // All systems read the legs, so that none has them cached for that reason alone.
-            saved.extend(self.sessions.iter().map(|it| it.copy_out(&copy)));
+            saved.extend(self.sessions.connections().map(|it| it.copy_out(&copy)));
         }
 
-        let milliseconds = self.time(values)?;
+        let times = self.time(Mode::Alone, &self.calls_of_systems(values)?)?;
         self.compare_violations()?;
 
-        for (session, legs) in self.sessions.iter().zip(&saved) {
+        for (session, legs) in self.sessions.connections().zip(&saved) {
             session.copy_in(&format!("COPY legs ({WRITABLE_COLUMNS}) FROM STDIN"), legs);
         }
-        self.change_untimed(&self.entry.restore, values)?;
-        Ok(milliseconds)
+        self.sessions.change(&self.entry.restore, values)?;
+        Ok(times)
     }
 
-    fn time(&self, values: &Parameters) -> Result<Vec<f64>, String> {
-        let ours = self.calls(self.rotabase_form, values)?;
-        let theirs = self.calls(self.postgres_form, values)?;
+    fn calls_of_systems(&self, values: &Parameters) -> Result<BTreeMap<System, Vec<Call>>, String> {
+        let mut calls = BTreeMap::new();
+        for (system, session) in &self.sessions.0 {
+            let form = self.forms.get(system).copied().unwrap_or_default();
+            calls.insert(*system, self.calls(session, form, values)?);
+        }
+        Ok(calls)
+    }
 
-        let count = self.sessions.len();
-        let mut results = vec![(Vec::new(), 0.0); count];
-        for system in (self.first..count).chain(0..self.first) {
-            // The position in the round must not decide which server has to wake up.
-            self.sessions[system].query(CATCH_UP);
-            let result =
-                self.sessions[system].timed_calls(if system == 0 { &ours } else { &theirs });
-            results[system] =
-                result.map_err(|error| format!("{} returned {error}", SYSTEMS[system]))?;
+    /// Times the calls of all systems, and compares the responses. Each round starts with another system.
+    fn time(&self, mode: Mode, calls: &BTreeMap<System, Vec<Call>>) -> Result<Times, String> {
+        let mut turns = self.sessions.0.clone();
+        turns.rotate_left(self.rounds % self.sessions.0.len());
+
+        let mut results = BTreeMap::new();
+        for (system, session) in turns {
+            let result = self.time_in_mode(session, mode, &calls[&system]);
+            results.insert(system, result.map_err(|error| format!("{system} returned {error}"))?);
         }
 
-        for (responses, _) in &results[1..] {
-            for (call, pair) in ours.iter().zip(results[0].0.iter().zip(responses)) {
-                compare::responses(&call.sql, self.entry.compared_column.as_deref(), pair.into())?;
-            }
+        let (ours, _) = &results[&System::Rotabase];
+        let column = self.entry.compared_column.as_deref();
+        for (system, (theirs, _)) in results.iter().filter(|(it, _)| **it != System::Rotabase) {
+            let statements = calls[&System::Rotabase].iter().map(|call| call.sql.as_str());
+            compare::sequences(statements, column, *system, [ours, theirs])?;
         }
-        Ok(results.iter().map(|(_, milliseconds)| *milliseconds).collect())
+        Ok(results.into_iter().map(|(system, (_, milliseconds))| (system, milliseconds)).collect())
+    }
+
+    fn time_in_mode(
+        &self,
+        session: &Connection,
+        mode: Mode,
+        calls: &[Call],
+    ) -> Result<(Vec<Response>, f64), String> {
+        if mode == Mode::AfterUpdate {
+            let (responses, _) = session.timed(&[self.unrelated_update])?;
+            assert_eq!(responses[0].count, 1, "the unrelated leg exists");
+        }
+
+        // The position in the round must not decide which server has to wake up.
+        session.query(CATCH_UP);
+        if mode != Mode::InTransaction {
+            return session.timed_calls(calls);
+        }
+
+        session.timed(&["BEGIN"])?;
+        let result = session.timed_calls(calls)?;
+        session.timed(&["COMMIT"])?;
+        Ok(result)
     }
 
     fn compare_violations(&self) -> Result<(), String> {
-        let [rotabase, _, with_triggers] = self.sessions[..] else { return Ok(()) };
-        let counts =
-            [&rotabase.query(ROTABASE_VIOLATIONS), &with_triggers.query(POSTGRES_VIOLATIONS)];
-        compare::responses(ROTABASE_VIOLATIONS, None, counts)
-    }
-
-    fn change_untimed(&self, steps: &[Step], values: &Parameters) -> Result<(), String> {
-        for statement in self.expand(steps, values, placeholders::fill)? {
-            self.send_untimed(&statement)?;
+        let (_, rotabase) = self.sessions.0[0];
+        let ours = rotabase.query(ROTABASE_VIOLATIONS);
+        for (system, session) in &self.sessions.0 {
+            let theirs = match system {
+                System::Rotabase | System::Postgres => continue,
+                System::WithTriggers => session.query(POSTGRES_VIOLATIONS),
+                System::Baseline => session.query(ROTABASE_VIOLATIONS),
+            };
+            compare::responses(ROTABASE_VIOLATIONS, None, *system, [&ours, &theirs])?;
         }
-        self.sessions[0].query(CATCH_UP);
         Ok(())
-    }
-
-    /// Runs a statement on all systems, and returns their common response.
-    fn send_untimed(&self, statement: &str) -> Result<Response, String> {
-        let ours = self.sessions[0].timed(&[statement])?.0.remove(0);
-        for session in &self.sessions[1..] {
-            compare::responses(statement, None, [&ours, &session.timed(&[statement])?.0[0]])?;
-        }
-        Ok(ours)
-    }
-
-    /// Repeats the groups of `steps`, and combines each statement with its values.
-    fn expand<T>(
-        &self,
-        steps: &[Step],
-        values: &Parameters,
-        combine: fn(&str, &Parameters) -> Result<T, String>,
-    ) -> Result<Vec<T>, String> {
-        let mut statements = Vec::new();
-        for step in steps {
-            match step {
-                Step::Once(template) => statements.push(combine(template, values)?),
-                Step::ForEach { query, body } => {
-                    for row in placeholders::parameters(
-                        &self.send_untimed(&placeholders::fill(query, values)?)?,
-                    ) {
-                        let values: Parameters = values.clone().into_iter().chain(row).collect();
-                        for template in body {
-                            statements.push(combine(template, &values)?);
-                        }
-                    }
-                }
-            }
-        }
-        Ok(statements)
     }
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::round::Runner;
+use super::sessions::System;
 use super::sql;
 use crate::connection::{Connection, TIMED_OUT};
 use crate::placeholders::Parameters;
 use crate::prepared::Call;
 use crate::statistics::{median, quotients};
-use crate::systems::loaded_season::LoadedSeason;
 
 const CUSTOM_PLANS: &str = "SET plan_cache_mode = force_custom_plan";
 
@@ -33,16 +33,26 @@ const GAIN: f64 = 0.9;
 const TRIAL: Duration = Duration::from_millis(40);
 
 /// Selects the runner's forms of a query, and the settings of PostgreSQL's session.
-pub(super) fn tune(
-    season: &LoadedSeason,
-    runner: &mut Runner<'_>,
-    samples: &[Parameters],
-) -> Result<(), String> {
-    let mut search = Search { session: &season.postgres, best: None, plans: Vec::new() };
-    let mut forms = Vec::new();
-    for form in 0..runner.forms() {
-        forms.push(samples.iter().map(|it| runner.calls(form, it)).collect::<Result<Vec<_>, _>>()?);
+pub(super) fn tune(runner: &mut Runner<'_>, samples: &[Parameters]) -> Result<(), String> {
+    for (system, session) in &runner.sessions.0 {
+        let mut forms = Vec::new();
+        for form in 0..runner.form_count() {
+            let calls = samples.iter().map(|values| runner.calls(session, form, values));
+            forms.push(calls.collect::<Result<Vec<_>, _>>()?);
+        }
+
+        let form = match system {
+            System::Postgres | System::WithTriggers => fastest_plan(session, &forms),
+            System::Rotabase | System::Baseline => fastest_form(session, &forms),
+        };
+        runner.forms.insert(*system, form.map_err(|error| format!("{system} returned {error}"))?);
     }
+    Ok(())
+}
+
+/// Returns the form with which PostgreSQL is fastest, and leaves the session with the best settings for it.
+fn fastest_plan(session: &Connection, forms: &[Vec<Vec<Call>>]) -> Result<usize, String> {
+    let mut search = Search { session, best: None, plans: Vec::new() };
 
     // The alternatives are first, because their times cut the trials of a slow original short.
     for (form, calls) in forms.iter().enumerate().rev() {
@@ -60,9 +70,7 @@ pub(super) fn tune(
 
     let best = search.best();
     search.apply(&best.settings);
-    runner.postgres_form = best.form;
-    runner.rotabase_form = fastest_form(&season.rotabase, &forms)?;
-    Ok(())
+    Ok(best.form)
 }
 
 /// Runs all samples of all forms, which also warms the server, and returns the form with the lowest median time.
