@@ -68,6 +68,17 @@ require_cargo() {
     exit 1
 }
 
+# Debian's package is too old, so Node.js is not installed automatically.
+require_node() {
+    local required found
+    required=$(< .node-version)
+    found=$(node --version 2> /dev/null) || found=none
+    [[ $found =~ ^v([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -ge "$required" ] && has_program npm && return
+    echo "Node.js $required or later is required, with npm (found: $found)." \
+        "Install it from https://nodejs.org, and repeat the command." >&2
+    exit 1
+}
+
 as_root() {
     if [ "$(id -u)" = 0 ]; then
         DEBIAN_FRONTEND=noninteractive "$@"

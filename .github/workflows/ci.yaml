@@ -24,7 +24,7 @@ jobs:
       - uses: actions/checkout@v7
       - uses: actions/setup-node@v6
         with:
-          node-version: 26
+          node-version-file: .node-version
       - run: rustup component add clippy rustfmt
       - uses: taiki-e/install-action@nextest
       - uses: Swatinem/rust-cache@v2

@@ -25,4 +25,10 @@ jobs:
       - uses: actions/checkout@v7
       - run: rustup component add rustfmt
       - uses: taiki-e/install-action@nextest
+      - if: matrix.step == 'clients'
+        uses: actions/setup-node@v6
+        with:
+          node-version-file: .node-version
+      - if: matrix.step == 'clients'
+        uses: mamba-org/setup-micromamba@v3
       - run: .ci/release ${{ matrix.step }}

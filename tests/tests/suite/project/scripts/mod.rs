@@ -148,6 +148,26 @@ fn progress_continues_during_a_silence_and_the_log_stays_complete() {
 }
 
 #[test]
+fn the_linters_require_a_current_node() {
+    for (node, is_accepted) in [
+        ("exit 127", false),
+        ("echo v8.17.0", false),
+        ("echo v25.9.0", false),
+        ("echo v26.0.0", true),
+    ] {
+        let stubs = tempfile::tempdir().unwrap();
+        write_stub(&stubs.path().join("node"), node);
+        write_stub(&stubs.path().join("npm"), "echo npm was called; exit 1");
+        let mut lint = Command::new(in_repository(".ci/lint-scripts"));
+        lint.env("PATH", format!("{}:/usr/bin:/bin", stubs.path().display()));
+
+        let printed = tool::run(&mut lint, "");
+        assert_eq!(printed.out.contains("npm was called"), is_accepted, "{printed:?}");
+        assert_eq!(printed.err.contains("Node.js 26 or later"), !is_accepted, "{printed:?}");
+    }
+}
+
+#[test]
 fn a_rocksdb_that_is_too_old_is_not_installed() {
     let (printed, calls) =
         run("run", "", &[("ABSENT", "clang librocksdb-dev"), ("VERSION", "6.11.4-3")]);
