@@ -8,15 +8,15 @@ select_area() {
     case $1 in
         backup)
             crates+=(rotabase-{backup,engine,projection})
-            packages+=(openssl python3-venv xz-utils)
+            packages+=(openssl xz-utils)
             ;;
         clients)
             crates+=(rotabase rotabase-wire)
-            packages+=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} "${JAVA_PACKAGES[@]}")
+            packages+=(openssl pgbouncer "${JAVA_PACKAGES[@]}")
             ;;
         cluster)
             crates+=(rotabase-raft)
-            packages+=(haproxy openssl pgbouncer python3-psycopg)
+            packages+=(haproxy openssl pgbouncer)
             ;;
         console)
             crates+=(rotabase-console)
@@ -31,7 +31,7 @@ select_area() {
             ;;
         project)
             crates+=(rotabase-{benches,fuzz,probe,test-size,unify})
-            packages+=(openssl python3-{asyncpg,psycopg} rsync)
+            packages+=(openssl rsync)
             ;;
         sql)
             crates+=(rotabase-{calendar,executor,queries,sql,values})

@@ -29,26 +29,10 @@ add_postgresql_repository() {
     as_root "$script" <<< "" || echo "The repository could not be added." >&2
 }
 
-# Ubuntu 22.04 has no package of psycopg 3, so it is installed into the target directory.
-provide_psycopg() {
-    export PYTHONPATH=$target/python${PYTHONPATH:+:$PYTHONPATH}
-    [ ! -d "$target/python/psycopg" ] || return 0
-    install_packages python3-pip
-    /usr/bin/python3 -m pip install --quiet --target "$target/python" 'psycopg>=3.1,<3.2' || missing+=(python3-psycopg)
-}
-
 # Installs the packages that every area needs, and the given ones.
 install_test_packages() {
     add_postgresql_repository
-    local package others=()
-    for package in "$@"; do
-        if [ "$package" = python3-psycopg ] && has_apt && ! is_installed "$package" && update_lists && ! is_available "$package"; then
-            provide_psycopg
-        else
-            others+=("$package")
-        fi
-    done
-    install_build_packages postgresql-15 iproute2 procps python3 "${others[@]}"
+    install_build_packages postgresql-15 iproute2 procps python3 python3-venv "$@"
 
     # Most tests need only psql and pgbench, of any version.
     if has_apt && ! is_installed postgresql-15; then install_packages postgresql; fi
@@ -94,8 +78,7 @@ else
     includes_slow=$is_full_size
     selected_crates=(--workspace)
     selection=(${filter:+--filterset "$filter"})
-    packages=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} rsync xz-utils
-        "${BROWSER_PACKAGES[@]}" "${JAVA_PACKAGES[@]}")
+    packages=(openssl pgbouncer rsync xz-utils "${BROWSER_PACKAGES[@]}" "${JAVA_PACKAGES[@]}")
     if $includes_slow; then packages+=(haproxy nginx "${SPREADSHEET_PACKAGES[@]}"); fi
 fi
 

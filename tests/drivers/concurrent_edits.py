@@ -3,12 +3,12 @@
 import asyncio
 import datetime
 import sys
+import uuid
 from collections.abc import Awaitable, Callable
 
 import sqlalchemy as sa
-from sqlalchemy.dialects.postgresql import UUID
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, create_async_engine
-from sqlalchemy.orm import declarative_base
+from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 from sqlalchemy.orm.exc import StaleDataError
 
 CLIENTS = 8
@@ -17,20 +17,25 @@ DAY = datetime.date(2026, 3, 1)
 MINUTE = datetime.timedelta(minutes=1)
 
 
-class Leg(declarative_base()):
-    __tablename__ = "legs"
-    id = sa.Column(UUID(as_uuid=True), primary_key=True)
-    flight_number = sa.Column(sa.Integer)
-    day_of_origin = sa.Column(sa.Date)
-    arrival_time = sa.Column(sa.DateTime(timezone=True))
+class Base(DeclarativeBase):
+    pass
 
 
-class VersionedLeg(declarative_base()):
+class Leg(Base):
     __tablename__ = "legs"
-    id = sa.Column(UUID(as_uuid=True), primary_key=True)
-    flight_number = sa.Column(sa.Integer)
-    arrival_time = sa.Column(sa.DateTime(timezone=True))
-    revision = sa.Column(sa.BigInteger, nullable=False)
+    id: Mapped[uuid.UUID] = mapped_column(primary_key=True)
+    flight_number: Mapped[int]
+    day_of_origin: Mapped[datetime.date]
+    arrival_time: Mapped[datetime.datetime] = mapped_column(sa.DateTime(timezone=True))
+
+
+class VersionedLeg(Base):
+    __tablename__ = "legs"
+    metadata = sa.MetaData()
+    id: Mapped[uuid.UUID] = mapped_column(primary_key=True)
+    flight_number: Mapped[int]
+    arrival_time: Mapped[datetime.datetime] = mapped_column(sa.DateTime(timezone=True))
+    revision: Mapped[int] = mapped_column(sa.BigInteger)
     __mapper_args__ = {"version_id_col": revision}  # noqa: RUF012 (SQLAlchemy only reads it)
 
 

@@ -1,49 +1,43 @@
 """SQLAlchemy: dialect start-up, reflection, Core statements and a mapped class."""
+import asyncio
 import datetime
 import sys
 import uuid
 
 import sqlalchemy as sa
-from sqlalchemy.orm import Session, declarative_base
-
-URL = f"127.0.0.1:{sys.argv[1]}/rotabase"
-try:
-    engine = sa.create_engine(f"postgresql+psycopg2://rotabase@{URL}", future=True)
-    engine.connect().close()
-except ImportError:
-    import asyncio
-
-    from sqlalchemy.ext.asyncio import create_async_engine
-
-    engine = None
+from sqlalchemy.ext.asyncio import create_async_engine
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
 
 UTC = datetime.timezone.utc
-Base = declarative_base()
+
+
+class Base(DeclarativeBase):
+    pass
 
 
 class Rotation(Base):
     __tablename__ = "rotations"
-    id = sa.Column(sa.dialects.postgresql.UUID(as_uuid=True), primary_key=True)
-    name = sa.Column(sa.Text)
-    version = sa.Column(sa.BigInteger, server_default=sa.FetchedValue())
+    id: Mapped[uuid.UUID] = mapped_column(primary_key=True)
+    name: Mapped[str | None]
+    version: Mapped[int] = mapped_column(sa.BigInteger, server_default=sa.FetchedValue())
 
 
 class Airport(Base):
     __tablename__ = "airports"
-    code = sa.Column(sa.Text, primary_key=True)
+    code: Mapped[str] = mapped_column(primary_key=True)
 
 
 class Leg(Base):
     __tablename__ = "legs"
-    id = sa.Column(sa.dialects.postgresql.UUID(as_uuid=True), primary_key=True)
-    rotation_id = sa.Column(sa.dialects.postgresql.UUID(as_uuid=True), sa.ForeignKey("rotations.id"))
-    carrier = sa.Column(sa.Text)
-    flight_number = sa.Column(sa.Integer)
-    day_of_origin = sa.Column(sa.Date)
-    departure_airport = sa.Column(sa.Text)
-    arrival_airport = sa.Column(sa.Text)
-    departure_time = sa.Column(sa.DateTime(timezone=True))
-    arrival_time = sa.Column(sa.DateTime(timezone=True))
+    id: Mapped[uuid.UUID] = mapped_column(primary_key=True)
+    rotation_id: Mapped[uuid.UUID | None] = mapped_column(sa.ForeignKey("rotations.id"))
+    carrier: Mapped[str]
+    flight_number: Mapped[int]
+    day_of_origin: Mapped[datetime.date]
+    departure_airport: Mapped[str]
+    arrival_airport: Mapped[str]
+    departure_time: Mapped[datetime.datetime] = mapped_column(sa.DateTime(timezone=True))
+    arrival_time: Mapped[datetime.datetime] = mapped_column(sa.DateTime(timezone=True))
 
 
 def work(connection):
@@ -71,7 +65,7 @@ def work(connection):
 
 def mapped(connection):
     """The unit of work."""
-    with Session(bind=connection, future=True) as session:
+    with Session(bind=connection) as session:
         rotation = Rotation(id=uuid.uuid4(), name="ORM")
         session.add(rotation)
         session.commit()
@@ -86,7 +80,7 @@ def mapped(connection):
 
 def several(connection):
     """One flush over several tables; a savepoint; a row asked for with a lock."""
-    with Session(bind=connection, future=True) as session:
+    with Session(bind=connection) as session:
         rotation = Rotation(id=uuid.uuid4(), name="ORM 3")
         session.add_all([rotation, Airport(code="SAA"), Airport(code="SBB")])
         session.flush()
@@ -116,18 +110,13 @@ def several(connection):
         session.rollback()
 
 
-if engine is not None:
-    with engine.connect() as connection:
-        work(connection)
-        connection.rollback()
-        mapped(connection)
-else:
-    async def main():
-        engine = create_async_engine(f"postgresql+asyncpg://rotabase@{URL}")
-        async with engine.connect() as connection:
-            await connection.run_sync(work)
-            await connection.rollback()
-            await connection.run_sync(mapped)
-        await engine.dispose()
+async def main():
+    engine = create_async_engine(f"postgresql+asyncpg://rotabase@127.0.0.1:{sys.argv[1]}/rotabase")
+    async with engine.connect() as connection:
+        await connection.run_sync(work)
+        await connection.rollback()
+        await connection.run_sync(mapped)
+    await engine.dispose()
 
-    asyncio.run(main())
+
+asyncio.run(main())

@@ -6,9 +6,10 @@ use std::process::Command;
 
 use crate::tool;
 
-/// Returns the location of a path that is relative to the repository's root.
+/// Returns the location of a path that is relative to the repository's root. Without Cargo, the current directory must
+/// be that root.
 pub fn in_repository(path: &str) -> PathBuf {
-    let member = std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets this variable");
+    let member = std::env::var_os("CARGO_MANIFEST_DIR").unwrap_or_else(|| "tests".into());
     Path::new(&member).join("..").join(path)
 }
 

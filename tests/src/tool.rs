@@ -1,11 +1,16 @@
 //! Runs external programs, such as psql, pgbench and the interpreters for driver tests.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::LazyLock;
+
+use crate::binary::target_directory;
+use crate::files::in_repository;
 
 /// The Debian packages that the tests need. The README's test command installs them.
-pub const PACKAGES: &str = "postgresql-15 pgbouncer python3-psycopg python3-sqlalchemy python3-asyncpg \
-    libpostgresql-jdbc-java default-jdk-headless chromium chromium-driver";
+pub const PACKAGES: &str = "postgresql-15 pgbouncer python3-venv libpostgresql-jdbc-java \
+    default-jdk-headless chromium chromium-driver";
 
 /// The output and status of a finished program.
 #[derive(Clone, Debug)]
@@ -70,4 +75,26 @@ pub fn postgres_program(name: &str) -> PathBuf {
 pub fn python() -> PathBuf {
     let debian = PathBuf::from("/usr/bin/python3");
     if debian.exists() { debian } else { PathBuf::from("python3") }
+}
+
+/// Returns a Python interpreter with the drivers in `python/requirements-drivers.txt`, which the first call installs.
+pub fn python_with_drivers() -> PathBuf {
+    static PYTHON: LazyLock<PathBuf> = LazyLock::new(|| {
+        // nextest runs each test in its own process, and only one of them may install.
+        let lock = File::create(target_directory().join("python-drivers.lock"));
+        let lock = lock.expect("the target directory is writable");
+        lock.lock().expect("the file system has locks");
+
+        let mut provide = common_script("provide_python_tools drivers; command -v python3");
+        PathBuf::from(run(&mut provide, "").expect_success().trim_end())
+    });
+    PYTHON.clone()
+}
+
+/// Builds a command that runs a Bash script with the functions of `scripts/common.sh`. Added arguments are its `$@`.
+pub fn common_script(script: &str) -> Command {
+    let mut bash = Command::new("bash");
+    bash.args(["-euo", "pipefail", "-c", &format!(". scripts/common.sh; {script}"), "bash"]);
+    bash.current_dir(in_repository("")).env("CARGO_TARGET_DIR", target_directory());
+    bash
 }

@@ -154,7 +154,7 @@ impl<'a> Round<'a> {
     fn shell(&self, command: &str) -> Result<Cost, String> {
         let mut search_path = OsString::from(self.directory);
         search_path.extend([":".into(), std::env::var_os("PATH").unwrap_or_default()]);
-        let (port, python) = (self.node.server.port.to_string(), tool::python());
+        let (port, python) = (self.node.server.port.to_string(), tool::python_with_drivers());
 
         let environment: [(&str, &OsStr); _] = [
             ("PATH", &search_path),

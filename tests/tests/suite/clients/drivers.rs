@@ -138,15 +138,15 @@ fn pgbench_runs_scripts_in_all_query_modes() {
 #[test]
 fn psycopg_works() {
     let server = filled();
-    let mut python = Command::new(tool::python());
+    let mut python = Command::new(tool::python_with_drivers());
     tool::run(python.arg(script("psycopg3.py")).arg(server.conninfo()), "").expect_success();
 }
 
 #[test]
 fn sqlalchemy_works() {
     let server = filled();
-    let mut python = Command::new(tool::python());
-    tool::run(python.arg(script("sqlalchemy14.py")).arg(server.port.to_string()), "")
+    let mut python = Command::new(tool::python_with_drivers());
+    tool::run(python.arg(script("sqlalchemy_session.py")).arg(server.port.to_string()), "")
         .expect_success();
 }
 
@@ -157,7 +157,7 @@ fn sqlalchemy_sessions_edit_legs_without_retries() {
         "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
          SELECT 'RB', n, '2026-03-01', 'FRA', 'MUC', '2026-03-01 08:00Z', '2026-03-01 09:00Z' FROM generate_series(1, 8) n",
     );
-    let mut python = Command::new(tool::python());
+    let mut python = Command::new(tool::python_with_drivers());
     python.arg(script("concurrent_edits.py")).arg(server.port.to_string());
     tool::run(&mut python, "").expect_success();
 }
@@ -165,8 +165,9 @@ fn sqlalchemy_sessions_edit_legs_without_retries() {
 #[test]
 fn asyncpg_works() {
     let server = filled();
-    let mut python = Command::new(tool::python());
-    tool::run(python.arg(script("asyncpg27.py")).arg(server.port.to_string()), "").expect_success();
+    let mut python = Command::new(tool::python_with_drivers());
+    tool::run(python.arg(script("asyncpg_connection.py")).arg(server.port.to_string()), "")
+        .expect_success();
 }
 
 #[test]

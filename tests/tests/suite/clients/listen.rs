@@ -227,7 +227,7 @@ async fn notifications_are_sent_when_their_transaction_commits() {
 fn psycopg_and_psql_listen() {
     let server = Server::start();
     let script = in_repository("tests/drivers/listen.py");
-    let mut python = Command::new(tool::python());
+    let mut python = Command::new(tool::python_with_drivers());
     tool::run(python.arg(script).arg(server.conninfo()), "").expect_success();
     let printed = server.psql_with(&[], "LISTEN c;\nNOTIFY c, 'hello';\n");
     assert!(

@@ -364,6 +364,6 @@ fn psycopg_reads_row_by_row() {
     let server = Server::start();
     server.run(&schedule::insert_script(1, 4, 0));
     let script = in_repository("tests/drivers/subscribe.py");
-    let mut python = Command::new(tool::python());
+    let mut python = Command::new(tool::python_with_drivers());
     tool::run(python.arg(script).arg(server.conninfo()), "").expect_success();
 }

@@ -49,7 +49,7 @@ pub(super) fn reference_scenario_runs(cluster: &Cluster) {
         assert_eq!(run(cluster.node(QUERY), &assigned(format!("PG-{number}"))), "3|600");
     }
     let (number, token) = run_client(100.., |number| {
-        let mut python = Command::new(tool::python());
+        let mut python = Command::new(tool::python_with_drivers());
         python.arg(driver("write_scenario.py")).arg(cluster.node(WRITERS[2]).conninfo());
         python.arg(format!("PY-{number}"));
         python

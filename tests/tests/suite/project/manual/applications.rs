@@ -27,8 +27,10 @@ fn conflicting_requests_are_each_stored_once() {
     let transcript = page.code("console").replace("127.0.0.1:7432", &server.address());
     for run in transcript.split("$ python3 retimer.py ").skip(1) {
         let (uri, shown) = run.split_once('\n').unwrap();
-        let printed =
-            tool::run(Command::new(tool::python()).args(["-", uri]), &page.code("python"));
+        let printed = tool::run(
+            Command::new(tool::python_with_drivers()).args(["-", uri]),
+            &page.code("python"),
+        );
         assert_eq!(printed.expect_success().trim(), shown.trim());
     }
     let departure = server.rows("SELECT departure_time::time FROM legs WHERE flight_number = 4;");
