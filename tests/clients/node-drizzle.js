@@ -1,4 +1,4 @@
-// npm: drizzle-orm@0.36.4 pg@8.13.1
+// npm: drizzle-orm@0.45.4 pg@8.23.1
 // @ts-check
 // Drizzle: typed tables, relational queries, upserts, a transaction that is rolled back.
 const { and, asc, count, eq, gte, inArray, isNull, relations, sql } = require('drizzle-orm')
@@ -68,7 +68,7 @@ async function main() {
   await db.transaction(async (tx) => {
     console.log((await tx.delete(legs)).rowCount, await tx.$count(legs))
     await tx.insert(airports).values({ code: 'FRA' })
-  }).catch((error) => console.log(error.code, error.constraint))
+  }).catch(({ cause }) => console.log(cause.code, cause.constraint))
   console.log(await db.$count(legs))
   for (const table of [legs, rotations, airports]) console.log((await db.delete(table)).rowCount)
   await pool.end()

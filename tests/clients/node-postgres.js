@@ -1,4 +1,4 @@
-// npm: pg@8.13.1 pg-copy-streams@6.0.6
+// npm: pg@8.23.1 pg-copy-streams@7.0.0
 // @ts-check
 // node-postgres as a web service uses it: a pool, parameters of all kinds, arrays, COPY, notifications, a transaction.
 const { once } = require('node:events')

@@ -1,9 +1,9 @@
-<?php // debian: php-pgsql php-cli
-// PDO as a small web page uses it: prepared statements, objects, a transaction, pgsqlCopyFromArray, what columns are.
+<?php // conda: php=8.5.9
+// PDO as a small web page uses it: prepared statements, objects, a transaction, copyFromArray, what columns are.
 declare(strict_types=1);
 
 $dsn = sprintf('pgsql:host=%s;port=%s;dbname=%s', getenv('PGHOST'), getenv('PGPORT'), getenv('PGDATABASE'));
-$pdo = new PDO($dsn, getenv('PGUSER'), null, [PDO::ATTR_DEFAULT_FETCH_MODE => PDO::FETCH_ASSOC]);
+$pdo = PDO::connect($dsn, getenv('PGUSER'), null, [PDO::ATTR_DEFAULT_FETCH_MODE => PDO::FETCH_ASSOC]);
 const ROTATION = '0192a000-0000-7000-8000-000000000001';
 
 final class Leg
@@ -31,8 +31,8 @@ for ($day = 1; $day <= 4; $day++) {
     }
     $insert->execute();
 }
-var_dump($pdo->pgsqlCopyFromArray('airplanes', ["D-AIZA\t320", "D-AIZB\t\\N"], "\t", '\\\\N', 'registration, aircraft_type'));
-print_r($pdo->pgsqlCopyToArray('airplanes', "\t", '\\\\N', 'registration, aircraft_type'));
+var_dump($pdo->copyFromArray('airplanes', ["D-AIZA\t320", "D-AIZB\t\\N"], "\t", '\\\\N', 'registration, aircraft_type'));
+print_r($pdo->copyToArray('airplanes', "\t", '\\\\N', 'registration, aircraft_type'));
 
 $legs = $pdo->prepare('SELECT flight_number, departure_time, rotation_id FROM legs
     WHERE departure_airport = ? AND flight_number > ? ORDER BY flight_number');

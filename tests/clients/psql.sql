@@ -1,4 +1,4 @@
--- debian: postgresql-client-15
+-- conda: postgresql=18.6
 -- An evening at the prompt: variables, \copy, \d, a transaction that is rolled back, an error.
 \pset null '(null)'
 \set airport FRA

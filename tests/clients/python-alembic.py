@@ -1,4 +1,4 @@
-# pip: alembic==1.16.5 sqlalchemy==2.0.43 psycopg2-binary==2.9.10
+# pip: alembic==1.21.0 sqlalchemy==2.1.11 psycopg==3.3.11 psycopg-binary==3.3.11
 # postgres: no
 """Migrates views up and down with the manual's env.py. A failed migration must change nothing."""
 
@@ -53,7 +53,7 @@ def main() -> None:
             try:
                 migrate(config, target)
             except sa.exc.ProgrammingError as error:
-                print("failed with", error.orig.pgcode)
+                print("failed with", error.orig.sqlstate)
             with engine.connect() as connection:
                 print(migrate.__name__, target, *connection.exec_driver_sql(STATE).one())
 

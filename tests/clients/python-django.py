@@ -1,7 +1,9 @@
-# debian: python3-django python3-psycopg2
+# pip: django==6.1.4 psycopg==3.3.11 psycopg-binary==3.3.11
 """Django's mapper over unmanaged models: managers, whole rows, relations, transactions, bulk writes, inspectdb."""
 import datetime as dt
+import io
 import os
+import re
 import uuid
 
 import django
@@ -90,7 +92,7 @@ try:
         print(Leg.objects.count(), Leg.objects.exists())
         Airport.objects.create(code="FRA")
 except IntegrityError as error:
-    print(type(error).__name__, getattr(error.__cause__, "pgcode"))
+    print(type(error).__name__, getattr(error.__cause__, "sqlstate"))
 with transaction.atomic():
     try:
         with transaction.atomic():
@@ -99,7 +101,10 @@ with transaction.atomic():
     except ValueError:
         print(Rotation.objects.get(pk=rotation.pk).name)
 
-call_command("inspectdb", "airplanes", "legs")
+inspected = io.StringIO()
+call_command("inspectdb", "airplanes", "legs", stdout=inspected)
+# Only Rotabase's tables have comments.
+print(re.sub(r"(, )?db_comment=.*(?=\))|.*db_table_comment.*\n", "", inspected.getvalue()), end="")
 print(rotation.delete(), Leg.objects.filter(rotation=None).count())
 print(Leg.objects.all().delete(), Airport.objects.all().delete())
 connection.close()

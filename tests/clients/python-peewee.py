@@ -1,4 +1,4 @@
-# debian: python3-peewee python3-psycopg2
+# pip: peewee==4.5.6 psycopg==3.3.11 psycopg-binary==3.3.11
 """Peewee: small models, foreign keys, upserts, nested transactions, and models made from the database."""
 import datetime as dt
 import os
@@ -79,7 +79,7 @@ with database.atomic() as outer:
         with database.atomic():
             Airport.create(code="FRA")
     except pw.IntegrityError as error:
-        print(type(error).__name__, error.orig.pgcode)
+        print(type(error).__name__, error.orig.sqlstate)
     outer.rollback()
 print(Leg.select().count(), Rotation.get_or_none(name="none"))
 

@@ -1,4 +1,4 @@
-# debian: python3-psycopg2
+# pip: psycopg2-binary==2.9.13
 """What a script of the operations department does: parameters of all kinds, bulk loads, a named cursor, errors."""
 import datetime as dt
 import io

@@ -1,50 +1,47 @@
-# debian: python3-sqlalchemy python3-psycopg2
+# pip: sqlalchemy==2.1.11 psycopg==3.3.11 psycopg-binary==3.3.11
 """SQLAlchemy's mapper, which locks optimistically: `revision` is the version counter of each mapped class."""
 import datetime as dt
 import os
 import uuid
-from typing import Any
 
 import sqlalchemy as sa
-from sqlalchemy.dialects.postgresql import UUID, insert
-from sqlalchemy.orm import Session, declarative_base, relationship, selectinload
+from sqlalchemy.dialects.postgresql import insert
+from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column, relationship, selectinload
 from sqlalchemy.orm.exc import StaleDataError
 
-engine = sa.create_engine(os.environ["DATABASE_URL"], future=True)
-Base: Any = declarative_base()
+engine = sa.create_engine(os.environ["DATABASE_URL"])
+
+
+class Base(DeclarativeBase):
+    revision: Mapped[int] = mapped_column(sa.BigInteger)
+    __mapper_args__ = {"version_id_col": revision}
 
 
 class Airport(Base):
     __tablename__ = "airports"
-    code = sa.Column(sa.Text, primary_key=True)
-    minimum_ground_time = sa.Column(sa.Interval, nullable=False, default=dt.timedelta())
-    revision = sa.Column(sa.BigInteger, nullable=False)
-    __mapper_args__ = {"version_id_col": revision}
+    code: Mapped[str] = mapped_column(primary_key=True)
+    minimum_ground_time: Mapped[dt.timedelta] = mapped_column(default=dt.timedelta())
 
 
 class Rotation(Base):
     __tablename__ = "rotations"
-    id = sa.Column(UUID(as_uuid=True), primary_key=True, default=uuid.uuid4)
-    name = sa.Column(sa.Text)
-    revision = sa.Column(sa.BigInteger, nullable=False)
-    legs = relationship("Leg", order_by="Leg.departure_time", back_populates="rotation")
-    __mapper_args__ = {"version_id_col": revision}
+    id: Mapped[uuid.UUID] = mapped_column(primary_key=True, default=uuid.uuid4)
+    name: Mapped[str | None]
+    legs: Mapped[list["Leg"]] = relationship(order_by="Leg.departure_time", back_populates="rotation")
 
 
 class Leg(Base):
     __tablename__ = "legs"
-    id = sa.Column(UUID(as_uuid=True), primary_key=True, default=uuid.uuid4)
-    rotation_id = sa.Column(sa.ForeignKey("rotations.id"))
-    carrier = sa.Column(sa.Text, nullable=False, default="LH")
-    flight_number = sa.Column(sa.Integer, nullable=False)
-    day_of_origin = sa.Column(sa.Date, nullable=False)
-    departure_airport = sa.Column(sa.Text, nullable=False)
-    arrival_airport = sa.Column(sa.Text, nullable=False)
-    departure_time = sa.Column(sa.DateTime(timezone=True), nullable=False)
-    arrival_time = sa.Column(sa.DateTime(timezone=True), nullable=False)
-    revision = sa.Column(sa.BigInteger, nullable=False)
-    rotation = relationship(Rotation, back_populates="legs")
-    __mapper_args__ = {"version_id_col": revision}
+    id: Mapped[uuid.UUID] = mapped_column(primary_key=True, default=uuid.uuid4)
+    rotation_id: Mapped[uuid.UUID | None] = mapped_column(sa.ForeignKey("rotations.id"))
+    carrier: Mapped[str] = mapped_column(default="LH")
+    flight_number: Mapped[int]
+    day_of_origin: Mapped[dt.date]
+    departure_airport: Mapped[str]
+    arrival_airport: Mapped[str]
+    departure_time: Mapped[dt.datetime] = mapped_column(sa.DateTime(timezone=True))
+    arrival_time: Mapped[dt.datetime] = mapped_column(sa.DateTime(timezone=True))
+    rotation: Mapped[Rotation | None] = relationship(back_populates="legs")
 
 
 def leg(number: int, route: str) -> Leg:
@@ -87,8 +84,11 @@ with Session(engine) as session:
     try:
         session.flush()
     except sa.exc.IntegrityError as error:
-        print(type(error).__name__, error.orig.pgcode)
+        print(type(error).__name__, error.orig.sqlstate)
     session.rollback()
+    # The ORM sends these rows as one INSERT, and sorts the returned rows.
+    bulk = sa.insert(Rotation).returning(Rotation.name, sort_by_parameter_order=True)
+    print(session.scalars(bulk, [{"name": "Tokyo 1"}, {"name": "Delhi 1"}]).all())
     query = sa.select(Leg.departure_airport, sa.func.count()).join(Leg.rotation).group_by(Leg.departure_airport)
     print(session.execute(query.order_by("departure_airport")).all())
 
@@ -96,6 +96,10 @@ inspector = sa.inspect(engine)
 for column in inspector.get_columns("airplanes"):
     print(column["name"], column["type"], column["nullable"], column["default"])
 print(inspector.get_pk_constraint("airplanes"), inspector.get_foreign_keys("airplanes"), inspector.get_indexes("airplanes"))
+metadata = sa.MetaData()
+metadata.reflect(engine, views=True)
+print([(column.name, str(column.type)) for column in metadata.tables["legs"].columns])
+print(inspector.has_table("legs"), inspector.has_schema("public"), inspector.get_table_options("legs"))
 with Session(engine) as session, session.begin():
     for each in session.scalars(sa.select(Leg)):
         session.delete(each)

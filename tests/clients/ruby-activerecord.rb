@@ -3,7 +3,7 @@
 require 'active_record'
 
 ActiveRecord::Base.establish_connection(ENV.fetch('DATABASE_URL'))
-ActiveRecord::Base.default_timezone = :utc
+ActiveRecord.default_timezone = :utc
 
 class Airport < ActiveRecord::Base
   self.locking_column = 'revision'
@@ -71,9 +71,10 @@ Leg.transaction do
   p rotation.reload.name, Leg.count
 end
 
-connection = ActiveRecord::Base.connection
+connection = ActiveRecord::Base.lease_connection
 p (connection.tables & %w[airplanes airports legs rotations]).sort
-Leg.columns.each { |it| p [it.name, it.sql_type, it.type, it.null, it.default, it.default_function] }
+# Only Rotabase reports `version` as a generated column, with an expression.
+Leg.columns.each { |it| p [it.name, it.sql_type, it.type, it.null, it.default, (it.default_function unless it.virtual?)] }
 connection.indexes('legs').each { |it| p [it.name, it.columns, it.unique] }
 connection.foreign_keys('legs').each { |it| p [it.name, it.column, it.to_table, it.on_delete] }
 rotation.destroy!

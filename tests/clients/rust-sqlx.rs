@@ -1,10 +1,10 @@
-// cargo: sqlx = { version = "0.8.6", default-features = false, features = ["chrono", "macros", "postgres", "runtime-tokio", "uuid"] }
+// cargo: sqlx = { version = "0.9.1", default-features = false, features = ["chrono", "macros", "postgres", "runtime-tokio", "uuid"] }
 // cargo: tokio = { version = "1", features = ["macros", "rt"] }
 //! sqlx, whose `query!` asks the server for the types of each statement while the program is compiled.
-use sqlx::PgPool;
 use sqlx::postgres::types::PgInterval;
 use sqlx::types::Uuid;
 use sqlx::types::chrono::{DateTime, NaiveDate, Utc};
+use sqlx::{AssertSqlSafe, PgPool};
 
 struct Leg {
     flight_number: i32,
@@ -84,7 +84,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     for table in ["legs", "rotations", "airports"] {
         println!(
             "{table} {}",
-            sqlx::query(&format!("DELETE FROM {table}")).execute(&pool).await?.rows_affected()
+            sqlx::query(AssertSqlSafe(format!("DELETE FROM {table}"))).execute(&pool).await?.rows_affected()
         );
     }
     Ok(())

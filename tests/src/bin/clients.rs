@@ -1,14 +1,15 @@
 //! Runs scripts for real client libraries against Rotabase and compares their output with the output recorded on
 //! PostgreSQL: `clients [--install] [--record] [NAME…]`.
 //!
-//! Each client is one file in `tests/clients/`. Its first lines list its dependencies: Debian packages (`debian:`), npm
-//! packages (`npm:`), Python packages (`pip:`) or `Cargo.toml` lines (`cargo:`). `--install` installs them. `--record`
+//! Each client is one file in `tests/clients/`. Its first lines list its dependencies under the label of their
+//! [`Source`]: `debian:`, `conda:`, `npm:`, `pip:`, or `cargo:` for `Cargo.toml`. `--install` installs them. `--record`
 //! first records the expected output on PostgreSQL 15. Cargo clients take minutes to compile, so they run only when
 //! named. A script with the line `# nodes: N` runs on a cluster, whose ports are in the variable `NODE_PORTS`.
 //! One with the line `# postgres: no` needs Rotabase's own statements, so `--record` keeps its expected output.
 //! A script that omits a part prints `skipped: REASON` to standard error, and its result repeats that line.
 
-use std::path::{Path, PathBuf};
+use std::ffi::OsStr;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
@@ -27,10 +28,19 @@ const SLOW_SECONDS_MAX: u32 = 1200;
 /// The maximum number of lines to print from a diff or from a client's standard error.
 const SHOWN_LINES_MAX: usize = 40;
 
+/// The newest Debian release. Its packages are installed in a root directory of their own, beside the host's older ones.
+const DEBIAN_RELEASE: &str = "trixie";
+
+/// The interpreter of the pip packages. Django needs a newer one than Debian 12 has, and dbt fails on 3.14.
+const PYTHON: &str = "python=3.13";
+
 /// The package manager that provides a client's dependencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Source {
+    /// For libraries that no other source has, because Debian's release is rarely the latest.
     Debian,
+    /// For programs, from conda-forge.
+    Conda,
     Npm,
     Pip,
     Cargo,
@@ -74,6 +84,7 @@ impl Client {
         let first = self.packages.first()?;
         match self.source {
             Source::Debian => debian_version(first),
+            Source::Conda => first.split('=').nth(1).map(str::to_owned),
             Source::Npm => npm_version(first).map(str::to_owned),
             Source::Pip => first.split("==").nth(1).map(str::to_owned),
             Source::Cargo => first.split('"').nth(1).map(str::to_owned),
@@ -84,6 +95,7 @@ impl Client {
     fn missing(&self) -> Vec<&str> {
         let is_missing = |package: &&str| match self.source {
             Source::Debian => debian_version(package).is_none(),
+            Source::Conda => !self.has_conda_package(package),
             Source::Npm => !has_npm_package(package),
             Source::Pip => !self.has_pip_package(package),
             Source::Cargo => false,
@@ -91,9 +103,25 @@ impl Client {
         self.packages.iter().map(String::as_str).filter(is_missing).collect()
     }
 
-    /// Returns the client's own virtual environment for Python.
+    /// Returns the client's own environment for conda and pip packages.
     fn environment(&self) -> PathBuf {
         packages_directory().join(&self.name)
+    }
+
+    fn has_conda_package(&self, package: &str) -> bool {
+        // The record of `php=8.5.9` is `php-8.5.9-BUILD.json`.
+        let prefix = package.replace('=', "-") + "-";
+        let records = std::fs::read_dir(self.environment().join("conda-meta"));
+        let mut records = records.into_iter().flatten().flatten();
+        records.any(|record| record.file_name().to_string_lossy().starts_with(&prefix))
+    }
+
+    /// Replaces the client's environment with one that has these conda packages.
+    fn create_environment(&self, packages: &[impl AsRef<OsStr>]) -> Result<(), String> {
+        let script = r#"has_program micromamba || { echo "micromamba was not found." >&2; exit 1; }
+            rm -rf "$1"
+            micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$@""#;
+        succeed(tool::common_script(script).arg(self.environment()).args(packages))
     }
 
     fn has_pip_package(&self, package: &str) -> bool {
@@ -101,6 +129,24 @@ impl Client {
         let query = format!("from importlib.metadata import version; print(version({name:?}))");
         let output = Command::new(self.program("python3")).args(["-c", &query]).output();
         output.is_ok_and(|it| it.stdout.trim_ascii() == version.as_bytes())
+    }
+
+    fn install(&self) -> Result<(), String> {
+        match self.source {
+            Source::Debian => create_debian_root(),
+            Source::Conda => self.create_environment(&self.packages),
+            Source::Npm => {
+                let mut npm = Command::new("npm");
+                npm.args(["install", "--no-audit", "--no-fund", "--loglevel=error", "--prefix"]);
+                succeed(npm.arg(packages_directory()).args(&self.packages))
+            }
+            Source::Pip => {
+                self.create_environment(&[PYTHON, "pip"])?;
+                let mut pip = Command::new(self.program("pip"));
+                succeed(pip.args(["install", "--quiet", "--prefer-binary"]).args(&self.packages))
+            }
+            Source::Cargo => Ok(()),
+        }
     }
 
     /// Builds the command that runs the script, without environment variables.
@@ -113,6 +159,7 @@ impl Client {
             "rb" => &["ruby"],
             "pl" => &["perl"],
             "php" => &["php"],
+            "java" => &["java", "--class-path", "/usr/share/java/postgresql.jar"],
             "go" => &["go", "run"],
             "rs" => &["cargo", "run", "--quiet", "--manifest-path"],
             _ => panic!("{} has an unknown language", self.script.display()),
@@ -120,21 +167,23 @@ impl Client {
         let is_slow = self.source == Source::Cargo || self.nodes.is_some();
         let seconds = if is_slow { SLOW_SECONDS_MAX } else { SECONDS_MAX };
         let mut command = Command::new("timeout");
-        command.arg(seconds.to_string()).arg(self.program(program[0])).args(&program[1..]);
+        command.arg(seconds.to_string());
+        if self.source == Source::Debian {
+            enter_debian_root(&mut command);
+        }
+        command.arg(self.program(program[0])).args(&program[1..]);
         match self.source {
             Source::Cargo => command.arg(self.cargo_project()),
-            Source::Debian | Source::Npm | Source::Pip => command.arg(&self.script),
+            Source::Debian | Source::Conda | Source::Npm | Source::Pip => command.arg(&self.script),
         };
         command
     }
 
-    /// Prefers Debian's interpreter, because another one earlier in `PATH` would not find Debian's packages.
     fn program(&self, name: &str) -> PathBuf {
-        if self.source == Source::Pip {
-            return self.environment().join("bin").join(name);
+        match self.source {
+            Source::Conda | Source::Pip => self.environment().join("bin").join(name),
+            Source::Debian | Source::Npm | Source::Cargo => PathBuf::from(name),
         }
-        let debian = Path::new("/usr/bin").join(name);
-        if self.source == Source::Debian && debian.exists() { debian } else { PathBuf::from(name) }
     }
 
     /// Creates a Cargo project for the script and returns its manifest path. The fresh source file forces a rebuild,
@@ -217,13 +266,14 @@ impl Client {
     fn outcome(&self, options: &Options, postgres: Option<&Postgres>) -> Outcome {
         let missing = self.missing();
         if !missing.is_empty() {
-            let missing = format!("missing: {}", missing.join(" "));
-            return if options.install {
-                Outcome::Failed(missing)
-            } else {
-                Outcome::Skipped(missing)
-            };
+            if !options.install {
+                return Outcome::Skipped(format!("missing: {}", missing.join(" ")));
+            }
+            if let Err(reason) = self.install() {
+                return Outcome::Failed(format!("could not install it\n{reason}"));
+            }
         }
+
         let postgres = postgres.filter(|_| self.runs_on_postgres);
         let recorded = postgres.map_or(Ok(()), |postgres| self.record(postgres));
         match recorded.and_then(|()| self.compare()) {
@@ -240,6 +290,9 @@ fn needs(text: &str) -> Option<(Source, Vec<String>)> {
     if let Some(packages) = find("debian: ") {
         return Some((Source::Debian, words(packages)));
     }
+    if let Some(packages) = find("conda: ") {
+        return Some((Source::Conda, words(packages)));
+    }
     if let Some(packages) = find("npm: ") {
         return Some((Source::Npm, words(packages)));
     }
@@ -251,23 +304,44 @@ fn needs(text: &str) -> Option<(Source, Vec<String>)> {
     (!packages.is_empty()).then_some((Source::Cargo, packages))
 }
 
+fn all_clients() -> Vec<Client> {
+    let files = std::fs::read_dir(scripts()).expect("the scripts are there");
+    let files = files.map(|entry| entry.expect("a readable directory").path());
+    let mut clients: Vec<Client> = files.filter_map(Client::read).collect();
+    clients.sort_by(|a, b| a.name.cmp(&b.name));
+    clients
+}
+
 fn scripts() -> PathBuf {
     let tests = std::env::var_os("CARGO_MANIFEST_DIR").expect("it is started by `cargo run`");
     PathBuf::from(tests).join("clients")
 }
 
-/// Returns the directory for npm, Python and Cargo packages, inside Cargo's target directory.
+/// Returns the directory for the clients' packages, inside Cargo's target directory.
 fn packages_directory() -> PathBuf {
     target_directory().join("clients")
 }
 
-fn is_of_libpq(name: &std::ffi::OsStr) -> bool {
+fn debian_root() -> PathBuf {
+    packages_directory().join(DEBIAN_RELEASE)
+}
+
+/// Adds the program and options that run the rest of the command in the Debian root, on the host's network.
+fn enter_debian_root(command: &mut Command) {
+    command.args(["bwrap", "--die-with-parent", "--bind"]).arg(debian_root()).arg("/");
+    command.args(["--dev", "/dev", "--proc", "/proc", "--tmpfs", "/tmp"]);
+    command.arg("--ro-bind").args([scripts(), scripts()]);
+    command.args(["--setenv", "PATH", "/usr/bin", "--setenv", "HOME", "/root"]);
+}
+
+fn is_of_libpq(name: &OsStr) -> bool {
     name.to_string_lossy().starts_with("PG")
 }
 
 /// The upstream version of an installed package: `3.2.19` of `3:3.2.19-1+deb12u1`.
 fn debian_version(package: &str) -> Option<String> {
     let mut query = Command::new("dpkg-query");
+    query.arg("--admindir").arg(debian_root().join("var/lib/dpkg"));
     query.args(["-W", "-f", "${db:Status-Abbrev}\t${Version}", package]);
     let printed = tool::run(&mut query, "");
     let version = printed.out.strip_prefix("ii")?.split('\t').nth(1)?;
@@ -293,43 +367,23 @@ fn last_lines(text: &str) -> String {
     lines[lines.len().saturating_sub(SHOWN_LINES_MAX)..].join("\n")
 }
 
-/// Installs the missing Debian packages, then the missing npm and Python packages.
-fn install(clients: &[Client]) {
-    let missing = |source: Source| {
-        let clients = clients.iter().filter(move |client| client.source == source);
-        let mut missing: Vec<&str> = clients.flat_map(Client::missing).collect();
-        missing.sort_unstable();
-        missing.dedup();
-        missing
-    };
-    let (mut debian, npm) = (missing(Source::Debian), missing(Source::Npm));
-    if !npm.is_empty() && Command::new("npm").arg("--version").output().is_err() {
-        debian.extend(["nodejs", "npm"]);
-    }
-    if !debian.is_empty() {
-        let script = "SUDO=$(command -v sudo || true); $SUDO apt-get update -qq && \
-            DEBIAN_FRONTEND=noninteractive $SUDO apt-get install -y -qq --no-install-recommends \"$@\"";
-        succeed(Command::new("sh").args(["-c", script, "sh"]).args(debian));
-    }
-    if !npm.is_empty() {
-        let directory = packages_directory();
-        std::fs::create_dir_all(&directory).expect("a directory for packages");
-        let options = ["install", "--no-audit", "--no-fund", "--loglevel=error", "--prefix"];
-        succeed(Command::new("npm").args(options).arg(directory).args(npm));
-    }
-    for client in clients.iter().filter(|it| it.source == Source::Pip && !it.missing().is_empty()) {
-        succeed(Command::new("python3").args(["-m", "venv"]).arg(client.environment()));
-        let options = ["-m", "pip", "install", "--quiet", "--prefer-binary"];
-        succeed(Command::new(client.program("python3")).args(options).args(&client.packages));
-    }
+/// Replaces the Debian root with one that has the packages of all scripts.
+fn create_debian_root() -> Result<(), String> {
+    let clients = all_clients().into_iter().filter(|client| client.source == Source::Debian);
+    let packages: Vec<String> = clients.flat_map(|client| client.packages).collect();
+
+    // The files pass through tar so that they belong to the user, and `cargo clean` can remove them.
+    let script = r#"install_packages bubblewrap mmdebstrap; report_missing
+        rm -rf "$1"; mkdir -p "$1"
+        as_root mmdebstrap --variant=essential --include="$3" "$2" - | tar --extract --exclude ./dev -C "$1""#;
+    let mut create = tool::common_script(script);
+    succeed(create.arg(debian_root()).arg(DEBIAN_RELEASE).arg(packages.join(",")))
 }
 
-/// Runs an installer and prints its output on failure. Packages that it fails to install are later reported as missing.
-fn succeed(command: &mut Command) {
+/// Runs a command, and returns the end of its output as the error if it fails.
+fn succeed(command: &mut Command) -> Result<(), String> {
     let printed = tool::run(command, "");
-    if !printed.success {
-        eprintln!("{}\n{}", last_lines(&printed.out), last_lines(&printed.err));
-    }
+    if printed.success { Ok(()) } else { Err(last_lines(&(printed.out + &printed.err))) }
 }
 
 #[derive(Debug, Default)]
@@ -355,10 +409,7 @@ impl Options {
 
     /// Returns the named clients, or by default all except the Cargo clients.
     fn clients(&self) -> Result<Vec<Client>, String> {
-        let files = std::fs::read_dir(scripts()).expect("the scripts are there");
-        let files = files.map(|entry| entry.expect("a readable directory").path());
-        let mut clients: Vec<Client> = files.filter_map(Client::read).collect();
-        clients.sort_by(|a, b| a.name.cmp(&b.name));
+        let mut clients = all_clients();
         let unknown = self.names.iter().find(|name| clients.iter().all(|it| it.name != **name));
         if let Some(unknown) = unknown {
             let names: Vec<&str> = clients.iter().map(|it| it.name.as_str()).collect();
@@ -368,6 +419,9 @@ impl Options {
             [] => client.source != Source::Cargo,
             names => names.contains(&client.name),
         });
+        if clients.iter().any(|client| client.source == Source::Npm) {
+            succeed(&mut tool::common_script("require_node"))?;
+        }
         Ok(clients)
     }
 }
@@ -383,9 +437,6 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    if options.install {
-        install(&clients);
-    }
     let postgres = options.record.then(Postgres::start);
     let (mut passed, mut failed) = (0, 0);
     for client in &clients {
@@ -418,7 +469,7 @@ mod tests {
     fn script_header_lists_dependencies() {
         let needs = |text: &str| needs(text).map(|(source, packages)| (source, packages.join(",")));
         assert_eq!(needs("# debian: a b\nx"), Some((Source::Debian, "a,b".to_owned())));
-        assert_eq!(needs("<?php // debian: a\n"), Some((Source::Debian, "a".to_owned())));
+        assert_eq!(needs("<?php // conda: a=1\n"), Some((Source::Conda, "a=1".to_owned())));
         assert_eq!(needs("// npm: @a/b@1.2 c@3\n"), Some((Source::Npm, "@a/b@1.2,c@3".to_owned())));
         let cargo = "// cargo: a = \"1\"\n// cargo: b = \"2\"\nuse a;\n// cargo: c = \"3\"\n";
         assert_eq!(needs(cargo), Some((Source::Cargo, "a = \"1\",b = \"2\"".to_owned())));
