@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [simulation, faults, soak, tests, console, clients]
+        step: [simulation, faults, soak, planted, tests, console, clients]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     # The tests install Debian 12 packages, create network namespaces and mount small file systems.
