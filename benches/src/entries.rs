@@ -75,8 +75,17 @@ pub(crate) fn read(name: &str) -> Vec<Entry> {
 }
 
 /// Returns the entries whose names contain one of `patterns`, or all if there is no pattern.
-pub(crate) fn select(mut entries: Vec<Entry>, patterns: &[String]) -> Result<Vec<Entry>, String> {
-    let matches = |entry: &Entry, pattern: &String| entry.name.contains(pattern.as_str());
+pub(crate) fn select(entries: Vec<Entry>, patterns: &[String]) -> Result<Vec<Entry>, String> {
+    select_by(entries, patterns, |entry| &entry.name)
+}
+
+/// Like [`select`], for any entries that have names.
+pub(crate) fn select_by<T>(
+    mut entries: Vec<T>,
+    patterns: &[String],
+    name: fn(&T) -> &str,
+) -> Result<Vec<T>, String> {
+    let matches = |entry: &T, pattern: &String| name(entry).contains(pattern.as_str());
     if let Some(unused) = patterns.iter().find(|it| !entries.iter().any(|entry| matches(entry, it)))
     {
         return Err(format!("no statement has a name that contains \"{unused}\""));

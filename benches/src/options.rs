@@ -4,14 +4,15 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::RangedU64ValueParser;
+use clap::builder::{PathBufValueParser, RangedU64ValueParser, TypedValueParser as _};
+use rotabase_tests::binary::binary;
 
 use crate::parts::{PARTS, Part, parse_seeds};
 
 /// Measures Rotabase, and compares it with PostgreSQL and DuckDB.
 #[derive(Debug, clap::Parser)]
 pub(crate) struct Options {
-    /// The parts to run, separated by commas. The default is all but `random`.
+    /// The parts to run, separated by commas. The default is all but `random` and `costs`.
     #[arg(long, value_delimiter = ',', value_parser = PARTS.map(|part| part.name))]
     pub(crate) only: Vec<String>,
     /// Writes the figures to the README and the performance page of a checkout, by default the current directory.
@@ -39,11 +40,13 @@ pub(crate) struct Options {
     /// Smoke test: one short round on small schedules and clusters.
     #[arg(long)]
     pub(crate) quick: bool,
-    /// Limits the part `statements` or `jobs` to the entries whose names contain this text. Can be repeated.
+    /// Limits the part `statements`, `jobs` or `costs` to the rows whose names contain this text. Can be repeated.
     #[arg(long, value_name = "TEXT", conflicts_with = "write")]
     pub(crate) statement: Vec<String>,
-    /// Another server binary, with which the part `jobs` compares each job in turns.
+    /// Another server binary, which the parts `costs`, `footprint`, `jobs` and `statements` measure in turns with
+    /// this one. Build both in the same Cargo profile.
     #[arg(long, value_name = "BINARY", conflicts_with = "write")]
+    #[arg(value_parser = PathBufValueParser::new().try_map(std::fs::canonicalize))]
     pub(crate) baseline: Option<PathBuf>,
     /// The seasons of the part `jobs`: two directories with files like those of `rotabase workload generate`. The
     /// second has ten times the legs.
@@ -60,6 +63,11 @@ impl Options {
             return part.anchor.is_some();
         }
         self.only.iter().any(|name| name == part.name)
+    }
+
+    /// Returns the measured server, followed by the baseline if there is one.
+    pub(crate) fn binaries(&self) -> Vec<PathBuf> {
+        [binary()].into_iter().chain(self.baseline.clone()).collect()
     }
 
     pub(crate) fn round(&self) -> Duration {

@@ -1,12 +1,21 @@
-//! Measures the memory and CPU time of processes and the size of directories, and locates this crate's files.
+//! Starts servers, measures the memory and CPU time of processes and the size of directories, and locates this crate's
+//! files.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_getcpuclockid};
 use nix::unistd::Pid;
+use rotabase_tests::server::Server;
 use rotabase_tests::tool;
+
+/// A server is idle if it uses at most a twentieth of this time, and then has no busy thread.
+const IDLE_INTERVAL: Duration = Duration::from_millis(4);
+
+/// The time after which a server counts as idle although it is not.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the path of a file of this crate. It is resolved at run time, because several checkouts may share one target
 /// directory. Without cargo, the current directory must be the repository root.
@@ -20,6 +29,17 @@ pub(crate) fn read_own_file(name: &str) -> String {
     let path = own_file(name);
     std::fs::read_to_string(&path)
         .unwrap_or_else(|error| panic!("could not read {}: {error}", path.display()))
+}
+
+/// Starts a server on a data directory. The command names its binary, and any program that wraps it.
+pub(crate) fn start_server(command: Command, data: &Path) -> Server {
+    Server::try_launch(command, "127.0.0.1", 0, data, &[])
+        .unwrap_or_else(|log| panic!("a server did not start: {log}"))
+}
+
+/// Copies the data directory of a stopped server to a new path.
+pub(crate) fn copy_directory(source: &Path, target: &Path) {
+    tool::run(Command::new("cp").arg("-a").arg(source).arg(target), "").expect_success();
 }
 
 /// Returns the resident set size of a process, in MiB.
@@ -43,12 +63,36 @@ pub(crate) fn cpu_seconds(pid: u32) -> f64 {
     time.map_or(0.0, |time| Duration::from(time).as_secs_f64())
 }
 
+/// Returns how often each current thread of a process has gone to sleep, by the thread's directory in `/proc`.
+pub(crate) fn sleeps(pid: u32) -> BTreeMap<PathBuf, u64> {
+    let of_thread = |thread: PathBuf| {
+        let status = std::fs::read_to_string(thread.join("status")).ok()?;
+        let count =
+            status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?;
+        Some((thread, count.trim().parse().ok()?))
+    };
+    threads(pid).filter_map(of_thread).collect()
+}
+
 /// Returns whether a thread of a process is running, or is waiting for a core or for the disk.
 pub(crate) fn is_busy(pid: u32) -> bool {
-    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    threads
-        .filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok())
+    threads(pid)
+        .filter_map(|thread| std::fs::read_to_string(thread.join("stat")).ok())
         .any(|stat| stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['R', 'D'])))
+}
+
+/// Waits until a server has no background work. On a busy host, its CPU time alone would not show that.
+pub(crate) fn wait_until_idle(server: u32) {
+    let start = Instant::now();
+    while start.elapsed() < IDLE_TIMEOUT {
+        let before = cpu_seconds(server);
+        std::thread::sleep(IDLE_INTERVAL);
+
+        let is_quiet = cpu_seconds(server) - before <= IDLE_INTERVAL.as_secs_f64() / 20.0;
+        if is_quiet && !is_busy(server) {
+            return;
+        }
+    }
 }
 
 /// Waits up to 20 seconds until a process uses at most a tenth of a core, for example after compactions.
@@ -79,6 +123,11 @@ pub(crate) fn disk_bytes(directory: &Path) -> f64 {
         Err(_) => 0.0,
     });
     sizes.sum()
+}
+
+fn threads(pid: u32) -> impl Iterator<Item = PathBuf> {
+    let entries = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    entries.map(|entry| entry.path())
 }
 
 fn kilobytes(pid: u32, file: &str, label: &str) -> f64 {

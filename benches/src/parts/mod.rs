@@ -1,6 +1,7 @@
 //! The parts of the suite, and the loaded servers that consecutive parts share.
 
 mod cloud;
+mod costs;
 mod failover;
 mod footprint;
 mod import;
@@ -29,7 +30,7 @@ use crate::systems::loaded_season::LoadedSeason;
 use crate::systems::season::Season;
 
 /// All parts, in the order in which they run. `statements` writes to its season, so it is the last to use it.
-pub(crate) const PARTS: [Part; 18] = [
+pub(crate) const PARTS: [Part; 19] = [
     Part::new("writes", "writes-and-lookups", Alone(writes::run)),
     Part::new("transactions", "transactions", Alone(transactions::run)),
     Part::new("cloud", "cloud-delays", Alone(cloud::run)),
@@ -44,6 +45,7 @@ pub(crate) const PARTS: [Part; 18] = [
     Part::new("repairs", "repairs", Alone(repairs::run)),
     Part::new("scenarios", "scenarios", Alone(scenarios::run)),
     Part::new("jobs", "jobs", Alone(jobs::run)),
+    Part { name: "costs", anchor: None, measure: Alone(costs::run) },
     Part::new("failover", "failover", Alone(failover::run)),
     Part::new("latency", "write-latency", Alone(latency::run)),
     Part::new("scaling", "scaling", Alone(scaling::run)),
@@ -95,4 +97,19 @@ impl Fixtures {
             }
         }
     }
+}
+
+/// Returns the order in which several builds take their turns in a round. It alternates, so that a drift of the host's
+/// speed favours none of them.
+fn turns(round: usize, builds: usize) -> Vec<usize> {
+    let mut order: Vec<_> = (0..builds).collect();
+    if round % 2 == 1 {
+        order.reverse();
+    }
+    order
+}
+
+/// Formats a cost as a multiple of the baseline's. The cell is empty if the baseline has no such cost.
+fn relative(own: f64, baseline: f64) -> String {
+    if baseline > 0.0 { format!("{:.2}", own / baseline) } else { String::new() }
 }

@@ -17,6 +17,8 @@ const ROTATIONS_NEAR_LIST: usize = 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Request {
+    /// Reads no table.
+    SelectOne,
     /// Reads a leg by its id.
     Lookup,
     /// Appends a leg to a rotation.
@@ -38,6 +40,7 @@ pub(crate) enum Request {
 impl Request {
     pub(crate) fn label(self) -> &'static str {
         match self {
+            Self::SelectOne => "SELECT 1",
             Self::Lookup => "Lookup of a leg",
             Self::Insert => "INSERT of a leg",
             Self::InsertWithId | Self::InsertWithIdInTransaction => "INSERT with a chosen id",
@@ -53,13 +56,18 @@ impl Request {
     fn is_transaction(self) -> bool {
         !matches!(
             self,
-            Self::Lookup | Self::Insert | Self::InsertWithId | Self::Update | Self::KeyedUpdate
+            Self::SelectOne
+                | Self::Lookup
+                | Self::Insert
+                | Self::InsertWithId
+                | Self::Update
+                | Self::KeyedUpdate
         )
     }
 
-    pub(super) fn changed_legs(self) -> u64 {
+    pub(crate) fn changed_legs(self) -> u64 {
         match self {
-            Self::Lookup => 0,
+            Self::SelectOne | Self::Lookup => 0,
             Self::UpdateTwoRotations => 2,
             Self::FiveUpdates => 5,
             Self::Insert
@@ -82,6 +90,7 @@ pub(super) struct Completed {
 /// A session with its prepared statements.
 pub(super) struct Client {
     pub(super) session: tokio_postgres::Client,
+    select_one: Statement,
     lookup: Statement,
     list: Statement,
     update: Statement,
@@ -122,6 +131,7 @@ impl Client {
 
         let session = connection::connect(conninfo).await;
         Ok(Self {
+            select_one: session.prepare("SELECT 1").await?,
             lookup: session.prepare("SELECT * FROM legs WHERE id = $1").await?,
             list: session.prepare(LIST).await?,
             update: session.prepare(update).await?,
@@ -160,7 +170,23 @@ impl Client {
         Ok(completed)
     }
 
-    async fn send(&mut self, request: Request) -> Result<(), Error> {
+    /// Brings the data that a request reads into the server's caches. Returns the number of changed legs.
+    pub(super) async fn fill_caches(&mut self, request: Request) -> Result<u64, Error> {
+        let mut changes = 0;
+        for rotation in 0..self.shuttles.len() {
+            if request == Request::Lookup {
+                for day in 0..DAYS - 1 {
+                    self.look_up(rotation, day).await?;
+                }
+            } else if request.changed_legs() > 0 {
+                self.edit(rotation, 0).await?;
+                changes += 1;
+            }
+        }
+        Ok(changes)
+    }
+
+    pub(super) async fn send(&mut self, request: Request) -> Result<(), Error> {
         let rotation = self.random.index(self.shuttles.len());
         let day = self.random.index(DAYS - 1);
 
@@ -170,6 +196,9 @@ impl Client {
         }
 
         match request {
+            Request::SelectOne => {
+                self.session.execute(&self.select_one, &[]).await?;
+            }
             Request::Lookup => self.look_up(rotation, day).await?,
             Request::Insert => self.insert(None).await?,
             Request::InsertWithId | Request::InsertWithIdInTransaction => {

@@ -3,7 +3,8 @@
 
 mod client;
 mod contestant;
-mod shuttles;
+mod driver;
+pub(crate) mod shuttles;
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,6 +14,7 @@ use rotabase_tests::server::Server;
 
 pub(crate) use self::client::Request;
 use self::contestant::{Contestant, System};
+pub(crate) use self::driver::Driver;
 use crate::connection::Connection;
 use crate::options::Options;
 use crate::process;

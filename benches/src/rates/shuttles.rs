@@ -22,8 +22,8 @@ const FIRST_DEPARTURE: u64 = 1_798_783_200;
 /// Consecutive flights belong to this many clients in turn, so that [`LIST`] reads a rotation of each.
 const INTERLEAVED_CLIENTS: usize = 16;
 
-#[derive(Debug)]
-pub(super) struct Shuttle {
+#[derive(Clone, Debug)]
+pub(crate) struct Shuttle {
     pub(super) rotation: Uuid,
     pub(super) flight: i32,
     /// The initial legs, by day.
@@ -31,7 +31,7 @@ pub(super) struct Shuttle {
 }
 
 /// Inserts the schedule into an empty database.
-pub(super) fn load(options: &Options, session: &Connection) {
+pub(crate) fn load(options: &Options, session: &Connection) {
     let rotations = CLIENTS_MAX * if options.quick { 4 } else { 100 };
     session.query(
         "INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '45 minutes'), ('MUC', '45 minutes')",
@@ -52,7 +52,7 @@ pub(super) fn load(options: &Options, session: &Connection) {
 }
 
 /// Reads the initial schedule, and returns the rotations of each client.
-pub(super) fn by_client(session: &Connection) -> Vec<Vec<Shuttle>> {
+pub(crate) fn by_client(session: &Connection) -> Vec<Vec<Shuttle>> {
     let rows = session
         .query("SELECT rotation_id, id FROM legs ORDER BY flight_number, day_of_origin")
         .rows;

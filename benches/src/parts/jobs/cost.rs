@@ -2,18 +2,11 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use rotabase_tests::tool;
 
-use crate::process::{self, cpu_seconds};
+use crate::process::{self, cpu_seconds, wait_until_idle};
 use crate::statistics::median;
-
-/// A server is idle if it uses at most a twentieth of this time, and then has no busy thread.
-const IDLE_INTERVAL: Duration = Duration::from_millis(4);
-
-/// The time after which a server counts as idle although it is not.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Cost {
@@ -73,20 +66,6 @@ impl Cost {
         Self {
             milliseconds: median(&rounds.iter().map(|it| it.milliseconds).collect::<Vec<_>>()),
             mib: rounds.iter().map(|it| it.mib).fold(0.0, f64::max),
-        }
-    }
-}
-
-/// Waits until a server has no background work. On a busy host, its CPU time alone would not show that.
-pub(super) fn wait_until_idle(server: u32) {
-    let start = Instant::now();
-    while start.elapsed() < IDLE_TIMEOUT {
-        let before = cpu_seconds(server);
-        std::thread::sleep(IDLE_INTERVAL);
-
-        let is_quiet = cpu_seconds(server) - before <= IDLE_INTERVAL.as_secs_f64() / 20.0;
-        if is_quiet && !process::is_busy(server) {
-            return;
         }
     }
 }

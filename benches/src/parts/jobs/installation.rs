@@ -3,16 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rotabase_tests::server::Server;
-use rotabase_tests::tool;
 use tempfile::TempDir;
 
-use super::cost::{self, Cost};
+use super::cost::Cost;
 use super::round::{Node, Round};
 use crate::connection::Connection;
 use crate::entries::{self, Database, Entry};
 use crate::placeholders::Parameters;
-use crate::process::own_file;
+use crate::process::{self, own_file};
 
 /// The file whose entries load a season, and define the placeholders of all jobs.
 pub(super) const SETUP: &str = "jobs/setup.sql";
@@ -49,7 +47,7 @@ impl Installation {
         }
         let placeholders = round.into_placeholders();
 
-        cost::wait_until_idle(node.server.pid());
+        process::wait_until_idle(node.server.pid());
         assert!(node.server.terminate().success(), "the server stops cleanly");
 
         let shared = files.start_on_copy(&files.directory.path().join("shared"));
@@ -101,12 +99,11 @@ impl Files {
     }
 
     fn start(&self, data: &Path) -> Node {
-        let server = Server::try_launch(Command::new(&self.binary), "127.0.0.1", 0, data, &[]);
-        Node::new(server.unwrap_or_else(|log| panic!("a server did not start: {log}")))
+        Node::new(process::start_server(Command::new(&self.binary), data))
     }
 
     fn start_on_copy(&self, data: &Path) -> Node {
-        tool::run(Command::new("cp").arg("-a").arg(self.loaded()).arg(data), "").expect_success();
+        process::copy_directory(&self.loaded(), data);
         let node = self.start(data);
         Connection::open(&node.server.conninfo()).query(WARM_UP);
         node

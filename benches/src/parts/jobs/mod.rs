@@ -12,11 +12,10 @@ mod round;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use rotabase_tests::binary::binary;
-
 use self::cost::Cost;
 use self::installation::Installation;
 use self::results::JobCosts;
+use super::turns;
 use crate::entries::{self, Entry};
 use crate::options::Options;
 use crate::report::Section;
@@ -42,9 +41,8 @@ pub(super) fn run(options: &Options) -> Section {
         }
     };
 
-    let binaries: Vec<PathBuf> = [binary()].into_iter().chain(options.baseline.clone()).collect();
     let load = |binary: &PathBuf| seasons.map(|season| Installation::load(binary, season));
-    let installations: Vec<_> = binaries.iter().map(load).collect();
+    let installations: Vec<_> = options.binaries().iter().map(load).collect();
 
     let mut results = Vec::new();
     for job in &jobs {
@@ -74,12 +72,7 @@ fn measure<'a>(
 
     // The extra rounds outweigh the first one, in which caches are cold.
     for round in 0..options.rounds + 2 {
-        let mut order: Vec<_> = (0..samples.len()).collect();
-        if round % 2 == 1 {
-            order.reverse();
-        }
-
-        for build in order {
+        for build in turns(round, samples.len()) {
             let [small, large] = &installations[build];
             match small.run(job).and_then(|cost| Ok([cost, large.run(job)?])) {
                 Ok(costs) => samples[build].push(costs),
