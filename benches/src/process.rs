@@ -11,6 +11,9 @@ use nix::unistd::Pid;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool;
 
+/// Under Valgrind on a busy host, a start can take more than a minute.
+const START_TIMEOUT: Duration = Duration::from_secs(300);
+
 /// A server is idle if it uses at most a twentieth of this time, and then has no busy thread.
 const IDLE_INTERVAL: Duration = Duration::from_millis(4);
 
@@ -33,7 +36,7 @@ pub(crate) fn read_own_file(name: &str) -> String {
 
 /// Starts a server on a data directory. The command names its binary, and any program that wraps it.
 pub(crate) fn start_server(command: Command, data: &Path) -> Server {
-    Server::try_launch(command, "127.0.0.1", 0, data, &[])
+    Server::try_launch_within(command, data, START_TIMEOUT)
         .unwrap_or_else(|log| panic!("a server did not start: {log}"))
 }
 

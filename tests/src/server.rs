@@ -49,8 +49,9 @@ impl Server {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let mut program = Command::new(binary());
         program.args(["demo", "--day", day]).env("TMPDIR", directory.path());
-        let mut server = Self::launch(program, "127.0.0.1", 0, directory.path(), arguments)
-            .unwrap_or_else(|printed| panic!("the demo did not start: {printed}"));
+        let mut server =
+            Self::launch(program, "127.0.0.1", 0, directory.path(), arguments, DEADLINE)
+                .unwrap_or_else(|printed| panic!("the demo did not start: {printed}"));
         server.http = server.console().1;
         server.directory_kept = Some(directory);
         server
@@ -126,7 +127,17 @@ impl Server {
         arguments: &[&str],
     ) -> Result<Self, String> {
         program.arg("start").arg("--data").arg(data);
-        Self::launch(program, host, port, data, arguments)
+        Self::launch(program, host, port, data, arguments, DEADLINE)
+    }
+
+    /// Like [`Self::try_launch`] on a free loopback port, for a command that may need longer than [`DEADLINE`].
+    pub fn try_launch_within(
+        mut program: Command,
+        data: &Path,
+        timeout: Duration,
+    ) -> Result<Self, String> {
+        program.arg("start").arg("--data").arg(data);
+        Self::launch(program, "127.0.0.1", 0, data, &[], timeout)
     }
 
     fn launch(
@@ -135,6 +146,7 @@ impl Server {
         port: u16,
         data: &Path,
         arguments: &[&str],
+        timeout: Duration,
     ) -> Result<Self, String> {
         let (listen, http) = (format!("{host}:{port}"), format!("{host}:0"));
         let mut child = program
@@ -146,7 +158,7 @@ impl Server {
             .spawn()
             .expect("the binary is built");
         let printed = Arc::<Mutex<String>>::default();
-        let line = first_line(&mut child, Arc::clone(&printed));
+        let line = first_line(&mut child, Arc::clone(&printed), timeout);
         let (log, reader) = errors(&mut child);
         let Some(line) = line else {
             // After a timeout, the process is still running.
@@ -382,7 +394,7 @@ impl Drop for Server {
 
 /// Returns the output line with the connection parameters, or `None` on exit or timeout. Collects all standard output
 /// in `printed`.
-fn first_line(child: &mut Child, printed: Arc<Mutex<String>>) -> Option<String> {
+fn first_line(child: &mut Child, printed: Arc<Mutex<String>>, timeout: Duration) -> Option<String> {
     let out = child.stdout.take().expect("piped");
     let (send, receive) = mpsc::channel();
     std::thread::spawn(move || {
@@ -396,7 +408,7 @@ fn first_line(child: &mut Child, printed: Arc<Mutex<String>>) -> Option<String> 
             line.clear();
         }
     });
-    receive.recv_timeout(DEADLINE).ok()
+    receive.recv_timeout(timeout).ok()
 }
 
 /// Collects the process's standard error on a thread, so that the pipe never fills up.

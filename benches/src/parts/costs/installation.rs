@@ -176,8 +176,9 @@ fn calibrate(binary: &Path, loaded: &TempDir) -> IdleWork {
     let session = Connection::open(&callgrind.server.conninfo());
     callgrind.instrument();
 
-    // The first interval lets the work after the start end.
+    // The timers run at their usual rate only after callgrind has translated their code.
     std::thread::sleep(IDLE_DURATION);
+    wait_until_idle(callgrind.server.pid());
     let totals = callgrind.count(&profile, || std::thread::sleep(IDLE_DURATION));
 
     let Totals { gets, iterators, .. } = callgrind.count(&profile, || {
