@@ -22,6 +22,7 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser as _;
+use rotabase_tests::binary::select_profile;
 
 use crate::options::Options;
 use crate::parts::{Fixtures, PARTS, Part};
@@ -37,6 +38,7 @@ fn main() -> ExitCode {
 }
 
 fn run(options: &Options) -> Result<(), String> {
+    select_profile(if options.write.is_some() { "release" } else { "tuning" })?;
     let setup = Setup::detect(options)?;
     println!("{setup}");
 
